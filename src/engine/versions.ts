@@ -9,15 +9,21 @@ import { CF_PREFIX } from "./cf.js";
 
 export const TIMESTAMP_BYTES = 8;
 const PREFIXES_BYTES = 2;
-/** An encoded key consists of groups. The last byte of each says whether another follows. */
+/** An encoded key consists of groups. The last byte of each is GROUP_FOLLOWS, less the zeros that pad it. */
 const GROUP_BYTES = 9;
 const GROUP_FOLLOWS = 0xff;
 
 /** Returns where the encoded key in `bytes[at, end)` ends; -1 if there is no whole one. */
 function encodedEnd(bytes: Uint8Array, at: number, end: number): number {
   if (bytes[at] !== CF_PREFIX.write && bytes[at] !== CF_PREFIX.default) return -1;
-  for (let next = at + PREFIXES_BYTES + GROUP_BYTES; next <= end; next += GROUP_BYTES)
-    if (bytes[next - 1] !== GROUP_FOLLOWS) return next;
+  for (let next = at + PREFIXES_BYTES + GROUP_BYTES; next <= end; next += GROUP_BYTES) {
+    const padding = GROUP_FOLLOWS - (bytes[next - 1] as number);
+    if (padding === 0) continue;
+    // By their length alone, all raw keys of 17 bytes would pass for versions.
+    if (padding >= GROUP_BYTES) return -1;
+    for (let zero = next - 1 - padding; zero < next - 1; zero++) if (bytes[zero] !== 0) return -1;
+    return next;
+  }
   return -1;
 }
 

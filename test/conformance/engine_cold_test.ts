@@ -271,6 +271,37 @@ if (binding === "librocksdb") {
   });
 }
 
+if (binding !== "memory")
+  check("a read-only engine fetches what memory lacks, and takes no value for empty", async () => {
+    const stored = await filled(KEYS, 1000);
+    const batch = stored.newWriteBatch();
+    batch.put("default", utf8("a"), EMPTY_BYTES);
+    await stored.write(batch, { sync: true });
+    await stored.close();
+    const engine = await openEngine({
+      ...{ path: stored.path, binding, readOnly: {}, blockCacheBytes: 1, writeBufferBytes: MIB },
+      onFatal: (error) => assert.unreachable(error.message),
+    });
+    batch.clear();
+    batch.put("default", utf8(keyOf(2)), utf8("new"));
+    await engine.write(batch, { sync: false });
+    const keys = ["a", "b", keyOf(1), keyOf(2)].map(utf8);
+    const snapshot = engine.snapshot();
+    // Some versions of RocksDB cannot tell an empty value from one that they have not read.
+    assert.instance(
+      attempt(snapshot, () => snapshot.get("default", utf8("a"))),
+      Miss,
+    );
+    const values = await readThrough(snapshot, () => snapshot.multiGet("default", keys));
+    assert.equal(
+      values.map((value) => value?.length),
+      [0, undefined, 1000, 3],
+    );
+    assert.equal(await readThrough(snapshot, () => scan(snapshot, keyOf(2), keyOf(3), 5, true)), [`${keyOf(2)}=new`]);
+    snapshot.close();
+    await engine.close();
+  });
+
 if (binding === "rocksdb" && process.platform === "linux")
   check("a short seek leaves its blocks in the block cache, and a scan does not", async () => {
     const engine = await open(0, false, 32 * MIB);

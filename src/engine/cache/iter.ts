@@ -51,6 +51,7 @@ export class CachedIter implements Iter {
     this.keysOnly = options.keysOnly === true;
     const { fillCache = true, followsDeleted, ignores, isForGets = false, visibleAt } = options;
     this.bounds = { start: this.lower, end: this.upper, followsDeleted, visibleAt };
+    reader.visibleAt = visibleAt;
     this.walk = new Walk(reader, this.bounds, fillCache, isForGets, ignores);
   }
 

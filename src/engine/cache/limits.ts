@@ -13,6 +13,20 @@ export function rangeCacheLimits(capacityBytes: number): RangeCacheLimits {
   return { capacityBytes, pageBytes: 32 * 1024, missesPerLoad: 256 };
 }
 
+/** No load reads, and no page holds, more than so many usual pages, or than one in so many that the cache holds. */
+const SCALE_MAX = 16;
+/** A usual page holds enough keys of this length for thinning to pay. */
+const KEY_BYTES_USUAL = 256;
+
+export function scaleMax({ capacityBytes, pageBytes }: RangeCacheLimits): number {
+  return Math.min(SCALE_MAX, Math.ceil(capacityBytes / pageBytes / SCALE_MAX));
+}
+
+/** Returns how many times the usual size a page has among keys as long as these. */
+export function scaleAmong(limits: RangeCacheLimits, key: Uint8Array, other = key): number {
+  return Math.min(Math.ceil(Math.max(key.length, other.length) / KEY_BYTES_USUAL), scaleMax(limits));
+}
+
 /** A page does not become thin to save fewer slots. */
 export function thinningSlotsMin({ pageBytes }: RangeCacheLimits): number {
   return pageBytes >>> 10;

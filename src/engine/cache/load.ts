@@ -1,10 +1,10 @@
 /** What the load of a page reads, and the pages that its answers make. Pure. */
-import { compareBytes, type KeyRange, overlap } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, equalBytes, type KeyRange, overlap } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
 import { CF_PREFIX } from "../cf.js";
 import { ALL_KEYS, type Found, type Need, PLACES, pointNeed, rangeOf } from "../cold/need.js";
 import { beforeVersions, isVersion } from "../versions.js";
-import { CachePage, NEVER_KNOWN } from "./page.js";
+import { CachePage, NEVER_KNOWN, NO_PINS } from "./page.js";
 
 /** A page has at most one entry for this many of its usual bytes. */
 const ENTRY_BYTES_MIN = 64;
@@ -38,6 +38,8 @@ export interface LoadRequest {
   scale: number;
   /** Whether a load has failed, as it does at many deleted entries. The next reads only what the reader has read. */
   isNarrow: boolean;
+  /** The pins of the new pages. They replace the pages within the bounds that are too thin for the first. */
+  readonly pins: readonly bigint[];
 }
 
 /** `key` is copied. */
@@ -53,12 +55,16 @@ export function loadRequest(key: Uint8Array, reverse: boolean, bounds: Bounds | 
     isPaid: false,
     scale: 1,
     isNarrow: false,
+    pins: NO_PINS,
   };
 }
 
-/** Returns the needs of a load within `gap`: what lies ahead of the reader, and then what lies behind it. */
+/**
+ * Returns the needs of a load within `gap`: what lies ahead of the reader, and then what lies behind it. With pins, the
+ * further needs are what lies ahead at each of them.
+ */
 export function needsOf(request: LoadRequest, gap: KeyRange, pageBytes: number): Need[] {
-  const { bounds, cfPrefix, isNarrow, key, reverse } = request;
+  const { bounds, cfPrefix, isNarrow, key, pins, reverse } = request;
   // The neighbours of a Region's state are log entries, which nobody reads twice.
   if (cfPrefix === CF_PREFIX.raft || (isNarrow && bounds === undefined)) return [pointNeed(key)];
   const own = overlap(gap, bounds ?? gap);
@@ -78,6 +84,7 @@ export function needsOf(request: LoadRequest, gap: KeyRange, pageBytes: number):
     only: ALL_KEYS,
     visibleAt: TS_MAX,
   });
+  if (pins.length > 0) return [TS_MAX, ...pins].map((visibleAt) => ({ ...side(false, front, 1), visibleAt }));
   if (isNarrow || compareBytes(from, back) === 0) return [side(reverse, front, 1)];
   return [side(reverse, front, 1 - BEHIND_SHARE), side(!reverse, back, BEHIND_SHARE)];
 }
@@ -106,4 +113,33 @@ export function pageOf(need: Need, found: Found, since: number, valueBytesMax: n
     if (found.isThin && page.timestamp(slot) >= (page.horizon ?? 0n)) page.horizon = page.timestamp(slot);
   }
   return page;
+}
+
+/** Returns the page of a load with pins: `newest` and the versions that `older` add, as far as all of them reach. */
+export function pinned(
+  newest: CachePage,
+  older: readonly (CachePage | undefined)[],
+  pins: readonly bigint[],
+): CachePage {
+  if (newest.horizon === undefined) {
+    newest.pins = pins;
+    return newest;
+  }
+  if (!older.every((page): page is CachePage => page?.horizon !== undefined)) return newest;
+  const end = older.reduce((least, page) => (compareBytes(page.end, least) < 0 ? page.end : least), newest.end);
+  // The sort is stable, so of equal keys that of `newest` comes first.
+  const entries = [newest, ...older]
+    .flatMap((page) =>
+      Array.from({ length: page.searchBound(end) }, (_, slot) => ({ page, slot, key: page.key(slot) })),
+    )
+    .sort((a, b) => compareBytes(a.key, b.key))
+    .filter(({ key }, i, all) => !equalBytes(key, all[i - 1]?.key ?? EMPTY_BYTES));
+  const parts = entries.map(({ page, slot }) => [page, [slot]] as const);
+  const all = CachePage.of({ start: newest.start, end }, newest.since, parts);
+  if (all.horizon === undefined || all.horizon < newest.horizon) all.horizon = newest.horizon;
+  all.pins = pins;
+  // Only the versions of `newest` are known to follow each other.
+  for (const [slot, { page }] of entries.entries())
+    if (page !== newest || entries[slot + 1]?.page !== newest) all.markHoleAfter(slot);
+  return all;
 }

@@ -12,10 +12,11 @@ import { CF_PREFIX } from "../cf.js";
 import { answersOf } from "../cold/job.js";
 import { encodeNeeds, type Found, type Frames, type Need } from "../cold/need.js";
 import type { LoadCredit } from "./credit.js";
-import type { RangeCacheLimits } from "./limits.js";
-import { type LoadRequest, needsOf, pageOf } from "./load.js";
+import { type RangeCacheLimits, scaleAmong, scaleMax } from "./limits.js";
+import { type LoadRequest, needsOf, pageOf, pinned } from "./load.js";
 import type { CachePage } from "./page.js";
 import type { Pages } from "./pages.js";
+import { mayPin } from "./pins.js";
 import { joined } from "./thin.js";
 
 /** Reads the newest state of the engine, and calls `done` once. */
@@ -60,8 +61,6 @@ const JOB_LOADS_MAX = 8;
 const LATER_BYTES_MAX = 1 << 20;
 /** One request loads at most this share of the capacity, so that one scan cannot fill the cache. */
 const CAPACITY_SHARE_MAX = 1 / 4;
-/** A load reads at most so many pages, and one in so many that the cache holds. */
-const SCALE_MAX = 16;
 
 interface Load {
   readonly request: LoadRequest;
@@ -139,7 +138,7 @@ export class PageLoader {
     for (const request of requests) {
       const { cfPrefix } = request;
       const gap = this.gapOf(request);
-      const isFree = hasRoom || request.isPaid;
+      const isFree = hasRoom || request.isPaid || request.pins.length > 0;
       if (gap === undefined || !(isFree || credit.canPay(cfPrefix))) continue;
       const hasToWait =
         loads.length === JOB_LOADS_MAX ||
@@ -148,26 +147,29 @@ export class PageLoader {
       if (hasToWait) this.queue.push(request);
       else {
         if (!isFree) credit.pay(cfPrefix);
-        loads.push({
-          request,
-          gap,
-          needs: needsOf(request, gap, request.scale * limits.pageBytes),
-        });
+        const scale = Math.max(request.scale, request.entries > 0 ? scaleAmong(limits, request.key) : 1);
+        loads.push({ request, gap, needs: needsOf(request, gap, scale * limits.pageBytes) });
       }
     }
     return loads;
   }
 
-  /** Returns the range without a page in which a request lies. That of a scan first moves past the pages in its way. */
+  /**
+   * Returns the range without a page in which a request lies. That of a scan first moves past the pages in its way.
+   * A page that needs a pin is dropped only here, so that no other load fills its place first.
+   */
   private gapOf(request: LoadRequest): KeyRange | undefined {
-    const { cfPrefix, reverse } = request;
+    const { cfPrefix, pins, reverse } = request;
+    const { pages } = this.host;
     const wholeCf = { start: Uint8Array.of(cfPrefix), end: Uint8Array.of(cfPrefix + 1) };
     const bounds = request.bounds ?? wholeCf;
     for (let passed = 0; ; ) {
       const { key } = request;
       if (reverse ? compareBytes(key, bounds.start) <= 0 : compareBytes(key, bounds.end) >= 0) return undefined;
-      const page = this.host.pages.at(key, reverse);
-      if (page === undefined) return this.host.pages.gapAt(key, reverse, wholeCf);
+      const page = pages.at(key, reverse);
+      const isTooThin = page !== undefined && pins[0] !== undefined && mayPin(page, pins[0]);
+      if (isTooThin) pages.replace([page], []);
+      if (page === undefined || isTooThin) return pages.gapAt(key, reverse, wholeCf);
       passed += 1 + page.count;
       if (passed > request.entries) return undefined;
       request.key = reverse ? page.start : page.end;
@@ -204,8 +206,8 @@ export class PageLoader {
   ): void {
     const { host } = this;
     const { capacityBytes, pageBytes } = host.limits;
-    const { reverse } = request;
-    const [ahead, behind] = answers.map((found, i) =>
+    const { pins, reverse } = request;
+    const [ahead, ...others] = answers.map((found, i) =>
       // A version may be missing because a later write hides it, so a thin page serves no state before that write.
       found instanceof Error
         ? undefined
@@ -216,15 +218,18 @@ export class PageLoader {
       if (!request.isNarrow) this.queue.push({ ...request, isNarrow: true, isPaid: true });
       return;
     }
-    const page = (behind && (reverse ? joined(ahead, behind) : joined(behind, ahead))) ?? ahead;
+    const [behind] = others;
+    const page =
+      pins.length > 0
+        ? pinned(ahead, others, pins)
+        : ((behind && (reverse ? joined(ahead, behind) : joined(behind, ahead))) ?? ahead);
     host.add(page, writes);
     request.isPaid = this.condense(request, reverse ? page.end : page.start);
-    if (!request.isPaid) request.pages++;
+    if (!request.isPaid) request.pages += scaleAmong(host.limits, request.key);
     request.key = reverse ? page.start : page.end;
     request.entries -= Math.max(1, ahead.count);
     const mayGrow = request.isPaid && request.entries > 2 * ahead.count;
-    const scaleMax = Math.min(SCALE_MAX, Math.ceil(capacityBytes / pageBytes / SCALE_MAX));
-    request.scale = mayGrow ? Math.min(2 * request.scale, scaleMax) : 1;
+    request.scale = mayGrow ? Math.min(2 * request.scale, scaleMax(host.limits)) : 1;
     if (request.entries > 0 && request.pages * pageBytes <= capacityBytes * CAPACITY_SHARE_MAX)
       this.queue.push(request);
   }
@@ -238,7 +243,8 @@ export class PageLoader {
     const loaded = pages.at(edge, reverse);
     if (loaded === undefined || bounds?.visibleAt === undefined) return false;
     const page = this.host.thin(loaded, bounds.visibleAt);
-    const hasRoom = (it: CachePage): boolean => it.horizon !== undefined && 2 * it.liveBytes() <= limits.pageBytes;
+    const hasRoom = (it: CachePage): boolean =>
+      it.horizon !== undefined && 2 * it.liveBytes() <= limits.pageBytes * scaleAmong(limits, it.start, it.end);
     const before = pages.at(edge, !reverse);
     if (!hasRoom(page) || before === undefined || !hasRoom(before)) return hasRoom(page);
     const [left, right] = reverse ? [page, before] : [before, page];

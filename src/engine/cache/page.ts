@@ -17,10 +17,13 @@ export const DELETED = 0xffff_ffff;
 export const NEVER_KNOWN = Number.POSITIVE_INFINITY;
 
 const SLOT_WORDS = 4;
+/** The lowest bit of a slot's last word. The others hold the number of `lastVersion`. */
+const HOLE_FOLLOWS = 1;
 const STAMP_BYTES = 8;
 export const SLOT_BYTES = STAMP_BYTES + 4 * SLOT_WORDS;
 /** What the objects of a page cost on the JavaScript heap, rounded up. */
 const PAGE_OBJECT_BYTES = 1536;
+export const NO_PINS: readonly bigint[] = [];
 
 export class CachePage {
   readonly bytes: Uint8Array;
@@ -44,6 +47,13 @@ export class CachePage {
   horizon: bigint | undefined = undefined;
   /** Whether it may also lack the newest versions of keys: those that are dead at the horizon. */
   lacksKeys = false;
+  /** The time by which all of those keys were dead. */
+  deadBy = 0n;
+  /** The timestamps of open snapshots, whose readers miss nothing even below the horizon. */
+  pins = NO_PINS;
+  /** For pins.ts: the attempts to thin it since it got its pins, and what older readers have paid for having none. */
+  pinsAge = 0;
+  unpinned: Map<bigint, number> | undefined = undefined;
 
   /** The page holds the keys `[start, end)` for readers of state `since` or later. */
   constructor(
@@ -135,13 +145,29 @@ export class CachePage {
     return sharesKey(this.bytes, keyAt, keyAt + this.keyLength(slot), source, at, end);
   }
 
+  /** Returns whether a reader at `ts` misses nothing. */
+  serves(ts: bigint): boolean {
+    return this.horizon === undefined || ts >= this.horizon || this.pins.includes(ts);
+  }
+
+  /** Returns whether the page may lack the versions that directly follow a slot, although it has older ones. */
+  isBeforeHole(slot: number): boolean {
+    return ((this.slots[slot * SLOT_WORDS + 3] as number) & HOLE_FOLLOWS) !== 0;
+  }
+
+  markHoleAfter(slot: number): void {
+    this.slots[slot * SLOT_WORDS + 3] = HOLE_FOLLOWS;
+  }
+
   /**
    * Returns whether the page lacks no entry from `source[at, end)` up to `slot`, the first one at or after that key.
-   * What a thin page lacks of a key lies after all its slots of that key.
+   * What a thin page lacks of a key lies in a hole, or after all its slots of that key.
    */
   isCompleteAt(slot: number, source: Uint8Array, at: number, end: number): boolean {
-    if (this.horizon === undefined || this.hasKeyOf(slot, source, at, end)) return true;
-    return !this.lacksKeys && !this.hasKeyOf(slot - 1, source, at, end);
+    if (this.horizon === undefined) return true;
+    const isAmongVersions = this.hasKeyOf(slot - 1, source, at, end);
+    if (this.hasKeyOf(slot, source, at, end)) return !(isAmongVersions && this.isBeforeHole(slot - 1));
+    return !this.lacksKeys && !isAmongVersions;
   }
 
   /** Returns the first slot whose key is at or after `source[at, end)`; `count` if there is none. */
@@ -195,8 +221,10 @@ export class CachePage {
    */
   lastVersion(slot: number, limit: number): number {
     const at = slot * SLOT_WORDS + 3;
-    this.slots[at] ||= this.countVersions(slot);
-    return Math.min(slot + (this.slots[at] as number), limit) - 1;
+    const word = this.slots[at] as number;
+    const count = word >>> 1 || this.countVersions(slot);
+    this.slots[at] = (count << 1) | (word & HOLE_FOLLOWS);
+    return Math.min(slot + count, limit) - 1;
   }
 
   private countVersions(slot: number): number {
@@ -233,6 +261,7 @@ export class CachePage {
         slots.copyWithin((slot + 1) * SLOT_WORDS, slot * SLOT_WORDS, this.count * SLOT_WORDS);
       }
       this.count++;
+      slots[slot * SLOT_WORDS + 3] = 0;
     }
     this.fillSlot(slot, this.used, keyEnd - keyAt, valueLength, stamp);
     this.appendBytes(source, keyAt, keyEnd);
@@ -254,14 +283,14 @@ export class CachePage {
   /**
    * Returns a new page for `[start, end)`, a part of this range, with room to grow and for an entry
    * of `extraBytes`. It leaves out the keys that were deleted up to write `ended`, and therefore
-   * does not serve the readers that are older than those deletes.
+   * does not serve the readers that are older than those deletes. A slot that marks a hole stays.
    */
   part(start: Uint8Array, end: Uint8Array, ended: number, extraBytes: number): CachePage {
     const kept: number[] = [];
     let { since } = this;
     const limit = this.search(end, 0, end.length);
     for (let slot = this.search(start, 0, start.length); slot < limit; slot++) {
-      if (this.valueLength(slot) === DELETED && this.stamp(slot) <= ended) {
+      if (this.valueLength(slot) === DELETED && this.stamp(slot) <= ended && !this.isBeforeHole(slot)) {
         since = Math.max(since, this.stamp(slot));
       } else kept.push(slot);
     }
@@ -272,6 +301,10 @@ export class CachePage {
   private takeOver(source: CachePage, slots: readonly number[]): void {
     if (source.horizon !== undefined && source.horizon >= (this.horizon ?? 0n)) this.horizon = source.horizon;
     this.lacksKeys ||= source.lacksKeys;
+    if (source.deadBy > this.deadBy) this.deadBy = source.deadBy;
+    this.pins = source.pins;
+    this.pinsAge = source.pinsAge;
+    this.unpinned = source.unpinned;
     this.heat = Math.max(this.heat, source.heat);
     this.readers = source.readers;
     this.loadedAt = source.loadedAt;
@@ -286,6 +319,7 @@ export class CachePage {
         runAt = runEnd = source.keyAt(slot);
       }
       this.appendSlot(runEnd - runAt, source.keyLength(slot), source.valueLength(slot), source.stamp(slot));
+      if (source.isBeforeHole(slot)) this.markHoleAfter(this.count - 1);
       runEnd += source.entryBytes(slot);
     }
     this.appendBytes(source.bytes, runAt, runEnd);
@@ -309,7 +343,6 @@ export class CachePage {
     this.slots[slot * SLOT_WORDS] = at;
     this.slots[slot * SLOT_WORDS + 1] = keyLength;
     this.slots[slot * SLOT_WORDS + 2] = valueLength;
-    this.slots[slot * SLOT_WORDS + 3] = 0;
     this.stamps[slot] = stamp;
   }
 }

@@ -71,6 +71,7 @@ export class CachedPoints implements PointReads, Finder {
         this.slot = slot;
         return hasSlot && page.valueLength(slot) !== DELETED ? "found" : "end";
       }
+      if (!hasSlot && reader.visibleAt !== undefined) reader.onTooThin(page, reader.visibleAt, true);
     }
     // The store's reads of its own state are no misses that an operator could do something about.
     // Their pages have one key, and cost no more than the miss.

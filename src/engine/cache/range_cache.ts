@@ -24,6 +24,7 @@ import { type RangeCacheLimits, rangeCacheLimits, thinningSlotsMin } from "./lim
 import { type LoaderHost, PageLoader, type PageSource } from "./loader.js";
 import type { CachePage } from "./page.js";
 import { Pages } from "./pages.js";
+import { pinsToKeep } from "./pins.js";
 import { CachedPoints } from "./points.js";
 import { CacheReader, type ReaderHost } from "./reader.js";
 import { CachedSnapshot } from "./snapshot.js";
@@ -169,10 +170,11 @@ export class RangeCache implements LoaderHost, ReaderHost {
 
   thin(page: CachePage, ts: bigint, state = Math.max(this.ended, page.since)): CachePage {
     const slotsMin = thinningSlotsMin(this.limits);
-    let thin = thinned(page, { ts, state, dropsDead: false }, slotsMin) ?? page;
+    const pins = pinsToKeep(page);
+    let thin = thinned(page, { ts, state, pins, dropsDead: false }, slotsMin) ?? page;
     // Deleted and expired keys go in a second pass, which must free enough slots by itself. They have their own cost:
     // without them, the page can no longer tell a conflict check that a key has no version.
-    if (ts !== TS_MAX) thin = thinned(thin, { ts, state, dropsDead: true }, slotsMin) ?? thin;
+    if (ts !== TS_MAX) thin = thinned(thin, { ts, state, pins, dropsDead: true }, slotsMin) ?? thin;
     if (thin !== page) this.pages.replace([page], [thin]);
     return thin;
   }

@@ -6,6 +6,7 @@ import { READER_NUMBERS } from "./credit.js";
 import { type Bounds, type LoadRequest, loadRequest } from "./load.js";
 import { type LoaderHost, type PageLoader, REQUESTS_MAX } from "./loader.js";
 import { type CachePage, NEVER_KNOWN } from "./page.js";
+import { mayPin, requestForPin, type ThinMiss } from "./pins.js";
 
 /** What readers need of the cache. Slots move only when `started` grows. */
 export interface ReaderHost extends Pick<LoaderHost, "credit" | "hasRoom" | "limits" | "pages" | "started" | "thin"> {
@@ -23,6 +24,9 @@ const HEAT_MAX = 3;
 export class CacheReader {
   /** If not, its reads do not keep a page from eviction. */
   keepsPages = true;
+  /** That of its last iterator. The long values that it gets are those of that time. */
+  visibleAt: bigint | undefined = undefined;
+  private thinMisses: Map<CachePage, ThinMiss> | undefined = undefined;
   private overtakings = 0;
   /** The writes that had started at the last of them. */
   private overtakenAt = 0;
@@ -101,7 +105,22 @@ export class CacheReader {
     this.overtakenAt = this.host.started;
   }
 
+  /** Notes that a page has lacked what a scan, or one get, needs at `ts`. */
+  onTooThin(page: CachePage, ts: bigint, isGet: boolean): void {
+    // The load of a page that stands for many dead keys costs far more than some gets.
+    if (!this.fillsCache || !mayPin(page, ts) || (isGet && page.lacksKeys)) return;
+    this.thinMisses ??= new Map();
+    const miss = this.thinMisses.get(page) ?? { ts, gets: 0 };
+    miss.gets += isGet ? 1 : Number.POSITIVE_INFINITY;
+    if (this.thinMisses.size < REQUESTS_MAX) this.thinMisses.set(page, miss);
+  }
+
   close(): void {
+    this.thinMisses?.forEach((miss, page) => {
+      const request = requestForPin(page, miss);
+      if (request !== undefined) this.requests = [...(this.requests ?? []), request];
+    });
+    this.thinMisses = undefined;
     if (this.requests !== undefined) this.host.loader.request(this.requests);
     this.requests = undefined;
   }

@@ -14,9 +14,10 @@ import { TS_MAX } from "../../format/codec/index.js";
 import type { RecordVisitor } from "../batch_index.js";
 import { CF_PREFIX } from "../cf.js";
 import { beforeVersions, isVersion, splitsVersions } from "../versions.js";
-import { type RangeCacheLimits, thinningSlotsMin } from "./limits.js";
+import { type RangeCacheLimits, scaleAmong, thinningSlotsMin } from "./limits.js";
 import { CachePage, DELETED, NEVER_KNOWN, SLOT_BYTES } from "./page.js";
 import type { Pages } from "./pages.js";
+import { pinsToKeep } from "./pins.js";
 import { onWriteToThin, thinned } from "./thin.js";
 
 /** A page is dropped when this many times the usual size of a page is written without a read. */
@@ -117,7 +118,7 @@ export class PageUpdate implements RecordVisitor {
 
   /** Returns the pages that replace a full one: none, a larger one, a thinner one, or its halves. */
   private successorsOf(page: CachePage, extraBytes: number): CachePage[] {
-    const { pageBytes } = this.limits;
+    const pageBytes = this.limits.pageBytes * scaleAmong(this.limits, page.start, page.end);
     if (page.unreadBytes > UNREAD_PAGES_MAX * pageBytes) return [];
     // A copy omits the tombstones of earlier writes, and raises `since` to their stamps. Those of this write stay, or
     // the whole page would serve no reader until the write has ended.
@@ -144,7 +145,11 @@ export class PageUpdate implements RecordVisitor {
     for (let slot = 0; slot < page.count; slot++) stamps[slot] = page.stamp(slot);
     const recent = stamps.sort()[Math.floor(page.count * (1 - RECENT_SHARE))] as number;
     const state = Math.min(recent, this.stamp - 1);
-    return thinned(page, { ts: TS_MAX, state, dropsDead: false }, thinningSlotsMin(this.limits));
+    return thinned(
+      page,
+      { ts: TS_MAX, state, dropsDead: false, pins: pinsToKeep(page) },
+      thinningSlotsMin(this.limits),
+    );
   }
 
   private isOutside(keyAt: number, keyEnd: number): boolean {

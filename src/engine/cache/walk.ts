@@ -7,7 +7,7 @@ import { compareBytes, compareParts, EMPTY_BYTES, equalBytes, nextKey } from "..
 import { TS_MAX } from "../../format/codec/index.js";
 import { CF_PREFIX } from "../cf.js";
 import type { Ignores } from "../types.js";
-import { splitsVersions, TIMESTAMP_BYTES } from "../versions.js";
+import { isVersion, splitsVersions, TIMESTAMP_BYTES, timestampAt } from "../versions.js";
 import type { Bounds } from "./load.js";
 import { type CachePage, DELETED } from "./page.js";
 import type { CacheReader } from "./reader.js";
@@ -167,10 +167,18 @@ export class Walk {
     this.limit = compareBytes(page.end, upper) <= 0 ? page.count : page.searchBound(upper);
     this.isCut = false;
     if (this.hasAllThatMatters(page)) return true;
+    // The gets of one iterator may have different timestamps, and a pin serves only its own.
+    const ts = this.isForGets && isVersion(bytes, at, end) ? timestampAt(bytes, end) : undefined;
+    if (ts !== undefined && page.pins.includes(ts)) return true;
     // The page still has the newest versions of a key without a gap, which is what gets and commands ask for.
-    if (!page.isCompleteAt(slot, bytes, at, end)) return false;
+    if (!page.isCompleteAt(slot, bytes, at, end)) {
+      if (ts !== undefined && this.fillCache) this.reader.onTooThin(page, ts, true);
+      return false;
+    }
     this.isCut = slot < this.limit;
-    if (this.isCut) this.limit = page.lastVersion(slot, this.limit) + 1;
+    if (!this.isCut) return true;
+    const last = page.lastVersion(slot, this.limit);
+    for (this.limit = slot + 1; this.limit <= last && !page.isBeforeHole(this.limit - 1); ) this.limit++;
     return true;
   }
 
@@ -207,11 +215,17 @@ export class Walk {
   }
 
   /** A read at the largest timestamp wants the newest version of each key, also if that is dead. */
-  private hasAllThatMatters({ horizon, lacksKeys }: CachePage): boolean {
+  private hasAllThatMatters(page: CachePage): boolean {
+    const { horizon, lacksKeys } = page;
     if (horizon === undefined) return true;
     this.hasMetThinPage = true;
     const { visibleAt } = this.bounds;
-    return visibleAt !== undefined && visibleAt >= horizon && !(lacksKeys && visibleAt === TS_MAX);
+    if (visibleAt === undefined) return false;
+    if (visibleAt >= horizon) return !(lacksKeys && visibleAt === TS_MAX);
+    if (this.isForGets) return false;
+    if (page.pins.includes(visibleAt)) return true;
+    if (this.fillCache) this.reader.onTooThin(page, visibleAt, false);
+    return false;
   }
 
   private unknown(edge: Uint8Array): Outcome {

@@ -67,7 +67,7 @@ export async function openLibrocksdbEngine(options: EngineOptions, lock: Directo
     view?.remove();
     lock.release();
   };
-  const engine = new LibrocksdbEngine(new NativeDatabase(api, path, db), options, {
+  const engine = new LibrocksdbEngine(new NativeDatabase(api, path, db, readOnly !== undefined), options, {
     ...lock,
     release,
   });

@@ -76,7 +76,12 @@ export class NativeDatabase {
   /** The linear memory used last. */
   private placed: PlacedMemory | undefined;
 
-  constructor(api: Librocksdb, path: string, db: number) {
+  constructor(
+    api: Librocksdb,
+    path: string,
+    db: number,
+    private readonly isReadOnly = false,
+  ) {
     this.api = api;
     this.path = path;
     this.db = db;
@@ -191,6 +196,8 @@ export class NativeDatabase {
    * them alone cannot tell: it also returns one for a key in a table that is not open.
    */
   isKnownEmpty(readOptions: number, address: number, length: number): boolean {
+    // On a read-only database, KeyMayExist of RocksDB 8.7 to 9.0 claims to have found the value even in that case.
+    if (this.isReadOnly) return false;
     const { api, block, db, lengthAddress } = this;
     const [valueAt, flagAt] = [block.address + VALUE_AT, block.address + FLAG_AT];
     storeU64(block.words, VALUE_AT, 0);

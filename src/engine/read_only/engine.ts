@@ -4,9 +4,10 @@
  * lies over the directory's data, and end with the engine. Not here: refusing the writes of clients.
  */
 import { assert, compareBytes, EMPTY_BYTES, type KeyRange } from "../../base/index.js";
-import { arenaGetByLookup } from "../arena_get.js";
+import { arenaGetByLookup, arenaKey } from "../arena_get.js";
 import type { BatchRecords } from "../batch_records.js";
 import { cfKey, cfOfPrefix, cfUpperBound } from "../cf.js";
+import type { ColdReads } from "../cold/attempt.js";
 import { MemoryIter } from "../memory/iter.js";
 import { MemoryTree, type TreeNode, treeGet, treeIsEmpty } from "../memory/tree.js";
 import { OpenHandles } from "../open_handles.js";
@@ -53,17 +54,24 @@ class OverlayReads implements PointReads {
   }
 
   multiGetArena(request: ArenaGet): ArenaGetResult {
-    return arenaGetByLookup(request, (key) => this.get(cfOf(key), key.subarray(1)));
+    for (let item = 0; item < request.count; item++) {
+      if (treeGet(this.changes, arenaKey(request, item)) === undefined) continue;
+      return arenaGetByLookup(request, (key) => this.get(cfOf(key), key.subarray(1)));
+    }
+    return this.stored.multiGetArena(request);
   }
 }
 
 class OverlaySnapshot extends OverlayReads implements Snapshot {
+  readonly cold: ColdReads | undefined;
+
   constructor(
     private readonly base: Snapshot,
     changes: TreeNode,
     private readonly handles: OpenHandles,
   ) {
     super(base, changes);
+    this.cold = base.cold;
   }
 
   iterate(cf: CfName, options: IterOptions): Iter {
@@ -77,6 +85,10 @@ class OverlaySnapshot extends OverlayReads implements Snapshot {
 
   provenEmpty(cf: CfName, start: Uint8Array, end: Uint8Array): boolean {
     return this.isUnchanged(cf, start, end) && this.base.provenEmpty(cf, start, end);
+  }
+
+  stopFillingCache(): void {
+    this.base.stopFillingCache?.();
   }
 
   close(): void {
@@ -95,6 +107,8 @@ export class OverlayEngine extends QueuedEngine implements Engine {
   readonly description: string;
   readonly path: string;
   readonly tables?: TableFiles;
+  readonly snapshotForGets?: () => Snapshot;
+  readonly snapshotForSamples?: () => Snapshot;
   protected override readonly queue: WriteQueue;
   private readonly changes = new MemoryTree();
   /** `base` counts the snapshots, and refuses its close for them. */
@@ -106,7 +120,9 @@ export class OverlayEngine extends QueuedEngine implements Engine {
   ) {
     super();
     ({ binding: this.binding, description: this.description, path: this.path } = base);
-    const { tables } = base;
+    const { snapshotForGets, snapshotForSamples, tables } = base;
+    if (snapshotForGets) this.snapshotForGets = () => this.over(snapshotForGets.call(base));
+    if (snapshotForSamples) this.snapshotForSamples = () => this.over(snapshotForSamples.call(base));
     if (tables !== undefined) {
       this.tables = {
         list: () => tables.list(),
@@ -137,7 +153,7 @@ export class OverlayEngine extends QueuedEngine implements Engine {
   }
 
   snapshot(): Snapshot {
-    return new OverlaySnapshot(this.base.snapshot(), this.changes.freeze(), this.handles);
+    return this.over(this.base.snapshot());
   }
 
   stats(): EngineStats {
@@ -154,6 +170,10 @@ export class OverlayEngine extends QueuedEngine implements Engine {
   async close(): Promise<void> {
     await this.queue.close();
     await this.base.close();
+  }
+
+  private over(stored: Snapshot): Snapshot {
+    return new OverlaySnapshot(stored, this.changes.freeze(), this.handles);
   }
 
   private newest(): PointReads {

@@ -1,7 +1,7 @@
 /**
  * Tells the scan of a watch which keys of a region it can skip. The *last event* of a key is the commit of its newest
  * change, or the expiry of that value if it is later. A watch gets no row of a key whose last event is not above its
- * checkpoint. So each block of keys has an upper bound of their last events, and lists the few keys above it.
+ * checkpoint. So each block of keys has an upper bound of their last events, and lists the keys above it.
  *
  * A survey (scan.ts) makes a block from a snapshot, and the delegate adds every version that is written later. Removals
  * are not followed: GC and range deletes uncover no older value, so they only leave a bound too high.
@@ -16,8 +16,13 @@ import type { KeyChange } from "./records.js";
 export const BLOCK_KEYS = 1024;
 /** A block that writes may have grown beyond this is dropped, and the next watch surveys its keys again. */
 export const BLOCK_KEYS_MAX = 4 * BLOCK_KEYS;
-/** With more, the earliest leaves the list and raises the bound. */
-const LISTED_MAX = 32;
+/**
+ * A block lists at least so many keys before the earliest leave the list and raise the bound. A scan reads so many
+ * single keys at about the cost of the whole block, so nothing jumps where the list ends.
+ */
+const LISTED_KEYS = BLOCK_KEYS / 8;
+/** The list grows by this share before it is cut back, so that several writes share the sort. */
+const LISTED_SLACK = 1 / 4;
 /** With more, the summary starts empty again. */
 const BLOCKS_MAX = 8192;
 /** What they take in memory besides their keys, bytes. */
@@ -50,6 +55,7 @@ class Block implements TextSpan {
     readonly start: string,
     readonly end: string,
     readonly sinceTs: bigint,
+    private readonly listedKeys: number,
   ) {
     this.boundTs = sinceTs;
     this.sizeBytes = BLOCK_OVERHEAD_BYTES + start.length + end.length;
@@ -65,12 +71,12 @@ class Block implements TextSpan {
     if (ts > this.listedTs) this.listedTs = ts;
     this.listed.set(key, ts);
     if (known === undefined) this.sizeBytes += LISTED_OVERHEAD_BYTES + key.length;
-    if (this.listed.size > LISTED_MAX) this.unlistEarliest();
+    if (this.listed.size > this.listedKeys * (1 + LISTED_SLACK)) this.unlistEarliest();
   }
 
   private unlistEarliest(): void {
-    this.boundTs = this.listedTs;
-    for (const ts of this.listed.values()) if (ts < this.boundTs) this.boundTs = ts;
+    const ascending = BigUint64Array.from(this.listed.values()).sort();
+    this.boundTs = ascending.at(-1 - this.listedKeys) as bigint;
     this.listed.forEach((ts, key) => {
       if (ts > this.boundTs) return;
       this.listed.delete(key);
@@ -87,7 +93,10 @@ export class KeySummary {
   private draft: { readonly span: TextSpan; readonly writes: KeyChange[] } | undefined;
   private _sizeBytes = 0;
 
-  constructor(private readonly quota: FeedQuota) {}
+  constructor(
+    private readonly quota: FeedQuota,
+    private readonly listedKeys = LISTED_KEYS,
+  ) {}
 
   get sizeBytes(): number {
     return this._sizeBytes;
@@ -139,7 +148,7 @@ export class KeySummary {
     const { blocks, draft } = this;
     if (draft === undefined) return;
     this.dropDraft();
-    const block = new Block(draft.span.start, end, sinceTs);
+    const block = new Block(draft.span.start, end, sinceTs, this.listedKeys);
     for (const change of changes) block.add(change);
     for (const change of draft.writes) if (change.key < end) block.add(change);
     if (blocks.length >= BLOCKS_MAX) this.clear();

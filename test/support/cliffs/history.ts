@@ -7,6 +7,7 @@ import {
   encodeWrite,
   keyAppendTs,
   keyFromRaw,
+  LAST_CHANGE_UNKNOWN,
   newWrite,
   rawValueSuffix,
   SHORT_VALUE_MAX_BYTES,
@@ -16,6 +17,7 @@ import {
 export const PASTS = ["overwritten", "deleted", "expired", "range deleted", "rolled back", "raw overwritten"] as const;
 const HISTORY_BYTES_MAX = 24 * MIB;
 const ENTRIES_MAX = 20_000;
+const TTL = 1n << 40n;
 
 export function drawShape(prng: Prng, past: (typeof PASTS)[number]) {
   const valueBytes = prng.pick([10, 10, 100, 300, 800, 5000, 64_000, 1_000_000]);
@@ -31,7 +33,22 @@ export function drawShape(prng: Prng, past: (typeof PASTS)[number]) {
   };
 }
 
-type Shape = ReturnType<typeof drawShape>;
+export interface Shape extends ReturnType<typeof drawShape> {
+  /** All keys are padded to this length. */
+  readonly keyBytes?: number;
+  /** The Lock records above the value of each of the first `lockedRows` rows. */
+  readonly locks?: number;
+  readonly lockedRows?: number;
+  /** The updates of each row since a snapshot was opened. */
+  readonly laterUpdates?: number;
+  /** Whether the rows have a TTL, which has not passed. */
+  readonly hasTtl?: boolean;
+  /** Whether raw keys are those of API V1, which have no versions. */
+  readonly isV1?: boolean;
+}
+
+/** What a read at one timestamp sees. */
+export type View = Pick<History, "now" | "rows">;
 
 export class History {
   /** Above all commits and expiries. */
@@ -40,21 +57,23 @@ export class History {
   readonly prefix: string;
   /** The byte with which each row's value is filled, in the order of the keys. */
   readonly rows = new Map<string, number>();
+  /** With `laterUpdates`. */
+  snapshot: View | undefined;
   private batch: WriteBatch;
 
   constructor(
     public engine: Engine,
-    private readonly shape: Shape,
+    readonly shape: Shape,
     private readonly prng: Prng,
   ) {
     this.isRaw = shape.past === "raw overwritten";
-    this.prefix = this.isRaw ? "r\0\0\0row/" : "row/";
+    this.prefix = this.isRaw && !shape.isV1 ? "r\0\0\0row/" : "row/";
     this.batch = engine.newWriteBatch();
     for (let row = 0; row < shape.rows; row++) this.rows.set(`${this.prefix}${1000 + row}`, 0);
   }
 
   async store(): Promise<void> {
-    const { depth, order, past } = this.shape;
+    const { depth, laterUpdates, lockedRows, locks = 0, order, past } = this.shape;
     const keys = [...this.rows.keys()];
     if (order === "descending") keys.reverse();
     if (order === "random") this.prng.shuffle(keys);
@@ -71,22 +90,36 @@ export class History {
     }
     await this.update(keys);
     if (past === "rolled back") for (const key of keys) this.add(key, "rollback");
+    for (const key of locks > 0 ? keys.slice(0, lockedRows) : []) {
+      const ts = this.now + 1n;
+      this.add(key, "put");
+      for (let versions = 1n; versions <= locks; versions++) this.add(key, "lock", 0n, { ts, versions });
+    }
     await this.flush();
+    if (laterUpdates === undefined) return;
+    this.snapshot = { now: this.now, rows: new Map(this.rows) };
+    for (let round = 0; round < laterUpdates; round++) await this.update(keys);
+  }
+
+  keyOf(name: string): string {
+    return name.padEnd(this.shape.keyBytes ?? 0);
   }
 
   update(keys: readonly string[]): Promise<void> {
-    for (const key of keys) this.add(key, "put");
+    for (const key of keys) this.add(key, "put", this.shape.hasTtl ? this.now + TTL : 0n);
     return this.flush();
   }
 
-  private add(name: string, type: keyof typeof WRITE_TYPE, expiresTs = 0n): void {
+  private add(name: string, type: keyof typeof WRITE_TYPE, expiresTs = 0n, lastChange = LAST_CHANGE_UNKNOWN): void {
     const { batch, now: startTs } = this;
     this.now += 4n;
-    const at = (ts: bigint) => dataKey(keyAppendTs(keyFromRaw(utf8(name)), ts));
+    const key = utf8(this.keyOf(name));
+    const at = (ts: bigint) => dataKey(keyAppendTs(keyFromRaw(key), ts));
     const value = type === "put" ? new Uint8Array(this.shape.valueBytes).fill(this.prng.below(256)) : undefined;
     if (value && this.rows.has(name)) this.rows.set(name, value[0] as number);
     if (value && this.isRaw) {
-      batch.put("default", at(startTs), concatBytes(value, rawValueSuffix(API_VERSION.V2, undefined, false)));
+      if (this.shape.isV1) batch.put("default", dataKey(key), value);
+      else batch.put("default", at(startTs), concatBytes(value, rawValueSuffix(API_VERSION.V2, undefined, false)));
       return;
     }
     const isLong = value !== undefined && value.length > SHORT_VALUE_MAX_BYTES;
@@ -95,6 +128,7 @@ export class History {
       type: WRITE_TYPE[type],
       startTs,
       expiresTs,
+      lastChange,
       shortValue: isLong ? undefined : value,
     });
     batch.put("write", at(type === "rollback" ? startTs : startTs + 1n), encodeWrite(write));

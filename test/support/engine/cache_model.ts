@@ -22,7 +22,7 @@ import {
 import { TS_MAX } from "../../../src/format/codec/index.js";
 import { CachedEngine } from "./cached_engine.js";
 import { readNewest } from "./jobs.js";
-import { VersionShape, VisibleScan } from "./version_shape.js";
+import { getVisible, VersionShape, VisibleScan } from "./version_shape.js";
 
 const STEPS = 1500;
 /** Addresses in the memory of the calls that fill tables. */
@@ -115,6 +115,7 @@ class ModelRun {
       const draw = prng.below(100);
       if (draw < this.writePercent) this.write();
       else if (draw < 3.5 * this.writePercent) await this.resumeWrite(step >= this.failsAt);
+      else if (this.versions && prng.ratio(1, 40)) this.askForPin(prng.pick(this.versions.open));
       else if (prng.ratio(1, 8) || this.readers.length === 0) this.openReader();
       else if (prng.ratio(1, 10)) this.readPoints([engine, engine.inner]);
       else this.read(prng.ratio(2, 3) ? (this.readers.at(-1) as Reader) : prng.pick(this.readers));
@@ -157,6 +158,18 @@ class ModelRun {
     this.readers.push({ snapshots, iterators: [] });
   }
 
+  /** Enough readers come with one timestamp for a page to be loaded with it as a pin. */
+  private askForPin(visibleAt: bigint): void {
+    const [cf, lower] = [this.cf(), this.prng.ratio(1, 2) ? EMPTY_BYTES : this.key()];
+    for (let left = 5; left > 0; left--) {
+      const snapshot = this.engine.snapshot();
+      const iter = snapshot.iterate(cf, { lower, upper: EMPTY_BYTES, visibleAt });
+      iter.seekToFirst();
+      iter.close();
+      snapshot.close();
+    }
+  }
+
   private closeReader(): void {
     const [reader] = this.readers.splice(this.prng.below(this.readers.length), 1) as [Reader];
     reader.scan?.finish();
@@ -169,6 +182,11 @@ class ModelRun {
     const { prng, versions } = this;
     if (versions !== undefined && prng.ratio(2, 3)) {
       this.scanVisible(reader, versions);
+      return;
+    }
+    if (versions !== undefined && prng.ratio(1, 4)) {
+      const [cf, targets] = [this.cf(), Array.from({ length: prng.range(1, 6) }, () => versions.key())];
+      this.compare("a group of gets", snapshots, (snapshot) => getVisible(snapshot, cf, targets));
       return;
     }
     if (prng.ratio(1, 4)) {

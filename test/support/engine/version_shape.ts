@@ -1,11 +1,12 @@
 /** For cache_model.ts: keys with many versions, and scans that say at which timestamp they read. */
 import { ok } from "node:assert";
-import { type Prng, toHex } from "../../../src/base/index.js";
+import { EMPTY_BYTES, type Prng, toHex } from "../../../src/base/index.js";
 import type { CfName, Iter, IterOptions, Snapshot, WriteBatch } from "../../../src/engine/index.js";
 import {
   dataKey,
   encodeWrite,
   hasExpired,
+  isVersionOf,
   keyAppendTs,
   keyFromRaw,
   keyTs,
@@ -17,16 +18,22 @@ import {
 
 export class VersionShape {
   private now = 30;
-  private readonly keys: number;
   private readonly deadPercent: number;
   private readonly latePercent: number;
+  private readonly deadTypes: readonly (keyof typeof WRITE_TYPE)[];
+  /** The timestamps of open snapshots, to which readers keep coming back. */
+  readonly open: readonly bigint[];
   /** What has been put, and whether it is a value that never expires. */
   private readonly written = new Map<string, boolean>();
 
-  constructor(private readonly prng: Prng) {
-    this.keys = prng.pick([3, 10, 40]);
+  constructor(
+    private readonly prng: Prng,
+    private readonly keys = prng.pick([3, 10, 40]),
+  ) {
     this.deadPercent = prng.pick([10, 50, 85]);
     this.latePercent = prng.pick([0, 5, 30]);
+    this.deadTypes = prng.ratio(1, 3) ? ["lock", "rollback"] : ["put", "delete", "delete", "lock", "rollback"];
+    this.open = Array.from({ length: prng.pick([1, 1, 2, 4]) }, () => BigInt(prng.range(10, 40)));
   }
 
   userKey(): Uint8Array {
@@ -35,7 +42,8 @@ export class VersionShape {
   }
 
   timestamp(): bigint {
-    const { now, prng } = this;
+    const { now, open, prng } = this;
+    if (prng.ratio(1, 2)) return prng.pick(open);
     return BigInt(prng.ratio(1, 3) ? prng.below(now) : now - prng.below(3));
   }
 
@@ -48,7 +56,7 @@ export class VersionShape {
     if (!isOld && prng.ratio(1, 4)) this.now++;
     const ts = BigInt(isOld ? prng.below(this.now) : this.now);
     const isLasting = !prng.ratio(this.deadPercent, 100);
-    const type = WRITE_TYPE[isLasting ? "put" : prng.pick(["put", "delete", "delete", "lock", "rollback"] as const)];
+    const type = WRITE_TYPE[isLasting ? "put" : prng.pick(this.deadTypes)];
     const expiresTs = !isLasting && type === WRITE_TYPE.put ? ts + BigInt(prng.range(1, 20)) : 0n;
     const shortValue = new Uint8Array(prng.ratio(1, 60) ? 200 : 1).fill(prng.below(256));
     const key = keyAppendTs(this.userKey(), ts);
@@ -120,4 +128,21 @@ export class VisibleScan {
     }
     return [...rows].join();
   }
+}
+
+/** Seeks keys at several timestamps with one iterator, as a group of gets does. Returns the value that each sees. */
+export function getVisible(snapshot: Snapshot, cf: CfName, targets: readonly Uint8Array[]): (string | undefined)[] {
+  const visibleAt = targets.map(keyTs).reduce((a, b) => (a < b ? a : b));
+  const iter = snapshot.iterate(cf, { lower: EMPTY_BYTES, upper: EMPTY_BYTES, visibleAt, isForGets: true });
+  const found = targets.map((target) => {
+    for (let on = iter.seek(target); on && isVersionOf(iter.key(), target.subarray(0, -8)); on = iter.next()) {
+      const write = parseWrite(iter.value());
+      if (cf === "default") return toHex(iter.key());
+      if (write.type === WRITE_TYPE.delete) break;
+      if (write.type === WRITE_TYPE.put) return hasExpired(write, keyTs(target)) ? undefined : toHex(iter.key());
+    }
+    return undefined;
+  });
+  iter.close();
+  return found;
 }

@@ -27,11 +27,7 @@ function bug(what: string, file: string, find: string, replace: string): Bug {
 const BUGS: readonly Bug[] = [
   bug("a write counts as ended at its start", "update", "length, this.stamp)", "length, this.stamp - 1)"),
   bug("a load ignores later writes", "range_cache", "this.update(write, state + 1 + i, page)", "{}"),
-  bug("a thin page serves older timestamps", "walk", "visibleAt >= horizon", "true"),
-  bug("a thin page says that a key is new", "page", "!this.lacksKeys &&", ""),
   bug("a deletion goes without its older versions", "thin", "dropsDead && isWhole", "dropsDead"),
-  bug("a late commit is lost", "thin", 'isHidden ? "ignore" : "drop"', '"ignore"'),
-  bug("a delete uncovers no version", "thin", "goesOnHiding ||", "true ||"),
   bug("a page serves snapshots before it", "reader", "page.since > this.state", "false"),
   bug("a copy forgets when keys were deleted", "page", "Math.max(since, this.stamp(slot))", "since"),
   bug("a range delete shows early", "update", "(start, end, stamp, 0, 0)", "(start, end, stamp - 1, 0, 0)"),
@@ -45,19 +41,35 @@ const BUGS: readonly Bug[] = [
   ),
 ];
 
+/** These are left to thin_model.ts. */
+const THIN_BUGS: readonly Bug[] = [
+  bug("a thin page serves older timestamps", "walk", "visibleAt >= horizon", "true"),
+  bug("a thin page says that a key is new", "page", "!this.lacksKeys &&", ""),
+  bug("a late commit is lost", "thin", 'isHidden ? "ignore" : "drop"', '"ignore"'),
+  bug("a delete uncovers no version", "thin", "goesOnHiding ||", "true ||"),
+  bug("a hole counts as complete", "page", "isAmongVersions && this.isBeforeHole(slot - 1)", "false"),
+  bug("a walk steps over a hole", "walk", "!page.isBeforeHole(this.limit - 1)", "true"),
+  bug("thinning forgets the versions of a pin", "thin", "hiderAt(page, hider, limit, pin)", "hider"),
+  bug("a pin outlives the keys that died after it", "thin", "pin >= deadBy", "true"),
+  bug("a write takes the version of a pin", "thin", "page.pins.length > 0", "false"),
+  bug("a pin serves the other gets of a group", "walk", "page.pins.includes(ts)", "page.pins.length > 0"),
+];
+
 /** Returns the first difference that the model finds with the bug, or undefined. */
 async function search(planted: Bug): Promise<string | undefined> {
   register("../../sim/bugs/hooks.js", import.meta.url, { data: planted });
   const { runCacheModel } = await import("../../support/engine/cache_model.js");
+  const { runThinModel } = await import("../../support/engine/thin_model.js");
+  const run = THIN_BUGS.some(({ name }) => name === planted.name) ? runThinModel : runCacheModel;
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const error = await runCacheModel(seed).then(() => undefined, String);
+    const error = await run(seed).then(() => undefined, String);
     if (error !== undefined) return error;
   }
   return undefined;
 }
 
 if (isMainThread) {
-  for (const planted of BUGS) {
+  for (const planted of [...BUGS, ...THIN_BUGS]) {
     test(`the model notices that ${planted.what}`, async () => {
       const worker = new Worker(new URL(import.meta.url), { workerData: planted });
       const [found] = await once(worker, "message");

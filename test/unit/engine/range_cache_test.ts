@@ -30,6 +30,7 @@ import { Arena } from "../../conformance/engine_cases_arena.js";
 import { runCacheModel } from "../../support/engine/cache_model.js";
 import { CachedEngine, coldEngine } from "../../support/engine/cached_engine.js";
 import { EngineFaults, FaultEngine } from "../../support/engine/fault.js";
+import { runThinModel } from "../../support/engine/thin_model.js";
 import { VisibleScan } from "../../support/engine/version_shape.js";
 import { IS_REPLAY, seedsFrom } from "../../support/seeds.js";
 
@@ -70,6 +71,10 @@ test("every read equals the engine's, whatever the writes, snapshots and sizes",
     for (const key of ["hits", "misses", "loads", "evictions"] as const) sums[key] += stats[key];
   }
   if (!IS_REPLAY) assert.ok(Math.min(...Object.values(sums)) > 1000, JSON.stringify(sums));
+});
+
+test("every read of thin pages equals the engine's, at pins and beside holes", async () => {
+  for (const seed of seedsFrom(1, 30)) await runThinModel(seed);
 });
 
 test("a range that was read answers scans, absent keys and later writes by itself", async () => {

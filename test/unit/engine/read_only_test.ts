@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES, Prng } from "../../../src/base/index.js";
 import { type Engine, type Iter, openMemoryEngine } from "../../../src/engine/index.js";
 import { OverlayEngine } from "../../../src/engine/read_only/engine.js";
+import { Arena } from "../../conformance/engine_cases_arena.js";
 
 const ALL = { lower: EMPTY_BYTES, upper: EMPTY_BYTES };
 const fatal = (error: Error): never => {
@@ -38,6 +39,15 @@ function observe(engine: Engine, seed: bigint): unknown[] {
     (it) => it.prev(),
     (it) => it.take(3, 100, prng.below(2) === 0),
     () => [engine.get("lock", keyOf(prng)), snapshot.multiGet("lock", [keyOf(prng), keyOf(prng)])],
+    () => {
+      const arena = new Arena([0, 1].map(() => ["lock", String.fromCharCode(...keyOf(prng))]));
+      const request = arena.request(0, 100);
+      const { outUsedEnd } = snapshot.multiGetArena(request);
+      return [
+        arena.memory.slice(request.valueTable, request.valueTable + 16),
+        arena.memory.slice(request.out, outUsedEnd),
+      ];
+    },
   ];
   const seen = Array.from({ length: 60 }, () => [
     moves[prng.below(moves.length)]?.(iter),

@@ -4,20 +4,24 @@ import { entriesOf, type KeyRules } from "./rules.js";
 import { type Claim, cut, type DeadSpan, isEmpty, join } from "./span.js";
 
 export interface SpanLimits {
-  /** Spans of one column family. When there are more, the lighter half is forgotten. */
+  /** Spans of one column family, where long bounds count as several. With more, the lighter half is forgotten. */
   readonly spansMax: number;
   /** The dead entries, or the microseconds, for which a seek is worth while. */
   readonly weightMin: number;
 }
 
-/** No span has a longer bound, so that their number bounds their memory. */
-const KEY_BYTES_MAX = 1024;
+/** A span takes one place for so many bytes of its longest bound, so that the places bound the memory of all. */
+const PLACE_BYTES = 1024;
 
-const hasShortBounds = ({ start, end }: KeyRange): boolean =>
-  start.length <= KEY_BYTES_MAX && end.length <= KEY_BYTES_MAX;
+function placesOf(span: DeadSpan): number {
+  let bytes = Math.max(1, span.start.length, span.end.length);
+  for (const { start, end } of span.earlier) bytes = Math.max(bytes, start.length, end.length);
+  return Math.ceil(bytes / PLACE_BYTES);
+}
 
 export class SpanList {
   private spans: DeadSpan[] = [];
+  private places = 0;
 
   constructor(
     readonly rules: KeyRules,
@@ -51,7 +55,7 @@ export class SpanList {
 
   /** Returns whether the claim was taken. */
   add(found: Claim): boolean {
-    if (isEmpty(found) || !hasShortBounds(found)) return false;
+    if (isEmpty(found)) return false;
     assert(this.first(found, false) === undefined, "a survey reads between the spans");
     const neighbours = this.touching(found);
     const joined = join(found, neighbours);
@@ -67,14 +71,22 @@ export class SpanList {
     if (span === undefined) return;
     if (compareParts(span.start, 0, span.start.length, bytes, at, end, 0) > 0) return;
     const hole = entriesOf(this.rules, bytes.subarray(at, end));
-    this.replace(index, 1, cut(span, hole, this.limits.weightMin).filter(hasShortBounds));
+    this.replace(index, 1, cut(span, hole, this.limits.weightMin));
   }
 
   private replace(index: number, count: number, fresh: readonly DeadSpan[]): void {
     const { spans } = this;
-    spans.splice(index, count, ...fresh);
-    if (spans.length <= this.limits.spansMax) return;
-    const heavy = new Set(spans.toSorted((a, b) => a.weight - b.weight).slice(spans.length >> 1));
+    const { spansMax } = this.limits;
+    for (const span of spans.splice(index, count, ...fresh)) this.places -= placesOf(span);
+    for (const span of fresh) this.places += placesOf(span);
+    if (this.places <= spansMax) return;
+    const heavy = new Set<DeadSpan>();
+    this.places = 0;
+    for (const span of spans.toSorted((a, b) => b.weight - a.weight)) {
+      if (this.places + placesOf(span) > Math.ceil(spansMax / 2)) continue;
+      this.places += placesOf(span);
+      heavy.add(span);
+    }
     this.spans = spans.filter((span) => heavy.has(span));
   }
 

@@ -29,7 +29,7 @@ const WATCH = fc.record({
 test("a plan has each key with a later event exactly once", () => {
   const property = fc.property(fc.array(WATCH, { maxLength: 20, size: "max" }), (watches) => {
     const quota = new FeedQuota(0);
-    const summary = new KeySummary(quota);
+    const summary = new KeySummary(quota, 16);
     const model = new Map<string, KeyChange>();
     let nowTs = 100n;
     const write = ([at, ttl]: [number, number]): void => {

@@ -4,6 +4,8 @@ import * as assert from "uvu/assert";
 import { MIB } from "../../../../../src/base/index.js";
 import { type Engine, openMemoryEngine, rangeCacheLimits } from "../../../../../src/engine/index.js";
 import { DEAD_SPAN_DEFAULTS } from "../../../../../src/store/storage/dead/dead_spans.js";
+import { TXN_RULES } from "../../../../../src/store/storage/dead/rules.js";
+import { SpanList } from "../../../../../src/store/storage/dead/span_list.js";
 import { DeadRig, type Version } from "../../../../support/dead/rig.js";
 import { CachedEngine } from "../../../../support/engine/cached_engine.js";
 
@@ -86,6 +88,19 @@ test("the gaps between the live keys of a thin page get no spans", async () => {
   for (let i = 0; i < 16; i++) assert.is((await scan(30)).rows.length, KEYS / 100 + LIVE);
   await rig.spans.stop();
   assert.is(Reflect.get(rig.spans, "table").count, 0);
+});
+
+test("spans with long bounds are taken, and fewer of them are kept", () => {
+  const mostKept = [10, 4096, 100_000].map((keyBytes) => {
+    const list = new SpanList(TXN_RULES, { spansMax: 16, weightMin: 1 });
+    const counts = Array.from({ length: 40 }, (_, n) => {
+      const [start, end] = [new Uint8Array(keyBytes).fill(2 * n), new Uint8Array(keyBytes).fill(2 * n + 1)];
+      list.add({ start, end, findings: n, time: 0n, weight: n, joins: 0 });
+      return list.count;
+    });
+    return Math.max(...counts);
+  });
+  assert.equal(mostKept, [16, 4, 0]);
 });
 
 test.run();
