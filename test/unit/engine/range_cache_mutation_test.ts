@@ -2,6 +2,7 @@
  * The model of the range cache finds planted bugs: one for each step of the argument in
  * src/engine/cache/README.md. Each runs in a thread of its own, without the file's asserts.
  * @alone
+ * @full
  */
 
 import { once } from "node:events";
