@@ -54,8 +54,8 @@ export interface IterOptions {
    */
   readonly visibleAt?: bigint | undefined;
   /**
-   * The caller seeks single keys of the write CF, each at `visibleAt` or later, and reads their long values. The steps
-   * after a seek serve the timestamp of that seek. A fetch leaves no version out, and brings the value along.
+   * The caller seeks single keys of the write CF, each at `visibleAt` or later, and reads their long values. No newer
+   * version is left out, and a fetch brings the value along.
    */
   readonly isForGets?: boolean | undefined;
 }

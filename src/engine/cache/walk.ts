@@ -7,7 +7,7 @@ import { compareBytes, compareParts, EMPTY_BYTES, equalBytes, nextKey } from "..
 import { TS_MAX } from "../../format/codec/index.js";
 import { CF_PREFIX } from "../cf.js";
 import type { Ignores } from "../types.js";
-import { isVersion, splitsVersions, TIMESTAMP_BYTES, timestampAt } from "../versions.js";
+import { splitsVersions, TIMESTAMP_BYTES } from "../versions.js";
 import type { Bounds } from "./load.js";
 import { type CachePage, DELETED } from "./page.js";
 import type { CacheReader } from "./reader.js";
@@ -167,14 +167,8 @@ export class Walk {
     this.limit = compareBytes(page.end, upper) <= 0 ? page.count : page.searchBound(upper);
     this.isCut = false;
     if (this.hasAllThatMatters(page)) return true;
-    // The gets of one iterator may have different timestamps, and a pin serves only its own.
-    const ts = this.isForGets && isVersion(bytes, at, end) ? timestampAt(bytes, end) : undefined;
-    if (ts !== undefined && page.pins.includes(ts)) return true;
     // The page still has the newest versions of a key without a gap, which is what gets and commands ask for.
-    if (!page.isCompleteAt(slot, bytes, at, end)) {
-      if (ts !== undefined && this.fillCache) this.reader.onTooThin(page, ts, true);
-      return false;
-    }
+    if (!page.isCompleteAt(slot, bytes, at, end)) return false;
     this.isCut = slot < this.limit;
     if (!this.isCut) return true;
     const last = page.lastVersion(slot, this.limit);
@@ -222,6 +216,7 @@ export class Walk {
     const { visibleAt } = this.bounds;
     if (visibleAt === undefined) return false;
     if (visibleAt >= horizon) return !(lacksKeys && visibleAt === TS_MAX);
+    // The gets of one iterator may have different timestamps, and a pin serves only its own.
     if (this.isForGets) return false;
     if (page.pins.includes(visibleAt)) return true;
     if (this.fillCache) this.reader.onTooThin(page, visibleAt, false);
