@@ -14,7 +14,7 @@ export const SHARED_FIELDS = {
   "engine.binding": oneOf(
     ENGINE_BINDINGS,
     "auto",
-    "librocksdb = the system's library; rocksdb = the npm binding; memory = nothing is written to disk; " +
+    "librocksdb = the system's library; rocksdb = the bundled engine; memory = nothing is written to disk; " +
       "auto = librocksdb if it loads, else rocksdb.",
   ),
   "engine.library": filePath("Path of librocksdb; empty = search for it."),
