@@ -243,13 +243,13 @@ export interface ScanCall {
   readonly givesArrays: boolean;
 }
 
-/** The arguments of a scan: one object with range and options, or one for each. */
+/** The arguments of a scan: one object with both the range and the options, or a separate object for each. */
 export type ScanArguments<B extends KeyLike = KeyLike> = [
   range?: OrNull<ScanOptions<B>>,
   options?: OrNull<ScanOptions<B>>,
 ];
 
-/** The arguments of a scan that leaves the values out. */
+/** The arguments of a scan that omits the values. */
 export type KeyScanArguments<B extends KeyLike = KeyLike> =
   | [range: OrNull<ScanOptions<B>> & { readonly keyOnly: true }, options?: OrNull<ScanOptions<B>>]
   | [range: OrNull<ScanOptions<B>>, options: OrNull<ScanOptions<B>> & { readonly keyOnly: true }];

@@ -67,7 +67,10 @@ export interface Shared {
   readonly close: () => Promise<void>;
 }
 
-/** What open() and connect() return. Keys and values are bytes; `text`, `json` and `values` are other views. */
+/**
+ * The client that open() and connect() return. Keys and values are bytes; `text`, `json` and `values` are other views
+ * of the same client.
+ */
 export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   readonly #shared: Shared;
   readonly #coding: Coding<F>;
@@ -82,39 +85,39 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     this.#coding = coding;
   }
 
-  /** The same client, with keys and values as text. */
+  /** The same client, with keys and values as strings. */
   get text(): Client<TextForm> {
     this.#text ??= new Client(this.#shared, TEXT);
     return this.#text;
   }
 
-  /** The same client, with keys as text and values as JSON. */
+  /** The same client, with keys as strings and values as JSON. */
   get json(): Client<JsonForm> {
     this.#json ??= new Client(this.#shared, JSON_TEXT);
     return this.#json;
   }
 
-  /** The same client, with keys as text and values that keep Date, bytes, bigint, Map and Set. */
+  /** The same client, with keys as strings and values that preserve Date, bytes, bigint, Map and Set. */
   get values(): Client<ValuesForm> {
     this.#values ??= new Client(this.#shared, VALUES);
     return this.#values;
   }
 
-  /** How the stores keep keys. */
+  /** The format in which the stores keep keys. */
   get apiVersion(): ApiVersionName {
     return this.#shared.apiVersion;
   }
 
-  /** PD, with calls that are repeated while it is unavailable; close() closes it too. */
+  /** The client for PD. Its calls are retried while PD is unavailable. close() also closes this PD client. */
   get pd(): PdClient {
     return this.#shared.pd;
   }
 
   /**
-   * Runs `work` in a transaction and commits it; returns what `work` returned. After a conflict or
-   * deadlock runs it again, at most `retry` times: `work` must have no other effects that cannot be
-   * repeated. If `work` throws, rolls the transaction back and throws the same. A commit whose
-   * outcome is unknown is never repeated: throws CommitUndetermined.
+   * Runs `work` in a transaction, commits the transaction, and returns the result of `work`. After a conflict or
+   * deadlock, `work` is retried, at most `retry` times, so it must have no side effects that cannot be repeated. If
+   * `work` throws, the transaction is rolled back and the error is rethrown. A commit whose outcome is unknown is never
+   * retried; the call throws CommitUndetermined instead.
    */
   async transaction<T>(work: (txn: Transaction<F>) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
     return this.#transactions().run(this.#coding, work, options);
@@ -126,39 +129,41 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   }
 
   /**
-   * Returns what transactions have committed up to a timestamp or Date, by default until now.
-   * Throws GcTooEarly if GC has passed `ts`, or if it is before a restore into the store.
-   * It waits for a `ts` of the next minute, and refuses a later one.
+   * Returns a snapshot of what transactions have committed up to a timestamp or Date, by default up to the current
+   * time. Throws GcTooEarly if GC has passed `ts`, or if `ts` is earlier than a restore into the store. If `ts` is up
+   * to a minute in the future, the call waits for that time; a later `ts` is rejected.
    */
   async snapshot(ts?: bigint | Date, options: OperationOptions = {}): Promise<Snapshot<F>> {
     return this.#transactions().snapshot(this.#coding, ts, options);
   }
 
   /**
-   * Reports each change of a key, or of the keys with a prefix or in a range: once, in the order of the
-   * commits, and those of one transaction next to each other. An expiry is a "delete". The watch begins
-   * with this call, so it reports every write that this client begins afterwards; for other clients,
-   * await its `ready`. `signal`, `break` and close() end the loop over it without an error. Keys come
-   * as in scan(). After connect(), it watches raw pairs, which needs API V2.
+   * Reports each change to a key, or to the keys with a prefix or in a range. Each change is reported once, in commit
+   * order, and the changes of one transaction are reported consecutively. An expiry is reported as a "delete". The
+   * watch begins with this call, so it reports every write that this client begins afterwards. For writes by other
+   * clients, await the watch's `ready` first. `signal`, `break` and close() end the loop over the watch without an
+   * error. Keys are returned as in scan(). With a client from connect(), the call watches raw pairs, which requires API
+   * V2.
    */
   watch<V extends Named<F> = F["value"], K = F["key"]>(
     ...given: WatchArguments<BytesLike>
   ): Watch<NoInfer<K>, NoInfer<V>>;
-  /** The same for a key or range that is given by arrays. Its keys come as arrays. */
+  /** Watches a key or range that is given as arrays. Keys are returned as arrays. */
   watch<V extends Named<F> = F["value"], K = KeyPart[]>(...given: WatchArguments): Watch<NoInfer<K>, NoInfer<V>>;
   watch(...given: WatchArguments): Watch<unknown, unknown> {
     return beginWatch(this.#shared.watches, this.#coding, given);
   }
 
-  /** Returns the queue that keeps its jobs under the prefix `name`, with values in the form of this view. */
+  /** Returns the queue that stores its jobs under the prefix `name`. Job values have the form of this view. */
   queue<V extends Named<F> = F["value"]>(name: KeyLike): Queue<V> {
     this.#shared.admitTransactions();
     return new Queue(this.#shared.queues, name, this.#coding);
   }
 
   /**
-   * Waits until this caller alone holds the lock of that name; waiters stand in line. The lock renews itself
-   * until release() or close(). Give it to transactions as `{ lock }`. Throws Timeout, Aborted or Closed.
+   * Waits until the caller holds the named lock exclusively. Waiting callers are queued. The lock is renewed
+   * automatically until release() or close() is called. Pass it to transactions as `{ lock }`. Throws Timeout, Aborted
+   * or Closed.
    */
   async lock(name: KeyLike, options: AcquireOptions = {}): Promise<Lock> {
     this.#transactions().checkWritable();
@@ -166,9 +171,9 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   }
 
   /**
-   * Writes the backup of `rutile ctl backup` into a new or empty directory, or to "s3://…", while the
-   * program goes on. It holds all keys as of one timestamp. The same call finishes a backup that was
-   * interrupted, as by close().
+   * Writes the same backup as `rutile ctl backup` to a new or empty directory, or to "s3://…", while the program
+   * continues to run. The backup contains all keys as of one timestamp. If a backup was interrupted, for example by
+   * close(), repeat the call to finish it.
    */
   async backup(target: string | URL, options: BackupOptions = {}): Promise<BackupResult> {
     const { backups } = this.#shared;
@@ -176,17 +181,23 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     throw invalidArgument("backup: connect() makes none; use open(), or rutile ctl backup");
   }
 
-  /** Returns the newest point in time of the continuous backup, and its fault if it has one. For health checks. */
+  /**
+   * Returns the latest point in time that the continuous backup covers, and the backup's fault, if any. Intended for
+   * health checks.
+   */
   backupStatus(): Promise<BackupStatus> {
     return backupStatusOf(this.#shared.pd);
   }
 
-  /** Returns a timestamp above all earlier ones. */
+  /** Returns a timestamp that is greater than all earlier timestamps. */
   async timestamp(options: OperationOptions = {}): Promise<bigint> {
     return this.#shared.transactions.timestamp(options);
   }
 
-  /** Lets the process end without close(), whenever no call, watch or worker is open. Returns this client. */
+  /**
+   * Allows the process to exit without close() whenever no call is in progress and no watch or worker is open. Returns
+   * this client.
+   */
   unref(): this {
     this.#shared.hold(false);
     return this;
@@ -199,9 +210,9 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   }
 
   /**
-   * Closes the client and all its views: ends its watches, and waits for the commits that have begun, at most
-   * closeTimeoutMs; then pending operations throw. Before that, the jobs of its workers get as long to end, and
-   * those that are aborted then two seconds more to be handed back.
+   * Closes the client and all its views. First, the jobs that its workers are running get up to closeTimeoutMs to
+   * finish, and the jobs that are then aborted get two more seconds to be returned to the queue. Next, the client ends
+   * its watches and waits at most closeTimeoutMs for the commits in progress. Pending operations then throw.
    */
   close(): Promise<void> {
     return this.#shared.queues.closeBefore(this.#shared.close);

@@ -20,16 +20,16 @@ import { writeValue } from "./values/write.js";
 export interface Form {
   readonly key: unknown;
   readonly value: unknown;
-  /** What is accepted as a value. */
+  /** The type that writes accept as a value. */
   readonly given: unknown;
-  /** What a scan with keyOnly has in place of a value. */
+  /** The type that a scan with keyOnly returns in place of a value. */
   readonly noValue?: unknown;
 }
 
-/** What a call may name as the type of a view's values. */
+/** The types that a call may specify for the values of a view. */
 export type Named<F extends Form> = F["value"] | (F["value"] extends Uint8Array ? Uint8Array : never);
 
-/** Keys and values are bytes; text is accepted too. */
+/** Keys and values are bytes; strings are also accepted. */
 export interface BytesForm extends Form {
   readonly key: OwnBytes;
   readonly value: OwnBytes;
@@ -37,7 +37,7 @@ export interface BytesForm extends Form {
   readonly noValue: OwnBytes & { readonly length: 0 };
 }
 
-/** Keys and values are text. */
+/** Keys and values are strings. */
 export interface TextForm extends Form {
   readonly key: string;
   readonly value: string;
@@ -45,13 +45,15 @@ export interface TextForm extends Form {
   readonly noValue: "";
 }
 
-/** Keys are text, values whatever JSON can carry. */
+/** Keys are strings, and values are anything that JSON can represent. */
 export interface JsonForm extends Form {
   readonly key: string;
   readonly noValue: undefined;
 }
 
-/** Keys are text, values those of JSON and also Date, bytes, bigint, Map, Set and undefined. */
+/**
+ * Keys are strings. Values are anything that JSON can represent, and also Date, bytes, bigint, Map, Set and undefined.
+ */
 export interface ValuesForm extends Form {
   readonly key: string;
   readonly noValue: undefined;
@@ -74,11 +76,11 @@ export interface Coding<F extends Form> {
   readonly isUndefined?: (stored: Uint8Array) => boolean;
 }
 
-/** A key or value is not what its view expects. */
+/** A key or value is not in the format that the view expects. */
 export class UndecodableError extends ClientError {
   override readonly name: string = "UndecodableError";
   readonly key: Uint8Array;
-  /** The same key as an array or as text, if it is one. */
+  /** The same key as an array or a string, if it represents one. */
   readonly userKey: UserKey;
 
   constructor(message: string, key: Uint8Array, cause: unknown, remedy?: string) {

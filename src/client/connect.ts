@@ -25,7 +25,7 @@ import { Spans } from "./spans.js";
 import { openTls } from "./tls.js";
 import type { OperationOptions } from "./types.js";
 
-/** A client's interfaces to the outside, after PD has named the cluster and keyspace. */
+/** The interfaces through which a client reaches the outside world, once PD has identified the cluster and keyspace. */
 export interface ClientPorts<Id extends bigint | number = bigint> {
   readonly pd: ClientPd<Id>;
   readonly rpc: StoreRpc;

@@ -9,12 +9,12 @@ import { decodeArrayKey, type KeyPart, quoteKey } from "../format/codec/index.js
 /** The name of the process warnings of this package. */
 export const WARNING_NAME = "RutileWarning";
 
-/** A failed operation of a client. */
+/** The error for a failed client operation. */
 export class ClientError extends TikvError {
   override readonly name: string = "ClientError";
-  /** The reasons for retries before this error, oldest first; at most a few. */
+  /** The reasons for the retries that preceded this error, oldest first. At most a few are kept. */
   readonly attempts: readonly string[];
-  /** The message to embed in another error, which adds its own remedy. */
+  /** The message without its remedy, for embedding in another error that adds its own remedy. */
   readonly withoutRemedy: string;
 
   constructor(
@@ -35,7 +35,7 @@ export class ClientError extends TikvError {
     this.withoutRemedy = `${message}${tried}`;
   }
 
-  /** Returns the message and the fields for JSON.stringify, with bigints, such as timestamps, as decimal text. */
+  /** Returns the message and the fields for JSON.stringify. Bigints, such as timestamps, become decimal strings. */
   toJSON(): Record<string, unknown> {
     const withoutBigints = (_: string, value: unknown): unknown => (typeof value === "bigint" ? `${value}` : value);
     const fields = { ...Object.fromEntries(Object.entries(this)), message: this.message };
@@ -43,7 +43,7 @@ export class ClientError extends TikvError {
   }
 }
 
-/** A key as programs write it. */
+/** A key in the form in which programs write it. */
 export type UserKey = KeyPart[] | string | Uint8Array;
 
 /** Returns the array or else the text that names the same key as these bytes; the bytes if there is neither. */

@@ -3,7 +3,7 @@ import { FUNCTION, type LogFields, type Logger, type OptionKind } from "../base/
 
 const LEVELS = ["debug", "info", "warn", "error"] as const;
 
-/** Takes a message, fields and an error; pino's methods, which take the fields first, fit too. */
+/** Takes a message, fields and an error. The methods of pino, which take the fields first, are also accepted. */
 type LogMethod = (...given: never[]) => void;
 
 /** `console`, a pino logger, or any object with these methods. */

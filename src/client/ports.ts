@@ -16,7 +16,7 @@ export type PdPort = Pick<PdClient, "getRegion" | "getPrevRegion" | "getStore" |
   /** Without them, the client holds back neither GC nor the removal of raw versions, and knows of no restore. */
   Partial<Pick<PdClient, "updateServiceGcSafePoint" | "agreeOnCapabilities" | "getHistory">>;
 
-/** A caller's own PD: it is asked with bigints as ids, and answers with `Id`. */
+/** A PD implementation that the caller supplies. It receives ids as bigints, and returns ids of type `Id`. */
 export interface ClientPd<Id extends bigint | number = bigint>
   extends Omit<PdPort, "getRegion" | "getPrevRegion" | "getStore"> {
   getRegion(key: Uint8Array, options?: CallOptions): RegionAnswer<Id>;
@@ -26,12 +26,12 @@ export interface ClientPd<Id extends bigint | number = bigint>
 
 type RegionAnswer<Id> = Promise<PdReply<WithIds<LocatedRegion, Id> | undefined>>;
 
-/** Requests to stores. */
+/** The interface for sending requests to stores. */
 export interface StoreRpc {
   /**
-   * Sends a request, whose context is set, to the store at host:port; never rejects. After
-   * `timeoutMs` it waits on while parts of an answer are arriving, up to `mostMs`. A request to a
-   * silent store ends as soon as `hasMoved` returns true.
+   * Sends a request, whose context is already set, to the store at host:port. The promise never rejects. After
+   * `timeoutMs`, the call continues to wait while parts of a response are arriving, up to `mostMs`. A request to an
+   * unresponsive store ends as soon as `hasMoved` returns true.
    */
   send(
     address: string,
@@ -42,15 +42,15 @@ export interface StoreRpc {
     mostMs?: number,
     hasMoved?: HasMoved,
   ): Promise<SendReply>;
-  /** Whether it asks `hasMoved`. Then the calls on a region also share one search for its leader. */
+  /** Whether send() calls `hasMoved`. If so, the calls on a region also share one search for the region's leader. */
   readonly noticesSilence?: boolean;
-  /** Makes later requests resolve the name again and take new connections. */
+  /** Makes later requests resolve the host name again and use new connections. */
   redial?(address: string): void;
-  /** The calls for which a store takes the timestamps itself. */
+  /** The calls for which the store obtains the timestamps itself. */
   readonly direct?: DirectPort;
-  /** Ends the streams on which no request waits. */
+  /** Ends the streams that have no pending requests. */
   endIdleStreams?(): void;
-  /** Opens a stream of the change feed to a store. Without it, the client has no watches. */
+  /** Opens a change feed stream to a store. Without this method, the client does not support watches. */
   openFeed?(address: string, listener: FeedListener): FeedCall;
   /** Closes all connections; pending requests fail. */
   close(): void;
@@ -58,27 +58,30 @@ export interface StoreRpc {
 
 /** Time and random numbers as dependencies; tests and simulators supply their own. */
 export interface BackoffDeps {
-  /** Monotonic milliseconds. */
+  /** Returns the monotonic time, in ms. */
   nowMs(): number;
   /** Resolves after `ms`, or earlier when one of the signals fires. */
   sleep(ms: number, signals: readonly AbortSignal[]): Promise<void>;
-  /** A number in [0, 1). */
+  /** Returns a random number in [0, 1). */
   random(): number;
 }
 
 /** Monotonic time, timers and random numbers. */
 export interface ClientTime extends BackoffDeps, Timers {
-  /** A timer that `isUpkeep` does not keep the process alive. */
+  /** Starts a timer. If `isUpkeep` is true, the timer does not keep the process alive. */
   after(delayMs: number, callback: () => void, isUpkeep?: boolean): () => void;
-  /** See Clock.suspendedMs. Without it, locks and jobs take no notice of a suspension. */
+  /** See Clock.suspendedMs. Without this method, locks and jobs do not detect a suspension. */
   suspendedMs?(): number;
-  /** Milliseconds since 1970. Without it, jobs go by PD's time alone. */
+  /** Returns the milliseconds since 1970. Without this method, jobs use only PD's time. */
   wallMs?(): number;
   /**
-   * Present if a test sets the time of timestamps, which then never lags. Calls `listener` whenever that time has
-   * run ahead of timers. Returns what ends that.
+   * Present if a test controls the clock that timestamps are based on; that clock then never lags. Calls `listener`
+   * whenever that clock has run ahead of the timers. Returns a function that removes the listener.
    */
   onLeap?(listener: () => void): () => void;
-  /** Returns bytes that no other client draws. Without it, raw writes have no ids and may run twice. */
+  /**
+   * Returns random bytes that no other client generates. Without this method, raw writes have no ids and may be applied
+   * twice.
+   */
   randomBytes?(count: number): Uint8Array;
 }

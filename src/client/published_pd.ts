@@ -53,7 +53,7 @@ function idMethods(pd: PdClient) {
 
 type IdMethods = ReturnType<typeof idMethods>;
 
-/** A PdClient with bigints as ids and epochs. */
+/** A PdClient whose ids and epochs are bigints. */
 export type PublishedPd = Omit<PdClient, keyof IdMethods> & IdMethods;
 
 /** Returns `pd` for programs; all else is that of `pd` itself. */

@@ -21,37 +21,38 @@ export abstract class Scans<F extends Form> {
   /** Yields the pairs of a scan in the form of the view. `toCall` throws if its arguments are invalid. */
   protected abstract readPairs(toCall: () => ScanCall): Scan<unknown, F["value"]>;
 
-  /** With `keyOnly`, pairs have no values. */
+  /** With `keyOnly`, the pairs have no values. */
   scan<_V extends Named<F> = F["value"], K = F["key"]>(
     ...given: KeyScanArguments<BytesLike>
   ): Scan<NoInfer<K>, F["noValue"]>;
-  /** With `keyOnly`, for a range that is given by arrays. */
+  /** With `keyOnly`, for a range that is given as arrays. */
   scan<_V extends Named<F> = F["value"], K = KeyPart[]>(...given: KeyScanArguments): Scan<NoInfer<K>, F["noValue"]>;
   /**
-   * Yields the pairs of `[start, end)`, or those with a prefix, in key order. Pages are read as they are
-   * needed; a transaction's own writes after the first page may be missed. After open(), keys that are
-   * arrays come as arrays unless the range is given in bytes: name their type as `K` if it has some.
+   * Yields the pairs in `[start, end)`, or the pairs with a prefix, in key order. Pages are read on demand, so a
+   * transaction's scan may miss writes that the transaction makes after the first page is read. With a client from
+   * open(), array keys are returned as arrays unless the range is given in bytes. If the range contains array keys,
+   * specify their type as `K`.
    */
   scan<V extends Named<F> = F["value"], K = F["key"]>(...given: BytesScanArguments): Scan<NoInfer<K>, NoInfer<V>>;
-  /** The same for a range that is given by arrays. Its keys come as arrays. */
+  /** Scans a range that is given as arrays. Keys are returned as arrays. */
   scan<V extends Named<F> = F["value"], K = KeyPart[]>(...given: ScanArguments): Scan<NoInfer<K>, NoInfer<V>>;
   scan(...given: ScanArguments): Scan<unknown, unknown> {
     return this.#scan(given, false);
   }
 
-  /** With `keyOnly`, pairs have no values. */
+  /** With `keyOnly`, the pairs have no values. */
   reverseScan<_V extends Named<F> = F["value"], K = F["key"]>(
     ...given: KeyScanArguments<BytesLike>
   ): Scan<NoInfer<K>, F["noValue"]>;
-  /** With `keyOnly`, for a range that is given by arrays. */
+  /** With `keyOnly`, for a range that is given as arrays. */
   reverseScan<_V extends Named<F> = F["value"], K = KeyPart[]>(
     ...given: KeyScanArguments
   ): Scan<NoInfer<K>, F["noValue"]>;
-  /** As scan() with `reverse`: from the last pair to the first. */
+  /** Like scan() with `reverse`: yields the pairs from last to first. */
   reverseScan<V extends Named<F> = F["value"], K = F["key"]>(
     ...given: BytesScanArguments
   ): Scan<NoInfer<K>, NoInfer<V>>;
-  /** As scan() with `reverse`: from the last pair to the first. */
+  /** Like scan() with `reverse`: yields the pairs from last to first. */
   reverseScan<V extends Named<F> = F["value"], K = KeyPart[]>(...given: ScanArguments): Scan<NoInfer<K>, NoInfer<V>>;
   reverseScan(...given: ScanArguments): Scan<unknown, unknown> {
     return this.#scan(given, true);

@@ -3,17 +3,20 @@ import { errorMessage, invalidValueText, optionsProblem, TEXT, TikvError } from 
 import { Certificates, type ClientTls } from "../rpc/tls/index.js";
 import { invalidArgument } from "./errors.js";
 
-/** Secures all connections of a client. `{}` accepts what the authorities of Node.js have signed. */
+/**
+ * Secures all connections of a client. `{}` accepts certificates signed by the certificate authorities that Node.js
+ * trusts.
+ */
 export interface TlsOptions {
-  /** Certificates of the cluster's authority: a path, or PEM text. */
+  /** The certificates of the cluster's certificate authority, as a path or PEM text. */
   readonly ca?: string | undefined;
-  /** This client's certificate, if the cluster wants one: a path, or PEM text. */
+  /** This client's certificate, as a path or PEM text, if the cluster requires one. */
   readonly cert?: string | undefined;
-  /** The private key of `cert`: a path, or PEM text. */
+  /** The private key of `cert`, as a path or PEM text. */
   readonly key?: string | undefined;
-  /** The name in the servers' certificates, if it is not the host that is connected to. */
+  /** The name in the servers' certificates, if it differs from the host that the client connects to. */
   readonly serverName?: string | undefined;
-  /** A token that the cluster's access rules name. */
+  /** A token that is listed in the cluster's access rules. */
   readonly token?: string | undefined;
 }
 

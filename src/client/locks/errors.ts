@@ -3,7 +3,7 @@ import type { ErrorCode } from "../../base/index.js";
 import { ClientError } from "../errors.js";
 import { isRetryable } from "../txn/errors.js";
 
-/** A lock of lock() is no longer held. A transaction that throws this is not committed. */
+/** A lock acquired with lock() is no longer held. A transaction that throws this error is not committed. */
 export class LockLostError extends ClientError {
   override readonly name = "LockLostError";
 

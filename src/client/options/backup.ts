@@ -7,7 +7,7 @@ export interface BackupOptions {
   /** Interrupts the backup. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Interrupts it after so many ms.
+   * Interrupts the backup after this many milliseconds.
    * @default Infinity
    */
   readonly timeoutMs?: number | undefined;
@@ -19,24 +19,25 @@ export interface BackupOptions {
 }
 
 export interface BackupResult {
-  /** The backup has what was committed up to it. */
+  /** The backup contains everything that was committed up to this timestamp. */
   readonly timestamp: bigint;
   readonly pairs: number;
-  /** What the store has and the backup does not, in words. */
+  /** Descriptions of the data that is in the store but not in the backup. */
   readonly leftOut: readonly string[];
 }
 
-/** How the continuous backup fares. */
+/** The status of the continuous backup. */
 export interface BackupStatus {
-  /** The newest point in time that can be restored; undefined if there is none yet. */
+  /** The latest point in time that can be restored; undefined if there is none yet. */
   readonly timestamp: bigint | undefined;
-  /** The same, to the millisecond. */
+  /** The same point in time as `timestamp`, to the millisecond. */
   readonly time: Date | undefined;
   /**
-   * The backup has all commits that are older. If none is restorable, it counts from when the backup was turned on.
+   * The backup contains all commits that are older than this many milliseconds. If no point in time can be restored,
+   * the lag is measured from when the backup was enabled.
    */
   readonly lagMs: number;
-  /** What is wrong, and what to do; undefined while the backup is sound and in time. */
+  /** Describes what is wrong and what to do; undefined while the backup is healthy and on time. */
   readonly fault: string | undefined;
 }
 

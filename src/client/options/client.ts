@@ -5,93 +5,96 @@ import { type Defined, type Logger, MIB, NULL_LOGGER } from "../../base/index.js
 import type { AnyLogger } from "../logger.js";
 import type { TlsOptions } from "../tls.js";
 
-/** The stores' format of keys and values; "V1" also for stores with enable-ttl. */
+/** The format in which the stores keep keys and values. "V1" also applies to stores with enable-ttl. */
 export type ApiVersionName = "V1" | "V1TTL" | "V2";
 
-/** "auto": the client asks the stores. */
+/** With "auto", the client asks the stores for their API version. */
 export type ApiVersionOption = ApiVersionName | "auto";
 
 /**
- * Options of every client, as callers give them. Members are optional here, and not by a mapped
- * type, because editors show the comments of these only.
+ * The options of every client, as callers pass them. The members are declared optional here, rather than through a
+ * mapped type, because editors show comments only for members that are declared directly.
  */
 export interface GivenOptions {
-  /** "host:port", "http://host:port" or "https://host:port" of placement drivers; at least one. */
+  /**
+   * The addresses of the placement drivers, as "host:port", "http://host:port" or "https://host:port". At least one is
+   * required.
+   */
   readonly pdEndpoints?: readonly string[] | undefined;
   /**
-   * How the stores keep keys. "auto" asks them, and takes one more request to connect.
+   * The format in which the stores keep keys. With "auto", the client asks the stores, which takes one more request
+   * when connecting.
    * @default "V1"; "auto" with connect()
    */
   readonly apiVersion?: ApiVersionOption | undefined;
   /**
-   * API V2: the keyspace's name.
+   * The name of the keyspace, for API V2.
    * @default "DEFAULT"
    */
   readonly keyspace?: string | undefined;
   /**
-   * Longest time for one operation, retries included, ms; per page for scans.
+   * Time limit for one operation, including retries, in ms. For scans, the limit applies to each page.
    * @default 60_000
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * Longest time that an operation may spend waiting between retries, ms.
+   * Maximum time that an operation may spend waiting between retries, in ms.
    * @default 20_000; 40_000 for transactions
    */
   readonly retryBudgetMs?: number | undefined;
   /**
-   * Longest time for one request to a store, ms; longer while parts of its answer are arriving.
+   * Time limit for one request to a store, in ms. The limit is extended while parts of the response are arriving.
    * @default 30_000
    */
   readonly requestTimeoutMs?: number | undefined;
   /**
-   * Longest time for one request to PD, ms. The search for PD's leader gets a third of it.
+   * Time limit for one request to PD, in ms. The search for PD's leader is limited to a third of this time.
    * @default 3_000
    */
   readonly pdTimeoutMs?: number | undefined;
   /**
-   * Whether requests share one stream to each store (BatchCommands); otherwise each is a unary
-   * call.
+   * Whether requests share one stream to each store (BatchCommands). If false, each request is a unary call.
    * @default true
    */
   readonly batchCommands?: boolean | undefined;
   /**
-   * Most requests in one stream message.
+   * Maximum number of requests in one stream message.
    * @default 128
    */
   readonly batchSizeMax?: number | undefined;
   /**
-   * Most requests that may wait for one store; more are refused with TooManyPending.
+   * Maximum number of pending requests for one store. Further requests are rejected with TooManyPending.
    * @default 262_144
    */
   readonly pendingMax?: number | undefined;
   /**
-   * Most bytes of requests that may wait for one store; more are refused with TooManyPending.
+   * Maximum size of the pending requests for one store, in bytes. Further requests are rejected with TooManyPending.
    * @default 1 GiB
    */
   readonly pendingBytesMax?: number | undefined;
   /**
-   * Most bytes of keys and values in one request; a larger one is refused with EntryTooLarge and not
-   * sent. Stores have a limit of their own, raftstore.raft-entry-max-size.
+   * Maximum size of the keys and values in one request, in bytes. A larger request is rejected with EntryTooLarge and
+   * is not sent. Stores have their own limit, raftstore.raft-entry-max-size.
    * @default 128 MiB
    */
   readonly requestBytesMax?: number | undefined;
   /**
-   * Most concurrent requests of one batch operation.
+   * Maximum number of concurrent requests for one batch operation.
    * @default 16
    */
   readonly concurrencyMax?: number | undefined;
   /**
-   * Whether stores cache what this client scans. Turn it off for a client that reads much data once.
+   * Whether stores cache the data that this client scans. Turn it off for a client that reads a lot of data only once.
    * @default true
    */
   readonly scansFillCache?: boolean | undefined;
   /**
-   * Most regions in the cache; the oldest are evicted.
+   * Maximum number of regions in the cache. The oldest entries are evicted.
    * @default 65_536
    */
   readonly regionCacheMax?: number | undefined;
   /**
-   * How long a cached region is used before PD is asked again, ms.
+   * How long a cached region is used before PD is asked again, in ms.
    * @default 600_000
    */
   readonly regionTtlMs?: number | undefined;
@@ -105,18 +108,18 @@ export interface GivenOptions {
    * @default none
    */
   readonly tls?: TlsOptions | undefined;
-  /** Ends the attempt to connect. */
+  /** Aborts the connection attempt. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface GivenRawOptions extends GivenOptions {
   /**
-   * Column family; "" is the default one.
+   * The column family; "" selects the default column family.
    * @default ""
    */
   readonly cf?: string | undefined;
   /**
-   * Makes puts and deletes atomic with compare-and-swap of other clients. Slower.
+   * Makes puts and deletes atomic with respect to the compare-and-swap calls of other clients. Such writes are slower.
    * @default false
    */
   readonly atomic?: boolean | undefined;
@@ -128,11 +131,11 @@ export interface GivenRawOptions extends GivenOptions {
  */
 export const FOR_BACKUPS = Symbol("for backups");
 
-/** Options with defaults for those that were not given. */
+/** Options in which every omitted option has been set to its default. */
 export type Complete<G extends GivenOptions> = Defined<Omit<G, "log" | "signal" | "pdTimeoutMs" | "tls">> & {
   readonly tls: TlsOptions | undefined;
   readonly log: Logger;
-  /** Optional, because programs that build these options themselves may not know it. */
+  /** This option is optional because programs that build these options themselves may not know about it. */
   readonly pdTimeoutMs?: number;
 };
 

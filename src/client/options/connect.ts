@@ -7,13 +7,13 @@ import { type GivenTxnOptions, TXN_CLIENT_DEFAULTS } from "./txn.js";
 
 export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
   /**
-   * Longest time until the client is connected, ms.
+   * Time limit for connecting to the cluster, in ms.
    * @default 3_000; once a host answers, as long as an operation waits
    */
   readonly connectTimeoutMs?: number | undefined;
 }
 
-/** Where the cluster is: "rutile://host:2379/keyspace?option=value", "host:2379", or a list. */
+/** The location of the cluster: "rutile://host:2379/keyspace?option=value", "host:2379", or a list of addresses. */
 export type ConnectTarget = string | readonly string[];
 
 export const CONNECT_TIMEOUT_MS = 3000;

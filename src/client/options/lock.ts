@@ -3,25 +3,25 @@
 /** Options of lock(). */
 export interface AcquireOptions {
   /**
-   * Seconds without a renewal after which another may take the lock.
+   * Number of seconds without a renewal after which another caller may acquire the lock.
    * @default 90
    */
   readonly ttlSeconds?: number | undefined;
-  /** Ends the wait. It has no effect on a lock that is held. */
+  /** Aborts the wait for the lock. It has no effect on a lock that is already held. */
   readonly signal?: AbortSignal | undefined;
-  /** Longest wait, ms; by default there is no limit. With 0, the lock is taken only if it is free. */
+  /** Maximum time to wait, in ms. By default there is no limit. With 0, the lock is acquired only if it is free. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** A lock that this client has taken. It renews itself until it is released or lost. */
+/** A lock that this client has acquired. It is renewed automatically until it is released or lost. */
 export interface Lock extends AsyncDisposable {
-  /** The fencing token: greater than that of every earlier holder. */
+  /** The fencing token, which is greater than the token of every earlier holder. */
   readonly token: bigint;
   /**
-   * Aborts with a LockLostError when the lock is released or lost, before another can have it. Reading
-   * this property looks at the clock, so `lock.signal.aborted` is right even just after a stall.
+   * Aborts with a LockLostError when the lock is released or lost, before another caller can acquire the lock. Reading
+   * this property checks the clock, so `lock.signal.aborted` is correct even immediately after a stall.
    */
   readonly signal: AbortSignal;
-  /** Passes the lock on. It never throws, and a second call changes nothing. */
+  /** Releases the lock to the next caller. It never throws, and a second call has no effect. */
   release(): Promise<void>;
 }

@@ -5,21 +5,21 @@ import { CLIENT_DEFAULTS, type Complete, type GivenOptions } from "./client.js";
 import type { Lock } from "./lock.js";
 
 /**
- * How thoroughly prewrites check the transaction's assertions about keys: "fast" only where the
- * store reads the key anyway.
+ * How thoroughly prewrites check the transaction's assertions about keys. With "fast", an assertion is checked only
+ * where the store reads the key anyway.
  */
 export type AssertionLevelName = "off" | "fast" | "strict";
 
 /**
- * "snapshot": all reads see the state at start_ts. "readCommitted": each read sees the newest
- * committed state at the time when it begins. "serializable": as "snapshot", and a transaction that
- * writes commits only if nothing that it has read has changed.
+ * With "snapshot", all reads see the state at start_ts. With "readCommitted", each read sees the latest committed state
+ * at the time when the read begins. "serializable" is like "snapshot", but a transaction that writes commits only if
+ * nothing that it has read has changed.
  */
 export type IsolationName = "snapshot" | "readCommitted" | "serializable";
 
 export interface GivenTxnOptions extends GivenOptions {
   /**
-   * The isolation of transactions that name none.
+   * The isolation level of transactions that do not specify one.
    * @default "snapshot"
    */
   readonly isolation?: IsolationName | undefined;
@@ -39,58 +39,59 @@ export interface GivenTxnOptions extends GivenOptions {
    */
   readonly assertions?: AssertionLevelName | undefined;
   /**
-   * Longest wait for a lock of a pessimistic transaction, ms; 0: no wait.
+   * Maximum time that a pessimistic transaction waits for a lock, in ms. With 0, it does not wait.
    * @default 10_000
    */
   readonly lockWaitMs?: number | undefined;
   /**
-   * How long the locks of a long transaction live without a heartbeat, ms.
+   * How long the locks of a long-running transaction remain valid without a heartbeat, in ms.
    * @default 20_000
    */
   readonly managedTtlMs?: number | undefined;
   /**
-   * How long heartbeats keep a transaction's locks alive, ms.
+   * How long heartbeats keep a transaction's locks alive, in ms.
    * @default 3_600_000
    */
   readonly lifetimeMaxMs?: number | undefined;
   /**
-   * How long a transaction or snapshot keeps GC from deleting what it sees, ms.
+   * How long a transaction or snapshot prevents GC from deleting the data that is visible to it, in ms.
    * @default 86_400_000
    */
   readonly gcHoldMaxMs?: number | undefined;
   /**
-   * Most bytes of keys and values of one transaction.
+   * Maximum size of the keys and values of one transaction, in bytes.
    * @default 100 MiB
    */
   readonly txnBytesMax?: number | undefined;
   /**
-   * Most bytes of one key and its value.
+   * Maximum size of one key and its value, in bytes.
    * @default 6 MiB
    */
   readonly entryBytesMax?: number | undefined;
   /**
-   * Most commits and rollbacks that finish in the background; beyond that, callers wait for theirs.
+   * Maximum number of commits and rollbacks that finish in the background. Beyond this limit, callers wait for their
+   * own commit or rollback to finish.
    * @default 1_024
    */
   readonly backgroundMax?: number | undefined;
   /**
-   * Longest time for one of these background tasks, ms.
+   * Time limit for one commit or rollback that finishes in the background, in ms.
    * @default 20_000
    */
   readonly backgroundTimeoutMs?: number | undefined;
   /**
-   * How long close() waits for background tasks, ms.
+   * How long close() waits for background tasks, in ms.
    * @default 10_000
    */
   readonly closeTimeoutMs?: number | undefined;
   /**
-   * Most ended transactions of other clients whose outcome is cached.
+   * Maximum number of other clients' finished transactions whose outcome is cached.
    * @default 2_048
    */
   readonly statusCacheMax?: number | undefined;
 }
 
-/** `isolation` is optional, because programs that build these options themselves may not know it. */
+/** `isolation` is optional because programs that build these options themselves may not know about it. */
 export type TxnClientOptions = Complete<Omit<GivenTxnOptions, "isolation">> &
   Pick<GivenTxnOptions, "isolation"> & {
     /** The option `readOnly` of open(). */
@@ -116,7 +117,7 @@ export const TXN_CLIENT_DEFAULTS: Omit<TxnClientOptions, "pdEndpoints"> = {
   statusCacheMax: 2048,
 };
 
-/** Options of one transaction; the client's options by default. */
+/** Options of one transaction. They default to the client's options. */
 export interface BeginOptions {
   /**
    * Whether each write locks its key immediately.
@@ -131,23 +132,23 @@ export interface BeginOptions {
   readonly isolation?: IsolationName | undefined;
   /** Which assertions about keys the stores check. */
   readonly assertions?: AssertionLevelName | undefined;
-  /** Longest wait for each lock of a pessimistic transaction, ms; 0: no wait. */
+  /** Maximum time that a pessimistic transaction waits for each lock, in ms. With 0, it does not wait. */
   readonly lockWaitMs?: number | undefined;
   /** The transaction commits only while this lock is held; otherwise it throws LockLost. */
   readonly lock?: Lock | undefined;
-  /** Ends each operation of the transaction, the commit included. */
+  /** Aborts every operation of the transaction, including the commit. */
   readonly signal?: AbortSignal | undefined;
-  /** Longest time for each operation of the transaction that names none itself, ms. */
+  /** Time limit for each operation of the transaction that does not specify its own limit, in ms. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** Options of commit; those of the transaction by default. */
+/** Options of commit(). They default to the transaction's options. */
 export type CommitOptions = OperationOptions & Pick<BeginOptions, "asyncCommit" | "onePc" | "assertions">;
 
 /** Options of transaction(). */
 export interface TransactionOptions extends BeginOptions {
   /**
-   * Most repetitions after conflicts.
+   * Maximum number of retries after conflicts.
    * @default 16
    */
   readonly retry?: number | undefined;
@@ -155,19 +156,19 @@ export interface TransactionOptions extends BeginOptions {
 
 /** Options of lockKeys and getForUpdate. */
 export interface LockOptions extends OperationOptions {
-  /** Longest wait for each lock, ms; 0: no wait. */
+  /** Maximum time to wait for each lock, in ms. With 0, the call does not wait. */
   readonly lockWaitMs?: number | undefined;
 }
 
 /** Options of put and insert. */
 export interface TxnPutOptions extends LockOptions {
-  /** Seconds from the commit until the pair expires. 0 or missing: never. */
+  /** Number of seconds from the commit until the pair expires. If 0 or omitted, the pair never expires. */
   readonly ttlSeconds?: number | undefined;
 }
 
 /** Options of lockKeys. */
 export interface LockKeysOptions extends LockOptions {
-  /** Whether to return the newest values of the keys. */
+  /** Whether to return the latest values of the keys. */
   readonly returnValues?: boolean | undefined;
 }
 

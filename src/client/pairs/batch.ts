@@ -48,9 +48,10 @@ export class Batch<F extends Form> {
   }
 
   /**
-   * Sends all writes. After open(), they are committed at once or not at all. Raw pairs go in batches
-   * for each region, so after an error some may be done. After an error the batch still holds all, and
-   * write() may be called again. `ttlSeconds` is for the pairs that were added without it.
+   * Sends all writes. With a client from open(), they are committed atomically. Raw pairs are sent in separate batches
+   * for each region, so after an error some of the writes may have been applied. After an error, the batch still
+   * contains all its writes, and write() may be called again. `ttlSeconds` applies to the pairs that were added without
+   * their own `ttlSeconds`.
    */
   async write(options: PutOptions = {}): Promise<void> {
     checkOptions(options, TAKES_TTL);

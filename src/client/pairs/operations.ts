@@ -84,7 +84,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     }
   }
 
-  /** Returns one value for each key, in the same order; undefined where there is none. */
+  /** Returns one value for each key, in the order of the keys. The entry for a missing key is undefined. */
   async batchGet<V extends Named<F> = F["value"]>(
     keys: readonly KeyLike[],
     options: OperationOptions = {},
@@ -96,9 +96,9 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Writes pairs; of two with the same key the later wins. `ttlSeconds` is for the pairs that have none
-   * of their own. After open(), all are written at once or none. Raw pairs are written in batches of
-   * 16 KiB per region: after an error, some may be written.
+   * Writes pairs. If two pairs have the same key, the later one wins. `ttlSeconds` applies to the pairs that do not
+   * specify their own. With a client from open(), all pairs are written atomically. Raw pairs are written in batches of
+   * 16 KiB per region, so after an error some pairs may have been written.
    */
   async batchPut(pairs: readonly RawPair<KeyLike, F["given"]>[], options: PutOptions = {}): Promise<void> {
     checkOptions(options, TAKES_TTL);
@@ -106,7 +106,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     await this.#pairs.write(puts, [], options).catch(throwToCaller);
   }
 
-  /** Deletes keys: after open() all at once, while raw keys are not deleted atomically. */
+  /** Deletes keys. With a client from open(), all keys are deleted atomically. Raw keys are not deleted atomically. */
   async batchDelete(keys: readonly KeyLike[], options: OperationOptions = {}): Promise<void> {
     checkOptions(options);
     const deletes = toCoveredKeys(this.#pairs.mode, keys, options).map((key) => ({ key }));
@@ -119,9 +119,9 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Adds `by`, a whole number, to the number that a key holds as decimal text, 0 if it has none;
-   * returns the sum. Atomic, and fast on a hot key. The key keeps its expiry unless `ttlSeconds` is
-   * given; `initialTtlSeconds` sets it only on a new key. Throws NotANumber.
+   * Adds the integer `by` to the number that a key holds as a decimal string, and returns the sum. A missing key counts
+   * as 0. The call is atomic, and is fast on a hot key. The key keeps its expiry unless `ttlSeconds` is given;
+   * `initialTtlSeconds` sets the expiry only for a new key. Throws NotANumber.
    */
   async increment(key: KeyLike, by = 1, options: IncrementOptions = {}): Promise<number> {
     checkIncrement(by, options);
@@ -129,9 +129,9 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Deletes the keys of `[start, end)`, or those with a prefix, part by part. An empty end is
-   * +inf; it must be given explicitly. With `limit`, deletes the first so many keys. Not atomic
-   * as a whole.
+   * Deletes the keys in `[start, end)`, or the keys with a prefix, one part of the range at a time. An empty end means
+   * no upper bound, and must be given explicitly. With `limit`, deletes only the first `limit` keys. The call as a
+   * whole is not atomic.
    */
   async deleteRange(...given: RangeArguments<DeletedRange>): Promise<void> {
     const call = rangeCall(given, FROM_FIRST);
@@ -139,9 +139,9 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Writes `value` if the key's present value is `expected` (undefined: if there is none). After open(),
-   * it is atomic with all other writes. On raw pairs it is atomic with other swaps, and with puts and
-   * deletes of clients that set `atomic`.
+   * Writes `value` if the key's current value is `expected`. If `expected` is undefined, the key must have no value.
+   * With a client from open(), the call is atomic with respect to all other writes. On raw pairs, it is atomic with
+   * respect to other swaps, and to the puts and deletes of clients that set `atomic`.
    */
   async compareAndSwap(
     key: KeyLike,
@@ -159,7 +159,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     return this.#swap(swap, options);
   }
 
-  /** Deletes a key if its present value is `expected`. It is atomic as compareAndSwap is. */
+  /** Deletes a key if its current value is `expected`. The call has the same atomicity as compareAndSwap. */
   async compareAndDelete(
     key: KeyLike,
     expected: F["given"],
@@ -173,8 +173,8 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Deletes a key and returns the value that it had; undefined if there was none. It is atomic as
-   * compareAndSwap is, so of several callers one gets the value. A value that the view cannot read stays.
+   * Deletes a key and returns its previous value, or undefined if it had none. The call has the same atomicity as
+   * compareAndSwap, so only one of several callers gets the value. A value that the view cannot decode is not deleted.
    */
   async getAndDelete<V extends Named<F> = F["value"]>(
     key: KeyLike,
@@ -191,27 +191,29 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     return (await this.#swap(swap, { ...options, ttlSeconds: 0 })).previous as V | undefined;
   }
 
-  /** Returns the seconds until a key expires, 0 if it never does, undefined if there is no such key. */
+  /**
+   * Returns the number of seconds until a key expires, 0 if it never expires, or undefined if the key does not exist.
+   */
   async ttl(key: KeyLike, options: OperationOptions = {}): Promise<number | undefined> {
     checkOptions(options);
     return this.#pairs.ttl(this.#key(key, options), options);
   }
 
-  /** The same as ttl(), under the name that TiKV's clients give it. */
+  /** An alias of ttl(), under the name that TiKV's clients use. */
   getKeyTtl(key: KeyLike, options: OperationOptions = {}): Promise<number | undefined> {
     return this.ttl(key, options);
   }
 
   /**
-   * Lets a key expire after `seconds`; with null, never, and so with 0, which warns. Returns whether there is
-   * such a key. It is atomic as compareAndSwap is.
+   * Sets a key to expire after `seconds`. With null, the key never expires; 0 has the same effect, but causes a
+   * warning. Returns whether the key exists. The call has the same atomicity as compareAndSwap.
    */
   async expire(key: KeyLike, seconds: number | null, options: OperationOptions = {}): Promise<boolean> {
     checkOptions(options, NO_TTL_OPTION);
     return await this.#pairs.expire(this.#key(key, options), toExpirySeconds(seconds), options).catch(throwToCaller);
   }
 
-  /** Returns how many keys a range has, at most `limit`; without a range, how many there are. */
+  /** Returns the number of keys in a range, up to `limit`. Without a range, counts all keys. */
   async count(...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]): Promise<number> {
     checkNoSingleKey(given);
     const call = rangeCall(given, this.#pairs.readRule);
@@ -219,8 +221,8 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Returns the XOR of the CRC-64 of all pairs in `[start, end)`, or of those with a prefix, with
-   * their count and total bytes. With `limit`, it covers the first so many pairs.
+   * Returns the XOR of the CRC-64 of all pairs in `[start, end)`, or of all pairs with a prefix, together with their
+   * count and total size in bytes. With `limit`, covers only the first `limit` pairs.
    */
   async checksum(...given: RangeArguments<OrNull<SummedRange>>): Promise<RawChecksum> {
     checkNoSingleKey(given);

@@ -10,7 +10,7 @@ export interface RawPair<B extends KeyLike = Bytes, V = B> {
 
 export interface RangeOptions extends OperationOptions {
   /**
-   * Keeps the call to the first so many keys of its range.
+   * Limits the call to this many keys from the start of its range.
    * @default all
    */
   readonly limit?: number | undefined;
@@ -19,14 +19,14 @@ export interface RangeOptions extends OperationOptions {
 /** A range together with the options of the call. */
 export type SummedRange = KeyRange<KeyLike> & RangeOptions;
 
-/** The arguments of a call on a range: an object with the range, or start and end; then options. */
+/** The arguments of a call on a range: either an object with the range, or a start and an end, followed by options. */
 export type RangeArguments<R extends OrNull<SummedRange>> =
   | [range: R, options?: RangeOptions]
   | [start: KeyLike, end: KeyLike, options?: RangeOptions];
 
 /**
- * The same for deletion, where start and end are required: a forgotten one must not delete
- * everything.
+ * A range to delete, together with the options of the call. Without `prefix` or `startsWith`, both start and end are
+ * required, so that a forgotten bound cannot delete everything.
  */
 export type DeletedRange = SummedRange &
   (

@@ -52,7 +52,7 @@ interface ValueCoding extends Pick<Coding<Form>, "value"> {
 
 type Given<V> = V extends Uint8Array ? BytesLike : V;
 
-/** Jobs with values of type `V`, each of which runs at least once. */
+/** A queue of jobs with values of type `V`. Each job runs at least once. */
 export class Queue<V = Uint8Array> {
   readonly #queues: Queues;
   readonly #jobs: Jobs;
@@ -68,21 +68,24 @@ export class Queue<V = Uint8Array> {
   }
 
   /**
-   * Adds a job, and returns its id; or the id of the job that has its `key`, if it adds nothing. After
-   * CommitUndetermined the job may or may not exist.
+   * Adds a job and returns its id. If nothing is added because another job has the same `key`, returns the id of that
+   * job. After CommitUndetermined, the job may or may not exist.
    */
   async add(value: Given<V>, options: AddOptions = {}): Promise<string> {
     const scope = this.#scope(options, KINDS.add);
     return this.#changes.add(toNewJob(this.#bytesOf(value), options), scope);
   }
 
-  /** Deletes a job that waits or is delayed, and returns whether there was one. By its id, it searches them. */
+  /**
+   * Deletes a waiting or delayed job, and returns whether such a job existed. Given an id, the call searches the
+   * waiting and delayed jobs.
+   */
   async cancel(job: JobRef, options: CancelOptions = {}): Promise<boolean> {
     const [name, scope] = [toJobName(job), this.#scope(options, KINDS.cancel)];
     return ("key" in name || JOB_ID.test(name.id)) && this.#changes.cancel(name, scope);
   }
 
-  /** Starts a worker, which keeps the process alive until it is closed. A job whose handler throws runs again. */
+  /** Starts a worker, which keeps the process alive until it is closed. A job is retried if its handler throws. */
   work(handler: JobHandler<V>, options: WorkOptions = {}): QueueWorker {
     check("the handler", handler, FUNCTION);
     checkedOperation(options, KINDS.work);
@@ -97,15 +100,15 @@ export class Queue<V = Uint8Array> {
   }
 
   /**
-   * Lets the queue's workers add a job with this value at each of the times. Any number of processes may declare a
-   * schedule at each of their starts. It stays until unschedule().
+   * Declares a schedule: the queue's workers add a job with this value at each of the given times. Any number of
+   * processes may declare a schedule each time they start. The schedule remains until unschedule() is called.
    */
   async schedule(name: string, times: ScheduleTimes, value: Given<V>, options: OperationOptions = {}): Promise<void> {
     const [checked, bytes] = [toTimes(times), this.#bytesOf(value)];
     return this.#changeSchedule(name, options, (schedules) => schedules.declare(name, checked, bytes));
   }
 
-  /** Ends a schedule, and returns whether there was one. The jobs that it has added stay. */
+  /** Removes a schedule, and returns whether it existed. The jobs that the schedule has already added remain. */
   async unschedule(name: string, options: OperationOptions = {}): Promise<boolean> {
     return this.#changeSchedule(name, options, (schedules) => schedules.remove(name));
   }
@@ -127,7 +130,9 @@ export class Queue<V = Uint8Array> {
     );
   }
 
-  /** Returns a page of the jobs in one state: waiting and delayed ones as they are due, others by their ids. */
+  /**
+   * Returns a page of the jobs in one state. Waiting and delayed jobs are ordered by due time, and other jobs by id.
+   */
   async list(options: ListOptions): Promise<ListedJob<V>[]> {
     const operation = checkedOperation(options, KINDS.list);
     const { after, limit, state } = options;
@@ -140,7 +145,10 @@ export class Queue<V = Uint8Array> {
     return page.map((found) => this.#listed(found, state));
   }
 
-  /** Returns a job in any state; by its key, one that has not failed. By its id, it searches those that wait. */
+  /**
+   * Returns a job in any state. Given a key, the call finds only a job that has not failed. Given an id, it searches
+   * the jobs that are waiting.
+   */
   async get(job: JobRef, options: OperationOptions = {}): Promise<ListedJob<V> | undefined> {
     const name = toJobName(job);
     return this.#read(options, KINDS.operation, async (txn) => {
@@ -156,7 +164,7 @@ export class Queue<V = Uint8Array> {
     return jobs.map(({ error = "", state: _, ...job }) => ({ ...job, error }));
   }
 
-  /** Lets a failed job run again, with all its attempts. Returns false if no failed job has this id. */
+  /** Runs a failed job again, with its full number of attempts. Returns false if no failed job has this id. */
   async retry(id: string, options: OperationOptions = {}): Promise<boolean> {
     check("the job's id", id, TEXT);
     this.#queues.checkWritable();

@@ -6,22 +6,22 @@ import type { OperationOptions } from "../types.js";
 type AnyTransaction = Pick<Transaction, "commit" | "startTs">;
 
 export interface CancelOptions extends OperationOptions {
-  /** A transaction of the same client, in any view. The call has its effect only if that commits. */
+  /** A transaction of the same client, in any view. The call takes effect only if this transaction commits. */
   readonly txn?: AnyTransaction | undefined;
 }
 
 export interface AddOptions extends CancelOptions {
   /**
-   * How long the job waits before it may run, ms. With `txn`, this counts from the commit.
+   * How long the job waits before it may run, in ms. With `txn`, the delay is measured from the commit.
    * @default 0
    */
   readonly delayMs?: number | undefined;
-  /** In place of `delayMs`: when the job may run, by PD's clock. */
+  /** The time at which the job may run, according to PD's clock. An alternative to `delayMs`. */
   readonly at?: Date | number | undefined;
-  /** While a job with this key waits or runs, the call adds nothing. */
+  /** While a job with this key is waiting or running, the call adds no job. */
   readonly key?: string | undefined;
   /**
-   * Takes the key from the job that has it. If that waits, it is deleted; if it runs, it goes on.
+   * Takes over the key from the job that has it. If that job is waiting, it is deleted; if it is running, it continues.
    * @default false
    */
   readonly replace?: boolean | undefined;
@@ -31,14 +31,14 @@ export interface AddOptions extends CancelOptions {
 export type JobRef = string | { readonly id: string } | { readonly key: string };
 
 export interface ScheduleTimes {
-  /** Five fields such as "0 3 * * *", or six with the seconds first. */
+  /** A cron expression with five fields, such as "0 3 * * *", or with six fields, where the first is the seconds. */
   readonly cron: string;
   /**
-   * A name such as "Europe/Berlin".
+   * A time zone name such as "Europe/Berlin".
    * @default "UTC"
    */
   readonly timeZone?: string | undefined;
-  /** The key of its jobs. While a job with that key waits or runs, times are skipped. */
+  /** The key of the schedule's jobs. While a job with this key is waiting or running, occurrences are skipped. */
   readonly key?: string | undefined;
 }
 
@@ -48,7 +48,7 @@ export interface Schedule<V = Uint8Array> extends ScheduleTimes {
   /** Undefined if the view cannot decode `bytes`. */
   readonly value: V | undefined;
   readonly bytes: Uint8Array;
-  /** The first time that has no job yet. It lies in the past while the queue has no worker. */
+  /** The first occurrence for which no job has been added yet. It is in the past while the queue has no worker. */
   readonly nextAt: Date | undefined;
 }
 
@@ -59,27 +59,29 @@ export interface WorkOptions {
    */
   readonly concurrency?: number | undefined;
   /**
-   * How often a job may run before it is listed as failed. A run whose worker has died counts.
+   * How many times a job may run before it is listed as failed. An attempt counts even if its worker dies.
    * @default 5
    */
   readonly attempts?: number | undefined;
   /**
-   * The wait after a job's first error, ms. It doubles with each further attempt.
+   * The delay after a job's first error, in ms. The delay doubles with each further attempt.
    * @default 1000
    */
   readonly backoffMs?: number | undefined;
   /**
-   * The longest such wait, ms.
+   * The maximum delay between attempts, in ms.
    * @default one hour
    */
   readonly backoffMaxMs?: number | undefined;
   /**
-   * How long the worker may be silent before others take its jobs, ms. It renews this lease by itself.
+   * How long the worker may be unresponsive before other workers take over its jobs, in ms. The worker renews this
+   * lease automatically.
    * @default 30000
    */
   readonly leaseMs?: number | undefined;
   /**
-   * After so long, a run fails: its signal aborts, it counts as an attempt, and another job takes its slot.
+   * The time after which an attempt fails: the job's signal aborts, the attempt is counted, and another job takes its
+   * slot.
    * @default no limit
    */
   readonly jobTimeoutMs?: number | undefined;
@@ -89,35 +91,44 @@ export interface WorkOptions {
 
 /** Where a job came from. */
 export interface JobOrigin {
-  /** The option of add(). */
+  /** The `key` option that was passed to add(). */
   readonly key?: string;
-  /** The schedule that has added it, and for which time; after a pause, the first that was missed. */
+  /**
+   * The schedule that added the job, and the occurrence for which it was added. After a pause, `at` is the first missed
+   * occurrence.
+   */
   readonly schedule?: { readonly name: string; readonly at: Date };
 }
 
-/** One run of a job. */
+/** One attempt to run a job. */
 export interface Job<V = Uint8Array> extends JobOrigin {
-  /** What add() has returned; the same in each run. */
+  /** The id that add() returned. It is the same in every attempt. */
   readonly id: string;
   readonly value: V;
-  /** 1 in the first run. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number;
-  /** Fires at `jobTimeoutMs`, when the worker could not renew its lease in time, and when a close waits no longer. */
+  /**
+   * Aborts when `jobTimeoutMs` has elapsed, when the worker could not renew its lease in time, or when close() stops
+   * waiting for the job.
+   */
   readonly signal: AbortSignal;
   /**
-   * Ends the job with the commit of `txn`, so that the writes of `txn` happen once however often the job runs.
-   * Throws JobLost if this run no longer has the job.
+   * Completes the job when `txn` commits, so that the writes of `txn` are applied once, however many times the job
+   * runs. Throws JobLost if this attempt no longer owns the job.
    */
   finish(txn: AnyTransaction): Promise<void>;
 }
 
-/** The job is done when this returns, or when its promise resolves. */
+/** The job is complete when the handler returns, or when the promise that it returns resolves. */
 export type JobHandler<V = Uint8Array> = (job: Job<V>) => unknown;
 
 export interface QueueWorker extends AsyncDisposable {
-  /** Resolves when the worker has closed. Rejects if it cannot go on, as on stores that have no watches. */
+  /**
+   * Resolves when the worker has closed. Rejects if the worker cannot continue, for example on stores that do not
+   * support watches.
+   */
   readonly closed: Promise<void>;
-  /** Takes no further jobs, waits for those that run, and then at most closeTimeoutMs for the store. */
+  /** Stops taking jobs, waits for the running jobs, and then waits at most closeTimeoutMs for the store. */
   close(): Promise<void>;
 }
 
@@ -127,13 +138,13 @@ interface JobRecord<V> extends JobOrigin {
   /** Undefined if the view cannot decode `bytes`. */
   readonly value: V | undefined;
   readonly bytes: Uint8Array;
-  /** The runs that have begun. */
+  /** The number of attempts that have been started. */
   readonly attempts: number;
-  /** The message of the last error, followed by those of its causes. */
+  /** The message of the last error, followed by the messages of its causes. */
   readonly error?: string;
-  /** Such as "TypeError". Missing, as `stack` is, unless an Error was thrown. */
+  /** The name of the error, such as "TypeError". Like `stack`, it is present only if an Error was thrown. */
   readonly errorName?: string;
-  /** Of the last error and of its causes. */
+  /** The stack traces of the last error and of its causes. */
   readonly stack?: string;
 }
 
@@ -145,13 +156,13 @@ export type JobState = keyof QueueCounts;
 
 export interface ListedJob<V = Uint8Array> extends JobRecord<V> {
   readonly state: JobState;
-  /** Of a job that waits or is delayed. */
+  /** The time at which a waiting or delayed job is due. */
   readonly dueAt?: Date;
 }
 
 export interface FailedOptions extends OperationOptions {
   /**
-   * The most jobs to return.
+   * Maximum number of jobs to return.
    * @default 100
    */
   readonly limit?: number | undefined;
@@ -166,7 +177,7 @@ export interface ListOptions extends FailedOptions {
 
 export interface CountsOptions extends OperationOptions {
   /**
-   * The most jobs to count in each state.
+   * Maximum number of jobs to count in each state.
    * @default all
    */
   readonly limit?: number | undefined;
@@ -177,7 +188,7 @@ export interface QueueCounts {
   readonly waiting: number;
   /** Jobs whose delay or back-off has not ended. */
   readonly delayed: number;
-  /** Jobs that a worker has taken; also those of a dead worker, until another one puts them back. */
+  /** Jobs that a worker has taken. This includes the jobs of a dead worker, until another worker requeues them. */
   readonly active: number;
   readonly failed: number;
 }

@@ -40,7 +40,7 @@ export class RawClient extends PairOperations {
     return new RawClient(options, await connectParts(options, "raw"));
   }
 
-  /** PD, with calls that are repeated while it is unavailable; close() closes it too. */
+  /** The client for PD. Its calls are retried while PD is unavailable. close() also closes this PD client. */
   get pd(): PublishedPd {
     return this.#pd;
   }

@@ -38,10 +38,10 @@ import { KeyKinds } from "./key_kinds.js";
 import { processHold } from "./process_hold.js";
 
 /**
- * Connects to a cluster and returns a client, which keeps the process alive until close(). The
- * target is "rutile://host:2379", "host:2379", a list of those, or options; without one it is PD on
- * this machine. Throws PdUnavailable with the address and the reason: soon if no host answers, and
- * otherwise when an operation would, or at connectTimeoutMs.
+ * Connects to a cluster and returns a client, which keeps the process alive until close(). The target is
+ * "rutile://host:2379", "host:2379", a list of such addresses, or an options object. The default target is PD on this
+ * machine. On failure, throws PdUnavailable with the address and the reason. The call fails quickly if no host
+ * responds; otherwise it fails when an operation would give up, or after connectTimeoutMs.
  */
 export async function connect(target?: ConnectTarget | ConnectOptions, options: ConnectOptions = {}): Promise<Client> {
   const { connection, raw, txn } = await reach(connectOptions(target, options), "raw");

@@ -9,7 +9,7 @@ import { ClientError, type UserKey, userKeyOf } from "../errors.js";
 /** An error about a key of a transaction. */
 class KeyedError extends ClientError {
   readonly key: Uint8Array;
-  /** The same key as an array or as text, if it is one. */
+  /** The same key as an array or a string, if it represents one. */
   readonly userKey: UserKey;
 
   constructor(code: ErrorCode, key: Uint8Array, message: string) {
@@ -24,7 +24,7 @@ export class WriteConflictError extends KeyedError {
   override readonly name = "WriteConflictError";
   /** start_ts of the other transaction; 0n if it is not known. */
   readonly conflictTs: bigint;
-  /** 0n while it is not committed, or if it is not known. */
+  /** commit_ts of the other transaction; 0n if that transaction has not committed, or if its commit_ts is not known. */
   readonly conflictCommitTs: bigint;
 
   constructor(key: Uint8Array, conflictTs: bigint, conflictCommitTs: bigint, reason: string) {
@@ -44,7 +44,7 @@ export class KeyExistsError extends KeyedError {
   }
 }
 
-/** A lock was not free in time. */
+/** A lock was not released in time. */
 export class LockTimeoutError extends KeyedError {
   override readonly name = "LockTimeoutError";
   /** start_ts of the transaction that holds the lock. */
@@ -126,7 +126,7 @@ export class TxnAbortedError extends ClientError {
   }
 }
 
-/** What a store's history begins with. */
+/** The event with which a store's history begins. */
 export type HistoryStart = "gc" | "restore" | "creation";
 
 /** Returns why a store lacks what lies before `ts`. */
@@ -141,7 +141,10 @@ const BEFORE_HISTORY = {
     "Read a later point in time, or take this one from a backup: rutile ctl restore --at, or rutile ctl undo --from.",
 };
 
-/** The store lacks the state that a snapshot or transaction reads: GC has passed it, or the store is newer. */
+/**
+ * The store does not have the state that a snapshot or transaction reads: GC has passed that state, or the store's
+ * history begins later.
+ */
 export class GcTooEarlyError extends ClientError {
   override readonly name = "GcTooEarlyError";
   readonly startTs: bigint;
@@ -158,7 +161,7 @@ export class GcTooEarlyError extends ClientError {
   }
 }
 
-/** The primary lock of a transaction is gone. */
+/** The primary lock of a transaction no longer exists. */
 export class TxnNotFoundError extends ClientError {
   override readonly name = "TxnNotFoundError";
 
@@ -167,10 +170,13 @@ export class TxnNotFoundError extends ClientError {
   }
 }
 
-/** It is unknown whether the transaction was committed. Do not repeat it without a check. */
+/** It is unknown whether the transaction was committed. Do not retry it without checking the outcome. */
 export class CommitUndeterminedError extends ClientError {
   override readonly name = "CommitUndeterminedError";
-  /** 0n for a single write on a directory, whose timestamp only the store knows. */
+  /**
+   * 0n for a single write to a database that was opened on a directory, because only the store knows the timestamp of
+   * such a write.
+   */
   readonly startTs: bigint;
 
   constructor(startTs: bigint, cause: unknown) {
@@ -188,8 +194,8 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 ]);
 
 /**
- * Returns whether it is safe and useful to run the transaction again from its start: it was
- * certainly not committed, and another run may succeed.
+ * Returns whether it is safe and useful to retry the transaction from the start: the transaction was certainly not
+ * committed, and another attempt may succeed.
  */
 export function isRetryable(error: unknown): boolean {
   return error instanceof ClientError && RETRYABLE.has(error.code);

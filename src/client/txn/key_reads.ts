@@ -48,9 +48,9 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
   }
 
   /**
-   * Returns the seconds until a key expires, rounded up; 0 if it never does; undefined if there is no
-   * such key. They count from the timestamp of the read. A value that the transaction has written itself
-   * has all its seconds left, because they count from the commit.
+   * Returns the number of seconds until a key expires, rounded up; 0 if it never expires; undefined if the key does not
+   * exist. The seconds are measured from the timestamp of the read. A value that the transaction itself has written has
+   * its full TTL left, because that TTL starts at the commit.
    */
   async ttl(key: KeyLike, options: OperationOptions = {}): Promise<number | undefined> {
     checkOptions(options, this.#rule);
@@ -59,7 +59,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     return (await traced(this.#spans, "Get", () => readEntry(view, wire)))?.ttlSeconds;
   }
 
-  /** Returns one value for each key, in the same order; undefined where there is none. */
+  /** Returns one value for each key, in the order of the keys. The entry for a missing key is undefined. */
   async batchGet<V extends Named<F> = F["value"]>(
     keys: readonly KeyLike[],
     options: OperationOptions = {},
@@ -71,7 +71,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     return values.map((value, i) => value && (this.#coding.value(value, wires[i] as Uint8Array, view.mode) as V));
   }
 
-  /** Returns how many keys a scan of a range would find, at most `limit`; without a range, of all keys. */
+  /** Returns the number of keys that a scan of a range would find, up to `limit`. Without a range, counts all keys. */
   async count(...given: RangeArguments<OrNull<SummedRange>> | [range?: OrNull<SummedRange>]): Promise<number> {
     checkNoSingleKey(given);
     const call = rangeCall(given, this.#rule);

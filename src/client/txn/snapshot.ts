@@ -50,22 +50,25 @@ export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
     return new Snapshot(reader, release, context, coding);
   }
 
-  /** The same snapshot, with keys and values as text. */
+  /** The same snapshot, with keys and values as strings. */
   get text(): Snapshot<TextForm> {
     return new Snapshot(this.#reader, this.#release, this.#context, TEXT);
   }
 
-  /** The same snapshot, with keys as text and values as JSON. */
+  /** The same snapshot, with keys as strings and values as JSON. */
   get json(): Snapshot<JsonForm> {
     return new Snapshot(this.#reader, this.#release, this.#context, JSON_TEXT);
   }
 
-  /** The same snapshot, with keys as text and values that keep Date, bytes, bigint, Map and Set. */
+  /** The same snapshot, with keys as strings and values that preserve Date, bytes, bigint, Map and Set. */
   get values(): Snapshot<ValuesForm> {
     return new Snapshot(this.#reader, this.#release, this.#context, VALUES);
   }
 
-  /** Lets GC go on; later reads may throw GcTooEarly. Without it that takes until the object is gone. */
+  /**
+   * Allows GC to proceed, so later reads may throw GcTooEarly. Without close(), the snapshot holds back GC until the
+   * snapshot object is garbage-collected.
+   */
   close(): void {
     this.#release();
   }

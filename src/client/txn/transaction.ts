@@ -94,25 +94,25 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#open.state;
   }
 
-  /** The same transaction, with keys and values as text. */
+  /** The same transaction, with keys and values as strings. */
   get text(): Transaction<TextForm> {
     return new Transaction(this.#open, this.#parts, TEXT);
   }
 
-  /** The same transaction, with keys as text and values as JSON. */
+  /** The same transaction, with keys as strings and values as JSON. */
   get json(): Transaction<JsonForm> {
     return new Transaction(this.#open, this.#parts, JSON_TEXT);
   }
 
-  /** The same transaction, with keys as text and values that keep Date, bytes, bigint, Map and Set. */
+  /** The same transaction, with keys as strings and values that preserve Date, bytes, bigint, Map and Set. */
   get values(): Transaction<ValuesForm> {
     return new Transaction(this.#open, this.#parts, VALUES);
   }
 
   /**
-   * Returns the value of a key and makes sure that no other transaction changes it before the
-   * commit. Pessimistic: locks the key and returns its newest value. Optimistic: returns the
-   * snapshot's value; commit fails if it has changed.
+   * Returns the value of a key and ensures that no other transaction changes it before the commit. A pessimistic
+   * transaction locks the key and returns its latest value. An optimistic transaction returns the value in its
+   * snapshot, and the commit fails if the value has changed.
    */
   getForUpdate<V extends Named<F> = F["value"]>(
     key: KeyLike,
@@ -129,9 +129,8 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Keeps other transactions from changing keys until the commit; see getForUpdate. Returns one
-   * value for each key with `returnValues`, otherwise none. Throws LockTimeout, Deadlock,
-   * TxnAborted.
+   * Prevents other transactions from changing the keys until the commit; see getForUpdate. With `returnValues`, returns
+   * one value for each key; otherwise returns no values. Throws LockTimeout, Deadlock or TxnAborted.
    */
   lockKeys(keys: readonly KeyLike[], options: LockKeysOptions = {}): Promise<(F["value"] | undefined)[]> {
     return this.#open.change(async () => {
@@ -142,8 +141,9 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Writes a pair. Without `ttlSeconds` it never expires, whatever the value before did. Pessimistic:
-   * throws what lockKeys throws, and WriteConflict if the key has changed since a plain read of it.
+   * Writes a pair. Without `ttlSeconds`, the pair never expires, even if the previous value had an expiry. In a
+   * pessimistic transaction, throws the same errors as lockKeys, and throws WriteConflict if the key has changed since
+   * a plain read of it.
    */
   put(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
     return this.#open.change(async () => {
@@ -156,8 +156,9 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Makes a key expire `seconds` after the commit; with null, never, and so with 0, which warns. Returns whether
-   * the key exists. It reads the key as getForUpdate does, and writes its value again.
+   * Sets a key to expire `seconds` after the commit. With null, the key never expires; 0 has the same effect, but
+   * causes a warning. Returns whether the key exists. The call reads the key as getForUpdate does, and writes its value
+   * again.
    */
   expire(key: KeyLike, seconds: number | null, options: LockOptions = {}): Promise<boolean> {
     return this.#open.change(async () => {
@@ -168,7 +169,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     });
   }
 
-  /** Deletes a key; a missing key is not an error. Throws what put throws. */
+  /** Deletes a key; a missing key is not an error. Throws the same errors as put. */
   delete(key: KeyLike, options: LockOptions = {}): Promise<void> {
     return this.#open.change(async () => {
       checkOptions(options, this.#open.rule, TAKES_LOCK_WAIT);
@@ -178,8 +179,8 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Writes a pair whose key must have no value. Throws KeyExists immediately if the transaction is
-   * pessimistic or has put the key itself; otherwise commit throws it.
+   * Writes a pair whose key must have no value. Throws KeyExists immediately if the transaction is pessimistic or has
+   * put the key itself; otherwise commit() throws KeyExists.
    */
   insert(key: KeyLike, value: F["given"], options: TxnPutOptions = {}): Promise<void> {
     return this.#open.change(async () => {
@@ -192,8 +193,8 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Writes all pairs, or none if it throws; of two with the same key the later wins. `ttlSeconds` is for the
-   * pairs that have none of their own. Throws what put throws.
+   * Writes all pairs, or none if the call throws. If two pairs have the same key, the later one wins. `ttlSeconds`
+   * applies to the pairs that do not specify their own. Throws the same errors as put.
    */
   batchPut(pairs: readonly RawPair<KeyLike, F["given"]>[], options: TxnPutOptions = {}): Promise<void> {
     return this.#open.change(async () => {
@@ -207,7 +208,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     });
   }
 
-  /** Deletes all keys, or none if it throws. Throws what put throws. */
+  /** Deletes all keys, or none if the call throws. Throws the same errors as put. */
   batchDelete(keys: readonly KeyLike[], options: LockOptions = {}): Promise<void> {
     return this.#open.change(async () => {
       checkOptions(options, this.#open.rule, TAKES_LOCK_WAIT);
@@ -217,8 +218,9 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Deletes the keys that a scan of `[start, end)` or of a prefix would find; with `limit`, the first so many.
-   * Only a serializable transaction conflicts with keys that others add meanwhile. Throws what put throws.
+   * Deletes the keys that a scan of `[start, end)` or of a prefix would find. With `limit`, deletes only the first
+   * `limit` keys. Keys that other transactions add in the meantime cause a conflict only in a serializable transaction.
+   * Throws the same errors as put.
    */
   deleteRange(...given: RangeArguments<DeletedRange & LockOptions>): Promise<void> {
     return this.#open.change(async () => {
@@ -231,9 +233,9 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Adds `by`, a whole number, to the number that a key holds as decimal text, 0 if it has none; returns the
-   * sum. It reads as getForUpdate does. The key keeps its expiry unless `ttlSeconds` is given;
-   * `initialTtlSeconds` sets it only on a new key. Throws NotANumber, and what put throws.
+   * Adds the integer `by` to the number that a key holds as a decimal string, and returns the sum. A missing key counts
+   * as 0. The call reads the key as getForUpdate does. The key keeps its expiry unless `ttlSeconds` is given;
+   * `initialTtlSeconds` sets the expiry only for a new key. Throws NotANumber, and the same errors as put.
    */
   increment(key: KeyLike, by = 1, options: TxnPutOptions & IncrementOptions = {}): Promise<number> {
     return this.#open.change(async () => {
@@ -246,11 +248,11 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Makes all writes visible at once; returns commit_ts, undefined if there was nothing to write.
-   * Keys that were only locked, or inserted and deleted again, are still checked. After
-   * WriteConflict, KeyExists, TxnAborted or AssertionFailed the transaction is rolled back; after
-   * CommitUndetermined it is unknown whether it was committed. It waits for writes and locks that are still
-   * running; if one of them fails, it rolls back and throws the same.
+   * Makes all writes visible atomically. Returns commit_ts, or undefined if there was nothing to write. Keys that were
+   * only locked, or were inserted and then deleted, are still checked. After WriteConflict, KeyExists, TxnAborted or
+   * AssertionFailed, the transaction is rolled back. After CommitUndetermined, it is unknown whether the transaction
+   * was committed. The call waits for writes and locks that are still in progress; if one of them fails, the call rolls
+   * the transaction back and throws that error.
    */
   async commit(options: CommitOptions = {}): Promise<bigint | undefined> {
     checkOptions(options, this.#open.rule, NO_EXPIRY, NO_RANGE, COMMIT_NAMES);
@@ -267,7 +269,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#open.rollback();
   }
 
-  /** Rolls back what is not committed, at the end of `await using txn = await client.begin()`. */
+  /** Rolls back an uncommitted transaction at the end of `await using txn = await client.begin()`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.rollback();
   }

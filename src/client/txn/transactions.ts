@@ -51,7 +51,7 @@ export class Transactions {
     if (this.#context.options.isReadOnly) throw readOnlyError();
   }
 
-  /** Returns a timestamp above all earlier ones. */
+  /** Returns a timestamp that is greater than all earlier timestamps. */
   async timestamp(options: OperationOptions): Promise<bigint> {
     checkOptions(options);
     return this.#context.timestamp(this.#context.newOp(options));

@@ -45,15 +45,14 @@ export class TxnClient {
   }
 
   /**
-   * Returns a client on the caller's ports instead of sockets and the machine's clock, for
-   * simulators.
+   * Returns a client that uses the caller's ports instead of sockets and the machine's clock. Intended for simulators.
    */
   static over(ports: ClientPorts<bigint | number>, config: Partial<TxnClientOptions> = {}): TxnClient {
     const options = clientOptions({ ...TXN_CLIENT_DEFAULTS, pdEndpoints: [] }, config);
     return new TxnClient(partsOver(ports, options), options);
   }
 
-  /** Returns a timestamp above all earlier ones. */
+  /** Returns a timestamp that is greater than all earlier timestamps. */
   timestamp(options: OperationOptions = {}): Promise<bigint> {
     return this.#transactions.timestamp(options);
   }
@@ -72,18 +71,18 @@ export class TxnClient {
   }
 
   /**
-   * Runs `work` in a transaction and commits it; returns what `work` returned. After a conflict or
-   * deadlock runs it again at a fresh timestamp, at most `retry` times: `work` must have no other
-   * effects that cannot be repeated. If `work` throws, rolls the transaction back and throws the
-   * same. A commit whose outcome is unknown is never repeated: throws CommitUndetermined.
+   * Runs `work` in a transaction, commits the transaction, and returns the result of `work`. After a conflict or
+   * deadlock, `work` is retried at a fresh timestamp, at most `retry` times, so it must have no side effects that
+   * cannot be repeated. If `work` throws, the transaction is rolled back and the error is rethrown. A commit whose
+   * outcome is unknown is never retried; the call throws CommitUndetermined instead.
    */
   transaction<T>(work: (txn: Transaction) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
     return this.#transactions.run(BYTES, work, options);
   }
 
   /**
-   * Closes the client. First waits for the background work of earlier commits, at most
-   * closeTimeoutMs; then pending operations throw.
+   * Closes the client. First waits at most closeTimeoutMs for the background work of earlier commits; pending
+   * operations then throw.
    */
   async close(): Promise<void> {
     await this.#transactions.close();

@@ -14,10 +14,10 @@ const BUFFER_BYTES_DEFAULT = 32 * MIB;
 
 /** Without `key`, `prefix`, `start` and `end`, a watch covers all keys. */
 export interface WatchOptions<B extends KeyLike = KeyLike> extends KeyRange<B> {
-  /** Watches this key alone. It must not be undefined, which could only be a mistake. */
+  /** Watches only this key. It must not be set to undefined, because that could only be a mistake. */
   readonly key?: B;
   /**
-   * Begins with a "put" for each pair that is there, in key order.
+   * Begins with a "put" for each existing pair, in key order.
    * @default false
    */
   readonly initial?: boolean | undefined;
@@ -26,23 +26,23 @@ export interface WatchOptions<B extends KeyLike = KeyLike> extends KeyRange<B> {
    * @default the time of the call
    */
   readonly since?: bigint | string | undefined;
-  /** Ends the watch. The loop over it then ends without an error. */
+  /** Ends the watch. The loop over the watch then ends without an error. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Longest wait for PD, and for the leader of a region, while the watch begins, ms. Once it is ready,
-   * it waits for an unavailable cluster without a limit.
+   * Maximum time to wait for PD, and for the leader of a region, while the watch is starting, in ms. Once the watch is
+   * ready, it waits indefinitely for an unavailable cluster.
    * @default the client's timeoutMs
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * Most memory for changes that the reader has not taken, and for values that will expire. What does
-   * not fit is read again from the stores later.
+   * Maximum memory for changes that the reader has not consumed, and for values that will expire. Data that does not
+   * fit is read again from the stores later.
    * @default 32 MiB
    */
   readonly bufferBytes?: number | undefined;
 }
 
-/** A key, or an object with the key or range; then further options. */
+/** The arguments of watch(): a key, or an object with the key or range, followed by further options. */
 export type WatchArguments<B extends KeyLike = KeyLike> = [target?: B | WatchOptions<B>, options?: WatchOptions<B>];
 
 const TIMESTAMP: OptionKind = {

@@ -7,10 +7,13 @@ const LOST_TEXT =
   "or was removed without a trace in the change feed";
 const BEFORE_HISTORY = { remedy: "Start over with initial: true." };
 
-/** The store lacks changes that a watch needs: GC has deleted them, or the store is newer, or has lost them. */
+/**
+ * The store does not have changes that a watch needs: GC has deleted them, the store's history begins later, or the
+ * store has lost them.
+ */
 export class WatchTooOldError extends ClientError {
   override readonly name = "WatchTooOldError";
-  /** The timestamp from which the watch wanted to go on. */
+  /** The timestamp from which the watch tried to continue. */
   readonly since: bigint;
   /** The earliest timestamp from which a watch can begin. */
   readonly gcSafePoint: bigint;

@@ -6,37 +6,40 @@ import { toWatchCall, type WatchArguments } from "./arguments.js";
 import type { WireChange } from "./types.js";
 import type { Watches } from "./watches.js";
 
-/** A committed change of one key, an expiry, or with `initial` a pair that was there. */
+/** A committed change to one key, an expiry, or, with `initial`, a pair that existed when the watch began. */
 export type Change<K = Uint8Array, V = Uint8Array> = (
   | { readonly type: "put"; readonly value: V }
   | { readonly type: "delete"; readonly value: undefined }
 ) & {
   readonly key: K;
-  /** What the key held just before; undefined if nothing, and for the pairs of `initial`. */
+  /** The key's value just before the change; undefined if it had none, and for the pairs that `initial` reports. */
   readonly previous: V | undefined;
-  /** Only if the view cannot decode what the key held: those bytes. `previous` is then undefined. */
+  /** The bytes of the previous value, present only if the view cannot decode them. `previous` is then undefined. */
   readonly previousBytes?: Uint8Array;
-  /** Of the commit or of the expiry. The pairs of `initial` have the one at which the watch began. */
+  /**
+   * The timestamp of the commit or of the expiry. The pairs that `initial` reports have the timestamp at which the
+   * watch began.
+   */
   readonly timestamp: bigint;
 };
 
-/** The changes of some keys in the order of their commits. Leaving a loop over it ends it. */
+/** The changes to a set of keys, in commit order. Leaving a loop over the watch ends the watch. */
 export interface Watch<K = Uint8Array, V = Uint8Array> extends AsyncIterableIterator<Change<K, V>>, AsyncDisposable {
   /**
-   * Resolves with the timestamp after which the watch reports changes. Each write that anybody begins
-   * from then on is reported. The writes of the same client are reported from the call of watch() on.
+   * Resolves with the timestamp after which the watch reports changes. Every write that any client begins from then on
+   * is reported. Writes by the watch's own client are reported from the moment watch() is called.
    */
   readonly ready: Promise<bigint>;
   /**
-   * The reader has been given all changes up to this timestamp, so it is the `since` with which
-   * another watch goes on. It stays below a transaction until the last of its changes, and rises also
-   * while nothing changes. It is undefined before the watch has begun, and until `initial` is complete.
+   * The reader has received all changes up to this timestamp, so another watch can resume by passing it as `since`. The
+   * checkpoint stays below a transaction's timestamp until the last change of that transaction is delivered, and it
+   * advances even while nothing changes. It is undefined before the watch has begun, and until `initial` is complete.
    */
   readonly checkpoint: bigint | undefined;
-  /** The checkpoint in decimal digits, which JSON can store and `since` takes too. */
+  /** The checkpoint as a decimal string, which can be stored in JSON and which `since` also accepts. */
   readonly checkpointText: string | undefined;
   next(): Promise<IteratorResult<Change<K, V>, undefined>>;
-  /** Ends the watch, also while a call of next() waits. */
+  /** Ends the watch, even while a call to next() is pending. */
   return(): Promise<IteratorResult<Change<K, V>, undefined>>;
 }
 

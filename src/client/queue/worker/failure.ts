@@ -3,7 +3,7 @@ import { inspect, types } from "node:util";
 import { rethrowAssertion } from "../../../base/index.js";
 import { type Failure, plainFailure } from "../layout.js";
 
-/** Fails its job permanently, whatever attempts are left. */
+/** Fails the job permanently when its handler throws this error, regardless of how many attempts remain. */
 export class UnrecoverableError extends Error {
   override readonly name: string = "UnrecoverableError";
 }
