@@ -22,11 +22,12 @@ function methodsForKeyv6(store: KeyvRutile) {
 }
 
 /**
- * `new Keyv({ store: new KeyvRutile("./data") })`. Give each namespace an adapter of its own: one that has several
- * refuses what it cannot assign to one of them. Adapters can share a directory or a client.
+ * The adapter for Keyv: `new Keyv({ store: new KeyvRutile("./data") })`. Give each namespace its own adapter. An
+ * adapter with several namespaces rejects the calls that it cannot attribute to one of them. Adapters can share a
+ * directory or a client.
  */
 export class KeyvRutile extends EventEmitter {
-  /** Keyv 5 offers iterator() only for the dialects that it knows; etcd's keys are ordered like these. */
+  /** Keyv 5 offers iterator() only for the dialects that it knows. etcd orders its keys as this adapter does. */
   readonly opts = { dialect: "etcd" };
   private readonly client: AdapterClient;
   private readonly isLent: boolean;
@@ -41,7 +42,7 @@ export class KeyvRutile extends EventEmitter {
   private readonly underWay = new Set<Promise<unknown>>();
   private closing: Promise<void> | undefined;
 
-  /** Opens `source` at the first call. */
+  /** Opens `source` on the first call to the adapter. */
   constructor(source: Source, options?: OpenOptions) {
     super();
     this.client = new AdapterClient(source, options);
@@ -49,8 +50,8 @@ export class KeyvRutile extends EventEmitter {
   }
 
   /**
-   * Keyv 6 reads this before anything else, and Keyv 5 never does: it is the only sign of the version. With no
-   * capabilities, Keyv 6 passes times to live as Keyv 5 does.
+   * Keyv 6 reads this property before anything else, and Keyv 5 never reads it, so it is the only way to detect the
+   * version. When there are no capabilities, Keyv 6 passes TTLs as Keyv 5 does.
    */
   get capabilities(): undefined {
     const listeners = this.listenerCount("error") + 1;
@@ -61,7 +62,7 @@ export class KeyvRutile extends EventEmitter {
     return undefined;
   }
 
-  /** Set by Keyv. A Keyv may change it as long as it is the only one. */
+  /** Set by Keyv. A Keyv instance may change the namespace as long as no other instance uses this adapter. */
   get namespace(): string | undefined {
     return this._namespace;
   }
@@ -97,7 +98,7 @@ export class KeyvRutile extends EventEmitter {
     return true;
   }
 
-  /** Returns whether the key had a value; of concurrent calls, one is told so. */
+  /** Returns whether the key had a value. Among concurrent calls, only one returns true. */
   async delete(key: string): Promise<boolean> {
     return this.call((pairs) => pairs.delete(key));
   }
@@ -113,8 +114,9 @@ export class KeyvRutile extends EventEmitter {
   }
 
   /**
-   * Waits for the calls under way, and refuses others meanwhile. A client that this adapter has opened is then
-   * closed; until then it keeps the process alive. A call after the end opens it again.
+   * Waits for the calls in progress, and rejects new calls in the meantime. If this adapter opened the client, the
+   * client is then closed; until then, it keeps the process alive. A call made after disconnect() has finished reopens
+   * the client.
    */
   async disconnect(): Promise<void> {
     // Keyv awaits its serializer, so a set that was called earlier arrives later.

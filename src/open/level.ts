@@ -24,11 +24,11 @@ import { IN_MEMORY, type OpenOptions } from "./target.js";
 
 export interface RutileLevelOptions<K, V> extends AbstractDatabaseOptions<K, V> {
   /**
-   * What all keys of this database begin with in Rutile; not empty.
+   * The prefix of all of this database's keys in Rutile. It must not be empty.
    * @default "level/"
    */
   readonly prefix?: string | undefined;
-  /** Short for `client: { shared }`. */
+  /** Shorthand for `client: { shared }`. */
   readonly shared?: boolean | undefined;
   /** The options of open(). */
   readonly client?: OpenOptions | undefined;
@@ -127,8 +127,8 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   }
 
   /**
-   * Returns about how many bytes the keys and values of `[start, end)` have, as classic-level does. It counts
-   * the keys of the range, and reads only its first values.
+   * Returns the approximate size in bytes of the keys and values in `[start, end)`, as classic-level does. The call
+   * counts the keys in the range, but reads only the first values.
    */
   async approximateSize<Key = K>(
     start: Key,

@@ -22,10 +22,10 @@ const OPEN_OPTIONS = [
 const loadEmbedded = onceWithFiles(() => import("./embedded.js"));
 
 /**
- * Returns a client whose keys are all transactional: single calls, batches and transactions see each
- * other. A path runs the store inside this process, on the directory that `rutile start --data-dir`
- * serves; ":memory:" does so without a disk; "rutile://host:2379" connects to a cluster. The client keeps
- * the process alive until close().
+ * Returns a client whose keys are all transactional: single calls, batches and transactions see each other's writes. A
+ * path runs the store inside this process, on the same directory that `rutile start --data-dir` serves. ":memory:" runs
+ * the store inside this process without a disk. "rutile://host:2379" connects to a cluster. The client keeps the
+ * process alive until close().
  */
 export async function open(target: OpenTarget, options: OpenOptions = {}): Promise<Client> {
   const place = placeOf(target);

@@ -5,7 +5,7 @@ import type { Client } from "../client/index.js";
 import { open } from "./open.js";
 import type { OpenOptions, OpenTarget } from "./target.js";
 
-/** What open() takes, or a client that it has returned. An adapter does not close such a client. */
+/** A target for open(), or a client that open() returned. An adapter does not close a client that is passed to it. */
 export type Source = OpenTarget | Client;
 
 export function isClient(source: Source): source is Client {

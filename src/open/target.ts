@@ -5,37 +5,42 @@ import { insideQuotes, invalidValueText, looksLikeAddresses } from "../base/inde
 import type { ConnectOptions, ConnectTarget } from "../client/index.js";
 import { invalidArgument, parseTarget } from "../client/internal.js";
 
-/** A directory, ":memory:", or a cluster: "rutile://host:2379", "host:2379", or a list of those. */
+/**
+ * A directory, ":memory:", or a cluster. A cluster is given as "rutile://host:2379", "host:2379", or a list of such
+ * addresses.
+ */
 export type OpenTarget = string | URL | readonly string[];
 
 export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf" | "atomic"> {
   /**
-   * For a directory and ":memory:": settings of the config file, such as
-   * `{ "gc.life-time": "1h" }`. A cluster has its own configuration, and ignores this one.
+   * Settings from the config file, such as `{ "gc.life-time": "1h" }`, for a directory or ":memory:". A cluster has its
+   * own configuration, and ignores this option.
    * @default none
    */
   readonly config?: Readonly<Record<string, string | number | boolean | readonly string[]>> | undefined;
   /**
-   * For a directory: if another process has it open, become a client of that process, and take the
-   * directory over when it closes or dies. That process needs no option. A cluster and ":memory:" ignore it.
+   * If another process has the directory open, this process becomes a client of that process, and takes over the
+   * directory when that process closes it or dies. The other process needs no option. This option is ignored for a
+   * cluster and for ":memory:".
    * @default false
    */
   readonly shared?: boolean | undefined;
   /**
-   * Writes and locks throw ReadOnly. A directory must hold a store, and may lie on a read-only file system: no
-   * byte of it changes. Other readers can open it too, but a writer only if this client is `shared`.
+   * Makes writes and locks throw ReadOnly. A directory must contain a store, and may be on a read-only file system,
+   * because nothing in it is modified. Other readers can also open the directory, but a writer can open it only if this
+   * client is `shared`.
    * @default false
    */
   readonly readOnly?: boolean | undefined;
   /**
-   * With false, a directory that holds no store throws NoStore, and stays as it is. A cluster and ":memory:"
-   * ignore it.
+   * If false, opening a directory that contains no store throws NoStore and leaves the directory unchanged. This option
+   * is ignored for a cluster and for ":memory:".
    * @default true
    */
   readonly createIfMissing?: boolean | undefined;
   /**
-   * For tests, on ":memory:": returns the store's time, in ms since 1970. Expiries, delayed jobs and schedules follow
-   * it at once. Time-outs keep the real time.
+   * For tests on ":memory:": a function that returns the store's time, in ms since 1970. Expiries, delayed jobs and
+   * schedules follow this clock immediately. Timeouts still use the real time.
    * @default the real time
    */
   readonly clock?: (() => number) | undefined;

@@ -8,24 +8,25 @@ import { AdapterClient, isClient, type Source } from "./source.js";
 import type { OpenOptions } from "./target.js";
 
 export interface RutileDriverOptions extends OpenOptions {
-  /** What open() takes, or a client that it has returned. The driver does not close such a client. */
+  /** A target for open(), or a client that open() returned. The driver does not close a client that is passed to it. */
   readonly target: Source;
   /**
-   * Keeps the keys of this mount apart from those of others.
+   * Separates the keys of this mount from the keys of other mounts.
    * @default ""
    */
   readonly base?: string | undefined;
   /**
-   * Seconds until an item expires, unless its call has a `ttl`.
+   * Number of seconds until an item expires, unless the call that writes it specifies a `ttl`.
    * @default never
    */
   readonly ttl?: number | string | undefined;
   /**
-   * As for open(). A framework runs several processes, and the old one beside the new while it reloads.
+   * The same option as in open(). A framework runs several processes, and during a reload it runs the old process
+   * alongside the new one.
    * @default true
    */
   readonly shared?: boolean | undefined;
-  /** Nitro passes on the name under which it has found the driver. */
+  /** The name under which Nitro found the driver. Nitro passes this option. */
   readonly driver?: string | undefined;
 }
 
@@ -114,7 +115,10 @@ class Items {
   }
 }
 
-/** `createStorage({ driver: rutileDriver({ target: "./data" }) })`. It opens its target at the first call. */
+/**
+ * The driver for unstorage: `createStorage({ driver: rutileDriver({ target: "./data" }) })`. The driver opens its
+ * target on the first call.
+ */
 export function rutileDriver(options: RutileDriverOptions): Driver<RutileDriverOptions, Promise<Client>> {
   if (options?.target === undefined) {
     throw invalidArgument('the driver needs the option target, such as "./data" or "rutile://host:2379"');
