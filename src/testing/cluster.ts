@@ -74,8 +74,8 @@ export class Cluster {
   #stopping: Promise<void> | undefined;
 
   /**
-   * Does not start or write anything yet. `config` replaces options.config if it was already
-   * loaded. Throws ClusterError for invalid options.
+   * Creates a cluster without starting it or writing anything. `config` is an already loaded configuration, which
+   * replaces options.config. Throws ClusterError for invalid options.
    */
   constructor(options: ClusterOptions = {}, config?: Loaded<"start">) {
     checkAll("the options of a Cluster", options, CLUSTER_OPTIONS);
@@ -117,8 +117,8 @@ export class Cluster {
   }
 
   /**
-   * Starts PD and the stores; all of them serve when this resolves. Use ready() to wait for
-   * replicas. A failed start stops everything, so that no process is left.
+   * Starts PD and the stores, and resolves when all of them are serving. Use ready() to wait for replicas. If the start
+   * fails, everything is stopped, so that no process is left running.
    */
   async start(): Promise<void> {
     this.#checkRunning();
@@ -147,7 +147,10 @@ export class Cluster {
     for (let i = 0; i < stores; i++) await this.addStore();
   }
 
-  /** Serves this cluster's methods over HTTP on loopback; returns host:port. stop() ends that. */
+  /**
+   * Serves this cluster's methods over HTTP on the loopback interface, and returns host:port. stop() closes this
+   * server.
+   */
   async http(port = 0): Promise<string> {
     check("port", port, PORT);
     this.#checkRunning();
@@ -156,7 +159,7 @@ export class Cluster {
   }
 
   /**
-   * Stops everything for good and closes the clients. Idempotent; also ends a start in progress.
+   * Stops everything permanently and closes the clients. The call is idempotent, and also cancels a start in progress.
    */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
@@ -191,7 +194,7 @@ export class Cluster {
     return [this.#fronts.address("pd")];
   }
 
-  /** Certificates for clients, as their option `tls` takes them; undefined without TLS. */
+  /** Certificates for clients, in the form that their `tls` option accepts; undefined without TLS. */
   get tls(): CertificatePaths | undefined {
     return this.#tlsPaths?.files;
   }
@@ -200,7 +203,7 @@ export class Cluster {
     return this.#stores;
   }
 
-  /** Members that have ended unexpectedly, with the reason. */
+  /** Members that have terminated unexpectedly, each with the reason. */
   get deaths(): readonly string[] {
     return this.#deaths;
   }
@@ -210,15 +213,15 @@ export class Cluster {
     return this.#faults.hits;
   }
 
-  /** Waits until each key has a leader and all the replicas that the running stores allow. */
+  /** Waits until the region of every key has a leader and as many replicas as the running stores allow. */
   async ready(limitMs = READY_MS): Promise<void> {
     check("limitMs", limitMs, MS);
     await until(limitMs, "ready", () => this.#askAdmin().missing(this.#running().length));
   }
 
   /**
-   * Returns the client that connect() returns, which stop() closes. It also does all that a
-   * RawClient does, so its `pd` has bigints as ids, like the Cluster itself.
+   * Returns a client like the one from connect(); stop() closes it. The client also supports everything that a
+   * RawClient does, so its `pd` uses bigints as ids, as the Cluster itself does.
    */
   async client(config: ConnectOptions = {}): Promise<RawClient & Client> {
     const { apiVersion = this.#apiVersion, pdEndpoints = this.pdEndpoints } = config;
@@ -243,7 +246,7 @@ export class Cluster {
     return found.index;
   }
 
-  /** Splits a region at `key`; returns the region that starts there. A number is `limitMs`. */
+  /** Splits a region at `key`, and returns the region that starts there. If `how` is a number, it is `limitMs`. */
   async splitAt(key: KeyLike, how: number | SplitOptions = {}): Promise<ClusterRegion> {
     if (typeof how === "object") checkAll("the options", how, SPLIT_OPTIONS);
     else check("limitMs", how, MS);
@@ -273,35 +276,35 @@ export class Cluster {
     this.#addFault(filter, { kind: "delay", ms });
   }
 
-  /** Drops a share of matching client requests: they get no answer. */
+  /** Drops a fraction of the matching client requests, so that they get no response. */
   dropRequests(fraction: number, filter: RequestFilter = {}): void {
     check("fraction", fraction, SHARE);
     this.#addFault(filter, { kind: "drop" }, fraction);
   }
 
-  /** Removes all faults of requests. */
+  /** Removes all injected request faults. */
   clearRequestFaults(): void {
     this.#faults.clear();
   }
 
-  /** Delays bytes between parties by `ms`. */
+  /** Delays traffic between parties by `ms`. */
   delayLink(ms: number, filter: LinkFilter = {}): void {
     check("ms", ms, MS);
     this.#setLinks(filter, { delayMs: ms });
   }
 
-  /** Drops a share of the Raft messages between stores. */
+  /** Drops a fraction of the Raft messages between stores. */
   dropRaft(fraction: number, filter: LinkFilter = {}): void {
     check("fraction", fraction, SHARE);
     this.#setLinks(filter, { drop: fraction });
   }
 
-  /** Blocks all traffic between parties. Connections stay open and continue after heal(). */
+  /** Blocks all traffic between parties. Connections stay open, and traffic resumes after heal(). */
   cut(filter: LinkFilter): void {
     this.#setLinks(filter, { cut: true });
   }
 
-  /** Resets the open connections between parties, and every new one. */
+  /** Resets the open connections between parties, and every new connection between them. */
   refuse(filter: LinkFilter): void {
     this.#setLinks(filter, { refuse: true });
     for (const [from, to] of this.#links(filter)) {
@@ -314,21 +317,19 @@ export class Cluster {
     this.cut({ from: store });
   }
 
-  /** Removes all faults of links. */
+  /** Removes all injected link faults. */
   heal(): void {
     this.#network.heal();
   }
 
-  /**
-   * Kills a store with SIGKILL; "inProcess" just stops it. Its data stays if there is a dataDir.
-   */
+  /** Kills a store with SIGKILL; in mode "inProcess", just stops it. The store's data is kept if there is a dataDir. */
   async kill(store: number): Promise<void> {
     const { index } = this.#ending(store);
     this.#fronts.aim(index, undefined);
     await this.#backend.kill(index);
   }
 
-  /** Stops a store with SIGTERM, like an operator: it hands its leaders over first. */
+  /** Stops a store with SIGTERM, as an operator would. The store first transfers its leaders to other stores. */
   async stopStore(store: number): Promise<void> {
     await this.#backend.stopStore(this.#ending(store).index);
     this.#fronts.aim(store, undefined);
@@ -373,7 +374,7 @@ export class Cluster {
     this.#admin ??= new Admin(`127.0.0.1:${port}`, this.#clientTls);
   }
 
-  /** Adds a store and returns it when it serves. */
+  /** Adds a store, and returns it once it is serving. */
   async addStore(labels?: string): Promise<ClusterStore> {
     if (labels !== undefined) check("labels", labels, LABELS);
     this.#checkRunning();

@@ -29,7 +29,7 @@ export class ControlServer {
     this.#server = createServer((request, response) => void this.#serve(request, response));
   }
 
-  /** Listens on `port`, or on a free one if it is 0, unless it already does. Returns host:port. */
+  /** Listens on `port`, or on a free port if `port` is 0, unless the server is already listening. Returns host:port. */
   async listen(port: number): Promise<string> {
     if (!this.#server.listening) {
       this.#server.listen(port, LOOPBACK);

@@ -3,7 +3,7 @@
  * its current faults. The proxies read them for every chunk of bytes and are notified of changes.
  */
 
-/** A store by its index, PD, or all clients. */
+/** A store, identified by its index; PD; or all clients. */
 export type Party = number | "pd" | "clients";
 
 export interface LinkFaults {

@@ -6,41 +6,40 @@ export interface ClusterOptions {
   /** Initial number of stores; default 3. */
   readonly stores?: number | undefined;
   /**
-   * "processes": PD and each store run as a process, as with `rutile up`. "inProcess": all of them
-   * run in this process; they start faster, but cannot be killed with SIGKILL or paused. Default
-   * "processes".
+   * With "processes", PD and each store run as separate processes, as with `rutile up`. With "inProcess", all of them
+   * run in this process; they start faster, but cannot be killed with SIGKILL or paused. Default "processes".
    */
   readonly mode?: "processes" | "inProcess" | undefined;
   /** Settings of the config file, such as { "storage.enable-ttl": true }. */
   readonly config?: Readonly<Record<string, ConfigValue>> | undefined;
   /**
-   * Whether Raft's tick is short, so that a lost leader is replaced within a second or two; default
-   * true. With false, or if `config` has a key of Raft's timing, the defaults of production apply.
+   * Whether the Raft tick is shortened, so that a lost leader is replaced within a second or two; default true. If
+   * false, or if `config` contains a Raft timing setting, the production defaults apply.
    */
   readonly shortTicks?: boolean | undefined;
-  /** Labels such as "zone=z1,host=h1"; store i gets the entry at i modulo the length. */
+  /** Labels such as "zone=z1,host=h1". Store i gets the entry at index i modulo the length of the list. */
   readonly labels?: readonly string[] | undefined;
-  /** Directory for all data; by default a new one, which stop() removes. */
+  /** Directory for all data. The default is a new directory, which stop() removes. */
   readonly dataDir?: string | undefined;
-  /** Keeps all data in memory: a store that ends loses its data and cannot be restarted. */
+  /** Keeps all data in memory. A store that terminates loses its data and cannot be restarted. */
   readonly memory?: boolean | undefined;
   /**
-   * Encrypts all connections, with certificates that the cluster makes; Cluster.tls has those for
+   * Encrypts all connections with certificates that the cluster generates. Cluster.tls holds the certificates for
    * clients.
    */
   readonly tls?: boolean | undefined;
-  /** Ports that PD and stores advertise; by default any free ones. */
+  /** Ports that PD and the stores advertise; by default, any free ports. */
   readonly ports?: { readonly pd: number; store(index: number): number } | undefined;
-  /** Seed for choosing the requests and messages that a fraction affects; default 1. */
+  /** Seed for choosing which requests and messages are affected by a fault with a fraction; default 1. */
   readonly seed?: bigint | undefined;
   /**
-   * The wall clock of PD and the stores, in ms since 1970; default Date.now. Timestamps, locks and
-   * expiries follow it, so a test need not wait for them. Only with mode "inProcess".
+   * The wall clock of PD and the stores, in ms since 1970; default Date.now. Timestamps, locks and expiries follow this
+   * clock, so a test need not wait for them. Available only in mode "inProcess".
    */
   readonly nowMs?: (() => number) | undefined;
   /** Called with each line that PD or a store logs. */
   readonly onLog?: ((member: string, line: string) => void) | undefined;
-  /** Called when PD or a store has ended unexpectedly; Cluster.deaths lists them too. */
+  /** Called when PD or a store has terminated unexpectedly. Cluster.deaths also lists these members. */
   readonly onDeath?: ((member: string, why: string) => void) | undefined;
 }
 

@@ -1,7 +1,7 @@
 /** Builds artificial region errors and the responses that carry them. */
 import { type errorpb, fromBigInt, kvrpcpb, toBigInt } from "../format/pb/index.js";
 
-/** The kinds that can be injected, named like the fields of errorpb.Error. */
+/** The kinds of region error that can be injected, named after the fields of errorpb.Error. */
 export const REGION_ERROR_KINDS = [
   "notLeader",
   "regionNotFound",

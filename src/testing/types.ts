@@ -4,13 +4,13 @@ import type { Party } from "./network.js";
 
 /** A store as a test sees it. */
 export interface ClusterStore {
-  /** From 0, in the order in which stores were added. */
+  /** The store's index, counted from 0 in the order in which the stores were added. */
   readonly index: number;
   /** The id that PD has assigned; 0n until the store is ready for the first time. */
   readonly id: bigint;
-  /** The address to which clients and other stores connect: that of a proxy. */
+  /** The address to which clients and other stores connect. It is the address of a proxy. */
   readonly address: string;
-  /** host:port of the status server itself; null without one. */
+  /** host:port of the status server itself; null if the store has no status server. */
   readonly statusAddress: string | null;
   /** The engine's binding; null until the store is ready for the first time. */
   readonly engine: string | null;
@@ -20,22 +20,25 @@ export interface ClusterStore {
 }
 
 /**
- * A region with its leader; undefined while there is none. Programs compare and pass on its ids as
- * bigints.
+ * A region with its leader, which is undefined while the region has no leader. Programs compare and pass the region's
+ * ids as bigints.
  */
 export type ClusterRegion = WithIds<LocatedRegion, bigint>;
 
 /** Which client requests a fault affects. */
 export interface RequestFilter {
-  /** Index of a store; missing: all. */
+  /** Index of a store. If omitted, all stores are affected. */
   readonly store?: number | undefined;
-  /** Name of a method, such as "RawGet", as a unary call or in BatchCommands; missing: all. */
+  /**
+   * Name of a method, such as "RawGet", whether it is sent as a unary call or in BatchCommands. If omitted, all methods
+   * are affected.
+   */
   readonly method?: string | undefined;
-  /** Number of requests; missing: all until clearRequestFaults(). */
+  /** Number of requests to affect. If omitted, all requests are affected until clearRequestFaults() is called. */
   readonly count?: number | undefined;
 }
 
-/** Two parties; a missing one stands for PD, all stores and the clients. */
+/** Selects the links between two parties. An omitted party stands for PD, all stores and the clients. */
 export interface LinkFilter {
   /** One end of the link; with `oneWay`, the sender. */
   readonly from?: Party | undefined;
@@ -46,11 +49,11 @@ export interface LinkFilter {
 }
 
 export interface KeyOptions {
-  /** Whether the key is raw, or transactional as those of open() are. Default: by the cluster. */
+  /** Whether the key is raw, or transactional like the keys of open(). By default, the kind depends on the cluster. */
   readonly kind?: "raw" | "txn" | undefined;
 }
 
 export interface SplitOptions extends KeyOptions {
-  /** Longest wait. */
+  /** Maximum time to wait, in ms. */
   readonly limitMs?: number | undefined;
 }

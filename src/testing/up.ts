@@ -7,9 +7,8 @@ import type { RunOptions, UpOptions, UpOutput } from "../node/local/index.js";
 import { Cluster } from "./cluster.js";
 
 /**
- * Like runUp, but PD and stores advertise proxies, which can fail on request, and the end of a
- * store is only reported, since tests may have requested it. `port`: the port of the control
- * server.
+ * Like runUp, but PD and the stores advertise proxies, which can be made to fail on request. If a store terminates,
+ * this is only reported, because a test may have requested it. `port` is the port of the control server.
  */
 export async function runTestUp(
   config: Loaded<"start">,
