@@ -13,7 +13,8 @@ const { each, options, target } = usePlace();
 const UPDATED_FROM = 310;
 
 each("a batch get sees its own snapshot, also if another one is open at a commit's timestamp", async () => {
-  const db = (await open(target(), options())).text;
+  await using client = await open(target(), options());
+  const db = client.text;
   const keys = Array.from({ length: 1200 }, (_, i) => `row/${10000 + i}`);
   const write = async (some: readonly string[], value: string) => {
     const txn = await db.begin();
@@ -40,7 +41,6 @@ each("a batch get sees its own snapshot, also if another one is open at a commit
       await snapshot.batchGet(read),
       read.map((_, i) => (i < UPDATED_FROM ? "v0" : value)),
     );
-  await db.close();
 });
 
 test.run();
