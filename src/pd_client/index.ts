@@ -8,7 +8,7 @@ export {
 } from "./channel.js";
 export { PdClient, type PdClientConfig } from "./client.js";
 export { converted, regionInfo } from "./convert.js";
-export { isLeaderless } from "./failure.js";
+export { isLeaderless, isUnimplemented } from "./failure.js";
 export type { GcBarrier, GcState, History, TxnSafePointAdvance } from "./gc.js";
 export { askPdAt, type HttpFailure } from "./http.js";
 export { Line } from "./line.js";

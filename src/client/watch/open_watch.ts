@@ -8,17 +8,20 @@
  */
 import { setMaxListeners } from "node:events";
 import { assert, type Capability, logAssertion, ok, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
+import { isUnimplemented } from "../../pd_client/index.js";
 import { untilAnswered } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import type { Backoffer } from "../region/backoff.js";
 import { GcTooEarlyError } from "../txn/errors.js";
-import { WatchTooOldError } from "./errors.js";
+import { WatchTooOldError, watchUnsupported } from "./errors.js";
 import { initialPairs } from "./initial.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
 import { runsOf } from "./runs.js";
 import { Timeline } from "./timeline.js";
 import { changeBytes, type WatchPlan, type WireChange } from "./types.js";
 import { Witnesses } from "./witnesses.js";
+
+const RAW_NEEDS_OWN_PD = "Use a current version of Rutile's PD, or open(), whose keys can be watched under any PD.";
 
 const SHARES = 3;
 
@@ -202,6 +205,8 @@ export class OpenWatch {
     const { pd } = this.#deps.parts;
     return untilAnswered(op, async () => {
       const reply = await pd.agreeOnCapabilities?.(["raw-feed" satisfies Capability]);
+      if (reply?.ok === false && isUnimplemented(reply.error))
+        throw watchUnsupported("this PD cannot make stores keep the history of raw keys", RAW_NEEDS_OWN_PD);
       return reply?.ok === false && reply.error.kind === "unavailable" ? reply : ok(undefined);
     });
   }

@@ -103,7 +103,10 @@ test("keys expire, and a watch of raw keys is refused", async () => {
   assert.match(await site.ctl("mvcc", "soon"), "expires at");
   const client = await connect(site.proxy.address, PATIENT);
   try {
-    assert.match(await client.watch("seen").ready.then(String, String), /raw-feed is off .* use Rutile's PD/);
+    assert.match(
+      await client.watch("seen").ready.then(String, String),
+      /cannot make stores keep the history of raw keys/,
+    );
   } finally {
     await client.close();
   }
