@@ -12,6 +12,7 @@ const ENDS_BY_CALLER = ["Timeout", "LockTimeout", "Aborted", "CommitUndetermined
 /** Timers round to milliseconds. */
 const ROUNDING_US = 2_000;
 const PATIENCE_US = 5_000_000;
+const STORE_WAIT_US = 1_000_000;
 
 function names(parties: readonly Party[]): string {
   return parties.map(({ call, phase }) => `${call.name} (${phase.label})`).join(", ") || "nobody";
@@ -44,10 +45,23 @@ function isPatient({ call, phase }: Party): boolean {
   return call.runs.slice(2).some(({ inner }) => inner === phase);
 }
 
+/**
+ * Whether it is a call on the client in a second run that began while one of `parties`, a write, was waiting. If the
+ * call is queued behind that write, the detector hears of it only with the write's next request.
+ */
+function followsWaiter({ call, phase }: Party, parties: readonly Party[]): boolean {
+  const isEarlierWrite = (it: Party): boolean => it.call.runs.length === 0 && it.phase.fromUs < phase.fromUs;
+  return call.runs[1]?.inner === phase && parties.some(isEarlierWrite);
+}
+
 function checkCause(waiter: Party, stretches: readonly Stretch[], all: readonly Party[]): Finding {
   const hasCause = ({ blockers }: Stretch): boolean => blockers.some(({ phase }) => phase.kind !== "wait");
+  const isSlow = (it: Stretch): boolean => hasCause(it) || [waiter, ...it.blockers].some(isPatient);
+  const isUnheard = ({ blockers }: Stretch): boolean =>
+    [waiter, ...blockers].some((party, _, parties) => followsWaiter(party, parties));
   const idle =
-    standstill(stretches, SLACK_US, (it) => hasCause(it) || [waiter, ...it.blockers].some(isPatient)) ??
+    standstill(stretches, SLACK_US, (it) => isSlow(it) || isUnheard(it)) ??
+    standstill(stretches, STORE_WAIT_US + SLACK_US, isSlow) ??
     standstill(stretches, PATIENCE_US + SLACK_US, hasCause);
   if (idle === undefined) return undefined;
   const { blockers, fromUs, toUs } = idle;
@@ -94,6 +108,7 @@ function endsAtEvent({ fromUs, toUs }: Phase, stretches: readonly Stretch[]): bo
           ({ call, phase }) =>
             phase.kind === "dead" ||
             isPatient({ call, phase }) ||
+            followsWaiter({ call, phase }, stretch.blockers) ||
             phase.mayLapse ||
             // A signal frees the keys of a function that goes on.
             [phase.fromUs, phase.toUs, phase.limits?.abortUs ?? Infinity].some(isRecent),
