@@ -11,6 +11,7 @@ import { LOGICAL_BITS } from "../../../../src/base/index.js";
 import { CommitUndeterminedError, type TxnClient } from "../../../../src/client/index.js";
 import type { StoreRpc } from "../../../../src/client/ports.js";
 import { errorpb, fromBigInt, toBigInt } from "../../../../src/format/pb/index.js";
+import { open } from "../../../../src/open/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../../support/txn/cluster.js";
@@ -338,21 +339,23 @@ test("a reader of the future hides no commit", () =>
     }
   }));
 
-test("two phases commit above a locked version that is ahead of PD", () =>
-  run(async ({ connect }) => {
+// With a long step, PD stays in the millisecond for which a reader invents the logical part.
+const withLongSteps = onTxnCluster(test, { config: { "tso-update-physical-interval": "3s" } });
+
+test("a serializable retry commits above a version whose logical part PD has not reached", () =>
+  withLongSteps(async ({ cluster, connect }) => {
     const ahead = new Wire();
-    const [early, client] = [await connect({}, ahead), await connect()];
-    const write = async (on: TxnClient, options: object): Promise<bigint> => {
-      const txn = await on.begin(options);
-      await txn.get("only read");
-      await txn.put("ahead of PD", "1");
-      return (await txn.commit()) as bigint;
-    };
-    const minCommitTs = (await write(client, ONE_PC)) + (1000n << LOGICAL_BITS);
-    ahead.before = (_, request) => void Object.assign(request, { minCommitTs: fromBigInt(minCommitTs) });
-    const earlierTs = await write(early, ONE_PC);
-    assert.ok(earlierTs >= minCommitTs);
-    assert.ok((await write(client, { pessimistic: true, isolation: "serializable" })) > earlierTs);
+    const reading = await connect({}, ahead);
+    // Only the direct calls of this client lock a key over a newer version.
+    await using db = await open(`rutile://${cluster.pdEndpoints[0]}`, { connectTimeoutMs: 600_000 });
+    await db.increment("n");
+    const reader = await reading.snapshot();
+    ahead.before = (_, request) => void Object.assign(request, { version: fromBigInt(reader.ts + 100_000n) });
+    await reader.get("other");
+    await db.increment("n");
+    await db.transaction((txn) => txn.get("other").then(() => txn.increment("n")), { isolation: "serializable" });
+    await eventually("PD's next step", async () => (await db.timestamp()) > reader.ts + 200_000n);
+    assert.is(await db.text.get("n"), "3");
   }));
 
 test.run();
