@@ -100,7 +100,7 @@ export class Jobs {
   /** The client's isolation level does not apply: a serializable scan of the queue would conflict with every add. */
   transact<T>(
     work: (txn: Transaction) => Promise<T>,
-    options: OperationOptions & { readonly retry?: number; readonly pessimistic?: boolean },
+    options: OperationOptions & { readonly retry?: number },
   ): Promise<T> {
     const own = { isolation: "snapshot", assertions: "strict", ...options } as const;
     return this.#common.transactions.run(BYTES, work, own);
