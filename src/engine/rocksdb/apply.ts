@@ -8,7 +8,8 @@
  * order, so a crash in between leaves a prefix of the range deleted and nothing of the batch
  * applied; applying the batch again ends in the same state. Reads of the newest state may see that
  * prefix missing; older snapshots do not. So the newest versions of a key are never in an earlier chunk than its
- * oldest ones, or a reader would see an old value.
+ * oldest ones, or a reader would see an old value. And a batch that deletes one range from several CFs finishes each
+ * CF before a chunk of the next, or a reader would find a write record without its value.
  */
 import { assert, compareBytes, EMPTY_BYTES, equalBytes, hashBytes } from "../../base/index.js";
 import type { BatchIndex, RecordVisitor } from "../batch_index.js";
@@ -108,13 +109,16 @@ export class Applier {
       deleteRange: (at, end, endAt, endEnd) => records.push({ key: view(at, end), end: view(endAt, endEnd) }),
     });
     const earlierPuts: Uint8Array[] = [];
+    let previous = { start: EMPTY_BYTES, end: EMPTY_BYTES, left: [] as Uint8Array[] };
     for (const { end, key, value } of records) {
       if (value !== undefined) {
         batch.put(key, value);
         earlierPuts.push(key);
       } else if (end === undefined) batch.delete(key);
       else {
-        await this.deleteStored(batch, key, end);
+        const isSameRange = equalInAnyCf(previous.start, key) && equalInAnyCf(previous.end, end);
+        const left = await this.deleteStored(batch, key, end, isSameRange ? previous.left : []);
+        previous = { start: key, end, left };
         for (const put of earlierPuts) {
           if (isAtOrAfter(put, key) && !isAtOrAfter(put, end)) batch.delete(put);
         }
@@ -127,8 +131,17 @@ export class Applier {
     await this.write(this.db.batch(), true);
   }
 
-  private async deleteStored(batch: NativeBatch, start: Uint8Array, end: Uint8Array): Promise<void> {
-    if (compareBytes(start, end) >= 0) return;
+  /**
+   * `earlier` are keys that `batch` deletes, and that must not outlast a key of this range. Returns the keys of both
+   * kinds that are still stored.
+   */
+  private async deleteStored(
+    batch: NativeBatch,
+    start: Uint8Array,
+    end: Uint8Array,
+    earlier: Uint8Array[],
+  ): Promise<Uint8Array[]> {
+    if (compareBytes(start, end) >= 0) return earlier;
     const cursor = new Cursor(this.db.iterator(false), false);
     try {
       await cursor.seek(start, true);
@@ -149,7 +162,8 @@ export class Applier {
           this.noteChange(key, 0, key.length);
           target.delete(key);
         }
-        if (last) return;
+        if (last) return [...earlier, ...keys];
+        for (const key of earlier.splice(0)) target.delete(key);
         await this.write(target, false);
       }
     } finally {
@@ -211,6 +225,10 @@ async function takeKeys(cursor: Cursor, end: Uint8Array, max: number): Promise<U
 function firstVersionOf(next: Uint8Array, keys: readonly Uint8Array[]): number {
   if (!isVersion(next, 0, next.length)) return keys.length;
   return keys.findLastIndex((key) => !sharesKey(next, 0, next.length, key, 0, key.length)) + 1;
+}
+
+function equalInAnyCf(a: Uint8Array, b: Uint8Array): boolean {
+  return equalBytes(a.subarray(1), b.subarray(1));
 }
 
 function isAtOrAfter(key: Uint8Array | undefined, end: Uint8Array): boolean {

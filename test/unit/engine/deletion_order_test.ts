@@ -1,12 +1,12 @@
 /** No step of a large range delete uncovers an old version, or leaves a write record without its value. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, nextKey, toHex, utf8 } from "../../../src/base/index.js";
-import { cfKey, WriteBatchBuilder } from "../../../src/engine/index.js";
+import { compareBytes, EMPTY_BYTES, nextKey, toHex, utf8 } from "../../../src/base/index.js";
+import { type CfName, cfKey, WriteBatchBuilder } from "../../../src/engine/index.js";
 import { Applier } from "../../../src/engine/rocksdb/apply.js";
 import type { NativeDb } from "../../../src/engine/rocksdb/native.js";
-import { dataKey, keyAppendTs, keyFromRaw } from "../../../src/format/codec/index.js";
-import { DeletionSlices } from "../../../src/store/jobs/index.js";
+import { dataEndKey, dataKey, keyAppendTs, keyFromRaw } from "../../../src/format/codec/index.js";
+import { DELETION_ORDER, DeletionSlices } from "../../../src/store/jobs/index.js";
 import { deleteSpan } from "../../../src/store/raftstore/index.js";
 import { memoryEngine } from "../../support/store/fixture.js";
 import { testScheduler } from "../../support/time/scheduler.js";
@@ -33,31 +33,60 @@ test("the slices of raw keys that only look like versions do not overlap", () =>
   assert.equal(slices.rest.start, nextKey(keys[3] as Uint8Array));
 });
 
-test("the chunks of the npm binding", async () => {
-  const chunkKeys = 4;
-  const histories = historiesOf([3, 3, 1, 4, 5, 23, 17, 2, 8, 9]);
-  const all = histories.flat().map((key) => cfKey("default", key));
+const CHUNK_KEYS = 4;
+
+/** Deletes everything from `cfs` in one batch of the bundled engine, and calls `check` after each native write. */
+async function deleteInChunks(
+  cfs: readonly CfName[],
+  all: readonly Uint8Array[],
+  check: (has: (cf: CfName, key: Uint8Array) => boolean, deleted: number) => void,
+): Promise<void> {
   const stored = new Set(all.map(toHex));
   const db = {
     batch: () => {
       const deleted: Uint8Array[] = [];
       return { deleted, records: 0, put: () => {}, delete: (key: Uint8Array) => deleted.push(key) };
     },
-    iterator: () => ({
-      seek: () => {},
-      next: async () => ({ finished: true, reversedPairs: all.flatMap((key) => [key, EMPTY_BYTES]).reverse() }),
-      end: async () => {},
-    }),
+    iterator: () => {
+      let found: Uint8Array[] = [];
+      return {
+        seek: (start: Uint8Array) => {
+          found = all.filter((key) => compareBytes(key, start) >= 0).sort(compareBytes);
+        },
+        next: async () => ({ finished: true, reversedPairs: found.flatMap((key) => [key, EMPTY_BYTES]).reverse() }),
+        end: async () => {},
+      };
+    },
     write: async ({ deleted }: { deleted: Uint8Array[] }) => {
-      assert.ok(deleted.length <= 2 * chunkKeys, "a chunk is bounded");
       for (const key of deleted) stored.delete(toHex(key));
-      checkNewest(histories, (key) => stored.has(toHex(cfKey("default", key))));
+      check((cf, key) => stored.has(toHex(cfKey(cf, key))), deleted.length);
     },
   };
   const batch = new WriteBatchBuilder();
-  batch.deleteRange("default", EMPTY_BYTES, EMPTY_BYTES);
-  await new Applier(db as unknown as NativeDb, 0, chunkKeys).apply(batch.bytes(), batch.index(), false);
+  for (const cf of cfs) batch.deleteRange(cf, dataKey(EMPTY_BYTES), dataEndKey(EMPTY_BYTES));
+  await new Applier(db as unknown as NativeDb, 0, CHUNK_KEYS).apply(batch.bytes(), batch.index(), false);
   assert.is(stored.size, 0);
+}
+
+test("the chunks of the bundled engine uncover no old version", async () => {
+  const histories = historiesOf([3, 3, 1, 4, 5, 23, 17, 2, 8, 9]);
+  const all = histories.flat().map((key) => cfKey("default", key));
+  await deleteInChunks(["default"], all, (has, deleted) => {
+    assert.ok(deleted <= 2 * CHUNK_KEYS, "a chunk is bounded");
+    checkNewest(histories, (key) => has("default", key));
+  });
+});
+
+test("the chunks of the bundled engine leave no write record without its value", async () => {
+  for (const count of [CHUNK_KEYS, CHUNK_KEYS + 1, 3 * CHUNK_KEYS]) {
+    const keys = historiesOf(Array.from({ length: count }, () => 1)).flat();
+    // Values without a record, as prewrites leave them, shift the chunks of one CF against those of the other.
+    const recorded = keys.slice(0, -1);
+    const all = [...recorded.map((key) => cfKey("write", key)), ...keys.map((key) => cfKey("default", key))];
+    await deleteInChunks(DELETION_ORDER, all, (has) => {
+      assert.ok(recorded.every((key) => has("default", key) || !has("write", key)));
+    });
+  }
 });
 
 test("the slices of a destroyed range", async () => {
