@@ -20,7 +20,7 @@ import { storeRoutes } from "../store/server/index.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type NodeIpc, openNodeIpc } from "./ipc_server.js";
-import { dataState, IN_MEMORY, lacksData, type NodeDirs, nodeDirs, refuseHost } from "./layout.js";
+import { dataState, IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs, refuseHost } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { startPdNode } from "./pd_node.js";
@@ -297,12 +297,7 @@ async function checkStores({ base, store }: NodeDirs, links: LinkServer, isReadO
     throw invalid(`${what}; ${openUrlAdvice("the commands that made it, such as rutile up")}`);
   }
   if (!lacksData("store", store)) return;
-  if (count === 1) {
-    const what = `the PD of ${base} knows a store, but its data is missing from ${join(store, ENGINE_DIR)}`;
-    const elsewhere = `If the store has a directory elsewhere, ${openUrlAdvice("the commands that made it")}`;
-    const text = `${what}; put it back, or restore a backup into a new directory. ${elsewhere}`;
-    throw new TikvError("RUTILE:Engine:Corruption", text);
-  }
+  if (count === 1) throw lostStoreError(store, openUrlAdvice("the commands that made it"));
   // A first start that was killed may have left a PD without a store.
   const text = `${base} holds no store to read, only its PD; open it once without readOnly`;
   if (isReadOnly) throw new TikvError("RUTILE:Client:NoStore", text);

@@ -139,6 +139,13 @@ export function lacksData(kind: "pd" | "store", dir: string): boolean {
   }
 }
 
+/** Returns the refusal to start an empty store in `storeDir` beside a PD that knows one store with all the data. */
+export function lostStoreError(storeDir: string, ifElsewhere: string): TikvError {
+  const what = `PD knows a store, but its data is missing from ${join(storeDir, ENGINE_DIR)}`;
+  const advice = `put it back, or restore a backup into a new directory. If the store has a directory elsewhere`;
+  return new TikvError("RUTILE:Engine:Corruption", `${what}; ${advice}, ${ifElsewhere}`);
+}
+
 /** Whether neither PD nor the store has run there. Other files do not count. */
 export function isNew({ pd, store }: NodeDirs): boolean {
   return dataState("pd", pd) === "new" && dataState("store", store) === "new";

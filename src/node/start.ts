@@ -11,8 +11,8 @@ import { startHostNode } from "./host_node.js";
 import { wantsOthers } from "./host_options.js";
 import { openServerIpc } from "./ipc_server.js";
 import { joinedKeyMode, whyNotKeyMode } from "./key_mode.js";
-import { dataState, hasHostFile, IN_MEMORY, type NodeDirs, nodeDirs } from "./layout.js";
-import { missingMajority } from "./local/majority.js";
+import { dataState, hasHostFile, IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs } from "./layout.js";
+import { isOnlyStoreDown, missingMajority } from "./local/majority.js";
 import { whileLive } from "./process/early_ports.js";
 import type { Environment, RunOptions } from "./process/environment.js";
 import type { ReadyInfo } from "./process/ready_file.js";
@@ -70,6 +70,11 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     };
     const { agent, ownTimestamps, pd, startBackup } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
     refuseUnfinished(dirs.base);
+    // An empty store could get the data from nobody, and PD would still list it once the real one is back.
+    const isSingle = states.pd === "existing" && !isMember(dirs, config);
+    if (isSingle && lacksData("store", dirs.store) && (await isOnlyStoreDown(pd.advertisedAddress, pd.clientTls))) {
+      throw lostStoreError(dirs.store, `start it first, beside rutile pd --data-dir ${dirs.pd}`);
+    }
     const pdEndpoints = [pd.advertisedAddress, ...(agent?.voterAddresses ?? [])];
     const inherited =
       dataState("store", dirs.store) === "new" ? await joinedKeyMode(values, given, agent?.keyMode, pd) : {};
@@ -108,11 +113,14 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
   });
 }
 
+function isMember({ pd }: NodeDirs, { values }: Loaded<"start">): boolean {
+  return wantsOthers(values) || values["etcd.endpoints"].length > 0 || hasHostFile(pd);
+}
+
 /** A host of a cluster gets its data from the others, and never from a backup. */
 async function restoreIfSingle(dirs: NodeDirs, config: Loaded<"start">, env: Environment): Promise<void> {
-  const { values } = config;
-  if (wantsOthers(values) || values["etcd.endpoints"].length > 0 || hasHostFile(dirs.pd)) {
-    warnOfNoRestore(values, "this host is a member of a cluster", env.logger);
+  if (isMember(dirs, config)) {
+    warnOfNoRestore(config.values, "this host is a member of a cluster", env.logger);
     await awaitRestore(dirs.base, env);
   } else await restoreBeforeStart(dirs, config, env);
 }

@@ -12,10 +12,20 @@ const CHECK_TIMEOUT_MS = 2000;
 const NO_PD = "PD does not answer";
 
 async function answers(address: string, tls: ClientTls | undefined): Promise<boolean> {
+  if (address === "") return false;
   const channel = openChannel(address, tls);
   const reply = await callUnary(channel, CHECK, {}, CHECK_TIMEOUT_MS);
   channel.close();
   return reply.ok;
+}
+
+/** Returns whether the cluster has exactly one store, and that store does not answer. */
+export async function isOnlyStoreDown(pdAddress: string, tls: ClientTls | undefined): Promise<boolean> {
+  const pd = new PdClient({ endpoints: [pdAddress], tls, callerComponent: OWN_CALLER });
+  // A PD without a cluster refuses the question.
+  const stores = await pd.getAllStores().finally(() => pd.close());
+  const [only, ...others] = stores.ok ? stores.value.filter(({ removed }) => !removed) : [];
+  return only !== undefined && others.length === 0 && !(await answers(only.address, tls));
 }
 
 /**
@@ -35,7 +45,7 @@ export async function missingMajority(
     const running = new Set<number>();
     await Promise.all(
       members.map(async ({ address, id }) => {
-        if (address === ownStore || (address !== "" && (await answers(address, tls)))) running.add(id);
+        if (address === ownStore || (await answers(address, tls))) running.add(id);
       }),
     );
     if (running.size === members.length) return undefined;

@@ -2,13 +2,14 @@
  * `rutile start` as a process: ready file and block, restart, ports, signals, bad directories.
  * @full
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { request } from "node:http";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { installCommand } from "../../../src/engine/install_hint.js";
+import { open } from "../../../src/open/index.js";
 import { openRaw } from "../../support/client/raw_grpc.js";
 import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
@@ -185,6 +186,22 @@ test("two processes on one directory: the second one is refused", async () => {
   assert.is(second.stderrLines.length, 1, second.stderr);
   assert.match(second.stderr, dir);
   assert.is((await first.stop()).code, 0);
+});
+
+test("a directory that has lost its store is refused, and is whole again when the store is back", async () => {
+  const dir = tmpDir("start");
+  const start = (): Rutile => new Rutile(["start", "--data-dir", dir, ...ANY_PORTS]);
+  const first = start();
+  await first.ready();
+  await first.stop();
+  const [store, aside] = [join(dir, "store"), join(tmpDir("start"), "store")];
+  renameSync(store, aside);
+  const refused = start();
+  assert.is((await refused.exited).code, 1);
+  assert.match(refused.stderr, `its data is missing from ${join(store, "db")}; put it back`);
+  renameSync(aside, store);
+  // It would refuse a cluster with a second store.
+  await (await open(dir)).close();
 });
 
 test("a data directory that is a file is one clear line", async () => {
