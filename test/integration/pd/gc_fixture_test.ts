@@ -1,19 +1,23 @@
-/** The records under `gc/keyspace/`, and `gc/restored_ts`: a directory that has them opens, and PD writes the same. */
-import { cpSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+/** PD's records of GC and of kept settings: a directory that has them opens, and PD writes the same. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultsOf, PD_FIELDS } from "../../../src/base/config/index.js";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
+import { ifReadersLeft } from "../../../src/engine/index.js";
 import { toBigInt } from "../../../src/format/pb/index.js";
 import { TTL_NEVER } from "../../../src/pd/gc/index.js";
-import { engineKv, gcLifeTimeChange, loadClusterId, restoredTsChange } from "../../../src/pd/storage/index.js";
+import {
+  engineKv,
+  gcLifeTimeChange,
+  loadClusterId,
+  loadKeptSettings,
+  restoredTsChange,
+} from "../../../src/pd/storage/index.js";
+import { copyFixture } from "../../support/engine/fixture.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
 import { startTestPd } from "../../support/pd/embedded.js";
 import { FIXTURE_CLOCK, writeKeyspaceGc } from "../../support/pd/make_gc_fixture.js";
 import { tmpDir } from "../../support/tmp.js";
-
-const FIXTURE = fileURLToPath(new URL("../../../../../test/fixtures/pd_keyspace_gc", import.meta.url));
 
 /** Keys, with ID for the cluster, and values. The hour of "backup" counts from the next second. */
 const RECORDS = [
@@ -29,11 +33,7 @@ const RECORDS = [
   ["/pd/ID/gc/keyspace/1/txn_safe_point", "450000000000000201"],
 ];
 
-function copyOfFixture(): string {
-  const dataDir = tmpDir("pd-gc-fixture");
-  cpSync(FIXTURE, dataDir, { recursive: true });
-  return dataDir;
-}
+const copyOfFixture = (): string => copyFixture("pd_keyspace_gc");
 
 async function recordsIn(dataDir: string): Promise<string[][]> {
   const engine = await openDiskEngine("auto", dataDir);
@@ -124,6 +124,33 @@ test("the kept settings begin with the life time that an older version has recor
   assert.equal(await start(), [false, 9000]);
   await startOlder(undefined);
   assert.equal(await start(), [true, 9000]);
+});
+
+test("a stored directory keeps its settings, and the time since which readers hold GC back", async () => {
+  const dataDir = copyFixture("pd_kept");
+  const kept = { configured: defaultsOf(PD_FIELDS), given: new Set<string>(), isTool: false };
+  const clock = { ...FIXTURE_CLOCK, nowMs: () => FIXTURE_CLOCK.nowMs() + 60_000 };
+  const pd = await startTestPd({ options: { dataDir, kept }, deps: { clock } });
+  let holds = 0;
+  try {
+    const { gc } = pd.pd;
+    for (const _ of [1, 2]) {
+      await ifReadersLeft(dataDir, async () => {
+        holds++;
+        await gc.holdForReaders?.();
+      });
+    }
+    const { gcState } = await pd.client.call("GetGCState", {});
+    const barriers = gcState?.gcBarriers?.map(({ barrierId }) => barrierId);
+    assert.equal([gc.lifeTimeMs, holds, barriers], [7_200_000, 1, ["rutile-readers-1800000000"]]);
+  } finally {
+    await pd.stop();
+  }
+  const engine = await openDiskEngine("auto", dataDir);
+  const kv = engineKv(engine);
+  const recorded = loadKeptSettings(kv, loadClusterId(kv) ?? 0n);
+  await engine.close();
+  assert.equal([recorded["backup.retention"], recorded["backup.gc-hold-time"]], [5000, 9000]);
 });
 
 test.run();
