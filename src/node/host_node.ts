@@ -50,7 +50,7 @@ class NodeFronts implements PdFronts {
     private readonly role: HostRole,
     private readonly env: Environment,
     private readonly hooks: () => HostHooks,
-    private readonly common: Pick<PdNodeOptions, "backup" | "given">,
+    private readonly common: Pick<PdNodeOptions, "backup" | "given" | "isBesideStore">,
   ) {}
 
   sole: PdFronts["sole"] = () => this.open(this.config, startPd);
@@ -124,8 +124,9 @@ function backupStarter(
 export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: Environment): Promise<HostNode> {
   const { given, values } = config;
   const backup = continuousBackupOf(values, env);
+  const common = { backup, given, isBesideStore: role.whyNotKeyMode !== undefined };
   if (values["etcd.endpoints"].length > 0) {
-    const pd = await startPdNode(values, role.dir, role.flag, env, { backup, given });
+    const pd = await startPdNode(values, role.dir, role.flag, env, common);
     const startBackup = backupStarter(backup, () => pd, env);
     return { pd, ownTimestamps: pd.timestampsAtOnce, startBackup };
   }
@@ -139,7 +140,7 @@ export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: E
   const deps = { clock: env.clock, logger, signal: env.signal, onFatal };
   const named = { ...values, name: settings.name ?? values.name };
   const hooks = (): HostHooks => hostHooks(agent, settings.tls?.peers.name, { ...deps, sleep });
-  const fronts = new NodeFronts(named, role, env, hooks, { backup, given });
+  const fronts = new NodeFronts(named, role, env, hooks, common);
   const agent: HostAgent = new HostAgent(settings, systemPorts(settings, fronts, deps), deps);
   env.shutdown.add("host", () => agent.stop());
   await agent.start().catch(async (error: unknown) => {

@@ -65,6 +65,7 @@ export interface PdNodeOptions {
   /** The keys of the configuration that the user has set. */
   readonly given?: ReadonlySet<string>;
   readonly isTool?: boolean;
+  readonly isBesideStore?: boolean;
   readonly readOnly?: ReadOnlyOptions | undefined;
 }
 
@@ -77,7 +78,15 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  { backup, connect, given = new Set(), isTool = false, readOnly, start = startPd }: PdNodeOptions = {},
+  {
+    backup,
+    connect,
+    given = new Set(),
+    isBesideStore = false,
+    isTool = false,
+    readOnly,
+    start = startPd,
+  }: PdNodeOptions = {},
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
@@ -137,6 +146,7 @@ export async function startPdNode(
       ...pdOptions(config, dataDir, address, at),
       isReadOnly: readOnly !== undefined,
       tsoIsExact: connect !== undefined,
+      isBesideStore,
       kept: { configured: config, given, isTool },
     };
     return etcd === undefined ? start(options, deps) : startElectedPd(options, etcd, deps, env.signal);

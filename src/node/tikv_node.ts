@@ -162,6 +162,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
       timers: realTimers,
       prng: randomPrng(),
       keyLoad,
+      ownTimestamp: () => running.store && options.ownTimestamps?.(1, running.store.storage.clusterId),
       snapFiles: openSnapFiles(readOnly ? "" : dataDir),
       onCapabilityInUse: (capability) => {
         const isOnDisk = engine.binding !== "memory" && !readOnly;

@@ -37,7 +37,7 @@ export const PD_FIELDS = {
     "50ms",
     "1ms",
     "10s",
-    "How often the time in timestamps advances. With `open`, it also advances at each request.",
+    "How often the time in timestamps advances. Beside the only store, it also advances at each request.",
   ),
   "schedule.max-store-down-time": duration("30m", "1s", "365d", "Time without a heartbeat before a store is Down."),
   "schedule.leader-schedule-limit": int(4, 0, 1_000_000, "Maximum concurrent leader transfers."),

@@ -32,7 +32,7 @@ const KEYS_LIMIT: ChunkLimit<Keyed> = {
 const LOST_KEYS_MAX = 256;
 /** The longest wait for a timestamp of the future. */
 const AHEAD_MAX_MS = 60_000;
-/** A PD that runs as a server moves the time of its timestamps in such steps. */
+/** The PD of a cluster moves the time of its timestamps in such steps. */
 export const CLOCK_STEP_MS = 50;
 
 /** Returns the attempts of a request that has not been sent. */

@@ -59,6 +59,11 @@ export interface PdOptions {
    * confirm a millisecond (store/storage/txn/max_ts.ts) would find that readers have brought a later one meanwhile.
    */
   readonly tsoIsExact?: boolean;
+  /**
+   * Whether a store runs in this thread. While the cluster has no other store, timestamps are exact too, except while
+   * a save outlasts their window: a server whose disk hangs should still serve reads.
+   */
+  readonly isBesideStore?: boolean;
   /** Without it, no settings are recorded. */
   readonly kept?: KeptOptions;
   readonly limits: PdLimits;

@@ -8,6 +8,7 @@ import { type Clock, Prng } from "../../base/index.js";
 import { startTimer } from "../../base/timers/index.js";
 import type { ServiceName } from "../../format/pb/index.js";
 import { newClusterId } from "../../format/region/index.js";
+import { isRemoved } from "../core/index.js";
 import { EtcdStore, type KeptSettings, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
 import { BackupLedger } from "./backup/ledger.js";
 import { RestoringMark } from "./backup/restoring.js";
@@ -219,6 +220,8 @@ export async function startTerm(
       updateIntervalMs: options.tsoUpdateIntervalMs,
       isReadOnly: options.isReadOnly,
       isExact: options.tsoIsExact,
+      followsClock: () =>
+        options.isBesideStore === true && cluster.basic.getStores().filter(({ meta }) => !isRemoved(meta)).length <= 1,
     },
     { kv, clusterId, clock: agreedClock(deps), logger, onFatal },
   );

@@ -29,6 +29,8 @@ export interface TsoServiceOptions extends TsoAllocatorOptions {
   readonly isReadOnly?: boolean | undefined;
   /** See PdOptions.tsoIsExact. */
   readonly isExact?: boolean | undefined;
+  /** As `isExact` while it returns true, but no request waits for a slow save. Asked at each tick. */
+  readonly followsClock?: () => boolean;
 }
 
 /** How far timestamps may be ahead of the clock before it is logged, besides what a start skips. */
@@ -54,6 +56,8 @@ export class TsoService {
   private isUsed = false;
   private isResting = false;
   private readonly isExact: boolean;
+  private readonly followsClock: () => boolean;
+  private isFollowing = false;
   private onWindowUsed = (): void => {};
   /** End of the newest window from which a timestamp has been given. */
   private usedWindowEndMs = 0;
@@ -77,6 +81,7 @@ export class TsoService {
     this.onFatal = deps.onFatal;
     this.updateIntervalMs = options.updateIntervalMs;
     this.isExact = options.isExact === true || deps.clock.isOfTest === true;
+    this.followsClock = options.followsClock ?? (() => false);
     this.logger = deps.logger;
     // A start may skip the window that the previous process had saved but not used.
     this.aheadUsualMs = options.saveIntervalMs + AHEAD_TOLERATED_MS;
@@ -165,6 +170,7 @@ export class TsoService {
   async start(): Promise<void> {
     this.perform(this.allocator.start(this.now(), this.clock.nowMs(), this.usedMs));
     await this.saving;
+    this.isFollowing = this.followsClock();
     this.timer = startTimer(this.tick, this.updateIntervalMs);
   }
 
@@ -174,7 +180,9 @@ export class TsoService {
     // After a rest, the time of the last tick is too old to serve while the next window is saved.
     const isExact = this.isExact || this.isResting;
     if (this.isResting) this.tick();
-    this.perform(this.allocator.request(reply, count, this.now(), isExact));
+    const nowMs = this.now();
+    const savedMs = this.isFollowing ? Math.min(nowMs, this.windowEndMs - 1) : 0;
+    this.perform(this.allocator.request(reply, count, nowMs, isExact ? nowMs : savedMs));
   }
 
   /** Stops the tick and waits for a save in flight. Requests that wait are not answered. */
@@ -200,6 +208,7 @@ export class TsoService {
     const { allocator, updateIntervalMs } = this;
     const nowMs = this.now();
     const effects = allocator.tick(nowMs);
+    this.isFollowing = this.followsClock();
     const restMs = this.isUsed ? 0 : allocator.restMs(nowMs) - updateIntervalMs;
     this.isUsed = false;
     this.isResting = restMs > updateIntervalMs;

@@ -102,8 +102,8 @@ export class TsoAllocator<T> {
     return Math.max(this.last.physical, Math.floor(nowMs)) + 1;
   }
 
-  /** Takes a request for `count` timestamps. Unless `isExact`, they may have the time of the last tick. */
-  request(token: T, count: number, nowMs: number, isExact = false): TsoEffects<T> {
+  /** Takes a request for `count` timestamps. They have the time of the last tick, or `leastMs` if that is later. */
+  request(token: T, count: number, nowMs: number, leastMs = 0): TsoEffects<T> {
     const effects = noEffects<T>();
     this.metrics.requests++;
     if (count <= 0) {
@@ -113,7 +113,7 @@ export class TsoAllocator<T> {
     } else if (this.waiting.length >= this.pendingMax) {
       this.refuse(token, "too many timestamp requests wait", effects);
     } else {
-      this.waiting.push({ token, count, leastMs: isExact ? nowMs : 0, ticks: 0 });
+      this.waiting.push({ token, count, leastMs, ticks: 0 });
       this.serve(nowMs, effects);
     }
     return effects;

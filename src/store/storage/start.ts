@@ -50,6 +50,8 @@ export interface StartDeps {
   /** The caller owns it, and closes it after `stop`. */
   readonly engine: Engine;
   readonly pd: PdPort & SchedulePort;
+  /** Returns a new timestamp, if a PD in this process can give one at once. */
+  readonly ownTimestamp?: () => bigint | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: MetricsRegistry;
@@ -167,6 +169,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     metrics,
     kernels,
     keyLoad: deps.keyLoad,
+    ownTimestamp: deps.ownTimestamp,
     ...(deadlockTransport && { deadlockTransport }),
     ...(deps.checkLeader && { checkLeader: deps.checkLeader }),
   });

@@ -70,6 +70,7 @@ import { FileMetrics } from "./threads/file_metrics.js";
 import { newThreadPool } from "./threads/pool.js";
 import { ReadThreads, spareThreads } from "./threads/reads.js";
 import { LatchQueue } from "./txn/latches.js";
+import type { MaxTsDeps } from "./txn/max_ts.js";
 import { TxnSnapshot } from "./txn/snapshot.js";
 import { txnStatus } from "./txn/status.js";
 import { RaftTxnStorage } from "./txn_storage.js";
@@ -85,6 +86,7 @@ export interface StorageDeps {
     current?(): { readonly available: number };
   };
   readonly pd: PdPort;
+  readonly ownTimestamp?: MaxTsDeps["ownTimestamp"];
   readonly clock: Clock;
   readonly timers: Timers;
   /** Runs long reads and background jobs, together with those of raftstore. */

@@ -68,7 +68,7 @@ import { failed } from "./txn/errors.js";
 import { Flashbacks } from "./txn/flashback.js";
 import { MemoryLockKeeper } from "./txn/lock_keeper.js";
 import { LockWaitDriver } from "./txn/lock_waits.js";
-import { MaxTs } from "./txn/max_ts.js";
+import { MaxTs, type MaxTsDeps } from "./txn/max_ts.js";
 import { type TxnGauges, TxnMetrics } from "./txn/metrics.js";
 import { Readers } from "./txn/readers.js";
 import { TxnScheduler } from "./txn/scheduler.js";
@@ -99,6 +99,7 @@ export interface TxnStorageDeps {
   readonly jobs: JobScheduler;
   readonly quota: WriteQuota;
   readonly pd: Pick<PdPort, "getTimestamps">;
+  readonly ownTimestamp?: MaxTsDeps["ownTimestamp"];
   readonly clock: Clock;
   readonly timers: Timers;
   /** Calls back in a later turn of the event loop. */

@@ -10,6 +10,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { installCommand } from "../../../src/engine/install_hint.js";
 import { open } from "../../../src/open/index.js";
+import { checkDates } from "../../support/client/dates.js";
 import { openRaw } from "../../support/client/raw_grpc.js";
 import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
@@ -202,6 +203,13 @@ test("a directory that has lost its store is refused, and is whole again when th
   renameSync(aside, store);
   // It would refuse a cluster with a second store.
   await (await open(dir)).close();
+});
+
+test("beside the only store, a date names a point among the commits", async () => {
+  const rutile = new Rutile(["start", "--memory", ...ANY_PORTS]);
+  const db = await open(`rutile://${(await rutile.ready()).pd}`);
+  await checkDates(db.text).finally(() => db.close());
+  await rutile.stop();
 });
 
 test("a data directory that is a file is one clear line", async () => {

@@ -1,11 +1,11 @@
 /** The option `clock`: the time of ":memory:" is what a test says. */
-import { setImmediate } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DAY_MS, HOUR_MS } from "../../../src/base/index.js";
 import { runningTimers } from "../../../src/base/timers/index.js";
 import { type Client, open, type TextForm } from "../../../src/open/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
+import { checkDates } from "../../support/client/dates.js";
 import { eventually } from "../../support/eventually.js";
 
 const START_MS = Date.parse("2031-01-01T00:00:30Z");
@@ -65,24 +65,7 @@ for (const startMs of [0, START_MS]) {
 
 test("by the real clock, a snapshot of a date has the writes before it, and none after it", async () => {
   const db = (await open(":memory:", PATIENT)).text;
-  const nextMs = async (): Promise<number> => {
-    const ms = Date.now();
-    while (Date.now() === ms) await setImmediate();
-    return Date.now();
-  };
-  const dates: Date[] = [];
-  for (let i = 0; i < 20; i++) {
-    await (i % 2 === 0 ? db.put("k", `${i}`) : db.transaction((txn) => txn.put("k", `${i}`)));
-    dates.push(new Date(await nextMs()));
-    await nextMs();
-  }
-  const seen = await Promise.all(dates.map(async (date) => (await db.snapshot(date)).get("k"))).finally(() =>
-    db.close(),
-  );
-  assert.equal(
-    seen,
-    dates.map((_, i) => `${i}`),
-  );
+  await checkDates(db).finally(() => db.close());
 });
 
 test("delays, retries and schedules come when the clock says, and not before", () =>

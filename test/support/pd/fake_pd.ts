@@ -97,6 +97,11 @@ export class FakePd implements PdPort, SchedulePort {
     });
   }
 
+  /** It stands for a PD in another process, unless a test replaces this. */
+  ownTimestamp(): bigint | undefined {
+    return undefined;
+  }
+
   getTimestamps(count: number): Promise<PdReply<bigint>> {
     return this.answer("getTimestamps", () => {
       this.nextTs += BigInt(count);

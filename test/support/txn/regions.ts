@@ -88,6 +88,7 @@ export async function withTxnRegions(
       router: regions,
       disk: { refuses: () => false },
       pd,
+      ownTimestamp: () => pd.ownTimestamp(),
       clock,
       timers,
       logger,

@@ -63,7 +63,7 @@ class Driver {
     const token = this.tokenNext++;
     this.counts.set(token, count);
     this.arrivalsMs.set(token, isExact ? Math.floor(this.nowMs) : 0);
-    this.absorb(this.allocator.request(token, count, this.nowMs, isExact));
+    this.absorb(this.allocator.request(token, count, this.nowMs, isExact ? this.nowMs : 0));
   }
 
   tick(): void {

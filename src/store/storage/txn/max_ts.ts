@@ -23,6 +23,8 @@ import { aheadOfPdFailure, invalidMaxTsFailure, type TxnFailure, txnRegionFailur
 export interface MaxTsDeps {
   readonly concurrencyManager: ConcurrencyManager;
   readonly pd: Pick<PdPort, "getTimestamps">;
+  /** Returns a new timestamp, if a PD in this process can give one at once. */
+  readonly ownTimestamp?: (() => bigint | undefined) | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -96,9 +98,24 @@ export class MaxTs {
   /** As `raise`, but returns false, and raises nothing, if PD must be asked first. */
   tryRaise(ts: bigint): boolean {
     const isRaising = ts > this.deps.concurrencyManager.maxTs && ts !== TS_MAX;
+    if (isRaising && tsPhysical(ts) > (this.pdClock?.physicalMs ?? 0n)) this.readOwnClock();
     if (isRaising && ts > this.estimate(ESTIMATE_SLACK_MS)) return false;
     this.deps.concurrencyManager.updateMaxTs(ts);
     return true;
+  }
+
+  /**
+   * A PD whose only store is in its process steps every millisecond. If commits had to ask it, readers would have
+   * brought a later millisecond by the time of its answer. So the reads themselves are confirmed, by a function call.
+   */
+  private readOwnClock(): void {
+    const ts = this.deps.ownTimestamp?.();
+    if (ts !== undefined) this.noteIssued(ts, this.deps.clock.monotonicMs());
+  }
+
+  private noteIssued(ts: bigint, atMs: number): void {
+    this.deps.concurrencyManager.noteIssued(ts);
+    this.pdClock = { physicalMs: tsPhysical(ts), atMs };
   }
 
   /** As `raise`, for requests outside transactions: resolves with their kind of failure. */
@@ -236,9 +253,8 @@ export class MaxTs {
       return undefined;
     }
     this.failures = 0;
-    this.deps.concurrencyManager.noteIssued(reply.value);
     // Counted from before the request: the estimate may be too high, never too low.
-    this.pdClock = { physicalMs: tsPhysical(reply.value), atMs: askedMs };
+    this.noteIssued(reply.value, askedMs);
     return reply.value;
   }
 }

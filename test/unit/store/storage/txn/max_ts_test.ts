@@ -142,6 +142,18 @@ test("a read of an idle store does not ask PD, and the commits above it ask once
     assert.is(asked.callCount(), 1);
   }));
 
+test("a PD in the same process confirms reads at once, and only those that it has reached", () =>
+  withTxnRegions(async (setup) => {
+    const { commit, get } = await synced(setup);
+    const own = mock.method(setup.pd, "ownTimestamp", () => at(7)).mock;
+    const asked = mock.method(setup.pd, "getTimestamps").mock;
+    for (const ts of [at(6), at(7)]) mustOk(await get(ts));
+    assert.is(mustOk(await commit("a")).onePcCommitTs, at(7) + 1n);
+    assert.equal([own.callCount(), asked.callCount()], [1, 0]);
+    mustOk(await get(at(8)));
+    assert.is(mustOk(await commit("b", at(2_000))).onePcCommitTs, 0n);
+  }));
+
 test("nothing commits above a read that is only 1 ms ahead of PD", () =>
   withTxnRegions(async (setup) => {
     const { commit, get } = await synced(setup);
