@@ -322,10 +322,16 @@ export class PessimisticLocks {
     const waitedMs = this.elapsedMs() - call.beganMs;
     call.awaiters = [];
     for (const run of awaitersOf(this.startTs, call.request.write)) {
-      const untilAwaitedMs = Math.ceil(run.awaitedAfterMs - waitedMs);
-      if (untilAwaitedMs > 0) call.storeWaitMs = Math.min(call.storeWaitMs, untilAwaitedMs);
-      else if (waitedMs > patienceMs(run, waitedMs + Math.min(op.leftMs(), this.#leftMs(call)))) void run.txn.giveWay();
-      else call.awaiters.push(run);
+      const isAwaited = waitedMs >= run.awaitedAfterMs;
+      const limitMs = waitedMs + Math.min(op.leftMs(), this.#leftMs(call));
+      const untilNextMs = Math.ceil((isAwaited ? patienceMs(run, limitMs) : run.awaitedAfterMs) - waitedMs);
+      if (untilNextMs <= 0) {
+        void run.txn.giveWay();
+        continue;
+      }
+      // The request must return by then, because nothing else checks the time.
+      call.storeWaitMs = Math.min(call.storeWaitMs, untilNextMs);
+      if (isAwaited) call.awaiters.push(run);
     }
   }
 

@@ -29,6 +29,8 @@ const REMEDY =
 const HOLDERS_MAX = 1024;
 /** Half of the default lockWaitMs, so that a pessimistic transaction in the cycle is still waiting. */
 const PATIENCE_MS = 5000;
+/** How often a transaction gives way because half of a call's time is over. */
+const RESCUES_MAX = 3;
 const ENDS_OF_WAITS: readonly ErrorCode[] = [
   "KV:Storage:KeyIsLocked",
   "RUTILE:Client:LockTimeout",
@@ -136,11 +138,13 @@ export function onQueued(write: QueuedCall, time: ClientTime): void {
 
 /**
  * Returns how long a call with `limitMs` in all may wait before `run` assumes a cycle. No detector sees one on a store
- * that ignores `awaited_by`, or through a function that is not traced. The call may merely be slow, so every second run
- * waits twice as long, and each run half as far from the limit: in the end one outlasts the call.
+ * that ignores `awaited_by`, or through a function that is not traced. The call may merely be slow, or meant to time
+ * out. So every second run waits twice as long, and only the first runs give way to save the call from its limit: in
+ * the end one outlasts the call.
  */
-export function patienceMs({ timesGivenWay }: TracedRun, limitMs: number): number {
-  return Math.min(PATIENCE_MS * 2 ** (timesGivenWay >> 1), limitMs * (1 - 0.5 ** (timesGivenWay + 1)));
+export function patienceMs({ awaitedAfterMs, timesGivenWay }: TracedRun, limitMs: number): number {
+  const beforeLimitMs = timesGivenWay < RESCUES_MAX ? limitMs / 2 : Infinity;
+  return Math.max(awaitedAfterMs, Math.min(PATIENCE_MS * 2 ** (timesGivenWay >> 1), beforeLimitMs));
 }
 
 /** Waits, within `op`, in a queue of the client that no detector sees. */

@@ -179,7 +179,7 @@ each("a transaction that closes a cycle through a retry's call waits, and the re
   assert.equal([runs, await db.get("b")], [3, 2]);
 });
 
-each("cycles that no detector sees end before the call's time does, also the second one", async () => {
+async function breakUnseenCycles(timeoutMs: number): Promise<void> {
   const cycles = [1, 2].map(() => {
     const begun = other.begin({ pessimistic: true });
     return { begun, hidden: outside(() => other.put("z", 1).then(async () => (await begun).commit())) };
@@ -188,9 +188,29 @@ each("cycles that no detector sees end before the call's time does, also the sec
     const cycle = cycles[run - 2];
     if (cycle === undefined) return;
     await (await cycle.begun).put(`unseen ${run}`, 1);
-    await cycle.hidden.start().then(() => db.increment(`unseen ${run}`, 1, { timeoutMs: 60_000 }));
+    await cycle.hidden.start().then(() => db.increment(`unseen ${run}`, 1, { timeoutMs }));
   });
   assert.equal([runs, await db.batchGet(["unseen 2", "unseen 3"])], [4, [2, 2]]);
+}
+
+for (const timeoutMs of [2000, 60_000]) {
+  each(`cycles that no detector sees end before the call's ${timeoutMs} ms do, also the second one`, () =>
+    breakUnseenCycles(timeoutMs),
+  );
+}
+
+each("a retry commits although its call times out in every attempt", async () => {
+  const add = (client: Client<JsonForm>, how: { txn?: Txn; timeoutMs?: number } = {}) =>
+    client.queue("blocked").add(1, { key: "k", replace: true, ...how });
+  const holder = await other.begin({ pessimistic: true });
+  await add(other, { txn: holder });
+  const count = lockCalls();
+  const earlier = add(db);
+  await eventually("the earlier add waits", () => count() > 0);
+  const runs = await retryOn("z", () => failure(add(db, { timeoutMs: 300 })));
+  assert.ok(runs <= 5, `${runs} attempts`);
+  await holder.rollback();
+  await earlier;
 });
 
 each("a cycle through an earlier add of the same job key ends", async () => {
