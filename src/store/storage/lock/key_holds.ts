@@ -10,6 +10,8 @@
  *   single conflict delays nobody.
  * - It is never prolonged, and lasts at most as long as a lock wait. That bounds the cost of a client that does not
  *   return, and of a cycle through a hold, which the deadlock detector does not see.
+ * - The next hold of the key begins only after REST_FACTOR times its duration. So a client that polls the key, and
+ *   makes no use of its holds, takes at most a fifth of the time from ours.
  * - It outlasts the lock request, because client-go releases all keys of a statement if one of them conflicts.
  * - Other clients are not delayed, so among themselves they behave as on TiKV.
  */
@@ -19,24 +21,31 @@ import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
 /** Beyond so many keys with conflicts the earliest is forgotten, and beyond so many holds no key is held. */
 const ENTRIES_MAX = 4096;
 
+const REST_FACTOR = 4;
+
 interface Command {
   readonly ctx: { readonly isOwnClient?: boolean };
   readonly request: RequestOf<TxnCommandKind>;
   readonly details: { readonly lockWaitMs: number };
 }
 
+interface Conflicts {
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
 interface Hold {
   readonly startTs: bigint;
+  readonly beganMs: number;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: (() => void)[];
   readonly cancelTimer: () => void;
 }
 
 export class KeyHolds {
-  /** Both by encoded key, in hex. */
-  private readonly conflicts = new RecentMap<string, { readonly firstMs: number; readonly lastMs: number }>(
-    ENTRIES_MAX,
-  );
+  /** All by encoded key, in hex. */
+  private readonly conflicts = new RecentMap<string, Conflicts>(ENTRIES_MAX);
+  private readonly restsUntilMs = new RecentMap<string, number>(ENTRIES_MAX);
   private readonly holds = new Map<string, Hold>();
   private closed = false;
 
@@ -62,8 +71,10 @@ export class KeyHolds {
     const isInARow = earlier !== undefined && arrivalMs - earlier.lastMs < options.waitForLockTimeoutMs;
     conflicts.set(id, { firstMs: isInARow ? earlier.firstMs : nowMs, lastMs: nowMs });
     if (!isInARow || this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
+    if (nowMs < (this.restsUntilMs.get(id) ?? 0)) return;
     const holdMs = Math.min(2 * (nowMs - earlier.firstMs), options.waitForLockTimeoutMs);
-    const hold: Hold = { startTs, delayed: [], cancelTimer: this.deps.timers.after(holdMs, () => this.end(id, hold)) };
+    const cancelTimer = this.deps.timers.after(holdMs, () => this.end(id, hold));
+    const hold: Hold = { startTs, beganMs: nowMs, delayed: [], cancelTimer };
     holds.set(id, hold);
   }
 
@@ -95,7 +106,9 @@ export class KeyHolds {
     for (const [id, hold] of this.holds) this.end(id, hold);
   }
 
-  private end(id: string, { cancelTimer, delayed }: Hold): void {
+  private end(id: string, { beganMs, cancelTimer, delayed }: Hold): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    this.restsUntilMs.set(id, nowMs + REST_FACTOR * (nowMs - beganMs));
     this.holds.delete(id);
     cancelTimer();
     for (const retry of delayed) retry();
