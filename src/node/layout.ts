@@ -181,6 +181,14 @@ export function checkUpDir(dir: string): void {
   refuseMember(dir);
   // Its PD is elsewhere, and a new one would not take it.
   refuseStore(join(dir, SOLE_STORE));
+  refuseUpWithoutPd(dir);
+}
+
+/** Without this, a new and empty cluster would arise beside the data. */
+function refuseUpWithoutPd(dir: string): void {
+  if (has(dir, "pd") || hasEngine(dir, SOLE_STORE, ENGINE_DIR) || !hasEngine(dir, storeName(0), ENGINE_DIR)) return;
+  const advice = `put ${join(dir, "pd")} back, or run rutile ctl pd recover`;
+  throw refusal(dir, "the stores of rutile up, but not their PD", advice);
 }
 
 /**
@@ -196,9 +204,8 @@ export function nodeDirs(wanted: NodeDirs): NodeDirs {
   }
   if (!has(pd)) refuseMember(base);
   if (!isOfUp(base)) {
-    // Without this, a new and empty cluster would arise beside the data.
-    if (has(store) || !hasEngine(base, storeName(0), ENGINE_DIR)) return wanted;
-    throw refusal(base, "the stores of rutile up, but not their PD", `put ${pd} back, or run rutile ctl pd recover`);
+    refuseUpWithoutPd(base);
+    return wanted;
   }
   if (hasSeveralPds(base)) throw refusal(base, "a cluster of several PDs", upAdvice(base));
   const [only = SOLE_STORE, ...others] = storesIn(base);
