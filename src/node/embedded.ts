@@ -204,6 +204,7 @@ async function startRoles(
     {
       ...{ config: values, given: config.given, dataDir: dirs.store, pdEndpoints: [pd.address] },
       readOnly,
+      ownTimestamps: (count) => pd.timestampsAtOnce?.(count),
       openPd: (options) => {
         limit = limitStart(env);
         return new PdClient({ ...options, link: links.connect() });

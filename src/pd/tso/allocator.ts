@@ -138,6 +138,8 @@ export class TsoAllocator<T> {
     const effects = noEffects<T>();
     this.saving = false;
     this.oracle.saved(untilMs);
+    // The tick that asked for this window has moved only to the end of the last one. A further save waits for a tick.
+    this.oracle.catchUp(nowMs);
     this.serve(nowMs, effects);
     return effects;
   }

@@ -241,6 +241,16 @@ test("a request that is not exact has the time of the last tick, and never waits
   assert.is(driver.given, 2);
 });
 
+test("the time follows a tick that is longer than the window, once the next window is saved", () => {
+  const driver = new Driver();
+  driver.save();
+  driver.pass(2 * TSO_SAVE_INTERVAL_MS);
+  driver.tick();
+  driver.save();
+  driver.request(1, false);
+  assert.is(Number(driver.largest >> 18n), START_MS + 2 * TSO_SAVE_INTERVAL_MS);
+});
+
 test("a request is served although each save takes longer than its window", () => {
   const driver = new Driver();
   driver.save();
