@@ -1,4 +1,5 @@
 # The context is this folder with Rutile's package in it:
+#   npm ci && npm run asbuild
 #   npm pack --pack-destination docs/deploy && docker build -t rutile docs/deploy
 FROM node:24-bookworm-slim
 
