@@ -322,15 +322,15 @@ export class PessimisticLocks {
     const waitedMs = this.elapsedMs() - call.beganMs;
     call.awaiters = [];
     for (const run of awaitersOf(this.startTs, call.request.write)) {
-      const isAwaited = waitedMs >= run.awaitedAfterMs;
-      const limitMs = waitedMs + Math.min(op.leftMs(), this.#leftMs(call));
-      const untilNextMs = Math.ceil((isAwaited ? patienceMs(run, limitMs) : run.awaitedAfterMs) - waitedMs);
-      if (untilNextMs <= 0) {
+      const givesWayMs = patienceMs(run, waitedMs + Math.min(op.leftMs(), this.#leftMs(call)));
+      if (waitedMs >= givesWayMs) {
         void run.txn.giveWay();
         continue;
       }
+      const isAwaited = waitedMs >= run.awaitedAfterMs;
       // The request must return by then, because nothing else checks the time.
-      call.storeWaitMs = Math.min(call.storeWaitMs, untilNextMs);
+      const nextMs = isAwaited ? givesWayMs : Math.min(givesWayMs, run.awaitedAfterMs);
+      call.storeWaitMs = Math.min(call.storeWaitMs, Math.ceil(nextMs - waitedMs));
       if (isAwaited) call.awaiters.push(run);
     }
   }

@@ -142,9 +142,9 @@ export function onQueued(write: QueuedCall, time: ClientTime): void {
  * out. So every second run waits twice as long, and only the first runs give way to save the call from its limit: in
  * the end one outlasts the call.
  */
-export function patienceMs({ awaitedAfterMs, timesGivenWay }: TracedRun, limitMs: number): number {
+export function patienceMs({ timesGivenWay }: TracedRun, limitMs: number): number {
   const beforeLimitMs = timesGivenWay < RESCUES_MAX ? limitMs / 2 : Infinity;
-  return Math.max(awaitedAfterMs, Math.min(PATIENCE_MS * 2 ** (timesGivenWay >> 1), beforeLimitMs));
+  return Math.min(PATIENCE_MS * 2 ** (timesGivenWay >> 1), beforeLimitMs);
 }
 
 /** Waits, within `op`, in a queue of the client that no detector sees. */
