@@ -10,8 +10,9 @@
  *   single conflict delays nobody.
  * - It is never prolonged, and lasts at most as long as a lock wait. That bounds the cost of a client that does not
  *   return, and of a cycle through a hold, which the deadlock detector does not see.
- * - The next hold of the key begins only after REST_FACTOR times its duration. So a client that polls the key, and
- *   makes no use of its holds, takes at most a fifth of the time from ours.
+ * - After a hold of that full length has expired, the key rests. So a client that keeps polling it in new
+ *   transactions, and never writes it, takes a fifth of the time from ours. Shorter holds, and those of the same
+ *   transaction, follow each other at once: a statement needs the holds of all its keys at the same time.
  * - It outlasts the lock request, because client-go releases all keys of a statement if one of them conflicts.
  * - Other clients are not delayed, so among themselves they behave as on TiKV.
  */
@@ -21,6 +22,7 @@ import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
 /** Beyond so many keys with conflicts the earliest is forgotten, and beyond so many holds no key is held. */
 const ENTRIES_MAX = 4096;
 
+/** A rest lasts as long as so many holds of full length. */
 const REST_FACTOR = 4;
 
 interface Command {
@@ -36,7 +38,6 @@ interface Conflicts {
 
 interface Hold {
   readonly startTs: bigint;
-  readonly beganMs: number;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: (() => void)[];
   readonly cancelTimer: () => void;
@@ -45,7 +46,7 @@ interface Hold {
 export class KeyHolds {
   /** All by encoded key, in hex. */
   private readonly conflicts = new RecentMap<string, Conflicts>(ENTRIES_MAX);
-  private readonly restsUntilMs = new RecentMap<string, number>(ENTRIES_MAX);
+  private readonly rests = new RecentMap<string, { readonly startTs: bigint; readonly untilMs: number }>(ENTRIES_MAX);
   private readonly holds = new Map<string, Hold>();
   private closed = false;
 
@@ -71,10 +72,15 @@ export class KeyHolds {
     const isInARow = earlier !== undefined && arrivalMs - earlier.lastMs < options.waitForLockTimeoutMs;
     conflicts.set(id, { firstMs: isInARow ? earlier.firstMs : nowMs, lastMs: nowMs });
     if (!isInARow || this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
-    if (nowMs < (this.restsUntilMs.get(id) ?? 0)) return;
+    const rest = this.rests.get(id);
+    if (rest !== undefined && nowMs < rest.untilMs && rest.startTs !== startTs) return;
     const holdMs = Math.min(2 * (nowMs - earlier.firstMs), options.waitForLockTimeoutMs);
-    const cancelTimer = this.deps.timers.after(holdMs, () => this.end(id, hold));
-    const hold: Hold = { startTs, beganMs: nowMs, delayed: [], cancelTimer };
+    const cancelTimer = this.deps.timers.after(holdMs, () => {
+      const untilMs = nowMs + (1 + REST_FACTOR) * holdMs;
+      if (holdMs === options.waitForLockTimeoutMs) this.rests.set(id, { startTs, untilMs });
+      this.end(id, hold);
+    });
+    const hold: Hold = { startTs, delayed: [], cancelTimer };
     holds.set(id, hold);
   }
 
@@ -106,9 +112,7 @@ export class KeyHolds {
     for (const [id, hold] of this.holds) this.end(id, hold);
   }
 
-  private end(id: string, { beganMs, cancelTimer, delayed }: Hold): void {
-    const nowMs = this.deps.clock.monotonicMs();
-    this.restsUntilMs.set(id, nowMs + REST_FACTOR * (nowMs - beganMs));
+  private end(id: string, { cancelTimer, delayed }: Hold): void {
     this.holds.delete(id);
     cancelTimer();
     for (const retry of delayed) retry();

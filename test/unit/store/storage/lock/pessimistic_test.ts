@@ -483,20 +483,25 @@ test("a hold expires if its client is gone, and delays neither older transaction
     });
 });
 
-test("holds for a client that only polls a key take a fifth of the time, and do not cease", () =>
-  withTxnRegions(async (setup) => {
-    const own = asOwn(setup);
-    mustOk(await lock(own, "k", 30n, FORCE));
-    await write(own, "k", 30n, 31n);
-    const held: boolean[] = [];
-    for (let poll = 0; poll < 200; poll++, setup.timers.advance(100)) {
-      mustFail(await lock(setup, "k", 20n));
-      // It conflicts unless the hold refuses it first, so it leaves nothing behind.
-      const reply = await own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(25n, [put("k", "v")]), newDetails());
-      held.push(!reply.ok && reply.error.type === "region");
-    }
-    assert.is(held.slice(100).filter(Boolean).length, 20);
-  }));
+test("holds take a fifth of the time for a client that polls a key, and all of it for one transaction", async () => {
+  for (const [step, heldCount] of [
+    [1n, 20],
+    [0n, 100],
+  ] as const)
+    await withTxnRegions(async (setup) => {
+      const own = asOwn(setup);
+      mustOk(await lock(own, "k", 900n, FORCE));
+      await write(own, "k", 900n, 901n);
+      const held: boolean[] = [];
+      for (let poll = 0n; poll < 200n; poll++, setup.timers.advance(100)) {
+        mustFail(await lock(setup, "k", 20n + step * poll));
+        // It conflicts unless the hold refuses it first, so it leaves nothing behind.
+        const reply = await own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(800n, [put("k", "v")]), newDetails());
+        held.push(!reply.ok && reply.error.type === "region");
+      }
+      assert.is(held.slice(100).filter(Boolean).length, heldCount);
+    });
+});
 
 test("two transactions that wait for each other: the second gets a deadlock", async () => {
   await withTxnRegions(async (setup) => {
