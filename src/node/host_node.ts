@@ -124,7 +124,7 @@ function backupStarter(
 export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: Environment): Promise<HostNode> {
   const { given, values } = config;
   const backup = continuousBackupOf(values, env);
-  const common = { backup, given, isBesideStore: role.whyNotKeyMode !== undefined };
+  const common = { backup, given, isBesideStore: role.hasStore };
   if (values["etcd.endpoints"].length > 0) {
     const pd = await startPdNode(values, role.dir, role.flag, env, common);
     const startBackup = backupStarter(backup, () => pd, env);

@@ -25,8 +25,10 @@ export interface HostRole {
   readonly flag: string;
   /** Whether the command line asks for other members. Keys that an old file has may be ignored. */
   readonly joinsByFlag: boolean;
-  /** Undefined for a host without a store. */
+  /** Both are undefined for a host without a store. */
   readonly whyNotKeyMode?: HostSettings["whyNotKeyMode"];
+  /** It turns false when the store is removed. */
+  readonly hasStore?: () => boolean;
 }
 
 function hostOf(urls: readonly string[]): Host | undefined {

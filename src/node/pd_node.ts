@@ -65,7 +65,7 @@ export interface PdNodeOptions {
   /** The keys of the configuration that the user has set. */
   readonly given?: ReadonlySet<string>;
   readonly isTool?: boolean;
-  readonly isBesideStore?: boolean;
+  readonly isBesideStore?: (() => boolean) | undefined;
   readonly readOnly?: ReadOnlyOptions | undefined;
 }
 
@@ -78,15 +78,7 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  {
-    backup,
-    connect,
-    given = new Set(),
-    isBesideStore = false,
-    isTool = false,
-    readOnly,
-    start = startPd,
-  }: PdNodeOptions = {},
+  { backup, connect, given = new Set(), isBesideStore, isTool = false, readOnly, start = startPd }: PdNodeOptions = {},
 ): Promise<PdNode> {
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });

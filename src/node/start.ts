@@ -67,6 +67,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     const role = {
       ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
       whyNotKeyMode: (mode: string) => whyNotKeyMode(mode, values, given),
+      hasStore: () => hasStore,
     };
     const { agent, ownTimestamps, pd, startBackup } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
     refuseUnfinished(dirs.base);

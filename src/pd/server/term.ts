@@ -221,7 +221,8 @@ export async function startTerm(
       isReadOnly: options.isReadOnly,
       isExact: options.tsoIsExact,
       followsClock: () =>
-        options.isBesideStore === true && cluster.basic.getStores().filter(({ meta }) => !isRemoved(meta)).length <= 1,
+        options.isBesideStore?.() === true &&
+        cluster.basic.getStores().filter(({ meta }) => !isRemoved(meta)).length <= 1,
     },
     { kv, clusterId, clock: agreedClock(deps), logger, onFatal },
   );

@@ -207,8 +207,9 @@ export class TsoService {
   private readonly tick = (): void => {
     const { allocator, updateIntervalMs } = this;
     const nowMs = this.now();
-    const effects = allocator.tick(nowMs);
     this.isFollowing = this.followsClock();
+    // Otherwise the time would stand still during each save of an idle PD.
+    const effects = allocator.tick(nowMs, this.isFollowing);
     const restMs = this.isUsed ? 0 : allocator.restMs(nowMs) - updateIntervalMs;
     this.isUsed = false;
     this.isResting = restMs > updateIntervalMs;

@@ -119,11 +119,12 @@ export class TsoAllocator<T> {
     return effects;
   }
 
-  /** Follows the clock; call it every TSO_UPDATE_INTERVAL_MS. */
-  tick(nowMs: number): TsoEffects<T> {
+  /** Follows the clock; call it every TSO_UPDATE_INTERVAL_MS. `renewsEarly`: as an exact request does. */
+  tick(nowMs: number, renewsEarly = false): TsoEffects<T> {
     const effects = noEffects<T>();
     for (const request of this.waiting) request.ticks++;
     if (this.oracle.ready) this.perform(this.oracle.update(nowMs), effects);
+    if (this.oracle.ready && renewsEarly) this.perform(this.oracle.catchUp(nowMs), effects);
     this.serve(nowMs, effects);
     while ((this.waiting[0]?.ticks ?? 0) > RETRY_TICKS_MAX) {
       const request = this.waiting.shift() as Waiting<T>;

@@ -66,8 +66,8 @@ class Driver {
     this.absorb(this.allocator.request(token, count, this.nowMs, isExact ? this.nowMs : 0));
   }
 
-  tick(): void {
-    this.absorb(this.allocator.tick(this.nowMs));
+  tick(renewsEarly = false): void {
+    this.absorb(this.allocator.tick(this.nowMs, renewsEarly));
   }
 
   get restMs(): number {
@@ -249,6 +249,17 @@ test("the time follows a tick that is longer than the window, once the next wind
   driver.save();
   driver.request(1, false);
   assert.is(Number(driver.largest >> 18n), START_MS + 2 * TSO_SAVE_INTERVAL_MS);
+});
+
+test("a tick can ask for the next window before the last one has ended", () => {
+  for (const renewsEarly of [false, true]) {
+    const driver = new Driver();
+    driver.save();
+    driver.pass(TSO_SAVE_INTERVAL_MS - 50);
+    driver.tick(renewsEarly);
+    driver.save();
+    assert.is(driver.persistedMs > START_MS + TSO_SAVE_INTERVAL_MS, renewsEarly);
+  }
 });
 
 test("a request is served although each save takes longer than its window", () => {
