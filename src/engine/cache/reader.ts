@@ -77,9 +77,17 @@ export class CacheReader {
    * They are loaded after `close`.
    */
   request(key: Uint8Array, reverse: boolean, bounds?: Bounds, entries = 0): void {
-    if (!this.mayLoad((bounds?.start ?? key)[0] as number) || this.host.pages.at(key, reverse)) return;
-    this.requests ??= [];
-    this.requests.push(loadRequest(key, reverse, bounds, entries));
+    if (this.mayLoad((bounds?.start ?? key)[0] as number)) this.note(key, reverse, bounds, entries);
+  }
+
+  /**
+   * Like `request`, but the first miss in a CF needs no credit yet: the scan earns that by the entries that follow, and
+   * the loader checks it. A load that began where the credit sufficed would leave the head of the range out, and a
+   * short head takes many scans to earn a load of its own.
+   */
+  requestForScan(key: Uint8Array, reverse: boolean, bounds: Bounds): void {
+    if (this.requests?.some(({ cfPrefix }) => cfPrefix === bounds.start[0])) this.request(key, reverse, bounds);
+    else if (this.fillsCache) this.note(key, reverse, bounds, 0);
   }
 
   /** Notes that a scan has read entries from the engine, at the cost of `weight` seeks. */
@@ -123,5 +131,11 @@ export class CacheReader {
     this.thinMisses = undefined;
     if (this.requests !== undefined) this.host.loader.request(this.requests);
     this.requests = undefined;
+  }
+
+  private note(key: Uint8Array, reverse: boolean, bounds: Bounds | undefined, entries: number): void {
+    if (this.host.pages.at(key, reverse)) return;
+    this.requests ??= [];
+    this.requests.push(loadRequest(key, reverse, bounds, entries));
   }
 }

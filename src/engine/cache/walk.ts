@@ -67,7 +67,7 @@ export class Walk {
     if (outcome === "unknown" && versionsOnly && this.isEdgePastVersions(bytes, at, end)) {
       outcome = "end";
     }
-    this.count(outcome, false);
+    this.count(outcome, false, false);
     return outcome;
   }
 
@@ -126,8 +126,8 @@ export class Walk {
     }
   }
 
-  /** Counts the outcome of a seek, or of a move that the cache could not answer. */
-  count(outcome: Outcome, reverse: boolean): void {
+  /** Counts the outcome of a seek, or of a move that the cache could not answer. A table of seeks is no scan. */
+  count(outcome: Outcome, reverse: boolean, isScan = !this.isForGets): void {
     const { host } = this.reader;
     if (outcome !== "unknown") {
       host.hits++;
@@ -139,7 +139,9 @@ export class Walk {
     // The npm binding reads past any bound, so without a page each read would step over the deleted entries.
     if (this.bounds.followsDeleted === true)
       host.credit.earn(prefix, host.limits.missesPerLoad / MISSES_PER_LOAD_AT_DELETED);
-    this.reader.request(this.edge, reverse, this.bounds);
+    // Of many gets, the one that completes the credit is a fair sample. The first would always be the lowest key.
+    if (isScan) this.reader.requestForScan(this.edge, reverse, this.bounds);
+    else this.reader.request(this.edge, reverse, this.bounds);
   }
 
   /** The reader need not know the state of a key that it ignores. */

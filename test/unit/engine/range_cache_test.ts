@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, MIB, utf8, utf8Decode } from "../../../src/base/index.js";
 import { PageUpdate } from "../../../src/engine/cache/update.js";
-import { cfKey } from "../../../src/engine/cf.js";
+import { CF_PREFIX, cfKey } from "../../../src/engine/cf.js";
 import {
   attempt,
   type CfName,
@@ -206,6 +206,26 @@ test("a full cache turns to a range that has become hot", async () => {
   faults.failReads(ASKED);
   assert.is(scan(engine, hot), 1000);
 });
+
+for (const reverse of [false, true])
+  test(`a full cache loads a range from where its scan began: reverse ${reverse}`, async () => {
+    const { engine, faults, stats } = await filled(30_000, MIB);
+    while (engine.cache.hasRoom) scan(engine, bounds("", name(15_000)));
+    const read = (rows: number): void => {
+      const snapshot = engine.snapshot();
+      const iter = snapshot.iterate("write", bounds(name(20_000), name(25_000)));
+      if (reverse) iter.seekToLast();
+      else iter.seekToFirst();
+      for (let left = rows; left > 0; left -= 10) iter.take(10, MIB, reverse);
+      iter.close();
+      snapshot.close();
+    };
+    const { credit } = engine.cache;
+    while (credit.canPay(CF_PREFIX.write)) credit.pay(CF_PREFIX.write);
+    for (const { loads } = stats(); stats().loads === loads; ) read(4000);
+    faults.failReads(ASKED);
+    read(10);
+  });
 
 test("a full cache loads many pages where they pay, and few where they do not", async () => {
   const { engine, stats } = await filled(40_000, MIB / 2);
