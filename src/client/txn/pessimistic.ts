@@ -323,14 +323,15 @@ export class PessimisticLocks {
     call.awaiters = [];
     for (const run of awaitersOf(this.startTs, call.request.write)) {
       const givesWayMs = patienceMs(run, waitedMs + Math.min(op.leftMs(), this.#leftMs(call)));
-      if (waitedMs >= givesWayMs) {
+      // A call that has not met a lock is in no cycle, however short its limit.
+      if (waitedMs >= givesWayMs && call.liveTxns.length > 0) {
         void run.txn.giveWay();
         continue;
       }
       const isAwaited = waitedMs >= run.awaitedAfterMs;
       // The request must return by then, because nothing else checks the time.
       const nextMs = isAwaited ? givesWayMs : Math.min(givesWayMs, run.awaitedAfterMs);
-      call.storeWaitMs = Math.min(call.storeWaitMs, Math.ceil(nextMs - waitedMs));
+      call.storeWaitMs = Math.min(call.storeWaitMs, Math.max(1, Math.ceil(nextMs - waitedMs)));
       if (isAwaited) call.awaiters.push(run);
     }
   }

@@ -199,6 +199,11 @@ for (const timeoutMs of [2000, 60_000]) {
   );
 }
 
+each("a retry keeps its locks beside a call that may not wait, and need not", async () => {
+  const inner = () => db.transaction((txn) => txn.increment("free"), { pessimistic: true, ...NO_WAIT });
+  assert.equal([await retryOn("z", inner), await db.get("free")], [2, 1]);
+});
+
 each("a retry commits although its call times out in every attempt", async () => {
   const add = (client: Client<JsonForm>, how: { txn?: Txn; timeoutMs?: number } = {}) =>
     client.queue("blocked").add(1, { key: "k", replace: true, ...how });
