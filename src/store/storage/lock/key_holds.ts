@@ -10,9 +10,9 @@
  *   single conflict delays nobody.
  * - It is never prolonged, and lasts at most as long as a lock wait. That bounds the cost of a client that does not
  *   return, and of a cycle through a hold, which the deadlock detector does not see.
- * - After a hold of that full length has expired, the key rests. So a client that keeps polling it in new
- *   transactions, and never writes it, takes a fifth of the time from ours. Shorter holds, and those of the same
- *   transaction, follow each other at once: a statement needs the holds of all its keys at the same time.
+ * - After a hold that was used, or that has expired at that full length, the key rests. So other clients that keep
+ *   asking for it take a fifth of the time from ours. Shorter holds that expire follow each other at once, because
+ *   a statement needs the holds of all its keys at the same time.
  * - It outlasts the lock request, because client-go releases all keys of a statement if one of them conflicts.
  * - Other clients are not delayed, so among themselves they behave as on TiKV.
  */
@@ -22,7 +22,7 @@ import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
 /** Beyond so many keys with conflicts the earliest is forgotten, and beyond so many holds no key is held. */
 const ENTRIES_MAX = 4096;
 
-/** A rest lasts as long as so many holds of full length. */
+/** A rest lasts so many times as long as the hold before it. */
 const REST_FACTOR = 4;
 
 interface Command {
@@ -38,6 +38,7 @@ interface Conflicts {
 
 interface Hold {
   readonly startTs: bigint;
+  readonly beganMs: number;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: (() => void)[];
   readonly cancelTimer: () => void;
@@ -46,7 +47,7 @@ interface Hold {
 export class KeyHolds {
   /** All by encoded key, in hex. */
   private readonly conflicts = new RecentMap<string, Conflicts>(ENTRIES_MAX);
-  private readonly rests = new RecentMap<string, { readonly startTs: bigint; readonly untilMs: number }>(ENTRIES_MAX);
+  private readonly restsUntilMs = new RecentMap<string, number>(ENTRIES_MAX);
   private readonly holds = new Map<string, Hold>();
   private closed = false;
 
@@ -72,15 +73,12 @@ export class KeyHolds {
     const isInARow = earlier !== undefined && arrivalMs - earlier.lastMs < options.waitForLockTimeoutMs;
     conflicts.set(id, { firstMs: isInARow ? earlier.firstMs : nowMs, lastMs: nowMs });
     if (!isInARow || this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
-    const rest = this.rests.get(id);
-    if (rest !== undefined && nowMs < rest.untilMs && rest.startTs !== startTs) return;
+    if (nowMs < (this.restsUntilMs.get(id) ?? 0)) return;
     const holdMs = Math.min(2 * (nowMs - earlier.firstMs), options.waitForLockTimeoutMs);
-    const cancelTimer = this.deps.timers.after(holdMs, () => {
-      const untilMs = nowMs + (1 + REST_FACTOR) * holdMs;
-      if (holdMs === options.waitForLockTimeoutMs) this.rests.set(id, { startTs, untilMs });
-      this.end(id, hold);
-    });
-    const hold: Hold = { startTs, delayed: [], cancelTimer };
+    const cancelTimer = this.deps.timers.after(holdMs, () =>
+      this.end(id, hold, holdMs === options.waitForLockTimeoutMs),
+    );
+    const hold: Hold = { startTs, beganMs: nowMs, delayed: [], cancelTimer };
     holds.set(id, hold);
   }
 
@@ -97,7 +95,7 @@ export class KeyHolds {
       const id = toHex(key);
       const hold = this.holds.get(id);
       if (hold === undefined) continue;
-      if (isPrewrite && !ctx.isOwnClient) this.end(id, hold);
+      if (isPrewrite && !ctx.isOwnClient) this.end(id, hold, true);
       // Older transactions pass, so that a series of holds cannot starve ours in turn.
       if (yields && request.startTs > hold.startTs) {
         if (retry !== undefined) hold.delayed.push(retry);
@@ -109,10 +107,12 @@ export class KeyHolds {
 
   close(): void {
     this.closed = true;
-    for (const [id, hold] of this.holds) this.end(id, hold);
+    for (const [id, hold] of this.holds) this.end(id, hold, false);
   }
 
-  private end(id: string, { cancelTimer, delayed }: Hold): void {
+  private end(id: string, { beganMs, cancelTimer, delayed }: Hold, rests: boolean): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    if (rests) this.restsUntilMs.set(id, nowMs + REST_FACTOR * (nowMs - beganMs));
     this.holds.delete(id);
     cancelTimer();
     for (const retry of delayed) retry();

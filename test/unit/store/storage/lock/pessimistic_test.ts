@@ -483,25 +483,34 @@ test("a hold expires if its client is gone, and delays neither older transaction
     });
 });
 
-test("holds take a fifth of the time for a client that polls a key, and all of it for one transaction", async () => {
-  for (const [step, heldCount] of [
-    [1n, 20],
-    [0n, 100],
-  ] as const)
+test("holds take a fifth of the time for a client that polls a key, also if others' prewrites end them", async () => {
+  for (const prewritesEvery of [Infinity, 5])
     await withTxnRegions(async (setup) => {
       const own = asOwn(setup);
-      mustOk(await lock(own, "k", 900n, FORCE));
-      await write(own, "k", 900n, 901n);
-      const held: boolean[] = [];
-      for (let poll = 0n; poll < 200n; poll++, setup.timers.advance(100)) {
-        mustFail(await lock(setup, "k", 20n + step * poll));
-        // It conflicts unless the hold refuses it first, so it leaves nothing behind.
-        const reply = await own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(800n, [put("k", "v")]), newDetails());
-        held.push(!reply.ok && reply.error.type === "region");
+      mustOk(await lock(own, "k", 30n, FORCE));
+      await write(own, "k", 30n, 31n);
+      // It conflicts unless a hold refuses it first, so it leaves nothing behind.
+      const prewrite = ({ storage, ctx }: TxnSetup) =>
+        storage.txn.run<"prewrite">(ctx, prewriteOf(25n, [put("k", "v")]), newDetails());
+      let held = 0;
+      for (let poll = 1; poll <= 500; poll++, setup.timers.advance(100)) {
+        if (poll % prewritesEvery === 0) await prewrite(setup);
+        mustFail(await lock(setup, "k", 20n));
+        const reply = await prewrite(own);
+        if (!reply.ok && reply.error.type === "region") held++;
       }
-      assert.is(held.slice(100).filter(Boolean).length, heldCount);
+      assert.ok(held >= 90 && held <= 115, `held at ${held} of 500 polls`);
     });
 });
+
+test("a short hold that expires is followed by the next at once, so those of several keys can overlap", () =>
+  withTxnRegions(async (setup) => {
+    await loseTwice(setup, 10);
+    setup.timers.advance(20);
+    mustFail(await lock(setup, "k", 20n));
+    const { ctx, storage } = asOwn(setup);
+    mustRefuse(await storage.txn.run<"prewrite">(ctx, prewriteOf(41n, [put("k", "v")]), newDetails()));
+  }));
 
 test("two transactions that wait for each other: the second gets a deadlock", async () => {
   await withTxnRegions(async (setup) => {
