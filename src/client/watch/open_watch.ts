@@ -7,7 +7,17 @@
  * subscribes again at its position when the reader has caught up.
  */
 import { setMaxListeners } from "node:events";
-import { assert, type Capability, logAssertion, ok, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
+import {
+  assert,
+  type Capability,
+  heldBackText,
+  logAssertion,
+  ok,
+  olderStoreIds,
+  reportedElsewhere,
+  rethrowAssertion,
+} from "../../base/index.js";
+import type { CapabilityState } from "../../format/region/index.js";
 import { isUnimplemented } from "../../pd_client/index.js";
 import { untilAnswered } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
@@ -21,6 +31,7 @@ import { Timeline } from "./timeline.js";
 import { changeBytes, type WatchPlan, type WireChange } from "./types.js";
 import { Witnesses } from "./witnesses.js";
 
+const RAW_FEED: Capability = "raw-feed";
 const RAW_NEEDS_OWN_PD = "Use a current version of Rutile's PD, or open(), whose keys can be watched under any PD.";
 
 const SHARES = 3;
@@ -30,6 +41,15 @@ const HOLD_TICKS = 10;
 
 /** Gives a change the form of a view. Throws Undecodable. */
 export type ChangeReader<T> = (change: WireChange) => T;
+
+/** Throws WatchUnsupported if only an upgrade can turn "raw-feed" on. `states` is empty if PD knows no capabilities. */
+function checkRawFeed(states: readonly CapabilityState[]): void {
+  const state = states.find(({ name }) => name === RAW_FEED);
+  if (state === undefined) {
+    throw watchUnsupported("this PD cannot make stores keep the history of raw keys", RAW_NEEDS_OWN_PD);
+  }
+  if (!state.isInUse && olderStoreIds(state).length > 0) throw watchUnsupported(heldBackText(RAW_FEED, state));
+}
 
 export class OpenWatch {
   /** Resolves with the timestamp after which the watch reports changes, once it is subscribed. */
@@ -199,14 +219,15 @@ export class OpenWatch {
 
   /**
    * Until a cluster's first feed of raw keys, stores remove old versions at once. That has to end before
-   * the watch takes its timestamp. If PD does not consent, the stores refuse the watch and say why.
+   * the watch takes its timestamp. If PD does not consent, the stores answer with a region error, which a feed
+   * retries without end. So a lasting refusal has to be recognized here.
    */
   #keepRawHistory(op: Backoffer): Promise<void> {
     const { pd } = this.#deps.parts;
     return untilAnswered(op, async () => {
-      const reply = await pd.agreeOnCapabilities?.(["raw-feed" satisfies Capability]);
-      if (reply?.ok === false && isUnimplemented(reply.error))
-        throw watchUnsupported("this PD cannot make stores keep the history of raw keys", RAW_NEEDS_OWN_PD);
+      const reply = await pd.agreeOnCapabilities?.([RAW_FEED]);
+      if (reply?.ok === true) checkRawFeed(reply.value);
+      else if (reply !== undefined && isUnimplemented(reply.error)) checkRawFeed([]);
       return reply?.ok === false && reply.error.kind === "unavailable" ? reply : ok(undefined);
     });
   }

@@ -2,13 +2,16 @@
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { WatchTooOldError } from "../../../src/client/index.js";
+import { BUILD_ID } from "../../../src/base/index.js";
+import { ClientError, WatchTooOldError } from "../../../src/client/index.js";
 import { connect } from "../../../src/open/index.js";
+import { PdClient } from "../../../src/pd_client/index.js";
 import { CausalTs } from "../../../src/store/storage/raw/causal_ts.js";
 import { TtlChecker } from "../../../src/store/storage/raw/ttl_checker.js";
 import { RawHistory } from "../../../src/store/storage/region/raw_history.js";
 import { NO_DEADLINES, PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { PATIENT_MS } from "../../support/pd/patient.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { lineOf } from "../../support/watch/changes.js";
 
@@ -111,5 +114,27 @@ for (const hasPass of [true, false]) {
     }
   });
 }
+
+test("a watch is refused while an older store is a member, and begins once that store is upgraded", async () => {
+  const { cluster, stop } = await startTxnCluster({ config });
+  const db = await connect(cluster.pdEndpoints, OPTIONS);
+  const pd = new PdClient({ endpoints: cluster.pdEndpoints, requestTimeoutMs: PATIENT_MS });
+  const register = async (gitHash: string): Promise<void> => {
+    const store = { id: 900, address: "127.0.0.1:1", statusAddress: "", version: "8.5.0", labels: [], gitHash };
+    assert.ok((await pd.putStore({ ...store, startTimestamp: 0, deployPath: "" })).ok);
+  };
+  try {
+    await register("");
+    const error = await db.watch("k").ready.catch((thrown: unknown) => thrown);
+    assert.is(error instanceof ClientError && error.code, "RUTILE:Client:WatchUnsupported");
+    assert.match(String(error), "store 900 runs an older version of Rutile: upgrade or remove it");
+    await register(BUILD_ID);
+    await db.watch("k").ready;
+  } finally {
+    pd.close();
+    await db.close();
+    await stop();
+  }
+});
 
 test.run();
