@@ -4,8 +4,10 @@
  */
 
 /** Those of BR 8.5's words for a passing fault that Rutile or a service of S3 can send. */
-const PASSING =
-  /server closed|connection refused|connection reset by peer|timeout after|internalerror|within the timeout period/i;
+const PASSING = [
+  ...["server closed", "connection refused", "connection reset by peer", "error trying to connect"],
+  ...["timeout after", "internalerror", "within the timeout period"],
+];
 const UNKNOWN_BORNE = 10;
 
 export function verdictOfBr8(
@@ -15,7 +17,8 @@ export function verdictOfBr8(
   for (const message of messages) {
     if (/io/i.test(message) && /notfound/i.test(message)) return "not found";
     if (/permissiondenied/i.test(message)) return "permission denied";
-    if (!PASSING.test(message) && ++unknown > UNKNOWN_BORNE) return "gives up";
+    const isPassing = PASSING.some((words) => message.toLowerCase().includes(words));
+    if (!isPassing && ++unknown > UNKNOWN_BORNE) return "gives up";
   }
   return "asks again";
 }

@@ -8,6 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { errorMessage, MIB, type Prng, type Timers } from "../../../../src/base/index.js";
 import { type S3Location, S3Storage } from "../../../../src/engine/external_storage/index.js";
+import { networkProblem } from "../../../../src/engine/external_storage/s3_answers.js";
 import { GRACE_MS, SILENCE_MS } from "../../../../src/engine/external_storage/s3_requests.js";
 import { partBytes } from "../../../../src/engine/external_storage/s3_upload.js";
 import { verdictOfBr8 } from "../../../support/backup/br_verdict.js";
@@ -203,6 +204,16 @@ test("a connection that breaks or falls silent fails with words at which BR 8.5 
       assert.is(verdictOfBr8(new Array(11).fill(message)), "asks again", message);
     }
   }));
+
+test("BR 8.5 asks again while the network or the resolver is down, and gives up at an unknown host", () => {
+  const verdictAt = (code: string): string => {
+    const { text } = networkProblem(new TypeError("fetch failed", { cause: Object.assign(new Error(code), { code }) }));
+    return verdictOfBr8(new Array(11).fill(text));
+  };
+  for (const code of ["EHOSTUNREACH", "ENETUNREACH", "EAI_AGAIN", "ETIMEDOUT", "UND_ERR_CONNECT_TIMEOUT"])
+    assert.is(verdictAt(code), "asks again", code);
+  assert.is(verdictAt("ENOTFOUND"), "gives up");
+});
 
 test("a key that cannot be sent is not shown", () =>
   withRig(async ({ location }) => {
