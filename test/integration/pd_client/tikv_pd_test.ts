@@ -1,7 +1,7 @@
 /** What stores and `rutile ctl` do in place of the services that TiKV's PD lacks. No store runs here. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { BUILD_ID, LOGICAL_BITS, OWN_CAPABILITIES, utf8 } from "../../../src/base/index.js";
+import { BUILD_ID, CAPABILITIES, LOGICAL_BITS, OWN_CAPABILITIES, utf8, utf8Decode } from "../../../src/base/index.js";
 import { fromBigInt } from "../../../src/format/pb/index.js";
 import { NO_MARKS, type PdReply } from "../../../src/format/region/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
@@ -116,11 +116,37 @@ test("a store that is too old for what is in use gets no address, and the log sa
     assert.is(await resolve(2), "ok");
   }));
 
-test("the stored keys stay as they are, and a store refuses itself if a later version has used more", () =>
+/** Keys and values that clusters have in their etcd, below /pd/CLUSTER_ID/rutile/. Add rows, but never change one. */
+const STORED_USES = [
+  ["capabilities/flashback", "{}"],
+  ["capabilities/merge", "{}"],
+  ["capabilities/shared-lock", "{}"],
+  ["capabilities/txn-expiry", "{}"],
+] as const;
+const LASTING = OWN_CAPABILITIES.filter((name) => CAPABILITIES[name].isLasting && name !== "raw-feed");
+
+test("the stored keys are read as the uses of the lasting capabilities", () =>
   withSite(async ({ client, put }) => {
-    await put("capabilities/merge", "{}");
-    assert.is((await stateOf(client, "merge", []))?.isInUse, true);
+    for (const [path, value] of STORED_USES) await put(path, value);
+    const reply = await client.agreeOnCapabilities([]);
+    assert.equal(reply.ok && reply.value.filter(({ isInUse }) => isInUse).map(({ name }) => name), LASTING);
     assert.is(outcome(await announce(client)), "ok");
+  }));
+
+test("first uses write exactly the stored keys", () =>
+  withSite(async ({ behind, client }) => {
+    assert.is(outcome(await client.agreeOnCapabilities(LASTING)), "ok");
+    const folder = `/pd/${behind.pd.clusterId}/rutile`;
+    const range = { key: utf8(folder), rangeEnd: utf8(`${folder}0`) };
+    const { kvs } = await behind.client.callRaw("etcdserverpb.KV", "Range", range);
+    assert.equal(
+      kvs.map(({ key, value }) => [utf8Decode(key), utf8Decode(value)]),
+      STORED_USES.map(([path, value]) => [`${folder}/${path}`, value]),
+    );
+  }));
+
+test("a store refuses itself if a later version has used more", () =>
+  withSite(async ({ client, put }) => {
     await put("capabilities/later", "{}");
     assert.match(outcome(await announce(client)), /^refused: store 1 at here:1 .* has used later:/);
   }));
