@@ -5,6 +5,7 @@
  *   @variants NAME=a,b,c   a run for each value of an environment variable; the gate takes the first
  *   @quick NAME=value      what the gate runs it with, in place of the variants
  *   @full                  it takes long, so the gate has it only if sets.ts names it
+ *   @optional              it needs programs that no script installs, so it is in no set
  *   @timeout SECONDS       limit of one run (default 300); times.ts raises it for a run that is recorded as long
  *   @cluster               runs several servers, so few of these run at once
  *   @registry              talks to the package registry, and so keeps NODE_EXTRA_CA_CERTS
@@ -17,7 +18,7 @@ import { ROOT } from "../tidy/sources.js";
 
 /** Head comments are not part of the build, and the build keeps the files of deleted tests. */
 const SOURCES = join(ROOT, "test");
-const TAGS = ["full", "cluster", "registry", "alone", "exclusive"] as const;
+const TAGS = ["full", "optional", "cluster", "registry", "alone", "exclusive"] as const;
 const TIMEOUT_DEFAULT_SECONDS = 300;
 
 export interface Variant {

@@ -5,9 +5,11 @@
  *   gate     `.ci/run`
  *   full     `.ci/run full`: every file, and the variants pairwise
  *   matrix   `npm run soak`: every variant on every version of Node
+ *
+ * Optional files are in none of them.
  */
 import { coverPairwise } from "./pairwise.js";
-import { firstRunOf, fullNameOf, matches, type Run, runsOf, TEST_FILES } from "./runs.js";
+import { firstRunOf, fullNameOf, matches, type Run, runsOf, TEST_FILES, type TestFile } from "./runs.js";
 
 export const SET_NAMES = ["quick", "gate", "full", "matrix"] as const;
 export type SetName = (typeof SET_NAMES)[number];
@@ -117,17 +119,23 @@ export const PORTABLE = [
 const isQuick = ({ file: { path } }: Run): boolean =>
   FIRST_STEPS.includes(path) || !SLOW.some((start) => path.startsWith(start));
 
+const isRequired = ({ tags }: TestFile): boolean => !tags.has("optional");
+
 const shortRuns = (node?: number): Run[] =>
-  TEST_FILES.filter(({ tags }) => !tags.has("full")).map((file) => firstRunOf(file, node));
+  TEST_FILES.filter(isRequired)
+    .filter(({ tags }) => !tags.has("full"))
+    .map((file) => firstRunOf(file, node));
 
 export const allRuns = (node?: number): Run[] => TEST_FILES.flatMap((file) => runsOf(file, node));
+
+export const requiredRuns = (node?: number): Run[] => allRuns(node).filter(({ file }) => isRequired(file));
 
 const named = (filters: readonly string[], node: number): Run[] => allRuns(node).filter((run) => matches(run, filters));
 
 /** These bring their own runtimes, or test the tests, so one version of Node is enough. */
 const isForOneNode = ({ file }: Run): boolean => /^(applications|hosts|sim|tidy)\//.test(file.path);
 
-const matrix = (): Run[] => NODES.flatMap(allRuns).filter((run) => run.node === NEWEST_NODE || !isForOneNode(run));
+const matrix = (): Run[] => NODES.flatMap(requiredRuns).filter((run) => run.node === NEWEST_NODE || !isForOneNode(run));
 
 const WANTED: Record<SetName, (earlier: readonly Run[]) => Run[]> = {
   quick: () => shortRuns().filter(isQuick),

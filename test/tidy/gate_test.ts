@@ -3,8 +3,8 @@ import { dirname } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SAMPLED } from "../runner/pairwise.js";
-import { fullNameOf, matches, nameOf, type Run, TEST_FILES } from "../runner/runs.js";
-import { allRuns, GATE, NODES, PORTABLE, type SetName, setsUpTo } from "../runner/sets.js";
+import { fullNameOf, matches, nameOf, type Run } from "../runner/runs.js";
+import { allRuns, GATE, NODES, PORTABLE, requiredRuns, type SetName, setsUpTo } from "../runner/sets.js";
 import { type Cost, costOf, limitMsOf, recordedCostOf, sumOf } from "../runner/times.js";
 
 /** The recorded seconds with which 2 cores finish within 30 minutes, also at 0.6 of the recorded speed. */
@@ -71,11 +71,11 @@ test("the full gate has every file whole, every variant in each folder, and each
   assert.equal(
     lacking(
       whole,
-      TEST_FILES.map(({ path }) => path),
+      requiredRuns().map(({ file }) => file.path),
     ),
     [],
   );
-  const varied = allRuns().filter(({ variant }) => !SAMPLED.includes(variant?.variable ?? ""));
+  const varied = requiredRuns().filter(({ variant }) => !SAMPLED.includes(variant?.variable ?? ""));
   assert.equal(
     uncovered(FULL, varied, ({ file, variant }) => `${dirname(file.path)} ${variant?.value}`),
     [],
@@ -88,8 +88,19 @@ test("the full gate has every file whole, every variant in each folder, and each
 });
 
 test("the soak has every variant of every file, and no run twice", () => {
-  assert.equal(uncovered(SOAK, allRuns(), nameOf), []);
+  assert.equal(uncovered(SOAK, requiredRuns(), nameOf), []);
   assert.is(new Set(SOAK.map(fullNameOf)).size, SOAK.length);
+});
+
+test("the optional files are those of the current tools, and no set has one", () => {
+  const optional = allRuns().filter(({ file }) => file.tags.has("optional"));
+  assert.equal(
+    optional.map(nameOf),
+    allRuns()
+      .map(nameOf)
+      .filter((name) => name.startsWith("interop/tools/")),
+  );
+  assert.equal(SOAK.filter(({ file }) => file.tags.has("optional")).map(fullNameOf), []);
 });
 
 test.run();

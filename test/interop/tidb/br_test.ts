@@ -15,21 +15,19 @@ import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { freePorts } from "../../support/free_ports.js";
 import { buildBrTool } from "../../support/interop.js";
 import { runAsync } from "../../support/process/run_async.js";
+import { NO_TIMEOUT, TOOL_ENVIRONMENT } from "../../support/tidb/programs.js";
 import { checkTables } from "../../support/tidb/script.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const check = tidbPresent() && seaweedPresent() ? test : test.skip;
-/** A program has no deadline but the runner's. */
-const NO_TIMEOUT = 0;
 /** This release takes only stores of its own major version. */
 const ANY_VERSION = "--check-requirements=false";
 
 /** Runs a program, and returns what it prints. If it fails, the error has the end of its log. */
 async function run(name: "br" | "tidb-lightning", args: readonly string[]): Promise<string> {
   const log = join(tmpDir(name), "log");
-  const env = { ...process.env, AWS_EC2_METADATA_DISABLED: "true" };
-  const ran = await runAsync(await buildBrTool(name), [...args, "--log-file", log], env, NO_TIMEOUT);
+  const ran = await runAsync(await buildBrTool(name), [...args, "--log-file", log], TOOL_ENVIRONMENT, NO_TIMEOUT);
   if (ran.code === 0) return ran.stdout;
   throw new Error(`${name} ${args[0]}: ${ran.stderr}\n${readFileSync(log, "utf8").slice(-4000)}`);
 }

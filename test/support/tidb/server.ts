@@ -10,6 +10,7 @@ import { connectionsOf } from "../net/connections.js";
 import { hasProgram, requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
 import { SqlClient } from "./client.js";
+import { givenPath, TOOL_ENVIRONMENT } from "./programs.js";
 
 const LOG_SHOWN_BYTES = 3000;
 /** One for the schema, and one for the safe point. */
@@ -17,7 +18,7 @@ const ETCD_CLIENTS = 2;
 const LOG_POLL_MS = 500;
 
 /** A `tidb-server` to use in place of the build of 2021. */
-const GIVEN = process.env.RUTILE_TIDB_SERVER || undefined;
+const GIVEN = givenPath("tidb-server");
 
 /** The built server: to learn that it is up to date takes a second. */
 let built: Promise<string> | undefined;
@@ -107,6 +108,7 @@ export class Tidb {
     if (given === undefined) built ??= buildTidb();
     const [command, ...args] = [...(options.under ?? []), given ?? ((await built) as string), "-config", configFile];
     const child = spawn(command as string, args, {
+      env: TOOL_ENVIRONMENT,
       stdio: ["ignore", "pipe", "pipe"],
     });
     const log = createWriteStream(logFile);
