@@ -101,7 +101,11 @@ check("keys expire, Regions merge, and a backup is restored under another such P
     await ctl(address, "backup", folder);
     return scan(address);
   });
-  assert.is(before.split("\n").length, keys.length + 1);
+  const [_heading, ...rows] = before.split("\n");
+  assert.equal(
+    rows.map((row) => row.split(" ")[0]),
+    [...keys, "lasting"].sort(),
+  );
   await withSite(async (address) => {
     await ctl(address, "restore", folder);
     assert.is(await scan(address), before);
