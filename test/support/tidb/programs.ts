@@ -46,7 +46,8 @@ function pathOf(program: Program): string {
 }
 
 export function tryProgram(program: Program, ...args: string[]): Promise<Ran> {
-  return runAsync(pathOf(program), args, TOOL_ENVIRONMENT, NO_TIMEOUT);
+  // pd-ctl reads further arguments from a pipe, and would wait for the end of its input.
+  return runAsync("sh", ["-c", 'exec "$@" </dev/null', "sh", pathOf(program), ...args], TOOL_ENVIRONMENT, NO_TIMEOUT);
 }
 
 /** Returns what a program prints. If it fails, the error has the end of its output. */
