@@ -62,11 +62,11 @@ async function ctl(address: string, ...args: string[]): Promise<string> {
   return out;
 }
 
-/** Splits the only Region in the middle, and lets PD's own checker merge the halves. */
+/** Splits the first Region, which PD ends at the raw keyspaces ("r"), and lets PD's own checker merge the halves. */
 async function splitAndMerge(address: string): Promise<void> {
   const pd = new PdClient({ endpoints: [address] });
   const regionOf = (key: string) => patiently(() => pd.getRegion(utf8(key)));
-  const isWhole = async (): Promise<boolean> => (await regionOf("a"))?.id === (await regionOf("z"))?.id;
+  const isWhole = async (): Promise<boolean> => (await regionOf("a"))?.id === (await regionOf("n"))?.id;
   const post = (path: string, body: object) =>
     fetch(`http://${address}/pd/api/v1/${path}`, { method: "POST", body: JSON.stringify(body) });
   try {
@@ -85,7 +85,7 @@ async function splitAndMerge(address: string): Promise<void> {
 
 check("keys expire, Regions merge, and a backup is restored under another such PD", async () => {
   const folder = tmpDir("backup");
-  const keys = Array.from({ length: 200 }, (_, i) => `${i % 2 === 0 ? "a" : "z"}${i}`);
+  const keys = Array.from({ length: 200 }, (_, i) => `${i % 2 === 0 ? "a" : "n"}${i}`);
   const scan = (address: string): Promise<string> => ctl(address, "scan", "--txn", "--limit", "1000");
   const before = await withSite(async (address) => {
     const db = (await open(address, { ...PATIENT, ...NO_DEADLINES })).text;
