@@ -48,7 +48,8 @@ function checkRawFeed(states: readonly CapabilityState[]): void {
   if (state === undefined) {
     throw watchUnsupported("this PD cannot make stores keep the history of raw keys", RAW_NEEDS_OWN_PD);
   }
-  if (!state.isInUse && olderStoreIds(state).length > 0) throw watchUnsupported(heldBackText(RAW_FEED, state));
+  const isHeldBack = !state.isInUse && !state.isUncertain && olderStoreIds(state).length > 0;
+  if (isHeldBack) throw watchUnsupported(heldBackText(RAW_FEED, state));
 }
 
 export class OpenWatch {
