@@ -10,9 +10,9 @@
  *   single conflict delays nobody.
  * - It is never prolonged, and lasts at most as long as a lock wait. That bounds the cost of a client that does not
  *   return, and of a cycle through a hold, which the deadlock detector does not see.
- * - After a hold that was used, or that has expired at that full length, the key rests. So other clients that keep
- *   asking for it take a fifth of the time from ours. Shorter holds that expire follow each other at once, because
- *   a statement needs the holds of all its keys at the same time.
+ * - Once the conflicts on a key have lasted as long as a lock wait, the two kinds of client take turns of that length,
+ *   so that a client that keeps asking cannot starve ours. The turns go by the wall clock, and so are the same for all
+ *   keys and stores: a statement needs the holds of all its keys at once.
  * - It outlasts the lock request, because client-go releases all keys of a statement if one of them conflicts.
  * - Other clients are not delayed, so among themselves they behave as on TiKV.
  */
@@ -21,9 +21,6 @@ import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
 
 /** Beyond so many keys with conflicts the earliest is forgotten, and beyond so many holds no key is held. */
 const ENTRIES_MAX = 4096;
-
-/** A rest lasts so many times as long as the hold before it. */
-const REST_FACTOR = 4;
 
 interface Command {
   readonly ctx: { readonly isOwnClient?: boolean };
@@ -38,16 +35,14 @@ interface Conflicts {
 
 interface Hold {
   readonly startTs: bigint;
-  readonly beganMs: number;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: (() => void)[];
   readonly cancelTimer: () => void;
 }
 
 export class KeyHolds {
-  /** All by encoded key, in hex. */
+  /** Both by encoded key, in hex. */
   private readonly conflicts = new RecentMap<string, Conflicts>(ENTRIES_MAX);
-  private readonly restsUntilMs = new RecentMap<string, number>(ENTRIES_MAX);
   private readonly holds = new Map<string, Hold>();
   private closed = false;
 
@@ -71,15 +66,21 @@ export class KeyHolds {
     // A client that takes longer than any hold to come back gains nothing from one.
     const arrivalMs = nowMs - details.lockWaitMs;
     const isInARow = earlier !== undefined && arrivalMs - earlier.lastMs < options.waitForLockTimeoutMs;
-    conflicts.set(id, { firstMs: isInARow ? earlier.firstMs : nowMs, lastMs: nowMs });
-    if (!isInARow || this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
-    if (nowMs < (this.restsUntilMs.get(id) ?? 0)) return;
-    const holdMs = Math.min(2 * (nowMs - earlier.firstMs), options.waitForLockTimeoutMs);
-    const cancelTimer = this.deps.timers.after(holdMs, () =>
-      this.end(id, hold, holdMs === options.waitForLockTimeoutMs),
-    );
-    const hold: Hold = { startTs, beganMs: nowMs, delayed: [], cancelTimer };
+    const firstMs = isInARow ? earlier.firstMs : nowMs;
+    const mayHold = !this.closed && !holds.has(id) && holds.size < ENTRIES_MAX;
+    const holdMs = isInARow && mayHold ? this.holdMs(nowMs - firstMs) : 0;
+    // A hold prevents conflicts, and must not end their row by that.
+    conflicts.set(id, { firstMs, lastMs: Math.max(nowMs + holdMs, earlier?.lastMs ?? 0) });
+    if (holdMs === 0) return;
+    const hold: Hold = { startTs, delayed: [], cancelTimer: this.deps.timers.after(holdMs, () => this.end(id, hold)) };
     holds.set(id, hold);
+  }
+
+  /** Returns for how long to hold a key whose conflicts began `ageMs` ago; 0 during the turn of our clients. */
+  private holdMs(ageMs: number): number {
+    const turnMs = this.options.waitForLockTimeoutMs;
+    if (ageMs < turnMs) return Math.min(2 * ageMs, turnMs);
+    return Math.max(0, turnMs - (this.deps.clock.nowMs() % (2 * turnMs)));
   }
 
   /**
@@ -95,7 +96,7 @@ export class KeyHolds {
       const id = toHex(key);
       const hold = this.holds.get(id);
       if (hold === undefined) continue;
-      if (isPrewrite && !ctx.isOwnClient) this.end(id, hold, true);
+      if (isPrewrite && !ctx.isOwnClient) this.end(id, hold);
       // Older transactions pass, so that a series of holds cannot starve ours in turn.
       if (yields && request.startTs > hold.startTs) {
         if (retry !== undefined) hold.delayed.push(retry);
@@ -107,12 +108,10 @@ export class KeyHolds {
 
   close(): void {
     this.closed = true;
-    for (const [id, hold] of this.holds) this.end(id, hold, false);
+    for (const [id, hold] of this.holds) this.end(id, hold);
   }
 
-  private end(id: string, { beganMs, cancelTimer, delayed }: Hold, rests: boolean): void {
-    const nowMs = this.deps.clock.monotonicMs();
-    if (rests) this.restsUntilMs.set(id, nowMs + REST_FACTOR * (nowMs - beganMs));
+  private end(id: string, { cancelTimer, delayed }: Hold): void {
     this.holds.delete(id);
     cancelTimer();
     for (const retry of delayed) retry();

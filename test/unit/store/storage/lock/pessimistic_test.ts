@@ -483,7 +483,7 @@ test("a hold expires if its client is gone, and delays neither older transaction
     });
 });
 
-test("holds take a fifth of the time for a client that polls a key, also if others' prewrites end them", async () => {
+test("holds take half of the time for a client that polls a key, also if others' prewrites end them", async () => {
   for (const prewritesEvery of [Infinity, 5])
     await withTxnRegions(async (setup) => {
       const own = asOwn(setup);
@@ -499,9 +499,30 @@ test("holds take a fifth of the time for a client that polls a key, also if othe
         const reply = await prewrite(own);
         if (!reply.ok && reply.error.type === "region") held++;
       }
-      assert.ok(held >= 90 && held <= 115, `held at ${held} of 500 polls`);
+      assert.ok(held >= 240 && held <= 275, `held at ${held} of 500 polls`);
     });
 });
+
+test("keys whose conflicts began at different times are held in the same turns", () =>
+  withTxnRegions(async (setup) => {
+    const own = asOwn(setup);
+    const isHeld = async (key: string): Promise<boolean> => {
+      mustFail(await lock(setup, key, 20n));
+      const reply = await own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(25n, [put(key, "v")]), newDetails());
+      return !reply.ok && reply.error.type === "region";
+    };
+    for (const key of ["a", "k"]) {
+      mustOk(await lock(own, key, 30n, FORCE));
+      await write(own, key, 30n, 31n);
+    }
+    const held = { a: [] as boolean[], k: [] as boolean[] };
+    for (let poll = 0; poll < 80; poll++, setup.timers.advance(100)) {
+      held.a.push(await isHeld("a"));
+      held.k.push(poll >= 7 && (await isHeld("k")));
+    }
+    assert.equal(held.k.slice(40), held.a.slice(40));
+    assert.is(held.a.slice(40).filter(Boolean).length, 20);
+  }));
 
 test("a short hold that expires is followed by the next at once, so those of several keys can overlap", () =>
   withTxnRegions(async (setup) => {
