@@ -10,9 +10,9 @@
  *   single conflict delays nobody.
  * - It is never prolonged, and lasts at most as long as a lock wait. That bounds the cost of a client that does not
  *   return, and of a cycle through a hold, which the deadlock detector does not see.
- * - Once the conflicts on a key have lasted as long as a lock wait, the two kinds of client take turns of that length,
- *   so that a client that keeps asking cannot starve ours. The turns go by the wall clock, and so are the same for all
- *   keys and stores: a statement needs the holds of all its keys at once.
+ * - Each key has a debt: the time for which it was held, less the time for which it was not. While that exceeds a lock
+ *   wait, the two kinds of client take turns of that length, so that a client that keeps asking cannot starve ours.
+ *   Turns go by the wall clock, because a statement needs the holds of all its keys, on all stores, at once.
  * - It outlasts the lock request, because client-go releases all keys of a statement if one of them conflicts.
  * - Other clients are not delayed, so among themselves they behave as on TiKV.
  */
@@ -35,14 +35,23 @@ interface Conflicts {
 
 interface Hold {
   readonly startTs: bigint;
+  readonly beganMs: number;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: (() => void)[];
   readonly cancelTimer: () => void;
 }
 
+/** Returns the start_ts of a lock request that another client has made without fair locking. */
+function unfairStartTs({ ctx, request }: Command): bigint | undefined {
+  const isUnfair = !ctx.isOwnClient && request.kind === "acquirePessimisticLock" && !request.allowLockWithConflict;
+  return isUnfair ? request.startTs : undefined;
+}
+
 export class KeyHolds {
-  /** Both by encoded key, in hex. */
+  /** All by encoded key, in hex. */
   private readonly conflicts = new RecentMap<string, Conflicts>(ENTRIES_MAX);
+  /** When the debt will be paid off, if the key is not held again. */
+  private readonly debtEndsMs = new RecentMap<string, number>(ENTRIES_MAX);
   private readonly holds = new Map<string, Hold>();
   private closed = false;
 
@@ -56,31 +65,43 @@ export class KeyHolds {
   }
 
   /** Notes that a command is answered with WriteConflict on an encoded key. */
-  onConflict({ ctx, details, request }: Command, key: Uint8Array): void {
-    if (ctx.isOwnClient || request.kind !== "acquirePessimisticLock" || request.allowLockWithConflict) return;
-    const { conflicts, holds, options } = this;
-    const { startTs } = request;
+  onConflict(command: Command, key: Uint8Array): void {
+    const startTs = unfairStartTs(command);
+    if (startTs === undefined) return;
+    const { conflicts, holds } = this;
     const nowMs = this.deps.clock.monotonicMs();
     const id = toHex(key);
-    const earlier = conflicts.get(id);
-    // A client that takes longer than any hold to come back gains nothing from one.
-    const arrivalMs = nowMs - details.lockWaitMs;
-    const isInARow = earlier !== undefined && arrivalMs - earlier.lastMs < options.waitForLockTimeoutMs;
-    const firstMs = isInARow ? earlier.firstMs : nowMs;
-    const mayHold = !this.closed && !holds.has(id) && holds.size < ENTRIES_MAX;
-    const holdMs = isInARow && mayHold ? this.holdMs(nowMs - firstMs) : 0;
-    // A hold prevents conflicts, and must not end their row by that.
-    conflicts.set(id, { firstMs, lastMs: Math.max(nowMs + holdMs, earlier?.lastMs ?? 0) });
-    if (holdMs === 0) return;
-    const hold: Hold = { startTs, delayed: [], cancelTimer: this.deps.timers.after(holdMs, () => this.end(id, hold)) };
+    const firstMs = this.rowBeganMs(command, id, nowMs);
+    conflicts.set(id, { firstMs: firstMs ?? nowMs, lastMs: nowMs });
+    if (firstMs === undefined || this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
+    const holdMs = Math.min(2 * (nowMs - firstMs), this.allowedMs(id, nowMs));
+    if (holdMs <= 0) return;
+    const cancelTimer = this.deps.timers.after(holdMs, () => this.end(id, hold));
+    const hold: Hold = { startTs, beganMs: nowMs, delayed: [], cancelTimer };
     holds.set(id, hold);
   }
 
-  /** Returns for how long to hold a key whose conflicts began `ageMs` ago; 0 during the turn of our clients. */
-  private holdMs(ageMs: number): number {
+  /** Notes that a command has waited in vain. Its client asks again, so a slow holder does not end its row. */
+  onTimeout(command: Command, key: Uint8Array): void {
+    if (unfairStartTs(command) === undefined) return;
+    const [id, nowMs] = [toHex(key), this.deps.clock.monotonicMs()];
+    const firstMs = this.rowBeganMs(command, id, nowMs);
+    if (firstMs !== undefined) this.conflicts.set(id, { firstMs, lastMs: nowMs });
+  }
+
+  /** Returns when the row of conflicts began that the command continues, if any. */
+  private rowBeganMs({ details }: Command, id: string, nowMs: number): number | undefined {
+    const earlier = this.conflicts.get(id);
+    // A client that takes longer than any hold to come back gains nothing from one.
+    const arrivalMs = nowMs - details.lockWaitMs;
+    return earlier && arrivalMs - earlier.lastMs < this.options.waitForLockTimeoutMs ? earlier.firstMs : undefined;
+  }
+
+  /** Returns for how long the key may be held from now on; nothing positive during the turn of our clients. */
+  private allowedMs(id: string, nowMs: number): number {
     const turnMs = this.options.waitForLockTimeoutMs;
-    if (ageMs < turnMs) return Math.min(2 * ageMs, turnMs);
-    return Math.max(0, turnMs - (this.deps.clock.nowMs() % (2 * turnMs)));
+    const debtMs = (this.debtEndsMs.get(id) ?? 0) - nowMs;
+    return debtMs <= turnMs ? turnMs : turnMs - (this.deps.clock.nowMs() % (2 * turnMs));
   }
 
   /**
@@ -111,7 +132,11 @@ export class KeyHolds {
     for (const [id, hold] of this.holds) this.end(id, hold);
   }
 
-  private end(id: string, { cancelTimer, delayed }: Hold): void {
+  private end(id: string, { beganMs, cancelTimer, delayed }: Hold): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    const debtMs = Math.max(0, (this.debtEndsMs.get(id) ?? 0) - beganMs) + nowMs - beganMs;
+    // A debt of two turns lasts through the next turn of our clients. More would only prolong the taking of turns.
+    this.debtEndsMs.set(id, nowMs + Math.min(debtMs, 2 * this.options.waitForLockTimeoutMs));
     this.holds.delete(id);
     cancelTimer();
     for (const retry of delayed) retry();

@@ -134,6 +134,7 @@ export class LockWaitDriver implements LockWaits {
         continue;
       }
       if (isWoken) this.deps.holds.onConflict(blocked, blocked.wait.key);
+      else this.deps.holds.onTimeout(blocked, blocked.wait.key);
       this.answer(blocked, effect.error);
     }
     this.arm();

@@ -524,6 +524,40 @@ test("keys whose conflicts began at different times are held in the same turns",
     assert.is(held.a.slice(40).filter(Boolean).length, 20);
   }));
 
+test("a client that uses its holds at once gets one at any time", () =>
+  withTxnRegions(async (setup) => {
+    const own = asOwn(setup);
+    mustOk(await lock(own, "k", 30n, FORCE));
+    await write(own, "k", 30n, 31n);
+    const prewrite = ({ storage, ctx }: TxnSetup) =>
+      storage.txn.run<"prewrite">(ctx, prewriteOf(25n, [put("k", "v")]), newDetails());
+    mustFail(await lock(setup, "k", 20n));
+    for (let round = 0; round < 30; round++) {
+      setup.timers.advance(200);
+      mustFail(await lock(setup, "k", 20n));
+      mustRefuse(await prewrite(own));
+      setup.timers.advance(5);
+      await prewrite(setup);
+    }
+  }));
+
+test("conflicts are in a row although a slow holder lets waits time out between them", () =>
+  withTxnRegions(async (setup) => {
+    const own = asOwn(setup);
+    mustOk(await lock(own, "k", 21n, FORCE));
+    await write(own, "k", 21n, 22n);
+    mustFail(await lock(setup, "k", 20n));
+    mustOk(await lock(own, "k", 30n, FORCE));
+    for (const isLast of [false, false, true]) {
+      const waiting = lock(setup, "k", 20n, { forUpdateTs: 25n, waitTimeoutMs: 1000 });
+      await settle();
+      if (isLast) await write(own, "k", 30n, 31n);
+      else setup.timers.advance(1000);
+      assert.is(mustFail(await waiting).kind, isLast ? "writeConflict" : "keyIsLocked");
+    }
+    mustRefuse(await own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(41n, [put("k", "v")]), newDetails()));
+  }));
+
 test("a short hold that expires is followed by the next at once, so those of several keys can overlap", () =>
   withTxnRegions(async (setup) => {
     await loseTwice(setup, 10);
