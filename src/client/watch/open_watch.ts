@@ -10,6 +10,7 @@ import { setMaxListeners } from "node:events";
 import {
   assert,
   type Capability,
+  err,
   heldBackText,
   logAssertion,
   ok,
@@ -17,7 +18,7 @@ import {
   reportedElsewhere,
   rethrowAssertion,
 } from "../../base/index.js";
-import type { CapabilityState } from "../../format/region/index.js";
+import type { CapabilityState, PdReply } from "../../format/region/index.js";
 import { isUnimplemented } from "../../pd_client/index.js";
 import { untilAnswered } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
@@ -42,14 +43,19 @@ const HOLD_TICKS = 10;
 /** Gives a change the form of a view. Throws Undecodable. */
 export type ChangeReader<T> = (change: WireChange) => T;
 
-/** Throws WatchUnsupported if only an upgrade can turn "raw-feed" on. `states` is empty if PD knows no capabilities. */
-function checkRawFeed(states: readonly CapabilityState[]): void {
+/**
+ * Throws WatchUnsupported if only an upgrade can turn "raw-feed" on. Returns a failure to retry if PD cannot tell
+ * yet. `states` is empty if PD knows no capabilities.
+ */
+function checkRawFeed(states: readonly CapabilityState[]): PdReply<void> {
   const state = states.find(({ name }) => name === RAW_FEED);
   if (state === undefined) {
     throw watchUnsupported("this PD cannot make stores keep the history of raw keys", RAW_NEEDS_OWN_PD);
   }
-  const isHeldBack = !state.isInUse && !state.isUncertain && olderStoreIds(state).length > 0;
-  if (isHeldBack) throw watchUnsupported(heldBackText(RAW_FEED, state));
+  if (state.isInUse || olderStoreIds(state).length === 0) return ok(undefined);
+  const message = heldBackText(RAW_FEED, state);
+  if (state.isUncertain) return err({ kind: "unavailable", message });
+  throw watchUnsupported(message);
 }
 
 export class OpenWatch {
@@ -227,9 +233,10 @@ export class OpenWatch {
     const { pd } = this.#deps.parts;
     return untilAnswered(op, async () => {
       const reply = await pd.agreeOnCapabilities?.([RAW_FEED]);
-      if (reply?.ok === true) checkRawFeed(reply.value);
-      else if (reply !== undefined && isUnimplemented(reply.error)) checkRawFeed([]);
-      return reply?.ok === false && reply.error.kind === "unavailable" ? reply : ok(undefined);
+      if (reply === undefined) return ok(undefined);
+      if (reply.ok) return checkRawFeed(reply.value);
+      if (isUnimplemented(reply.error)) return checkRawFeed([]);
+      return reply.error.kind === "unavailable" ? reply : ok(undefined);
     });
   }
 

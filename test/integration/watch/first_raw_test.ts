@@ -2,7 +2,7 @@
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { BUILD_ID } from "../../../src/base/index.js";
+import { BUILD_ID, ok } from "../../../src/base/index.js";
 import { ClientError, WatchTooOldError } from "../../../src/client/index.js";
 import { connect } from "../../../src/open/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
@@ -128,9 +128,20 @@ test("a watch is refused while an older store is a member, and begins once that 
     const error = await db.watch("k").ready.catch((thrown: unknown) => thrown);
     assert.is(error instanceof ClientError && error.code, "RUTILE:Client:WatchUnsupported");
     assert.match(String(error), "store 900 runs an older version of Rutile: upgrade or remove it");
+    // A PD on an old copy may not have heard of the upgrade yet.
+    const state = { name: "raw-feed", isInUse: false, lackingStoreIds: [900], unregisteredStoreIds: [] };
+    const { agreeOnCapabilities } = PdClient.prototype;
+    let asked = 0;
+    mock.method(PdClient.prototype, "agreeOnCapabilities", async function (this: PdClient, ...given: [string[]]) {
+      // Stores give further arguments.
+      const isFirst = given.length === 1 && ++asked === 1;
+      return isFirst ? ok([{ ...state, isUncertain: true }]) : agreeOnCapabilities.apply(this, given);
+    });
     await register(BUILD_ID);
     await db.watch("k").ready;
+    assert.is(asked, 2);
   } finally {
+    mock.restoreAll();
     pd.close();
     await db.close();
     await stop();
