@@ -10,7 +10,6 @@ import { setMaxListeners } from "node:events";
 import {
   assert,
   type Capability,
-  err,
   heldBackText,
   logAssertion,
   ok,
@@ -18,7 +17,7 @@ import {
   reportedElsewhere,
   rethrowAssertion,
 } from "../../base/index.js";
-import type { CapabilityState, PdReply } from "../../format/region/index.js";
+import type { CapabilityState } from "../../format/region/index.js";
 import { isUnimplemented } from "../../pd_client/index.js";
 import { untilAnswered } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
@@ -44,18 +43,18 @@ const HOLD_TICKS = 10;
 export type ChangeReader<T> = (change: WireChange) => T;
 
 /**
- * Throws WatchUnsupported if only an upgrade can turn "raw-feed" on. Returns a failure to retry if PD cannot tell
- * yet. `states` is empty if PD knows no capabilities.
+ * Throws WatchUnsupported if a store holds "raw-feed" back. It does not wait for PD to become certain, because the
+ * client's other calls wait meanwhile. `states` is empty if PD knows no capabilities.
  */
-function checkRawFeed(states: readonly CapabilityState[]): PdReply<void> {
+function checkRawFeed(states: readonly CapabilityState[]): void {
   const state = states.find(({ name }) => name === RAW_FEED);
   if (state === undefined) {
     throw watchUnsupported("this PD cannot make stores keep the history of raw keys", RAW_NEEDS_OWN_PD);
   }
-  if (state.isInUse || olderStoreIds(state).length === 0) return ok(undefined);
-  const message = heldBackText(RAW_FEED, state);
-  if (state.isUncertain) return err({ kind: "unavailable", message });
-  throw watchUnsupported(message);
+  if (state.isInUse || olderStoreIds(state).length === 0) return;
+  const unheard = "PD runs on an old copy of its data, and lists a store as too old for a watch of raw keys";
+  if (state.isUncertain) throw watchUnsupported(unheard, "Start all stores, and watch again.");
+  throw watchUnsupported(heldBackText(RAW_FEED, state));
 }
 
 export class OpenWatch {
@@ -233,10 +232,9 @@ export class OpenWatch {
     const { pd } = this.#deps.parts;
     return untilAnswered(op, async () => {
       const reply = await pd.agreeOnCapabilities?.([RAW_FEED]);
-      if (reply === undefined) return ok(undefined);
-      if (reply.ok) return checkRawFeed(reply.value);
-      if (isUnimplemented(reply.error)) return checkRawFeed([]);
-      return reply.error.kind === "unavailable" ? reply : ok(undefined);
+      if (reply?.ok === true) checkRawFeed(reply.value);
+      else if (reply !== undefined && isUnimplemented(reply.error)) checkRawFeed([]);
+      return reply?.ok === false && reply.error.kind === "unavailable" ? reply : ok(undefined);
     });
   }
 

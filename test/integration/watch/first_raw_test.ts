@@ -138,8 +138,8 @@ test("a watch is refused while an older store is a member, and begins once that 
       return isFirst ? ok([{ ...state, isUncertain: true }]) : agreeOnCapabilities.apply(this, given);
     });
     await register(BUILD_ID);
+    assert.match(await db.watch("k").ready.then(String, String), "PD runs on an old copy");
     await db.watch("k").ready;
-    assert.is(asked, 2);
   } finally {
     mock.restoreAll();
     pd.close();
