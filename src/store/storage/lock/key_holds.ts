@@ -17,6 +17,7 @@
  * - Other clients are not delayed, so among themselves they behave as on TiKV.
  */
 import { type Clock, RecentMap, type Timers, toHex } from "../../../base/index.js";
+import { tsPhysical } from "../../../format/codec/index.js";
 import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
 
 /** Beyond so many keys with conflicts the earliest is forgotten, and beyond so many holds no key is held. */
@@ -35,16 +36,17 @@ interface Conflicts {
 
 interface Hold {
   readonly startTs: bigint;
+  readonly forUpdateTs: bigint;
   readonly beganMs: number;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: (() => void)[];
   readonly cancelTimer: () => void;
 }
 
-/** Returns the start_ts of a lock request that another client has made without fair locking. */
-function unfairStartTs({ ctx, request }: Command): bigint | undefined {
+/** Returns the request, if it is for a lock, and another client has made it without fair locking. */
+function unfairRequest({ ctx, request }: Command): RequestOf<"acquirePessimisticLock"> | undefined {
   const isUnfair = !ctx.isOwnClient && request.kind === "acquirePessimisticLock" && !request.allowLockWithConflict;
-  return isUnfair ? request.startTs : undefined;
+  return isUnfair ? request : undefined;
 }
 
 export class KeyHolds {
@@ -66,8 +68,9 @@ export class KeyHolds {
 
   /** Notes that a command is answered with WriteConflict on an encoded key. */
   onConflict(command: Command, key: Uint8Array): void {
-    const startTs = unfairStartTs(command);
-    if (startTs === undefined) return;
+    const request = unfairRequest(command);
+    if (request === undefined) return;
+    const { forUpdateTs, startTs } = request;
     const { conflicts, holds } = this;
     const nowMs = this.deps.clock.monotonicMs();
     const id = toHex(key);
@@ -77,13 +80,13 @@ export class KeyHolds {
     const holdMs = Math.min(2 * (nowMs - firstMs), this.allowedMs(id, nowMs));
     if (holdMs <= 0) return;
     const cancelTimer = this.deps.timers.after(holdMs, () => this.end(id, hold));
-    const hold: Hold = { startTs, beganMs: nowMs, delayed: [], cancelTimer };
+    const hold: Hold = { startTs, forUpdateTs, beganMs: nowMs, delayed: [], cancelTimer };
     holds.set(id, hold);
   }
 
   /** Notes that a command has waited in vain. Its client asks again, so a slow holder does not end its row. */
   onTimeout(command: Command, key: Uint8Array): void {
-    if (unfairStartTs(command) === undefined) return;
+    if (unfairRequest(command) === undefined) return;
     const [id, nowMs] = [toHex(key), this.deps.clock.monotonicMs()];
     const firstMs = this.rowBeganMs(command, id, nowMs);
     if (firstMs !== undefined) this.conflicts.set(id, { firstMs, lastMs: nowMs });
@@ -119,7 +122,10 @@ export class KeyHolds {
       if (hold === undefined) continue;
       if (isPrewrite && !ctx.isOwnClient) this.end(id, hold);
       // Older transactions pass, so that a series of holds cannot starve ours in turn.
-      if (yields && request.startTs > hold.startTs) {
+      // A prewrite needs all its keys free at once, so one that has waited for two turns passes an older holder too.
+      const ageMs = Number(tsPhysical(hold.forUpdateTs) - tsPhysical(request.startTs));
+      const isOverdue = isPrewrite && ageMs > 2 * this.options.waitForLockTimeoutMs;
+      if (yields && !isOverdue && request.startTs > hold.startTs) {
         if (retry !== undefined) hold.delayed.push(retry);
         return false;
       }

@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8, utf8Decode } from "../../../../../src/base/index.js";
-import { dataKey, keyAppendTs } from "../../../../../src/format/codec/index.js";
+import { composeTs, dataKey, keyAppendTs } from "../../../../../src/format/codec/index.js";
 import { STORAGE_DEFAULTS, type TxnReply } from "../../../../../src/store/storage/index.js";
 import type {
   AcquirePessimisticLockRequest,
@@ -556,6 +556,22 @@ test("conflicts are in a row although a slow holder lets waits time out between 
       assert.is(mustFail(await waiting).kind, isLast ? "writeConflict" : "keyIsLocked");
     }
     mustRefuse(await own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(41n, [put("k", "v")]), newDetails()));
+  }));
+
+test("a prewrite that has waited for two turns passes the hold of an older transaction", () =>
+  withTxnRegions(async (setup) => {
+    const at = (ms: number): bigint => composeTs(BigInt(ms), 0n);
+    const own = asOwn(setup);
+    mustOk(await lock(own, "k", 30n, FORCE));
+    await write(own, "k", 30n, at(9000));
+    for (const _ of [1, 2]) {
+      setup.timers.advance(100);
+      mustFail(await lock(setup, "k", 20n, { forUpdateTs: at(5000) }));
+    }
+    const prewrite = (ms: number) =>
+      own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(at(ms), [put("k", "v")]), newDetails());
+    mustRefuse(await prewrite(3000));
+    assert.is(mustFail(await prewrite(2999)).kind, "writeConflict");
   }));
 
 test("a short hold that expires is followed by the next at once, so those of several keys can overlap", () =>
