@@ -60,8 +60,8 @@ export interface PdOptions {
    */
   readonly tsoIsExact?: boolean;
   /**
-   * Returns whether a store runs in this thread. While the cluster has no other store, timestamps are exact too, except while
-   * a save outlasts their window: a server whose disk hangs should still serve reads.
+   * Returns whether a store runs in this thread. While the cluster has no other store, timestamps are exact too, except
+   * while a save outlasts their window: a server whose disk hangs should still serve reads.
    */
   readonly isBesideStore?: (() => boolean) | undefined;
   /** Without it, no settings are recorded. */

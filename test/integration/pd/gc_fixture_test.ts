@@ -16,7 +16,7 @@ import {
 import { copyFixture } from "../../support/engine/fixture.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
 import { startTestPd } from "../../support/pd/embedded.js";
-import { FIXTURE_CLOCK, writeKeyspaceGc } from "../../support/pd/make_gc_fixture.js";
+import { FIXTURE_CLOCK, writeKeyspaceGc } from "../../support/pd/fixtures/make_gc_fixture.js";
 import { tmpDir } from "../../support/tmp.js";
 
 /** Keys, with ID for the cluster, and values. The hour of "backup" counts from the next second. */

@@ -6,7 +6,7 @@ import { openEngine } from "../../../src/engine/index.js";
 import { withPdDirectory } from "../../../src/pd/index.js";
 import { type Kv, loadClusterId, saveTimestamp } from "../../../src/pd/storage/index.js";
 import { copyFixture } from "../../support/engine/fixture.js";
-import { startStillPd, writeTimestamps } from "../../support/pd/make_timestamp_fixture.js";
+import { startStillPd, writeTimestamps } from "../../support/pd/fixtures/make_timestamp_fixture.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const RECORDS = {
