@@ -52,9 +52,8 @@ function checkRawFeed(states: readonly CapabilityState[]): void {
     throw watchUnsupported("this PD cannot make stores keep the history of raw keys", RAW_NEEDS_OWN_PD);
   }
   if (state.isInUse || olderStoreIds(state).length === 0) return;
-  const unheard = "PD runs on an old copy of its data, and lists a store as too old for a watch of raw keys";
-  if (state.isUncertain) throw watchUnsupported(unheard, "Start all stores, and watch again.");
-  throw watchUnsupported(heldBackText(RAW_FEED, state));
+  const unheard = " (PD runs on an old copy of its data, so this may be outdated until all stores have started)";
+  throw watchUnsupported(heldBackText(RAW_FEED, state) + (state.isUncertain ? unheard : ""));
 }
 
 export class OpenWatch {
