@@ -116,21 +116,28 @@ export class KeyHolds {
     const isPrewrite = request.kind === "prewrite";
     // A pessimistic prewrite already has its locks, and the key is free only after its commit.
     const yields = ctx.isOwnClient && !(isPrewrite && request.forUpdateTs > 0n);
+    // The start_ts of a single write may be a spare one, from its client's previous write.
+    const beganTs = (isPrewrite ? request.readTs : undefined) ?? request.startTs;
     for (const key of keys) {
       const id = toHex(key);
       const hold = this.holds.get(id);
       if (hold === undefined) continue;
       if (isPrewrite && !ctx.isOwnClient) this.end(id, hold);
-      // Older transactions pass, so that a series of holds cannot starve ours in turn.
-      // A prewrite needs all its keys free at once, so one that has waited for two turns passes an older holder too.
-      const ageMs = Number(tsPhysical(hold.forUpdateTs) - tsPhysical(request.startTs));
-      const isOverdue = isPrewrite && ageMs > 2 * this.options.waitForLockTimeoutMs;
-      if (yields && !isOverdue && request.startTs > hold.startTs) {
+      if (yields && !this.passes(beganTs, keys.length, hold)) {
         if (retry !== undefined) hold.delayed.push(retry);
         return false;
       }
     }
     return true;
+  }
+
+  /**
+   * Older transactions pass, so that a series of holds cannot starve ours in turn. A command needs all its keys free at
+   * once, so with several keys it also passes an older holder after two turns.
+   */
+  private passes(beganTs: bigint, keyCount: number, { forUpdateTs, startTs }: Hold): boolean {
+    const ageMs = Number(tsPhysical(forUpdateTs) - tsPhysical(beganTs));
+    return beganTs <= startTs || (keyCount > 1 && ageMs > 2 * this.options.waitForLockTimeoutMs);
   }
 
   close(): void {

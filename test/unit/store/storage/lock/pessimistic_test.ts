@@ -558,7 +558,7 @@ test("conflicts are in a row although a slow holder lets waits time out between 
     mustRefuse(await own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(41n, [put("k", "v")]), newDetails()));
   }));
 
-test("a prewrite that has waited for two turns passes the hold of an older transaction", () =>
+test("a command of several keys that has waited for two turns passes the hold of an older transaction", () =>
   withTxnRegions(async (setup) => {
     const at = (ms: number): bigint => composeTs(BigInt(ms), 0n);
     const own = asOwn(setup);
@@ -568,10 +568,20 @@ test("a prewrite that has waited for two turns passes the hold of an older trans
       setup.timers.advance(100);
       mustFail(await lock(setup, "k", 20n, { forUpdateTs: at(5000) }));
     }
-    const prewrite = (ms: number) =>
-      own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(at(ms), [put("k", "v")]), newDetails());
-    mustRefuse(await prewrite(3000));
-    assert.is(mustFail(await prewrite(2999)).kind, "writeConflict");
+    const prewrite = (ms: number, keys: string[], fields = {}) => {
+      const request = prewriteOf(
+        at(ms),
+        keys.map((key) => put(key, "v")),
+        fields,
+      );
+      return own.storage.txn.run<"prewrite">(own.ctx, request, newDetails());
+    };
+    mustRefuse(await prewrite(3000, ["a", "k"]));
+    mustRefuse(await prewrite(2999, ["k"]));
+    mustRefuse(await prewrite(0, ["a", "k"], { readTs: at(5001) }));
+    assert.is(mustFail(await prewrite(2999, ["a", "k"])).kind, "writeConflict");
+    const keys = ["a", "k"].map((key) => ({ key: enc(key), shouldNotExist: false }));
+    assert.is(mustFail(await lock(own, "a", at(2999), { keys })).kind, "writeConflict");
   }));
 
 test("a short hold that expires is followed by the next at once, so those of several keys can overlap", () =>
