@@ -420,7 +420,8 @@ each("a held key delays the recovery of no other job", async (db) => {
   await txn.rollback();
   await eventually("no key is left", async () => (await db.count({ prefix: ["orphans"] })) === 0);
   await worker.close();
-  assert.equal(ran, [1, 2, 0]);
+  // A side task recovers job 1 and a round job 2, so either may be first.
+  assert.equal([ran.slice(0, 2).sort(), ran.slice(2)], [[1, 2], [0]]);
 });
 
 each("a schedule whose key is held delays no other schedule", async (db) => {

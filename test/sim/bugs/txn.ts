@@ -16,7 +16,7 @@ export const TXN_BUGS: readonly Bug[] = [
     workload: "txn",
     edits: [
       { find: "estimate(ESTIMATE_SLACK_MS)", replace: "estimate(this.options.maxTsDriftMs)" },
-      { find: "noteIssued(reply.value)", replace: "noteIssued(TS_MAX)" },
+      { find: "Manager.noteIssued(ts)", replace: "Manager.noteIssued(TS_MAX)" },
     ],
   },
   {
@@ -24,7 +24,7 @@ export const TXN_BUGS: readonly Bug[] = [
     what: "a commit relies on the estimate of PD's clock, and lands some milliseconds in the future",
     file: "src/store/storage/txn/max_ts.ts",
     workload: "txn",
-    edits: [{ find: "noteIssued(reply.value)", replace: "noteIssued(TS_MAX)" }],
+    edits: [{ find: "Manager.noteIssued(ts)", replace: "Manager.noteIssued(TS_MAX)" }],
   },
   {
     name: "max_ts_not_raised",
