@@ -86,7 +86,8 @@ export class Reservations {
     }
     await giveBack(this.txn, lockTs, taken);
     // If the lock has not changed hands, its holder may be dead. Only the client can find that out, by its prewrite.
-    if (!taken.error?.locked?.durationToLastUpdateMs) return DECLINED;
+    // A conflict comes from a key that is held for another client (storage/lock/key_holds.ts).
+    if (!taken.error?.locked?.durationToLastUpdateMs && !taken.error?.conflict) return DECLINED;
     this.add(id, own);
     return NO_GRANT;
   }

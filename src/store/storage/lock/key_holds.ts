@@ -5,7 +5,7 @@
  * held: our younger transactions can neither lock nor write it until another client prewrites it, or the hold expires.
  * Conflicts are counted by key, because a program may answer each of them with a new transaction.
  *
- * - A hold only delays or refuses commands before their snapshot. No rule depends on it.
+ * - A hold only refuses commands before their snapshot, and their clients send them again. No rule depends on it.
  * - It lasts twice the time since the first conflict, which includes a round trip of that client, however slow. A
  *   single conflict delays nobody.
  * - It is never prolonged, and lasts at most as long as a lock wait. That bounds the cost of a client that does not
@@ -16,12 +16,16 @@
  * - It outlasts the lock request, because client-go releases all keys of a statement if one of them conflicts.
  * - Other clients are not delayed, so among themselves they behave as on TiKV.
  */
-import { type Clock, RecentMap, type Timers, toHex } from "../../../base/index.js";
-import { tsPhysical } from "../../../format/codec/index.js";
-import type { RequestOf, TxnCommandKind } from "../../txn/index.js";
+import { type Clock, equalBytes, RecentMap, type Timers, toHex } from "../../../base/index.js";
+import { keyToRaw, tsPhysical } from "../../../format/codec/index.js";
+import type { Mutation, RequestOf, TxnCommandKind, TxnError } from "../../txn/index.js";
 
 /** Beyond so many keys with conflicts the earliest is forgotten, and beyond so many holds no key is held. */
 const ENTRIES_MAX = 4096;
+/** Keeps a client that does not wait for locks from asking in a tight loop. */
+const DELAY_MIN_MS = 10;
+
+type LockRequest = RequestOf<"acquirePessimisticLock">;
 
 interface Command {
   readonly ctx: { readonly isOwnClient?: boolean };
@@ -35,18 +39,24 @@ interface Conflicts {
 }
 
 interface Hold {
+  /** Encoded. */
+  readonly key: Uint8Array;
   readonly startTs: bigint;
   readonly forUpdateTs: bigint;
   readonly beganMs: number;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
-  readonly delayed: (() => void)[];
+  readonly delayed: Set<() => void>;
   readonly cancelTimer: () => void;
 }
 
 /** Returns the request, if it is for a lock, and another client has made it without fair locking. */
-function unfairRequest({ ctx, request }: Command): RequestOf<"acquirePessimisticLock"> | undefined {
+function unfairRequest({ ctx, request }: Command): LockRequest | undefined {
   const isUnfair = !ctx.isOwnClient && request.kind === "acquirePessimisticLock" && !request.allowLockWithConflict;
   return isUnfair ? request : undefined;
+}
+
+function isLockedAt({ key, pessimisticAction }: Mutation, held: Uint8Array): boolean {
+  return pessimisticAction === "doPessimisticCheck" && equalBytes(key, held);
 }
 
 export class KeyHolds {
@@ -79,8 +89,15 @@ export class KeyHolds {
     if (firstMs === undefined || this.closed || holds.has(id) || holds.size >= ENTRIES_MAX) return;
     const holdMs = Math.min(2 * (nowMs - firstMs), this.allowedMs(id, nowMs));
     if (holdMs <= 0) return;
-    const cancelTimer = this.deps.timers.after(holdMs, () => this.end(id, hold));
-    const hold: Hold = { startTs, forUpdateTs, beganMs: nowMs, delayed: [], cancelTimer };
+    const cancelTimer = this.deps.timers.after(holdMs, () => this.end(hold));
+    const hold: Hold = {
+      key: new Uint8Array(key),
+      startTs,
+      forUpdateTs,
+      beganMs: nowMs,
+      delayed: new Set(),
+      cancelTimer,
+    };
     holds.set(id, hold);
   }
 
@@ -108,50 +125,71 @@ export class KeyHolds {
   }
 
   /**
-   * Returns whether a command that has the latches of `keys` may run. If not, it must release them, and `retry`, if
-   * given, is called when the hold ends.
+   * Returns the hold to which a command must yield, if any. The command has the latches of `keys`, and must release
+   * them then. A prewrite of another client ends the holds of its keys.
    */
-  admits({ ctx, request }: Command, keys: readonly Uint8Array[], retry: (() => void) | undefined): boolean {
-    if (request.kind !== "prewrite" && request.kind !== "acquirePessimisticLock") return true;
-    const isPrewrite = request.kind === "prewrite";
-    // A pessimistic prewrite already has its locks, and the key is free only after its commit.
-    const yields = ctx.isOwnClient && !(isPrewrite && request.forUpdateTs > 0n);
-    // The start_ts of a single write may be a spare one, from its client's previous write.
-    const beganTs = (isPrewrite ? request.readTs : undefined) ?? request.startTs;
+  obstacle({ ctx, request }: Command, keys: readonly Uint8Array[]): Hold | undefined {
+    if (request.kind !== "prewrite" && request.kind !== "acquirePessimisticLock") return undefined;
     for (const key of keys) {
-      const id = toHex(key);
-      const hold = this.holds.get(id);
+      const hold = this.holds.get(toHex(key));
       if (hold === undefined) continue;
-      if (isPrewrite && !ctx.isOwnClient) this.end(id, hold);
-      if (yields && !this.passes(beganTs, keys.length, hold)) {
-        if (retry !== undefined) hold.delayed.push(retry);
-        return false;
-      }
+      if (ctx.isOwnClient && !this.passes(request, keys.length, hold)) return hold;
+      if (!ctx.isOwnClient && request.kind === "prewrite") this.end(hold);
     }
-    return true;
+    return undefined;
   }
 
   /**
-   * Older transactions pass, so that a series of holds cannot starve ours in turn. A command needs all its keys free at
-   * once, so with several keys it also passes an older holder after two turns.
+   * Answers a lock request with WriteConflict, so that its client asks again: when the hold ends, or when the request's
+   * wait does. It must not stay longer, because the client has chosen the TTL of its locks by that wait, and can renew
+   * none of them before it has the answer. `deadlineMs` is set if it has already waited for a lock.
    */
-  private passes(beganTs: bigint, keyCount: number, { forUpdateTs, startTs }: Hold): boolean {
-    const ageMs = Number(tsPhysical(forUpdateTs) - tsPhysical(beganTs));
-    return beganTs <= startTs || (keyCount > 1 && ageMs > 2 * this.options.waitForLockTimeoutMs);
+  delay(hold: Hold, request: LockRequest, deadlineMs: number | undefined, answer: (error: TxnError) => void): void {
+    const { clock, timers } = this.deps;
+    const waitMs = deadlineMs === undefined ? request.waitTimeoutMs || Infinity : deadlineMs - clock.monotonicMs();
+    const end = (): void => {
+      cancel();
+      hold.delayed.delete(end);
+      const { primary, startTs } = request;
+      const conflict = { conflictStartTs: hold.startTs, conflictCommitTs: 0n, key: keyToRaw(hold.key) };
+      answer({ kind: "writeConflict", reason: "pessimisticRetry", primary, startTs, ...conflict });
+    };
+    const cancel = timers.after(Math.max(DELAY_MIN_MS, Math.min(waitMs, this.options.waitForLockTimeoutMs)), end);
+    hold.delayed.add(end);
+  }
+
+  /**
+   * Older transactions pass, so that a series of holds cannot starve ours in turn. A command that needs several keys
+   * free at once also passes an older holder after two turns.
+   */
+  private passes(request: LockRequest | RequestOf<"prewrite">, keyCount: number, hold: Hold): boolean {
+    const isPrewrite = request.kind === "prewrite";
+    // The start_ts of a single write may be a spare one, from its client's previous write.
+    const beganTs = (isPrewrite ? request.readTs : undefined) ?? request.startTs;
+    if (beganTs <= hold.startTs) return true;
+    const isPessimistic = isPrewrite && request.forUpdateTs > 0n;
+    // Its lock is released only by its commit. But a retry may also write keys that it has not locked.
+    if (isPessimistic && request.mutations.some((it) => isLockedAt(it, hold.key))) return true;
+    // Fair locking falls back on one key at a time.
+    if (keyCount === 1 || (!isPrewrite && request.allowLockWithConflict)) return false;
+    // The time that a transaction has queued for its locks does not count, or all of a long queue would pass.
+    const ageMs = Number(tsPhysical(hold.forUpdateTs) - tsPhysical(isPessimistic ? request.forUpdateTs : beganTs));
+    return ageMs > 2 * this.options.waitForLockTimeoutMs;
   }
 
   close(): void {
     this.closed = true;
-    for (const [id, hold] of this.holds) this.end(id, hold);
+    for (const hold of this.holds.values()) this.end(hold);
   }
 
-  private end(id: string, { beganMs, cancelTimer, delayed }: Hold): void {
+  private end({ beganMs, cancelTimer, delayed, key }: Hold): void {
+    const id = toHex(key);
     const nowMs = this.deps.clock.monotonicMs();
     const debtMs = Math.max(0, (this.debtEndsMs.get(id) ?? 0) - beganMs) + nowMs - beganMs;
     // A debt of two turns lasts through the next turn of our clients. More would only prolong the taking of turns.
     this.debtEndsMs.set(id, nowMs + Math.min(debtMs, 2 * this.options.waitForLockTimeoutMs));
     this.holds.delete(id);
     cancelTimer();
-    for (const retry of delayed) retry();
+    for (const answer of delayed) answer();
   }
 }

@@ -250,11 +250,16 @@ export class TxnScheduler {
    * wait in its client instead: here its lifetimes would run down, and a caller that gives up could not learn its
    * outcome.
    */
-  private passesHolds<K extends TxnCommandKind>({ release, state, task }: Member<K>): boolean {
-    const retry = task.request.kind === "prewrite" ? undefined : () => this.takeLatches(task, state);
-    if (this.deps.holds.admits(task, task.keys, retry)) return true;
-    if (retry === undefined) this.end(task, txnRegionFailure(KEY_IS_HELD));
-    else this.passWakeUp(task);
+  private passesHolds<K extends TxnCommandKind>({ release, task }: Member<K>): boolean {
+    const { holds } = this.deps;
+    const { ctx, keys, lockDeadlineMs } = task;
+    const request: TxnRequest = task.request;
+    const hold = holds.obstacle(task, keys);
+    if (hold === undefined) return true;
+    if (request.kind === "acquirePessimisticLock") {
+      holds.delay(hold, request, lockDeadlineMs, (error) => this.end(task, txnFailure(error, ctx.regionId)));
+      this.passWakeUp(task);
+    } else this.end(task, txnRegionFailure(KEY_IS_HELD));
     release();
     return false;
   }

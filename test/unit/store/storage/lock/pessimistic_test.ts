@@ -444,9 +444,35 @@ test("a key is held for a slow client without fair locking until its prewrite", 
     await settle();
     mustOk(await lock(setup, "k", 20n, { forUpdateTs: 35n, waitTimeoutMs: -1 }));
     await write(setup, "k", 20n, 50n);
-    assert.is(mustOk(await fair).results[0]?.type, "lockedWithConflict");
+    assert.is(mustFail(await fair).kind, "writeConflict");
+    assert.is(mustOk(await lock(own, "k", 40n, FORCE)).results[0]?.type, "lockedWithConflict");
   });
 });
+
+test("a hold keeps a lock request no longer than its wait, by which its TTL was chosen", () =>
+  withTxnRegions(async (setup) => {
+    await loseTwice(setup, 900);
+    for (const waitTimeoutMs of [300, -1]) {
+      const fair = lock(asOwn(setup), "k", 40n, { ...FORCE, waitTimeoutMs });
+      await settle();
+      setup.timers.advance(Math.max(10, waitTimeoutMs));
+      assert.is(mustFail(await fair).kind, "writeConflict");
+    }
+    assert.equal(await scanLocks(setup), []);
+  }));
+
+test("a pessimistic prewrite yields to the hold of a key that it has not locked", () =>
+  withTxnRegions(async (setup) => {
+    const own = asOwn(setup);
+    await loseTwice(setup, 300);
+    const prewrite = (pessimisticAction: "doConstraintCheck" | "doPessimisticCheck") => {
+      const mutations = [{ ...put("k", "v"), pessimisticAction }];
+      return own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(41n, mutations, { forUpdateTs: 42n }), newDetails());
+    };
+    assert.is(mustRefuse(await prewrite("doConstraintCheck")).kind, "staleCommand");
+    mustOk(await lock(own, "k", 19n, FORCE));
+    assert.is(mustFail(await prewrite("doPessimisticCheck")).kind, "pessimisticLockNotFound");
+  }));
 
 test("conflicts of different transactions in a row hold a key, until a later one prewrites it", async () => {
   for (const pauseMs of [100, 1200])
@@ -479,7 +505,8 @@ test("a hold expires if its client is gone, and delays neither older transaction
       await settle();
       assert.equal(await scanLocks(setup), []);
       setup.timers.advance(1);
-      mustOk(await fair);
+      mustFail(await fair);
+      mustOk(await lock(asOwn(setup), "k", 40n, FORCE));
     });
 });
 
@@ -582,6 +609,13 @@ test("a command of several keys that has waited for two turns passes the hold of
     assert.is(mustFail(await prewrite(2999, ["a", "k"])).kind, "writeConflict");
     const keys = ["a", "k"].map((key) => ({ key: enc(key), shouldNotExist: false }));
     assert.is(mustFail(await lock(own, "a", at(2999), { keys })).kind, "writeConflict");
+    // These have only queued for that long.
+    mustRefuse(await prewrite(2999, ["a", "k"], { forUpdateTs: at(4000) }));
+    const inOrder = lock(own, "a", at(2999), { keys, ...FORCE, isInOrder: true, waitTimeoutMs: -1 });
+    await settle();
+    setup.timers.advance(10);
+    assert.is(mustFail(await inOrder).kind, "writeConflict");
+    assert.equal(await scanLocks(setup), []);
   }));
 
 test("a short hold that expires is followed by the next at once, so those of several keys can overlap", () =>
