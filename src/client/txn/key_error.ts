@@ -47,13 +47,10 @@ export function errorOf(error: kvrpcpb.KeyError, startTs: bigint, mode: KeyMode)
     return new TxnAbortedError(startTs, "others have rolled it back");
   }
   if (conflict !== null) {
-    const reason = CONFLICTS[conflict.reason] ?? "written by others";
-    return new WriteConflictError(
-      mode.fromWire(conflict.key),
-      toBigInt(conflict.conflictTs),
-      toBigInt(conflict.conflictCommitTs),
-      reason,
-    );
+    const commitTs = toBigInt(conflict.conflictCommitTs);
+    const isUnwritten = commitTs === 0n && conflict.reason === kvrpcpb.WriteConflict.Reason.PessimisticRetry;
+    const reason = isUnwritten ? "in use by another transaction" : (CONFLICTS[conflict.reason] ?? "written by others");
+    return new WriteConflictError(mode.fromWire(conflict.key), toBigInt(conflict.conflictTs), commitTs, reason);
   }
   if (alreadyExist !== null) return new KeyExistsError(mode.fromWire(alreadyExist.key));
   if (deadlock !== null) {

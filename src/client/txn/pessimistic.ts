@@ -465,7 +465,7 @@ export class PessimisticLocks {
       const error = errorOf(conflict, this.startTs, mode);
       if (error instanceof DeadlockError) return this.#onDeadlock(error, call, op);
       if (!(error instanceof WriteConflictError)) throw error;
-      // The key was written after for_update_ts.
+      // The key was written after for_update_ts, or its wait has ended without the lock.
       op.note(error.message);
       await this.renew(op);
       return;

@@ -251,13 +251,15 @@ export class TxnScheduler {
    * outcome.
    */
   private passesHolds<K extends TxnCommandKind>({ release, task }: Member<K>): boolean {
-    const { holds } = this.deps;
+    const { holds, reservedAs } = this.deps;
     const { ctx, keys, lockDeadlineMs } = task;
     const request: TxnRequest = task.request;
+    // It has locks, and the holder would wait for them.
+    if (request.kind === "prewrite" && reservedAs(request.startTs) !== undefined) return true;
     const hold = holds.obstacle(task, keys);
     if (hold === undefined) return true;
     if (request.kind === "acquirePessimisticLock") {
-      holds.delay(hold, request, lockDeadlineMs, (error) => this.end(task, txnFailure(error, ctx.regionId)));
+      holds.delay(hold, request, lockDeadlineMs, (error) => this.answer(task, txnFailure(error, ctx.regionId)));
       this.passWakeUp(task);
     } else this.end(task, txnRegionFailure(KEY_IS_HELD));
     release();
@@ -632,6 +634,11 @@ export class TxnScheduler {
 
   /** Answers a command that holds nothing more except its latches. */
   private end<K extends TxnCommandKind>(task: Task<K>, reply: TxnReply<ResultOf<K>>): void {
+    this.answer(task, reply);
+    if (!reply.ok) this.passWakeUp(task);
+  }
+
+  private answer<K extends TxnCommandKind>(task: Task<K>, reply: TxnReply<ResultOf<K>>): void {
     const { metrics, txnMetrics } = this.deps;
     if (!reply.ok) {
       txnMetrics.onStage(task.command.tag, "error");
@@ -639,7 +646,6 @@ export class TxnScheduler {
     }
     this.admission.finish(task);
     answerOnce(task, reply);
-    if (!reply.ok) this.passWakeUp(task);
   }
 
   /**

@@ -449,6 +449,38 @@ test("a key is held for a slow client without fair locking until its prewrite", 
   });
 });
 
+test("a woken request that a hold delays wakes the next waiter only once", () =>
+  withTxnRegions(async (setup) => {
+    const own = asOwn(setup);
+    mustOk(await lock(own, "k", 21n, FORCE));
+    await write(own, "k", 21n, 22n);
+    mustFail(await lock(setup, "k", 20n));
+    mustOk(await lock(own, "k", 30n, FORCE));
+    setup.timers.advance(100);
+    const [second, delayed] = [lock(setup, "k", 20n, { forUpdateTs: 25n }), lock(own, "k", 40n, FORCE)];
+    await settle();
+    await write(own, "k", 30n, 31n);
+    mustFail(await second);
+    setup.timers.advance(30);
+    await settle();
+    mustOk(await lock(setup, "k", 20n, { forUpdateTs: 35n }));
+    void lock(setup, "k", 45n);
+    await settle();
+    setup.timers.advance(200);
+    assert.is(mustFail(await delayed).kind, "writeConflict");
+    await settle();
+    assert.is(setup.storage.txn.lockWaits().length, 1);
+  }));
+
+test("the run of a 0.5.0 client passes a hold with its reservation", () =>
+  withTxnRegions(async (setup) => {
+    const own = asOwn(setup);
+    await loseTwice(setup, 300);
+    mustOk(await lock(own, "k", 19n, FORCE));
+    own.storage.txn.reservedAs.set(41n, 19n);
+    mustOk(await own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(41n, [put("k", "v")]), newDetails()));
+  }));
+
 test("a hold keeps a lock request no longer than its wait, by which its TTL was chosen", () =>
   withTxnRegions(async (setup) => {
     await loseTwice(setup, 900);
