@@ -1,5 +1,5 @@
 /**
- * The pages on both sides of a range are loaded before a write deletes it. An iterator of the npm binding
+ * The pages on both sides of a range are loaded before a write deletes it. An iterator of the bundled engine
  * knows no bounds: one that reads next to a deleted range runs through all its deleted entries, which
  * can take seconds. With these pages no iterator comes near them.
  */

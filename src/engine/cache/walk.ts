@@ -136,7 +136,7 @@ export class Walk {
     const prefix = this.bounds.start[0] as number;
     this.reader.onMiss(prefix, this.fillCache ? 1 : 0);
     if (!this.fillCache) return;
-    // The npm binding reads past any bound, so without a page each read would step over the deleted entries.
+    // The bundled engine reads past any bound, so without a page each read would step over the deleted entries.
     if (this.bounds.followsDeleted === true)
       host.credit.earn(prefix, host.limits.missesPerLoad / MISSES_PER_LOAD_AT_DELETED);
     // Of many gets, the one that completes the credit is a fair sample. The first would always be the lowest key.

@@ -1,5 +1,5 @@
 /**
- * Verifies every block checksum of a block-based table file. An uncorrected npm binding needs this at
+ * Verifies every block checksum of a block-based table file. An uncorrected bundled engine needs this at
  * start-up: its iterators do not verify checksums, and a seek into a block that cannot be decoded
  * returns "not found". The corrected one and librocksdb verify each block that they read.
  */

@@ -6,7 +6,7 @@
  *   PERSISTED   ┌ u64 LE: records before this batch that are not synced ┬ "unsynced" ┐
  *
  * A batch without it follows a synced log; so do, for the check, all batches of older versions.
- * librocksdb carries the trailer as log data, and the npm binding in the value of its marker. Older
+ * librocksdb carries the trailer as log data, and the bundled engine in the value of its marker. Older
  * versions ignore both. Hot path.
  */
 import { EMPTY_BYTES, equalBytes, TWO_32, U64_BYTES, utf8 } from "../../base/index.js";

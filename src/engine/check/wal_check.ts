@@ -1,6 +1,6 @@
 /**
  * Checks the write-ahead logs that RocksDB will replay when it opens. Without paranoid checks (the
- * npm binding) RocksDB skips damaged records and leaves a gap, and it detects zeroed or missing
+ * bundled engine) RocksDB skips damaged records and leaves a gap, and it detects zeroed or missing
  * pieces in no mode.
  *
  * The sequence numbers of the batches in the logs continue the MANIFEST's last one without gaps. So

@@ -94,7 +94,7 @@ function* stepsOf(job: Uint8Array, seekCost: number): Steps<Frames> {
   return [...frames, answers.finish(0), ...valueFrames];
 }
 
-/** Each round has the next seek of every reading, so the npm binding runs them at the same time. */
+/** Each round has the next seek of every reading, so the bundled engine runs them at the same time. */
 function* readTogether(
   readings: Map<NeedAt, VersionsReading>,
   results: Map<NeedAt, Versions | undefined>,

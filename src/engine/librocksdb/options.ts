@@ -1,6 +1,6 @@
 /**
  * The options with which librocksdb opens a directory. The table format is one that RocksDB 6.17 of
- * the npm binding can read, so that either binding opens what the other has written.
+ * the bundled engine can read, so that either binding opens what the other has written.
  */
 
 import { mkdtempSync, rmSync, statfsSync } from "node:fs";

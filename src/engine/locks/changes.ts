@@ -1,6 +1,6 @@
 /**
  * The locks that one write adds and removes. A snapshot that is taken while it runs has the keys of both states
- * (keys.ts). The npm binding finds out that such a key is absent only by stepping over all deleted locks behind it.
+ * (keys.ts). The bundled engine finds out that such a key is absent only by stepping over all deleted locks behind it.
  */
 import { bufferOn } from "./values.js";
 

@@ -1,5 +1,5 @@
 /**
- * An iterator of the npm RocksDB binding. It gets entries from the worker in chunks, which grow
+ * An iterator of the bundled engine. It gets entries from the worker in chunks, which grow
  * while the caller moves one entry at a time. Its position is an entry of the chunk, or the end
  * after the last one. The worker keeps no state for it except the read-ahead of the pin; each
  * request names the key from which to continue. Hot path.

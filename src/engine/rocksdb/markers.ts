@@ -1,5 +1,5 @@
 /**
- * The keys that the npm binding keeps outside all CFs, where no read of a CF finds them. PERSISTED; opening writes
+ * The keys that the bundled engine keeps outside all CFs, where no read of a CF finds them. PERSISTED; opening writes
  * those that are missing.
  */
 import { CF_PREFIX } from "../cf.js";

@@ -1,5 +1,5 @@
 /**
- * Packs the libraries of the npm `rocksdb` binding for Rutile's own package, with the licences of their
+ * Packs the libraries of the bundled engine for Rutile's own package, with the licences of their
  * parts: `npm run build:native`. Leaves the files that are up to date.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

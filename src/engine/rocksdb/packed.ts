@@ -1,5 +1,5 @@
 /**
- * The prebuilt libraries of the npm `rocksdb` binding, packed for Rutile's own package. The package
+ * The prebuilt libraries of the bundled engine, packed for Rutile's own package. The package
  * of the binding has 43 MB of sources, and on recent Node versions its install script runs a
  * compiler, so dependents get these files instead of that package (`pack.ts` writes them).
  */

@@ -28,7 +28,7 @@ export interface ClosingState {
 
 export function chooseClosingWork({ bytesWritten, freeBytes, property }: ClosingState): ClosingWork {
   if (bytesWritten === 0 || pressureOf(property).level0Files > LEVEL0_FILES_MAX) return "nothing";
-  // The npm binding would repeat a flush that finds no room for ever.
+  // The bundled engine would repeat a flush that finds no room for ever.
   const room = freeBytes - 2 * property("rocksdb.cur-size-all-mem-tables") - MIB;
   if (room < 0) return "nothing";
   const earned = Math.max(REWRITE_FACTOR_MAX * bytesWritten, COMPACT_ALWAYS_BYTES);

@@ -93,7 +93,7 @@ export class RocksdbTables implements TableFiles {
     await this.engine.write(batch, { sync: false });
     if (this.handles.closed) return;
     const snapshot = this.engine.snapshot();
-    // The npm binding takes a native snapshot only for an iterator that moves.
+    // The bundled engine takes a native snapshot only for an iterator that moves.
     const iter = snapshot.iterate("raft", { lower: EMPTY_BYTES, upper: Uint8Array.of(1) });
     try {
       iter.seekToFirst();

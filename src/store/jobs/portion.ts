@@ -16,7 +16,7 @@ const BYTES_MIN = 64 * KIB;
 /** Copying so many bytes takes about as long as handling one entry. */
 const BYTES_PER_ITEM = 2 * KIB;
 const BYTES_MAX = 512 * KIB;
-/** This is below the npm binding's limit for one atomic batch. */
+/** This is below the bundled engine's limit for one atomic batch. */
 export const ITEMS_MAX = 2048;
 /** Steps that find little to do look fast. This bounds the first one that finds much. */
 const ITEMS_PER_MS_MAX = 1024;

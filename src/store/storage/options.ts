@@ -69,7 +69,7 @@ export const STORAGE_DEFAULTS: StorageOptions = {
   ttlCheckPollIntervalMs: 12 * 3600 * 1000,
   gcPollIntervalMs: 10_000,
   readPoolTasksMax: 2000,
-  // A guess: more reads would hide no latency, as there is one thread, and the npm binding bounds
+  // A guess: more reads would hide no latency, as there is one thread, and the bundled engine bounds
   // the number of snapshots. tikv_scheduler_processing_read_duration_seconds would show a better
   // value.
   readPoolActiveMax: 8,

@@ -58,7 +58,7 @@ export function holdsWrites(peer: Peer): boolean {
 }
 
 /**
- * A range delete is no ordinary write: the npm binding deletes most of a large range before it writes
+ * A range delete is no ordinary write: the bundled engine deletes most of a large range before it writes
  * the batch, so the entry that completes the deletion after a crash must be durable first.
  */
 function isOrdinaryWrite({ proposals }: Peer, { index, term }: Entry): boolean {

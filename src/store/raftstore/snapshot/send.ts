@@ -1,5 +1,5 @@
 /**
- * Outgoing snapshots. Each holds an engine snapshot but no file. The npm binding has a limited
+ * Outgoing snapshots. Each holds an engine snapshot but no file. The bundled engine has a limited
  * number of engine snapshots, so an outgoing one is closed when its stream ends or is aborted, and
  * when nobody reads it for a while.
  */

@@ -277,7 +277,7 @@ export function putInitialStates(batch: Pick<WriteBatch, "put">, region: Region)
   batch.put("raft", applyStateKey(region.id), encodeRaftApplyState(initialApplyState()));
 }
 
-/** Returns a reader of these records. With the npm binding, each single read would wait for its worker. */
+/** Returns a reader of these records. With the bundled engine, each single read would wait for its worker. */
 export function readTogether(engine: Pick<Engine, "multiGet">, keys: readonly Uint8Array[]): StateReader {
   const values = engine.multiGet("raft", keys);
   const byKey = new Map(keys.map((key, i) => [toHex(key), values[i]]));

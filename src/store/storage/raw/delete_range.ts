@@ -11,7 +11,7 @@ import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { ReadReply, Reply } from "../request.js";
 
-/** Most keys of a slice, and most bytes of them; below the npm binding's limits for one batch. */
+/** Most keys of a slice, and most bytes of them; below the bundled engine's limits for one batch. */
 const SLICE_KEYS = 2048;
 const SLICE_KEY_BYTES = 256 * 1024;
 
