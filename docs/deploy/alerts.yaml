@@ -24,13 +24,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No PD leads, so no transaction begins
-          description: Start the hosts that are down, and those of etcd.
+          description: Start the hosts that are down, including etcd's hosts.
       - alert: RutileMemberDown
         expr: max(rutile_host_findings{kind=~"down|unready"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: A store, a PD or a member of etcd is out of service
+          summary: A store, a PD or an etcd member is out of service
           description: "`rutile ctl status` names it."
       - alert: RutileDiskTrouble
         expr: max(rutile_host_findings{kind="disk"}) > 0

@@ -104,5 +104,5 @@ export function heldBackText(capability: string, lacking: Lacking): string {
     ids.length === 1 ? [`store ${ids[0]}`, "runs", "it"] : [`stores ${ids.join(", ")}`, "run", "them"];
   return older.length > 0
     ? `${capability} is off because ${who} ${run} an older version of Rutile: upgrade or remove ${them}`
-    : `${capability} waits for ${who} to register with the rebuilt PD: start or remove ${them}`;
+    : `${capability} is waiting for ${who} to register with the rebuilt PD: start or remove ${them}`;
 }

@@ -12,8 +12,8 @@ export interface ErrorCodeInfo {
 /** No remedy may advise a step that destroys data: the reader's directory may hold the last copy. */
 const KEEP = "Keep this directory: it may hold the last copy of its data.";
 const DAMAGED =
-  `${KEEP} If it is PD's, rebuild PD from the stores with rutile ctl pd recover. If it is a ` +
-  'store\'s, follow "A damaged directory" in docs/operate/recovery.md.';
+  `${KEEP} If it is PD's directory, rebuild PD from the stores with rutile ctl pd recover. If it is a ` +
+  'store\'s directory, follow "A damaged directory" in docs/operate/recovery.md.';
 const DAMAGED_OR_NEWER = `The data is damaged or from another version. ${DAMAGED}`;
 
 export const ERROR_CODES = {
@@ -26,7 +26,7 @@ export const ERROR_CODES = {
     remedy: DAMAGED_OR_NEWER,
   },
   "KV:Codec:Io": {
-    cause: "Encoded bytes end too early.",
+    cause: "Encoded data is truncated.",
     remedy: DAMAGED_OR_NEWER,
   },
   "KV:Codec:BadPadding": {
@@ -42,7 +42,7 @@ export const ERROR_CODES = {
     remedy: "Start with the settings that the data was written with.",
   },
   "KV:Codec:ValueMeta": {
-    cause: "A value has flags that this version does not know.",
+    cause: "A value has flags that this version does not recognize.",
     remedy: "Start with the settings and the version that the data was written with.",
   },
   "RUTILE:Engine:Locked": {
@@ -54,7 +54,7 @@ export const ERROR_CODES = {
     remedy: DAMAGED,
   },
   "RUTILE:Engine:Format": {
-    cause: "The data directory was written in a format that this version does not know.",
+    cause: "The data directory was written in a format that this version does not support.",
     remedy: "Use the version that wrote it.",
   },
   "RUTILE:Engine:Unavailable": {
@@ -66,12 +66,12 @@ export const ERROR_CODES = {
     remedy: "Check the path, its owner, its permissions and the free space.",
   },
   "RUTILE:Engine:Deadline": {
-    cause: "The npm RocksDB binding holds a write back after a failed flush, or its worker has ended.",
+    cause: "The bundled engine is blocking a write after a failed flush, or its worker thread has exited.",
     remedy: "Check the disk and the machine's load, then restart the process.",
   },
   "RUTILE:Engine:Busy": {
-    cause: "More bytes of writes wait for the disk than allowed.",
-    remedy: "Send less at once; check the disk's write latency.",
+    cause: "The writes that are waiting for the disk exceed the size limit.",
+    remedy: "Reduce the number of concurrent writes; check the disk's write latency.",
   },
   "RUTILE:Engine:Closed": {
     cause: "The engine is closed, or cannot close yet.",
@@ -79,22 +79,22 @@ export const ERROR_CODES = {
   },
   "RUTILE:ExternalStorage:NotAllowed": {
     cause: "The location of a backup is malformed, or the store's configuration does not allow it.",
-    remedy: "Correct it, or add it to backup.allowed-folders or backup.allowed-endpoints.",
+    remedy: "Correct the location, or add it to backup.allowed-folders or backup.allowed-endpoints.",
   },
   "RUTILE:ExternalStorage:Failed": {
-    cause: "A file of a backup cannot be written or read, in a folder or in S3.",
+    cause: "A backup file cannot be written or read, in a directory or in S3.",
     remedy: "Check the location that the message names, its credentials and its free space.",
   },
   "KV:SstImporter:WrongKeyPrefix": {
-    cause: "A key of a backup, or the range of its download, does not begin as the rewrite rule says.",
+    cause: "A key in a backup, or the range of its download, does not have the prefix of the rewrite rule.",
     remedy: "Restore the files together with the backupmeta that was written with them.",
   },
   "KV:SstImporter:BadFormat": {
-    cause: "A file of a backup has an entry that this cluster could not read.",
+    cause: "A backup file has an entry that this cluster could not read.",
     remedy: "Restore into a cluster with the storage.api-version and enable-ttl of the backup.",
   },
   "RUTILE:Net:AddressInUse": {
-    cause: "Another process listens on the port.",
+    cause: "Another process is listening on the port.",
     remedy: "Stop that process, choose another port, or use --port-retry.",
   },
   "RUTILE:Net:Listen": {
@@ -103,7 +103,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Tls:Files": {
     cause: "A certificate or private key cannot be used; the message names the file.",
-    remedy: "Do what the message says; rutile cert makes a matching set.",
+    remedy: "Follow the advice in the message; rutile cert makes a matching set.",
   },
   "RUTILE:Kernel:Unavailable": {
     cause: "The WebAssembly kernels cannot be loaded, or KERNEL has an unknown value.",
@@ -118,7 +118,7 @@ export const ERROR_CODES = {
     remedy: "Make its directory writable, or choose another --ready-file.",
   },
   "RUTILE:Start:Directory": {
-    cause: "The data directory was made by another command, and this one cannot serve its data.",
+    cause: "The data directory was created by another command, and this command cannot serve its data.",
     remedy: "Run the command that the message names, or choose another --data-dir.",
   },
   "RUTILE:Start:Restore": {
@@ -127,23 +127,26 @@ export const ERROR_CODES = {
   },
   "RUTILE:Start:Unsupported": {
     cause:
-      "A new member's configuration asks for security, durability or membership by a setting that Rutile does not use.",
+      "A new member's configuration requests security, durability or " +
+      "membership through a setting that Rutile does not use.",
     remedy: "Follow the advice in the message, and remove that setting.",
   },
   "RUTILE:Start:Child": {
-    cause: "A process that this one started ended before it served requests.",
-    remedy: "Read its last line, which the message ends with, and the lines above.",
+    cause: "A child process exited before it served requests.",
+    remedy: "Read the child's last line of output, which is at the end of the message, and the lines before it.",
   },
   "RUTILE:Host:EtcdProgram": {
-    cause: "A host has no etcd binary of version 3.4 or newer, or one that is incompatible with the others.",
-    remedy: "Install etcd, or name the program in etcd.program.",
+    cause:
+      "A host has no etcd binary of version 3.4 or newer, or its etcd is " +
+      "incompatible with the etcd of the other hosts.",
+    remedy: "Install etcd, or set etcd.program to its path.",
   },
   "RUTILE:Host:Join": {
     cause: "This host and the cluster that it joins are incompatible.",
-    remedy: "Do what the message says, and run the same command again.",
+    remedy: "Follow the advice in the message, and run the same command again.",
   },
   "RUTILE:Host:File": {
-    cause: "The file HOST in PD's directory is damaged, or is of a newer version.",
+    cause: "The file HOST in PD's directory is damaged, or was written by a newer version.",
     remedy: "Start the version that wrote it. Or keep this directory, retire the host, and join with a new --data-dir.",
   },
   "RUTILE:Host:Removed": {
@@ -152,15 +155,16 @@ export const ERROR_CODES = {
   },
   "RUTILE:Host:Conflict": {
     cause:
-      "This host's directory is a copy of another, has a second cluster, or was on the other side of a split-brain.",
-    remedy: "Keep the directory, and do what the message says.",
+      "This host's directory is a copy of another host's, holds a second " +
+      "cluster, or was on the other side of a split-brain.",
+    remedy: "Keep the directory, and follow the advice in the message.",
   },
   "RUTILE:Host:Recover": {
-    cause: "This host has no usable copy of PD's data, or a host that seems lost still runs.",
+    cause: "This host has no usable copy of PD's data, or a host that seems lost is still running.",
     remedy: "Recover on another host, or rebuild PD with `rutile ctl pd recover --data-dir DIR STORES`.",
   },
   "RUTILE:Pd:Etcd": {
-    cause: "The etcd that holds PD's data does not answer, or refuses.",
+    cause: "The etcd that holds PD's data does not respond, or refuses requests.",
     remedy: "Check --etcd-endpoints, the certificates, and `etcdctl endpoint health`.",
   },
   "RUTILE:Pd:NameTaken": {
@@ -176,20 +180,20 @@ export const ERROR_CODES = {
     remedy: "Nothing to do: the store joins the cluster.",
   },
   "RUTILE:Store:ClusterMismatch": {
-    cause: "The data directory belongs to another cluster than PD.",
+    cause: "The data directory and PD belong to different clusters.",
     remedy:
       `${KEEP} Check --pd-endpoints. If PD has lost its data, rebuild it from the stores with ` +
       "rutile ctl pd recover.",
   },
   "RUTILE:Store:NotEmpty": {
     cause: "The data directory holds data, but no store identity.",
-    remedy: `${KEEP} Check that --data-dir names the right one.`,
+    remedy: `${KEEP} Check that --data-dir is the right directory.`,
   },
   "RUTILE:Store:ApiVersionSwitch": {
     cause: "The data was written under another storage.api-version or storage.enable-ttl.",
     remedy:
-      "Set them as they were when the data was written. To change them, start a new cluster and " +
-      "carry the data over with rutile ctl export and import.",
+      "Use the settings that the data was written with. To change them, start a new " +
+      "cluster and migrate the data with rutile ctl export and import.",
   },
   "RUTILE:Store:Tombstone": {
     cause: "This store was removed from the cluster; PD keeps its id as a tombstone.",
@@ -200,21 +204,21 @@ export const ERROR_CODES = {
   "RUTILE:Store:OldCopy": {
     cause: "The data directory is older than what this store has acknowledged.",
     remedy:
-      `${KEEP} Start the store on its newest directory. If that is lost and other stores hold its ` +
-      "Regions, run rutile ctl store delete ID --force and start it on another, empty directory. If " +
-      'this copy is the newest data left, see "An old copy of a store" in docs/operate/recovery.md. ' +
-      `For hosts that have joined each other: ${SNAPSHOTS_ADVICE}.`,
+      `${KEEP} Start the store on its newest directory. If that directory is lost and other stores hold ` +
+      "its Regions, run rutile ctl store delete ID --force and start the store on another, empty " +
+      'directory. If this copy is the newest data left, see "An old copy of a store" in ' +
+      `docs/operate/recovery.md. For hosts that have joined each other: ${SNAPSHOTS_ADVICE}.`,
   },
   "RUTILE:Store:Refused": {
     cause: "PD refused to register this store.",
     remedy: "Read PD's message: another store may use this address or this data directory.",
   },
   "RUTILE:Snapshot:Damaged": {
-    cause: "The file of a received snapshot, which a region needs, is damaged or missing.",
-    remedy: `The disk loses data. ${KEEP} Follow "A damaged directory" in docs/operate/recovery.md.`,
+    cause: "A received snapshot file that a region needs is damaged or missing.",
+    remedy: `The disk is losing data. ${KEEP} Follow "A damaged directory" in docs/operate/recovery.md.`,
   },
   "KV:Raftstore:EntryTooLarge": {
-    cause: "One write is larger than a raft entry may be.",
+    cause: "A write exceeds the maximum size of a Raft entry.",
     remedy: "Split the batch, or raise raftstore.raft-entry-max-size on the stores.",
   },
   "KV:Storage:DefaultNotFound": {
@@ -222,14 +226,16 @@ export const ERROR_CODES = {
     remedy: DAMAGED,
   },
   "KV:Storage:KeyTooLarge": {
-    cause: "A key is longer than storage.max-key-size. That of a transaction counts with its encoding, an eighth more.",
+    cause:
+      "A key is longer than storage.max-key-size. A transactional key is " +
+      "measured in its encoded form, which is an eighth longer.",
     remedy: "Use shorter keys, or raise storage.max-key-size on the stores.",
   },
   "KV:Storage:TtlNotEnabled": {
-    cause: "A TTL was given, but the stores do not keep TTLs.",
+    cause: "A TTL was given, but TTL is not enabled on the stores.",
     remedy:
-      "Start a new cluster with --ttl (storage.enable-ttl = true), and carry the data over with " +
-      "rutile ctl export and import.",
+      "Start a new cluster with --ttl (storage.enable-ttl = true), and " +
+      "migrate the data with rutile ctl export and import.",
   },
   "KV:Storage:ApiVersionNotMatched": {
     cause: "The client and the stores use different API versions.",
@@ -242,19 +248,19 @@ export const ERROR_CODES = {
     remedy: "Use default, write or lock; raw clients need default.",
   },
   "KV:Storage:KeyIsLocked": {
-    cause: "Another transaction held a lock for as long as the client may retry.",
-    remedy: "Run the transaction again; if it happens often, make transactions shorter.",
+    cause: "Another transaction held a lock until the client ran out of retries.",
+    remedy: "Retry the transaction; if this happens often, make transactions shorter.",
   },
   "KV:Storage:WriteConflict": {
-    cause: "Another transaction has written a key since this one began.",
+    cause: "Another transaction has written a key since this transaction began.",
     remedy: "Run the transaction again from its start; transaction(fn) does so by itself.",
   },
   "KV:Storage:AlreadyExist": {
-    cause: "A key that was to be inserted has a value.",
+    cause: "The key to be inserted already exists.",
     remedy: "Use put to overwrite it, or another key.",
   },
   "KV:Storage:Deadlock": {
-    cause: "Transactions wait for each other's locks; this one was chosen to fail.",
+    cause: "Transactions are waiting for each other's locks, and this transaction was chosen to fail.",
     remedy: "Run the transaction again; lock keys in the same order everywhere.",
   },
   "KV:Storage:TxnNotFound": {
@@ -262,16 +268,17 @@ export const ERROR_CODES = {
     remedy: "Run the transaction again; keep it shorter than the TTL of its locks.",
   },
   "KV:Storage:AssertionFailed": {
-    cause: "A key existed or was missing, contrary to what the transaction knew.",
-    remedy: "Report it with the message: it hints at inconsistent data or a bug.",
+    cause: "A key existed or was missing, contrary to the transaction's assertion.",
+    remedy: "Report this error with its message: it indicates inconsistent data or a bug.",
   },
   "RUTILE:Client:TxnAborted": {
     cause: "Another client rolled the transaction back, because its locks had expired.",
     remedy: "Run the transaction again; transaction(fn) does so by itself.",
   },
   "RUTILE:Client:GcTooEarly": {
-    cause: "GC has deleted old versions that the transaction or snapshot must see, or they are older than the store.",
-    remedy: "Begin a new one; to read further back, raise PD's gc.life-time.",
+    cause:
+      "GC has deleted old versions that the transaction or snapshot needs, or the versions are older than the store.",
+    remedy: "Begin a new transaction or snapshot; to read further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:TxnFinished": {
     cause: "The transaction is already committed or rolled back.",
@@ -279,7 +286,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Client:TxnTooLarge": {
     cause: "A transaction or one of its values is too large.",
-    remedy: "Split it, or raise the option that bounds it: txnBytesMax or entryBytesMax.",
+    remedy: "Split it, or raise the corresponding limit: txnBytesMax or entryBytesMax.",
   },
   "RUTILE:Client:LockTimeout": {
     cause: "A lock was not available within the allowed wait.",
@@ -289,31 +296,31 @@ export const ERROR_CODES = {
     cause:
       "The outcome of a commit is unknown. A connection broke, a timeout passed or a signal aborted while the " +
       "commit was in flight, or GC has removed its records.",
-    remedy: "Read its keys to see whether it was committed, before running it again.",
+    remedy: "Read the transaction's keys to see whether it was committed before you retry it.",
   },
   "RUTILE:Client:PdUnavailable": {
-    cause: "No placement driver answered in time.",
-    remedy: "Check the PD endpoints, and that PD runs and can be reached.",
+    cause: "No placement driver responded in time.",
+    remedy: "Check the PD endpoints, and that PD is running and reachable.",
   },
   "RUTILE:Client:PdRefused": {
     cause: "PD refused a request.",
-    remedy: "Read PD's text in the message.",
+    remedy: "See PD's error in the message.",
   },
   "RUTILE:Client:ClusterMismatch": {
-    cause: "PD belongs to another cluster than before, or the addresses to several clusters.",
-    remedy: "Make a new client if the cluster was replaced; otherwise check the PD endpoints.",
+    cause: "PD now belongs to a different cluster, or the addresses belong to several clusters.",
+    remedy: "Create a new client if the cluster was replaced; otherwise check the PD endpoints.",
   },
   "RUTILE:Client:StoreUnavailable": {
-    cause: "A store could not be reached, or was too busy, for as long as the client may retry.",
-    remedy: "Check that the store runs and that its advertised address can be reached from here.",
+    cause: "A store was unreachable or too busy until the client ran out of retries.",
+    remedy: "Check that the store is running and that its advertised address is reachable from the client.",
   },
   "RUTILE:Client:DiskFull": {
-    cause: "The disk of a store is full, or a store in memory is, so it takes no writes.",
-    remedy: "Make room in the store that the message names; reads and raw deletes go on.",
+    cause: "A store's disk is full, or an in-memory store is at its capacity, so the store refuses writes.",
+    remedy: "Free space on the store that the message names; reads and raw deletes still work.",
   },
   "RUTILE:Client:RegionUnavailable": {
-    cause: "No store served the region for as long as the client may retry.",
-    remedy: "Check that most of the region's stores run; see rutile ctl region.",
+    cause: "No store served the region before the client ran out of retries.",
+    remedy: "Check that a majority of the region's stores are running; see rutile ctl region.",
   },
   "RUTILE:Client:Timeout": {
     cause: "The operation took longer than its timeout.",
@@ -324,28 +331,28 @@ export const ERROR_CODES = {
     remedy: "Nothing to do; a write may have happened.",
   },
   "RUTILE:Client:Undetermined": {
-    cause: "The outcome of a raw write is unknown: its answer was lost, and no store could say what became of it.",
+    cause: "The outcome of a raw write is unknown: the response was lost, and no store could report the outcome.",
     remedy: "Read the key to see whether the write happened.",
   },
   "RUTILE:Client:Undecodable": {
-    cause: "A key is not text, or a value is not the text or JSON that the call asked for.",
+    cause: "A key is not a UTF-8 string, or a value is not the string or JSON that the call asked for.",
     remedy: "Read it as bytes: without .text, .json or .values.",
   },
   "RUTILE:Client:WatchTooOld": {
-    cause: "GC has deleted changes that a watch would have to report, or they are older than the store.",
+    cause: "GC has deleted changes that a watch would have to report, or the changes are older than the store.",
     remedy: "Start over with initial: true; to resume from further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:JobLost": {
-    cause: "A job is finished already, or the lease of its worker has ended.",
-    remedy: "Let the handler end. If workers stall for long, raise leaseMs.",
+    cause: "The job is already finished, or its worker's lease has expired.",
+    remedy: "Let the handler return. If workers stall for a long time, raise leaseMs.",
   },
   "RUTILE:Client:WatchUnsupported": {
-    cause: "The stores, or this kind of keys, have no change feed for a watch.",
+    cause: "The stores have no change feed for a watch, or none for this kind of key.",
     remedy: "Upgrade all stores to Rutile 0.3.0 or later; raw pairs also need API V2.",
   },
   "RUTILE:Client:LockLost": {
-    cause: "A lock of lock() was released, was not renewed in time, or has another holder.",
-    remedy: "Stop the work that it protects, and take the lock again.",
+    cause: "A lock acquired with lock() was released, was not renewed in time, or has another holder.",
+    remedy: "Stop the work that the lock protects, and acquire the lock again.",
   },
   "RUTILE:Client:NotANumber": {
     cause: "A value that was to be incremented is not an integer, or the sum is too large.",
@@ -353,23 +360,23 @@ export const ERROR_CODES = {
   },
   "RUTILE:Client:InvalidArgument": {
     cause: "An argument or option has the wrong type, is out of range, is misspelt, or does not apply to the call.",
-    remedy: "Pass what the message says is expected.",
+    remedy: "Pass the value that the message describes.",
   },
   "RUTILE:Client:TooManyPending": {
-    cause: "More requests wait for one store than the client may hold.",
-    remedy: "Await some before sending more, or raise the option that the message names.",
+    cause: "The client has too many pending requests for one store.",
+    remedy: "Await some requests before sending more, or raise the option that the message names.",
   },
   "RUTILE:Client:Refused": {
     cause: "A store refused the request permanently.",
-    remedy: "Read the store's text in the message.",
+    remedy: "See the store's error in the message.",
   },
   "RUTILE:Client:Protocol": {
-    cause: "A server answered something that the protocol does not allow.",
-    remedy: "Check that the versions of client and servers are compatible; report it.",
+    cause: "A server sent a response that violates the protocol.",
+    remedy: "Check that the client and server versions are compatible; report the error.",
   },
   "RUTILE:Client:ReadOnly": {
     cause: "A client that was opened with readOnly was asked to write or to lock.",
-    remedy: "Open a client without readOnly for that.",
+    remedy: "Use a client without readOnly to write or lock.",
   },
   "RUTILE:Client:NoStore": {
     cause: "The path holds no store, and readOnly or createIfMissing: false forbids creating one.",

@@ -12,7 +12,7 @@ export function describeGiven(given: unknown): string {
   switch (typeof given) {
     case "string": {
       const shown = given.length > QUOTED_MAX ? `${given.slice(0, QUOTED_MAX)}…` : given;
-      return `the text ${JSON.stringify(shown)}`;
+      return `the string ${JSON.stringify(shown)}`;
     }
     case "number":
       return `the number ${given}`;
@@ -50,7 +50,7 @@ export const BOOLEAN: OptionKind = {
   accepts: (given) => typeof given === "boolean",
 };
 export const TEXT: OptionKind = {
-  expected: "a text",
+  expected: "a string",
   accepts: (given) => typeof given === "string",
 };
 export const FUNCTION: OptionKind = {
@@ -65,7 +65,7 @@ export const NUMBER: OptionKind = {
 
 /** Returns the kind of numbers from `min` to `max`; without `max`, infinity is allowed. */
 export function numberFrom(min: number, max = Number.POSITIVE_INFINITY): OptionKind {
-  const bounds = Number.isFinite(max) ? `from ${min} to ${max}` : `from ${min} on`;
+  const bounds = Number.isFinite(max) ? `from ${min} to ${max}` : `of at least ${min}`;
   return {
     expected: `a number ${bounds}`,
     accepts: (given) => typeof given === "number" && given >= min && given <= max,

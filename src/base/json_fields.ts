@@ -26,7 +26,7 @@ export class JsonFields {
   }
 
   text(name: string): string {
-    return this.read(name, "a text", "", (value) => typeof value === "string");
+    return this.read(name, "a string", "", (value) => typeof value === "string");
   }
 
   flag(name: string): boolean {
@@ -42,12 +42,12 @@ export class JsonFields {
   }
 
   texts(name: string): readonly string[] {
-    return this.read(name, "a list of texts", [], isTexts);
+    return this.read(name, "a list of strings", [], isTexts);
   }
 
   /** An object whose values are texts. */
   textMap(name: string): Readonly<Record<string, string>> {
-    return this.read(name, "an object with texts", {}, (value) => {
+    return this.read(name, "an object with string values", {}, (value) => {
       return isJsonObject(value) && isTexts(Object.values(value));
     });
   }

@@ -15,13 +15,13 @@ const DAYS_MAX = 36_500;
 const DAYS_DEFAULT = 825;
 
 const HELP = `
-Writes to --dir, each file readable by this user only:
+Writes these files to --dir, readable only by the current user:
   ca.pem, ca-key.pem            the CA; keep ca-key.pem away from servers
   server.pem, server-key.pem    for PD and all stores
   NAME.pem, NAME-key.pem        for each client; NAME is its common name
 
-Run it again to renew the certificates or to change --hosts: the CA and all private keys stay,
-and running processes take the new files without a restart.
+Run the command again to renew the certificates or to change --hosts: the CA and all private keys are kept,
+and running processes load the new files without a restart.
 
 Example:
   rutile cert --dir certs --hosts pd.example.com,10.0.0.1,10.0.0.2 --client app --client backup
@@ -31,14 +31,14 @@ Example:
 export function registerCert(program: Command): void {
   program
     .command("cert")
-    .description("make or renew TLS certificates for a small cluster")
+    .description("create or renew TLS certificates for a small cluster")
     .option("--dir <dir>", "output directory", "certs")
-    .option("--hosts <names,...>", "names and IP addresses under which servers are reached", hostsOf, [
+    .option("--hosts <names,...>", "host names and IP addresses at which the servers are reached", hostsOf, [
       "localhost",
       "127.0.0.1",
       "::1",
     ])
-    .option("--client <name>", "a client; repeat the flag (default: client)", addClient, [])
+    .option("--client <name>", "name of a client; can be repeated (default: client)", addClient, [])
     .option("--days <days>", "how long the certificates are valid", daysOf, DAYS_DEFAULT)
     .addHelpText("after", HELP)
     .action((flags: CertFlags) => write(flags));

@@ -5,7 +5,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue } from "../base/config/index.js";
 
 /** The description of `rutile ctl`, for help that does not load it. */
-export const CTL_DESCRIPTION = "work with the keys of a cluster or a directory, back it up, and run it";
+export const CTL_DESCRIPTION = "read and write keys, make backups, and administer a cluster or a directory";
 
 /** Where `up` keeps its data. */
 export const UP_DIR_DEFAULT = `${DATA_DIR_DEFAULT}/up`;
@@ -36,7 +36,7 @@ const LOG_FLAGS: readonly KeyFlag[] = [
   {
     flags: "-L, --log-level <level>",
     key: "log.level",
-    help: "debug, info, warn or error (default: info; start without a log file: warn)",
+    help: "debug, info, warn or error (default: info, or warn for start without a log file)",
   },
   { flags: "-f, --log-file <file>", key: "log.file.filename", help: "log file (default: stderr)" },
 ];
@@ -47,12 +47,14 @@ const KEY_MODE_FLAGS: readonly KeyFlag[] = [
     flags: "--api-version <1|2>",
     key: "storage.api-version",
     parse: numberOf,
-    help: "2 = raw pairs and transactions side by side, with TTLs (default: the directory's own; a new one: 1)",
+    help:
+      "2 = raw pairs and transactions side by side, with TTLs (default: the " +
+      "directory's setting, or 1 for a new directory)",
   },
   {
     flags: "--ttl",
     key: "storage.enable-ttl",
-    help: "let raw pairs expire (default: as in the directory; a new one: off)",
+    help: "let raw pairs expire (default: the directory's setting, or off for a new directory)",
   },
 ];
 
@@ -60,7 +62,7 @@ const STORE_FLAGS: readonly KeyFlag[] = [
   {
     flags: "-A, --addr <host:port>",
     key: "server.addr",
-    help: "gRPC address of the store (default: 127.0.0.1:20160; port 0 = any free one)",
+    help: "gRPC address of the store (default: 127.0.0.1:20160; port 0 = any free port)",
   },
   {
     flags: "--advertise-addr <host:port>",
@@ -70,7 +72,7 @@ const STORE_FLAGS: readonly KeyFlag[] = [
   {
     flags: "--status-addr <host:port>",
     key: "server.status-addr",
-    help: "status, metrics and config over HTTP (default: 127.0.0.1:20180)",
+    help: "HTTP address for status, metrics and config (default: 127.0.0.1:20180)",
   },
   {
     flags: "--advertise-status-addr <host:port>",
@@ -115,7 +117,7 @@ const JOIN_FLAGS: readonly KeyFlag[] = [
   {
     flags: "--advertise-peer-urls <url>",
     key: "advertise-peer-urls",
-    help: "peer URL advertised to the other etcd members (default: that port, at PD's advertised host)",
+    help: "peer URL advertised to the other etcd members (default: the peer port, at PD's advertised host)",
   },
 ];
 
@@ -128,7 +130,7 @@ const KEY_FLAGS = {
     {
       flags: "--pd-addr <host:port>",
       key: "client-urls",
-      help: "address of PD (default: 127.0.0.1:2379; port 0 = any free one)",
+      help: "address of PD (default: 127.0.0.1:2379; port 0 = any free port)",
     },
     {
       flags: "--advertise-client-urls <urls>",
@@ -150,7 +152,7 @@ const KEY_FLAGS = {
     {
       flags: "-s, --data-dir <dir>",
       key: "storage.data-dir",
-      help: "directory of the data (default: ./rutile-data/store)",
+      help: "data directory (default: ./rutile-data/store)",
     },
     ...STORE_FLAGS,
     ...KEY_MODE_FLAGS,
@@ -161,12 +163,12 @@ const KEY_FLAGS = {
     {
       flags: "-s, --data-dir <dir>",
       key: "data-dir",
-      help: "directory of PD's data (default: ./rutile-data/pd)",
+      help: "data directory of PD (default: ./rutile-data/pd)",
     },
     {
       flags: "--client-urls <url>",
       key: "client-urls",
-      help: "where PD listens (default: http://127.0.0.1:2379; port 0 = any free one)",
+      help: "listen URL of PD (default: http://127.0.0.1:2379; port 0 = any free port)",
     },
     {
       flags: "--advertise-client-urls <url>",
@@ -183,7 +185,7 @@ const KEY_FLAGS = {
     {
       flags: "--force-new-cluster",
       key: "force-new-cluster",
-      help: "without a quorum, remove the other PDs and continue from this one's data; pass it once",
+      help: "if there is no quorum, remove the other PDs and continue from this PD's data; pass it for one start only",
     },
     ETCD_FLAG,
     ...LOG_FLAGS,
@@ -205,7 +207,7 @@ function numberOf(text: string): bigint | string {
 /** An empty flag comes from a variable that a script has not set. It must not bootstrap a cluster. */
 function moreHosts(text: string, before: readonly string[] = []): readonly string[] {
   if (text.trim() !== "") return [...before, text];
-  throw new InvalidArgumentError("It is empty. Name hosts of the cluster, or leave the flag out.");
+  throw new InvalidArgumentError("The value is empty. List hosts of the cluster, or omit the flag.");
 }
 
 /** An empty flag keeps its meaning, which is that PD needs no external etcd. */
@@ -228,7 +230,7 @@ export function addFlags(command: Command, role: FlagSet): void {
   command.option("-C, --config <file>", configHelp, pathOf);
   const base = BASE_DIRS[role];
   if (base !== undefined) {
-    const help = `directory of all data (default: ${base}); each member has one below it`;
+    const help = `root data directory (default: ${base}); each member has a subdirectory`;
     const option = new Option("-s, --data-dir <dir>", help).argParser(pathOf);
     // `up` takes no directory from a key, so the variable stands in for its flag.
     const hasVariable = role === "up" && Boolean(process.env[DATA_DIR_VARIABLE]);
@@ -240,10 +242,10 @@ export function addFlags(command: Command, role: FlagSet): void {
   }
   command
     .option("--memory", "keep all data in memory; nothing is written, nothing outlives the process")
-    .option("--port-retry", "take the next free port when one is taken")
+    .option("--port-retry", "use the next free port if a port is in use")
     .option("--ready-file <file>", "write addresses as JSON to this file once requests are served", pathOf)
     .option("--stop-with-stdin", "stop when standard input ends, as with SIGTERM")
-    .option("--config-check", "check the configuration and exit: 0 = valid, 1 = not")
+    .option("--config-check", "check the configuration and exit: 0 = valid, 1 = invalid")
     .option("--print-default-config", "print every setting with its default and exit");
 }
 

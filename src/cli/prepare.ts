@@ -60,7 +60,7 @@ export function prepare<R extends Role>(
     // The check may run on another machine than the member, so it does not look at directories.
     const { unmet } = loaded.config;
     for (const demand of unmet) console.error(`rutile: warning: ${formatProblem(demand)}`);
-    const limit = unmet.length > 0 ? " only for a directory that has data; a new one is refused" : "";
+    const limit = unmet.length > 0 ? " only for an existing data directory; a new directory is refused" : "";
     console.log(`rutile: the configuration is valid${limit}`);
     return undefined;
   }

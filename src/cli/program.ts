@@ -12,9 +12,9 @@ import { registerUp } from "./up.js";
 const HELP = `
 Examples:
   rutile start                                 PD and a store in one process, data in ./rutile-data
-  rutile start --memory --port-retry           a temporary cluster beside others
-  rutile up --stores 3                         PD and three stores, each a process
-  rutile start --host h1 --join h1,h2,h3       one of three hosts, of which any may fail
+  rutile start --memory --port-retry           a temporary cluster alongside others
+  rutile up --stores 3                         PD and three stores, as separate processes
+  rutile start --host h1 --join h1,h2,h3       one of three hosts, any one of which may fail
   rutile pd --client-urls http://10.0.0.1:2379
   rutile store --addr 10.0.0.2:20160 --pd-endpoints 10.0.0.1:2379 --data-dir /var/lib/rutile
 

@@ -11,7 +11,7 @@ Examples:
   rutile start --data-dir /tmp/d --pd-addr 127.0.0.1:0 --addr 127.0.0.1:0 --status-addr 127.0.0.1:0
   rutile start --print-default-config > rutile.toml && rutile start --config rutile.toml
 
-SIGTERM and SIGINT drain and exit 0; another after a second or more exits at once.
+SIGTERM and SIGINT drain and exit 0; a second signal, a second or more later, exits immediately.
 SIGHUP reopens the log file.`;
 
 /** Adds `start` to the program. */

@@ -7,7 +7,7 @@ const HELP = `
 Example:
   rutile store --addr 10.0.0.2:20160 --pd-endpoints 10.0.0.1:2379 --data-dir /var/lib/rutile
 
-PD may start later: the store waits for it and says so every 5 s.
+PD may start later: the store waits for it and logs a message every 5 s.
 A store that was removed from the cluster exits 0.`;
 
 /** Adds `store` to the program. */

@@ -29,40 +29,45 @@ Examples:
   rutile up                               three stores that replicate, data in ${UP_DIR_DEFAULT}
   rutile up --memory --base-port 0        a temporary cluster on free ports
   rutile up --base-port 9000              PD on 9000, stores from 9001 on, status from 9021 on
-  rutile up --tls                         the same, all connections encrypted
-  rutile up --pds 3                       three PDs; a further process stands in for their etcd
+  rutile up --tls                         the same, with all connections encrypted
+  rutile up --pds 3                       three PDs; an additional process stands in for their etcd
   rutile up --labels zone=z1 --labels zone=z2 --labels zone=z3
-  rutile ctl stores                       in another terminal: what PD knows
+  rutile ctl stores                       in another terminal: list the stores
 
 Without --base-port: PD on ${PD_PORT}, stores from ${STORE_PORT} on, status from ${STATUS_PORT} on.
 Each region has as many replicas as there are stores, at most three (replication.max-replicas).
-The cluster is called ready once every region has them all, so that it survives the loss of a store.
+The cluster is reported ready once every region has all its replicas, so that it survives the loss of a store.
 Each line of output begins with the name of its member. --config applies to every member, except for
 addresses and directories. A second start with the same --data-dir continues with the same data.
-A directory of open() or rutile start grows: its store is the first, and the others copy its data.
+A directory created by open() or rutile start is expanded: its store becomes the first, and the others copy its data.
 
-When a store dies, its exit code and last lines are printed, and the others keep running. Without PD,
-or without any store, everything ends with exit code 1. SIGTERM and SIGINT stop the stores, then PD,
-and exit 0; a member that does not stop in time is killed. A second signal exits at once.`;
+When a store dies, its exit code and last lines are printed, and the others keep running. If no PD or
+no store is left, the cluster stops with exit code 1. SIGTERM and SIGINT stop the stores, then PD,
+and exit 0; a member that does not stop in time is killed. A second signal exits immediately.`;
 
 /** Adds `up` to the program. */
 export function registerUp(program: Command): void {
   const command = program
     .command("up")
-    .description("run a cluster on this machine: PD and stores, each a process")
-    .option("--stores <count>", "how many stores", wholeNumber(1, STORES_MAX), 3)
+    .description("run a cluster on this machine, with PD and each store in a separate process")
+    .option("--stores <count>", "number of stores", wholeNumber(1, STORES_MAX), 3)
     .addOption(
-      new Option("--pds <count>", "how many PDs; one of them leads")
+      new Option("--pds <count>", "number of PDs; one of them is the leader")
         .argParser(wholeNumber(1, PDS_MAX))
         .default(1)
         .conflicts("testApi"),
     )
-    .option("--base-port <port>", "first port; 0 = any free ones", wholeNumber(0, PORT_MAX - 50))
-    .option("--labels <k=v,...>", "of one store; repeat the flag, the stores cycle through the values", collect, [])
-    .option("--tls", "encrypt all connections, with certificates that up makes")
+    .option("--base-port <port>", "first port; 0 = any free ports", wholeNumber(0, PORT_MAX - 50))
+    .option(
+      "--labels <k=v,...>",
+      "labels of one store; can be repeated, and the stores cycle through the values",
+      collect,
+      [],
+    )
+    .option("--tls", "encrypt all connections, with certificates that this command generates")
     .option(
       "--test-api <port>",
-      "control server for faults, on loopback (see docs/guide/testing.md); 0 = any free port",
+      "control server for fault injection, on loopback (see docs/guide/testing.md); 0 = any free port",
       wholeNumber(0, PORT_MAX),
     )
     .addHelpText("after", HELP)
@@ -100,7 +105,7 @@ async function up(command: Command): Promise<void> {
   if (!inMemory) checkUpDir(options.dataDir);
   const state = dataState("up", options.dataDir);
   const error = (text: string): void => console.error(`rutile: error: ${text}`);
-  const text = "up runs a cluster of its own; remove join and initial-cluster, or use rutile start";
+  const text = "up runs its own cluster; remove join and initial-cluster, or use rutile start";
   const joining = { where: "up", text, members: ["pd"], isAboutFiles: false } as const;
   const unmet = wantsOthers(config.values) ? [...config.unmet, joining] : config.unmet;
   checkDemands(unmet, { pd: state, store: state }, { error });

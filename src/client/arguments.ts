@@ -30,7 +30,7 @@ import { earlierEnd } from "./region/locator.js";
 import type { ScanPlan } from "./region/scan.js";
 import type { ArrayKey, BytesLike, KeyLike, KeyRange, OperationOptions, OrNull, ScanOptions } from "./types.js";
 
-export const BYTES_EXPECTED = "text or bytes (a string, a Buffer, any view or ArrayBuffer)";
+export const BYTES_EXPECTED = "a string or bytes (a Buffer, any view or an ArrayBuffer)";
 
 /** Returns whether `given` is text, a view or a buffer, of any realm. */
 export function isBytes(given: unknown): given is BytesLike {
@@ -65,7 +65,7 @@ function shortAscii(text: string): Uint8Array | undefined {
 
 function wellFormed(what: string, text: string): string {
   if (text.isWellFormed()) return text;
-  throw invalidArgument(`${what}: the text has half of a surrogate pair, which has no UTF-8 form`);
+  throw invalidArgument(`${what}: the string contains a lone surrogate, which cannot be encoded as UTF-8`);
 }
 
 /**
@@ -109,16 +109,16 @@ function toPart(what: string, given: unknown): KeyPart {
   if (typeof given === "boolean") return given;
   if (typeof given === "number" && !Number.isNaN(given)) return given;
   if (typeof given !== "bigint") {
-    const expected = "a text, a number, a bigint, a boolean or bytes";
+    const expected = "a string, a number, a bigint, a boolean or bytes";
     throw invalidArgument(invalidValueText(what, given, expected));
   }
   if (-KEY_BIGINT_BOUND < given && given < KEY_BIGINT_BOUND) return given;
-  throw invalidArgument(`${what}: a bigint in a key has at most 255 bytes`);
+  throw invalidArgument(`${what}: a bigint in a key is limited to 255 bytes`);
 }
 
 function toParts(mode: KeyMode, what: string, key: ArrayKey): KeyPart[] {
   if (mode.arrayKeys === undefined) {
-    const expected = `${BYTES_EXPECTED}; arrays are keys for the clients of open() and connect()`;
+    const expected = `${BYTES_EXPECTED}; array keys need a client from open() or connect()`;
     throw invalidArgument(invalidValueText(what, key, expected));
   }
   return Array.from(key, (part, i) => toPart(`${what}[${i}]`, part));
@@ -154,8 +154,8 @@ let hasWarnedOfZero = false;
 export function toExpirySeconds(seconds: number | null): number {
   if (seconds === 0 && !hasWarnedOfZero) {
     hasWarnedOfZero = true;
-    const advice = "Write expire(key, null) to keep a key, and delete(key) to end it";
-    const text = `expire(key, 0) keeps the key forever, where Redis deletes it. ${advice}`;
+    const advice = "Use expire(key, null) to keep a key, or delete(key) to remove it";
+    const text = `expire(key, 0) keeps the key forever, whereas Redis deletes it. ${advice}`;
     process.emitWarning(text, WARNING_NAME);
   }
   if (seconds === null || TTL_SECONDS.accepts(seconds)) return seconds ?? 0;
@@ -212,7 +212,9 @@ export function checkCovered(mode: KeyMode, keys: readonly Uint8Array[], options
   if (!isGiven(prefix ?? startsWith ?? start ?? end ?? after)) return;
   const range = toReadRange(mode, { ...options, prefix: prefix ?? "" }, reverse);
   if (keys.every((key) => keyInRange(key, range.start, range.end))) return;
-  throw invalidArgument("the call names a key outside of the prefix, startsWith, start, end or after in its options");
+  throw invalidArgument(
+    "the call names a key outside the range set by its prefix, startsWith, start, end or after option",
+  );
 }
 
 /** Returns the key of a call as requests carry it; see checkCovered(). */
@@ -273,7 +275,7 @@ function toScanCall(
   const options = joinOptions(range as ScanOptions<KeyLike>, more, SCAN_NAMES);
   checkOptions(options, SCAN_NAMES, rule);
   if (isReverseScan && options.reverse === false) {
-    throw invalidArgument("reverse: reverseScan always goes backward; scan takes this option");
+    throw invalidArgument("reverse: reverseScan always goes backward; this option is for scan");
   }
   const reverse = isReverseScan || options.reverse === true;
   const plan = {

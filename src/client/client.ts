@@ -39,7 +39,7 @@ import type { Watches } from "./watch/watches.js";
 async function backupStatusOf(pd: PdClient): Promise<BackupStatus> {
   const reply = await pd.getBackupStatus();
   if (!reply.ok) {
-    const remedy = "Check that PD runs, and that its version has backupStatus().";
+    const remedy = "Check that PD is running, and that its version supports backupStatus().";
     const text = `backupStatus: ${reply.error.message}`;
     throw new ClientError("RUTILE:Client:PdUnavailable", text, { remedy });
   }
@@ -178,7 +178,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   async backup(target: string | URL, options: BackupOptions = {}): Promise<BackupResult> {
     const { backups } = this.#shared;
     if (backups !== undefined) return backups.run(target, options);
-    throw invalidArgument("backup: connect() makes none; use open(), or rutile ctl backup");
+    throw invalidArgument("backup: a client from connect() cannot make backups; use open(), or rutile ctl backup");
   }
 
   /**

@@ -116,7 +116,7 @@ function textKey(wireKey: Uint8Array, mode: KeyMode): string {
   const text = textOf(userPart(wireKey, mode));
   if (text !== undefined) return text;
   const key = mode.fromWire(wireKey);
-  throw new UndecodableError(`the key ${quoteKey(key)} is not UTF-8 text`, key, undefined);
+  throw new UndecodableError(`the key ${quoteKey(key)} is not valid UTF-8`, key, undefined);
 }
 
 /** Throws Undecodable, which names the key. */
@@ -135,8 +135,8 @@ function viewOf(bytes: Uint8Array): string | undefined {
 
 function undecodable(what: string, key: Uint8Array, bytes: Uint8Array, cause: unknown): UndecodableError {
   const view = viewOf(bytes);
-  const remedy = view && `The view ${view} reads it, as in db.${view}.get(key).`;
-  return new UndecodableError(`the value of ${quoteKey(key)} is no ${what}`, key, cause, remedy);
+  const remedy = view && `Read it with the ${view} view, as in db.${view}.get(key).`;
+  return new UndecodableError(`the value of ${quoteKey(key)} is not valid ${what}`, key, cause, remedy);
 }
 
 /** As toBytes(), for a value of a client that has views. It points to them for what only they can store. */
@@ -144,7 +144,7 @@ function valueBytes(what: string, given: BytesLike): Uint8Array {
   const value: unknown = given;
   const isData = typeof value !== "function" && typeof value !== "symbol" && value !== undefined;
   if (isBytes(value) || !isData || value instanceof Promise) return toBytes(what, given);
-  const views = "db.json stores objects and numbers, and db.values also Date, bigint, Map and Set";
+  const views = "db.json stores objects and numbers, and db.values also stores Date, bigint, Map and Set";
   throw invalidArgument(`${invalidValueText(what, value, BYTES_EXPECTED)}; ${views}`);
 }
 
@@ -280,7 +280,7 @@ const storeValue = writerOf(writeValue, isSameValue);
 
 export const VALUES: Coding<ValuesForm> = {
   key: textKey,
-  value: readerOf(readValue, (cause) => `CBOR of the view values (${errorMessage(cause)})`),
+  value: readerOf(readValue, (cause) => `CBOR for the values view (${errorMessage(cause)})`),
   noValue: undefined,
   bytes: writeValue,
   stored: (what, given, wireKey, mode) =>

@@ -166,7 +166,7 @@ export async function openConnection(
       options.apiVersion === "auto" ? await findApiVersion({ getAllStores }, rpc, clusterId, op) : options.apiVersion;
     approach?.onWait(false);
     if (apiVersion !== "V2" && keyspace !== "" && keyspace !== CLIENT_DEFAULTS.keyspace) {
-      const fix = "leave it out, or use stores and a client of API V2";
+      const fix = "omit the option, or use API V2 for the stores and the client";
       throw invalidArgument(`keyspace: API ${apiVersion} has no keyspace "${keyspace}"; ${fix}`);
     }
     const keyspaceId = apiVersion === "V2" ? await keyspaceIdOf(options, pd, op) : 0;

@@ -91,10 +91,7 @@ export function invalidArgument(message: string): ClientError {
 }
 
 export function readOnlyError(): ClientError {
-  return new ClientError(
-    "RUTILE:Client:ReadOnly",
-    "this client was opened with readOnly, and neither writes nor locks",
-  );
+  return new ClientError("RUTILE:Client:ReadOnly", "this client was opened with readOnly, so it cannot write or lock");
 }
 
 /**

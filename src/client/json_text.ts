@@ -6,7 +6,7 @@ import { types } from "node:util";
 import { describeGiven, errorMessage, invalidValueText } from "../base/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 
-const CARRIED = "what JSON can carry";
+const CARRIED = "a value that JSON can represent";
 const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
 
 type Holder = Readonly<Record<string, unknown>>;
@@ -36,7 +36,7 @@ export function jsonText(what: string, given: unknown): string {
     return JSON.stringify(given, check);
   } catch (cause) {
     if (cause instanceof ClientError) throw cause;
-    throw invalidArgument(`${what} has no JSON form: ${errorMessage(cause)}`);
+    throw invalidArgument(`${what} cannot be represented in JSON: ${errorMessage(cause)}`);
   }
 }
 
@@ -56,11 +56,11 @@ function problemWith(value: unknown, holder: Holder, name: string): Problem | un
     case "number":
       return Number.isFinite(value) ? undefined : refused(value);
     case "bigint":
-      return (place) => `${place} has no JSON form: it is ${describeGiven(value)}; use String()`;
+      return (place) => `${place} cannot be represented in JSON: it is ${describeGiven(value)}; use String()`;
     case "object": {
       const original = holder[name];
       if (ArrayBuffer.isView(original) || types.isAnyArrayBuffer(original)) {
-        return refused(original, "write bytes as base64 text, or without the view json");
+        return refused(original, "write bytes as a base64 string, or without the json view");
       }
       if (value !== null) return problemWithObject(value);
       return types.isDate(original) ? (place) => `${place} is an invalid Date` : undefined;

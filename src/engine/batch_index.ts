@@ -158,16 +158,16 @@ function visitAt(places: ArrayLike<number>, at: number, shift: number, visitor: 
 /** Adds where the byte string whose length is at `start` begins and ends. Returns its end. */
 function addString(places: number[], bytes: Uint8Array, start: number): number {
   const at = varintEnd(bytes, start, VARINT32_BYTES_MAX);
-  if (at === 0) throw damaged("a length is cut, or has more than five bytes", start);
+  if (at === 0) throw damaged("a length is truncated, or has more than five bytes", start);
   const end = at + varintNumber(bytes, start, at);
-  if (end > bytes.length) throw damaged("a length leaves the batch", at);
+  if (end > bytes.length) throw damaged("a length extends past the end of the batch", at);
   places.push(at, end);
   return end;
 }
 
 /** Returns the count field; throws TikvError KV:Engine:Codec when the header is cut off. */
 export function representationCount(bytes: Uint8Array): number {
-  if (bytes.length < WRITE_BATCH_HEADER) throw damaged("the header is cut", 0);
+  if (bytes.length < WRITE_BATCH_HEADER) throw damaged("the header is truncated", 0);
   const at = WRITE_BATCH_COUNT_OFFSET;
   const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
   const high = (bytes[at + 2] as number) | ((bytes[at + 3] as number) << 8);

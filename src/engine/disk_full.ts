@@ -10,7 +10,7 @@ const NO_SPACE = /no space left|disk quota exceeded|ENOSPC|EDQUOT/i;
 export function noSpaceError(path: string, error: unknown): TikvError | undefined {
   const cause = errorMessage(error);
   if (!NO_SPACE.test(cause)) return undefined;
-  const advice = "make room there and start again, what was acknowledged is kept";
+  const advice = "free some space there and start again, all acknowledged writes are kept";
   const text = `no space left on the disk of ${path}; ${advice} (${cause})`;
   return new TikvError("RUTILE:Engine:Io", text, { cause: error });
 }

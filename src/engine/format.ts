@@ -64,8 +64,8 @@ function checkMarker(path: string, marker: string): void {
   if (![FORMAT_FIRST, FORMAT_EXPIRY].includes(Number(match[1]))) {
     throw new TikvError(
       "RUTILE:Engine:Format",
-      `${path} has format ${match[1]}, written by v${match[2]}; ` +
-        `this is v${VERSION}, which knows the formats ${FORMAT_FIRST} and ${FORMAT_EXPIRY}`,
+      `${path} has format ${match[1]}, written by v${match[2]}; this is v${VERSION}, ` +
+        `which supports formats ${FORMAT_FIRST} and ${FORMAT_EXPIRY}`,
     );
   }
 }

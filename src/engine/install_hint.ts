@@ -51,5 +51,5 @@ export function installCommand({ osRelease, platform }: System = thisSystem()): 
 /** Returns the advice for a store whose engine has this description; undefined if none is faster here. */
 export function speedHint(description: string): string | undefined {
   if (!description.endsWith("(npm)") || process.platform === "win32") return undefined;
-  return `librocksdb is faster than this binding; to install it: ${installCommand()}`;
+  return `librocksdb is faster than the bundled engine; to install it: ${installCommand()}`;
 }

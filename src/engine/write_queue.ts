@@ -232,8 +232,8 @@ export class WriteQueue {
     if (this.fatal !== undefined) return this.fatal;
     if (this.closing) return new TikvError("RUTILE:Engine:Closed", "the engine is closed");
     if (!this.hasRoom(length)) {
-      const waiting = `${this.pendingBytes} bytes of writes wait for the disk`;
-      return new TikvError("RUTILE:Engine:Busy", `${waiting}; at most ${this.limits.pendingBytesMax} may`);
+      const waiting = `${this.pendingBytes} bytes of writes are waiting for the disk`;
+      return new TikvError("RUTILE:Engine:Busy", `${waiting}; the limit is ${this.limits.pendingBytesMax}`);
     }
     return undefined;
   }

@@ -43,7 +43,7 @@ export async function openServerIpc(dir: string, pdAddress: string, env: Environ
   const owner = { kind: "server", pdAddress, keyMode: "" };
   await openIpcServer({ dir, owner, services: {} }, env).catch((error: unknown) => {
     rethrowAssertion(error);
-    env.logger.info("rutile ctl needs --pd in place of --data-dir", {}, error);
+    env.logger.info("rutile ctl needs --pd instead of --data-dir", {}, error);
   });
 }
 

@@ -59,7 +59,7 @@ export function contradictedModeKey(
 export function whyNotKeyMode(mode: string, config: TikvConfig, given: ReadonlySet<string>): string | undefined {
   const wrong = contradictedModeKey(mode, config, given);
   if (wrong === undefined) return undefined;
-  const advice = "leave that out, and this host takes the cluster's mode";
+  const advice = "omit that setting, and this host adopts the cluster's mode";
   return `the cluster has the key mode ${mode}, but ${wrong} is ${config[wrong]}; ${advice}`;
 }
 

@@ -101,16 +101,16 @@ function refuseCluster(dir: string): void {
   const hasPd = hasEngine(dir, "pd") || hasHostFile(join(dir, "pd"));
   if (!isOfUp(dir) && !(hasPd && has(dir, SOLE_STORE))) return;
   const whole = isOfUp(dir) ? upAdvice(dir) : `serve it with rutile start --data-dir ${dir}`;
-  throw refusal(dir, "a whole cluster", `${whole}, or name the directory of one member in it`);
+  throw refusal(dir, "a whole cluster", `${whole}, or specify the directory of one member in it`);
 }
 
 /** Throws RUTILE:Start:Directory if the PD of `dir` is one of several hosts, which cannot serve alone. */
 export function refuseHost(dir: string): void {
   if (!hasHostFile(dir)) return;
   const advice =
-    'run it with the command that started it last, and let programs open "rutile://" and the hosts; ' +
-    "to get one directory again, run `rutile ctl backup FOLDER` on the cluster, " +
-    "and `rutile ctl --data-dir NEW restore FOLDER`";
+    'run it with the command that started it last, and let programs open "rutile://" and ' +
+    "the hosts; to get a single directory again, run `rutile ctl backup FOLDER` on the " +
+    "cluster, and `rutile ctl --data-dir NEW restore FOLDER`";
   throw refusal(dir, "the PD of one host of a cluster", advice);
 }
 
@@ -210,7 +210,7 @@ export function nodeDirs(wanted: NodeDirs): NodeDirs {
   if (hasSeveralPds(base)) throw refusal(base, "a cluster of several PDs", upAdvice(base));
   const [only = SOLE_STORE, ...others] = storesIn(base);
   if (others.length === 0) return { base, pd, store: join(base, only) };
-  const content = "a cluster that has stores in other directories beside the first";
+  const content = "a cluster that has stores in other directories besides the first";
   throw refusal(base, content, upAdvice(base));
 }
 

@@ -67,7 +67,7 @@ function etcdUser(config: PdConfig): EtcdOptions["user"] {
     const [password = ""] = readFileSync(path, "utf8").split(/\r?\n/, 1);
     return { name, password };
   } catch (cause) {
-    const text = `etcd.password-path: ${errorMessage(cause)}; name a file that PD can read`;
+    const text = `etcd.password-path: ${errorMessage(cause)}; specify a file that PD can read`;
     throw new TikvError("RUTILE:Pd:Etcd", text, { cause });
   }
 }

@@ -24,7 +24,7 @@ import { type OpenOptions, pathOf } from "./target.js";
 /** How long an interrupted backup has to close its files, ms. */
 const CANCEL_MS = 2000;
 const OWN_OPTIONS = ["timeoutMs", "signal", "keyFile"];
-const RESUME = "The same call resumes it.";
+const RESUME = "Repeat the call to resume it.";
 
 /** Where backups are being written. Their lock files keep out only other processes. */
 const targets = new Set<string>();
@@ -46,7 +46,7 @@ export class BackupThreads implements Backups {
     const keyFile = options.keyFile ?? (configured ? `${configured}` : undefined);
     if (this.isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
     if (targets.has(target)) {
-      throw invalidArgument(`a backup to ${withoutSecrets(target)} runs already; await it`);
+      throw invalidArgument(`a backup to ${withoutSecrets(target)} is already running; await it`);
     }
     const { signal, timeoutMs } = options;
     const end = new AbortController();
@@ -120,7 +120,7 @@ async function inThread(task: BackupTask, end: AbortSignal): Promise<BackupResul
   let grace: Timer | undefined;
   const outcome = await new Promise<BackupOutcome>((settle) => {
     const fail = (why: string): void =>
-      settle({ code: "RUTILE:ExternalStorage:Failed", message: `its thread has ended: ${why}` });
+      settle({ code: "RUTILE:ExternalStorage:Failed", message: `its thread has exited: ${why}` });
     worker.on("message", settle).on("error", (error) => fail(errorMessage(error)));
     end.addEventListener("abort", () => {
       worker.postMessage("cancel");

@@ -52,7 +52,7 @@ export async function holdStore(wanted: Wanted, { connectTimeoutMs, signal }: Co
   const owning = presenceIn(dir, () => true);
   if (!shared) return asOwner(await leaseAlone(sharing, signal), owning);
   if (keys["engine.binding"] === "memory") {
-    throw invalidArgument('shared: the engine "memory" keeps nothing in the directory; choose another');
+    throw invalidArgument('shared: the engine "memory" keeps nothing in the directory; choose another engine');
   }
   if (isReadOnly) return asReadingGuest(wanted, patienceMs, signal);
   // Any other guest needs no thread. Wrong keys must show here, and not when this process takes over.
@@ -83,9 +83,9 @@ function checkExists({ createIfMissing, keys, readOnly }: Wanted, dir: string): 
   if (createIfMissing && !readOnly) return;
   const option = readOnly ? "readOnly" : "createIfMissing: false";
   if (keys["engine.binding"] === "memory")
-    throw invalidArgument(`${option}: the engine "memory" reads no directory; choose another`);
+    throw invalidArgument(`${option}: the engine "memory" does not read a directory; choose another engine`);
   if (holdsData(dir)) return;
-  throw new ClientError("RUTILE:Client:NoStore", `${dir} holds no store, and ${option} creates none`);
+  throw new ClientError("RUTILE:Client:NoStore", `${dir} holds no store, and ${option} prevents creating one`);
 }
 
 /** A reader never becomes the owner. While there is none, it visits a node of its own, which makes way for one. */
@@ -153,7 +153,7 @@ function asOwner(lease: Lease, presence: Presence): Hold {
 function checkKeyMode({ keys, path }: Wanted, keyMode: Lease["keyMode"]): void {
   const version = keys["storage.api-version"];
   if (version === undefined || keyMode.startsWith(`V${version}`)) return;
-  throw invalidArgument(`apiVersion: ${path} is open with API ${keyMode}; give that one or none`);
+  throw invalidArgument(`apiVersion: ${path} is open with API ${keyMode}; pass that version, or omit the option`);
 }
 
 /** If another client of this process has taken over first, its keys hold, as those of any owner do. */

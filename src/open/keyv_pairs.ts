@@ -99,8 +99,8 @@ abstract class MovingPairs extends KeyvPairs {
 export function sharedAdapter(namespaces: Iterable<string>): Error {
   const names = [...namespaces].map((name) => (name === "" ? "none" : JSON.stringify(name)));
   return invalidArgument(
-    `one KeyvRutile cannot tell the namespaces ${names.join(" and ")} apart; ` +
-      "give each Keyv its own, on the same directory or client",
+    `one KeyvRutile cannot tell the namespaces ${names.join(" and ")} apart; give ` +
+      "each Keyv its own adapter, on the same directory or client",
   );
 }
 

@@ -48,7 +48,7 @@ function onBeforeExit(): void {
 
 function onExit(): void {
   const message = "the continuous backup may lack the last changes until the next start";
-  const fields = { reason: "the process exits before close() has ended" };
+  const fields = { reason: "the process is exiting before close() has finished" };
   for (const { log } of [...clients.keys()].filter(isBehind)) {
     // emitWarning waits for a tick that never comes.
     const warning = Object.assign(new Error(warningText(message, fields)), { name: WARNING_NAME });

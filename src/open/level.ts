@@ -106,7 +106,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     const { client, prefix = "level/", shared, ...others } = options;
     // Without a prefix, level's empty key would be no key here.
     if (typeof prefix !== "string" || prefix === "") {
-      throw invalidArgument(invalidValueText("prefix", prefix, "a text that is not empty"));
+      throw invalidArgument(invalidValueText("prefix", prefix, "a non-empty string"));
     }
     const supports = { has: true, explicitSnapshots: true, permanence: source !== IN_MEMORY };
     const directory = directoryOf(source);

@@ -26,13 +26,11 @@ export function checkExistence(directory: string, options: AbstractOpenOptions):
   if (createIfMissing && !errorIfExists) return;
   const exists = holdsData(directory);
   if (exists && errorIfExists) {
-    throw invalidArgument(
-      `errorIfExists: a database exists at ${directory}; choose another path, or leave the option out`,
-    );
+    throw invalidArgument(`errorIfExists: a database exists at ${directory}; choose another path, or omit the option`);
   }
   if (!exists && !createIfMissing) {
     throw invalidArgument(
-      `createIfMissing: the database at ${directory} does not exist; check the path, or leave the option out`,
+      `createIfMissing: the database at ${directory} does not exist; check the path, or omit the option`,
     );
   }
 }

@@ -51,7 +51,7 @@ export class NextPipe implements Pipe {
       return;
     }
     if (this.waitingBytes > WAITING_BYTES_MAX) {
-      const giveUp = (): void => this.end("too many calls wait for an owner of the directory");
+      const giveUp = (): void => this.end("too many calls are waiting for an owner of the directory");
       void Promise.resolve().then(() => this.pipe ?? giveUp());
     }
     this.waiting.push(batch);

@@ -45,7 +45,7 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
   }
   if ("cluster" in place) {
     if (config["backup.continuous"]) {
-      const reason = "open() of a cluster runs no store; set it in the configuration of each host";
+      const reason = "open() does not run a store when it opens a cluster; set it in the configuration of each host";
       warnProgram("backup.continuous has no effect", { reason });
     }
     const { pdEndpoints, tls } = connectOptions(place.cluster, ofClient);
@@ -53,8 +53,8 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
     return connectTransactional(place.cluster, ofClient, backups, readOnly);
   }
   if (place.isDoubtful) {
-    const reason = "a directory of that name exists. Write ./ before it, or move it away if it was made by mistake";
-    warnProgram("open() takes its target for a directory", {
+    const reason = "a directory of that name exists. Write ./ before it, or move it away if it was created by mistake";
+    warnProgram("open() treats its target as a directory", {
       reason,
       target: withoutSecrets(place.path),
     });
@@ -71,5 +71,5 @@ function checkClock(clock: unknown, place: Place): void {
     throw invalidArgument(invalidValueText("clock", clock, "a function such as () => Date.now()"));
   if ("path" in place && place.path === IN_MEMORY) return;
   const why = "a directory or a cluster would keep its timestamps";
-  throw invalidArgument(`clock: only "${IN_MEMORY}" takes one, because ${why}`);
+  throw invalidArgument(`clock: only "${IN_MEMORY}" accepts a clock, because ${why}`);
 }

@@ -77,7 +77,7 @@ export function placeOf(target: OpenTarget): Place {
   if (text === IN_MEMORY || !(isAddresses || isMisspelt)) return { path: text };
   if (isDirectory(text)) return { path: text, isDoubtful: true };
   if (isAddresses) return clusterAt(text);
-  const expected = `${EXPECTED}, spelled so and without quotes in the text${FOR_DIRECTORY}`;
+  const expected = `${EXPECTED}, spelled exactly so and without quotes inside the string${FOR_DIRECTORY}`;
   throw invalidArgument(invalidValueText("the target", text, expected));
 }
 

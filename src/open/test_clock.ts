@@ -74,7 +74,7 @@ export class TestClock {
       this.read();
     } catch (error) {
       rethrowAssertion(error);
-      if (!this.hasWarned) warnProgram("the clock of a store stands still", { reason: errorMessage(error) });
+      if (!this.hasWarned) warnProgram("the clock of a store has stopped", { reason: errorMessage(error) });
       this.hasWarned = true;
     }
     const gainedMs = this.gain.read();

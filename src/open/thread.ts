@@ -46,7 +46,7 @@ function startThread(): Worker {
 }
 
 function threadFailure(cause: unknown): TikvError {
-  const text = `the thread of the store does not run: ${errorMessage(cause)}`;
+  const text = `the store's thread is not running: ${errorMessage(cause)}`;
   return new TikvError("RUTILE:Client:StoreUnavailable", text, { cause });
 }
 
@@ -116,7 +116,7 @@ class NodePort {
       this.worker.postMessage(request, [port]);
     } catch (error) {
       rethrowAssertion(error);
-      this.end(invalidArgument(`config: ${errorMessage(error)} Give texts, numbers or booleans`));
+      this.end(invalidArgument(`config: ${errorMessage(error)} Use strings, numbers or booleans`));
     }
   }
 
@@ -132,7 +132,7 @@ class NodePort {
   }
 
   private readonly onGone = (cause: unknown): void => this.end(threadFailure(cause));
-  private readonly onExit = (code: number): void => this.onGone(`it has ended with code ${code}`);
+  private readonly onExit = (code: number): void => this.onGone(`it exited with code ${code}`);
 
   private readonly release = (): Promise<void> => {
     if (!this.isOver) {

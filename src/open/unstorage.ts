@@ -47,7 +47,7 @@ class Items {
   private readonly watches = new Set<AbortController>();
 
   constructor({ base, driver: _, target, ttl, ...options }: RutileDriverOptions) {
-    if (typeof (base ?? "") !== "string") throw invalidArgument(invalidValueText("base", base, "a text"));
+    if (typeof (base ?? "") !== "string") throw invalidArgument(invalidValueText("base", base, "a string"));
     this.client = new AdapterClient(target, { ...options, shared: options.shared ?? true });
     this.isLent = isClient(target);
     this.prefix = [ROOT, base ?? ""];
@@ -121,7 +121,7 @@ class Items {
  */
 export function rutileDriver(options: RutileDriverOptions): Driver<RutileDriverOptions, Promise<Client>> {
   if (options?.target === undefined) {
-    throw invalidArgument('the driver needs the option target, such as "./data" or "rutile://host:2379"');
+    throw invalidArgument('the driver needs the target option, such as "./data" or "rutile://host:2379"');
   }
   const items = new Items(options);
   const read = async (key: string): Promise<Uint8Array | undefined> => (await items.db()).get(items.keyOf(key));

@@ -41,7 +41,7 @@ export async function askPdAt(
     // TiKV's PD answers so when it is asked for the settings of a scheduler that has none.
     if (isOk && text === "not implements") return err({ reason: "the scheduler has no settings", status: 404 });
     const value = parsed(isExact ? withLongIntegersQuoted(text) : text);
-    if (isOk) return value === undefined ? err({ reason: "its answer is no JSON" }) : ok(value);
+    if (isOk) return value === undefined ? err({ reason: "its response is not valid JSON" }) : ok(value);
     // PD mostly sends the text of an error as a JSON string.
     return err({ reason: typeof value === "string" ? value : text.trim(), status });
   } catch (error) {

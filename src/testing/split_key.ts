@@ -42,7 +42,7 @@ export async function splitKeyOf(
     return { boundary: keyFromRaw(sent), sent };
   }
   if (version === "V1TTL" && kind === "txn") {
-    throw new ClusterError("stores of API V1 with TTLs have no transactional keys; leave kind out");
+    throw new ClusterError("stores of API V1 with TTLs have no transactional keys; omit kind");
   }
   const stays =
     isBoundary ||

@@ -71,7 +71,7 @@ function optional<T>(body: Body, name: string, read: (body: Body, name: string) 
 
 function text(body: Body, name: string): string {
   const given = body[name];
-  return typeof given === "string" ? given : wrong(name, given, "a text");
+  return typeof given === "string" ? given : wrong(name, given, "a string");
 }
 
 function party(body: Body, name: string): Party {

@@ -102,7 +102,7 @@ withTools("a build of the npm package that cannot be corrected works, and says s
   project().write(name, library);
   try {
     const output = await project().run(NODE, "app.mjs", "./unknown", JSON.stringify(ON_NPM));
-    assert.match(output, /cannot correct: its scans verify no checksums/, output);
+    assert.match(output, /cannot patch: its scans verify no checksums/, output);
     assert.match(output, /^value$/m);
   } finally {
     rmSync(join(project().folder, "node_modules/rocksdb"), { recursive: true });

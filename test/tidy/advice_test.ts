@@ -10,8 +10,8 @@ import { COMMENT_OR_STRING, filesBelow, textOf } from "./sources.js";
 
 /** Parts of texts that sound like such advice, and why nothing can be lost. */
 const SAFE: Readonly<Record<string, string>> = {
-  "Then start PD on the new directory": "the command has just written it",
-  "a new folder or prefix in backup.continuous": "it is a target of backups, and the old one stays",
+  "Afterwards, start PD on the new directory": "the command has just written it",
+  "a new directory or prefix in backup.continuous": "it is a target of backups, and the old one stays",
 };
 
 /** Returns the string literals of a file, with those that are added to each other as one. */

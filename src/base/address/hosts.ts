@@ -16,8 +16,8 @@ export function hostOf(url: string): string {
 /** Returns the refusal to give up a host that runs. */
 export function aliveText(address: string, observer: string, asked: string): string {
   return (
-    `${address} is not lost: it answers ${observer}, but not ${asked}; ` +
-    "fix the network between the hosts, or stop that host to give it up"
+    `${address} is not lost: it answers ${observer}, but not ${asked}; fix the network ` +
+    "between the hosts, or stop that host to treat it as lost"
   );
 }
 
@@ -29,5 +29,5 @@ export function clockGapText(gapMs: number): string {
 
 /** Names the one procedure for hosts whose disks are all from snapshots. Those are of different ages. */
 export const SNAPSHOTS_ADVICE =
-  "if the disks of all hosts were put back from snapshots, run only the host with the newest one, and then " +
+  "if the disks of all hosts were restored from snapshots, run only the host with the newest snapshot, and then " +
   '`rutile ctl host recover`; see "Snapshots of all hosts" in docs/operate/recovery.md';

@@ -63,10 +63,10 @@ function readEntry(entry: string): Result<string, string> {
   const [prefix = "", name = ""] = SCHEME.exec(entry) ?? [];
   const scheme = name.toLowerCase();
   if (!SCHEMES.includes(scheme))
-    return err(`an address begins with ${prefix}, where rutile://, http:// or https:// may stand`);
+    return err(`an address begins with ${prefix}, but only rutile://, http:// and https:// are supported`);
   const [, host = "", rest = ""] = /^([^/?]*)(.*?)\/*$/.exec(entry.slice(prefix.length)) ?? [];
   const address = withPort(host);
-  const wrong = `${describeGiven(entry)} is no address`;
+  const wrong = `${describeGiven(entry)} is not a valid address`;
   if (address === undefined) {
     const ipv6 = /::|(:.*){7}/.test(host) ? `; IPv6 is written [ADDRESS]:${PD_PORT}` : "";
     return err(wrong + ipv6);
@@ -88,14 +88,14 @@ export function parseClusterUrl(given: string): Result<ClusterUrl, string> {
   const url = /^rutile:\/\/((?::\/\/|\/(?=\s*[,;])|[^/?])*)([^?]*)\??(.*)$/is.exec(text);
   const [, list = text, path = "", query = ""] = url ?? [];
   // A password may have a slash, and then its end seems to be the path.
-  if (`${list}${path}`.includes("@")) return err("an address has a user or password, which PD does not take");
+  if (`${list}${path}`.includes("@")) return err("an address has a user or password, which PD does not accept");
   const addresses: string[] = [];
   for (const entry of entriesOf(list)) {
     const read = readEntry(entry);
     if (!read.ok) return read;
     addresses.push(read.value);
   }
-  if (addresses.length === 0) return err("the text names no address");
+  if (addresses.length === 0) return err("the string contains no address");
   const inner = path.replaceAll(/^\/+|\/+$/g, "");
   return ok({ addresses: distinctAddresses(addresses), path: inner, query });
 }

@@ -21,13 +21,13 @@ function places(doc: string, problemOf: (entry: string) => string | undefined): 
 
 export const BACKUP_FIELDS = {
   "backup.allowed-folders": places(
-    'Directories that BR may read and write through this store. While server.addr is a loopback address, "auto" ' +
-      "stands for the working directory, the home directory and the temporary directory.",
+    "Directories that BR may read and write through this store. While server.addr is a loopback address, " +
+      '"auto" means the working directory, the home directory and the temporary directory.',
     (entry) => (entry === "" || entry.includes("://") ? 'folders, such as ["/mnt/backups"]' : undefined),
   ),
   "backup.allowed-endpoints": places(
-    'S3 endpoints that BR may access through this store, such as "https://*.amazonaws.com". While server.addr is a ' +
-      'loopback address, "auto" stands for all loopback addresses.',
+    'S3 endpoints that BR may access through this store, such as "https://*.amazonaws.com". While ' +
+      'server.addr is a loopback address, "auto" means all loopback addresses.',
     (entry) =>
       ENDPOINT.test(entry) && URL.canParse(entry.replace("*.", ""))
         ? undefined
@@ -47,17 +47,20 @@ export const CONTINUOUS_FIELDS = {
     "7d",
     "1s",
     "3650d",
-    "Retention period of the continuous backup: how far back it can restore. If not set, a directory keeps its own.",
+    "Retention period of the continuous backup: how far back it can restore. If not " +
+      "set, the value recorded in the data directory applies.",
   ),
   "backup.interval": duration("5s", "100ms", "1h", "How often the continuous backup uploads changes."),
   "backup.gc-hold-time": duration(
     "24h",
     "1s",
     "365d",
-    "How long GC waits for a continuous backup that makes no progress; after that it needs a new base." +
-      " If not set, a directory keeps its own.",
+    "How long GC waits for a continuous backup that makes no progress; after that, the backup needs a " +
+      "new base. If not set, the value recorded in the data directory applies.",
   ),
-  "backup.key-path": filePath("File with the key that encrypts the continuous backup and those of db.backup()."),
+  "backup.key-path": filePath(
+    "File with the key that encrypts the continuous backup and the backups made by db.backup().",
+  ),
   "backup.restore-if-empty": bool(
     false,
     "Whether a single store with an empty directory restores the latest state of backup.continuous at startup.",

@@ -19,7 +19,8 @@ export const CDC_FIELDS = {
     6,
     1,
     32,
-    "Maximum concurrent incremental scans of new subscriptions, and as many short ones; the others wait.",
+    "Maximum concurrent incremental scans for new subscriptions, plus the " +
+      "same number of short scans; further scans wait.",
   ),
   "cdc.incremental-scan-concurrency-limit": int(
     10_000,

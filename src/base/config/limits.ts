@@ -10,7 +10,8 @@ export const LIMIT_FIELDS = {
     10_000,
     1,
     1_000_000,
-    "Maximum open connections; further ones are closed immediately. A low limit of open files allows fewer.",
+    "Maximum open connections; further connections are closed " +
+      "immediately. A low open-file limit reduces this maximum.",
   ),
   "limits.sniff-timeout": duration("10s", "10ms", "1m", "Timeout for the first bytes of a connection."),
   "limits.header-list-size": size("16KiB", "1KiB", "1MiB", "Maximum header size of a request."),
@@ -18,7 +19,7 @@ export const LIMIT_FIELDS = {
     "0B",
     "0B",
     "2GiB",
-    "Largest request message; 0B = no limit but the memory, as in TiKV.",
+    "Maximum size of a request message; 0B = limited only by memory, as in TiKV.",
   ),
   "limits.request-timeout": duration("30s", "10ms", "1h", "Timeout for receiving a complete request."),
   "limits.batch-requests-max": int(
@@ -31,33 +32,35 @@ export const LIMIT_FIELDS = {
     16_384,
     1,
     10_000_000,
-    "Maximum pending commands of one stream of BatchCommands or the link; above it, the store stops reading it.",
+    "Maximum pending commands on one BatchCommands stream or link; above this " +
+      "limit, the store stops reading from the stream.",
   ),
   "limits.batch-total-inflight-max": int(
     131_072,
     1,
     100_000_000,
-    "Maximum pending commands of all BatchCommands streams, and of all links; above it, the store stops reading them.",
+    "Maximum pending commands on all BatchCommands streams, and on all links; " +
+      "above this limit, the store stops reading from them.",
   ),
   "limits.stream-buffered-size": size(
     "4MiB",
     "1KiB",
     "1GiB",
-    "Maximum buffered responses for one client; above it, its reads and its stream wait.",
+    "Maximum size of buffered responses for one client; above this limit, the client's reads and its stream wait.",
   ),
   "limits.read-budget-size": size(
     "256MiB",
     "1KiB",
     "64GiB",
-    "Memory budget for the responses of all reads. If waiting reads ask for more, the answer is ServerIsBusy. " +
-      "If not set, at most 1/8 of the memory.",
+    "Memory budget for the responses of all reads. If waiting reads ask for more, the " +
+      "store returns ServerIsBusy. If not set, at most 1/8 of the memory.",
   ),
   "limits.connection-buffered-size": size(
     "256MiB",
     "1KiB",
     "64GiB",
-    "Maximum unread responses of a connection; above it, its new requests are refused. " +
-      "If not set, at most 1/8 of the memory.",
+    "Maximum size of unread responses on a connection; above this limit, new requests on the " +
+      "connection are refused. If not set, at most 1/8 of the memory.",
   ),
   "limits.slow-reader-timeout": duration(
     "1m",
@@ -69,7 +72,8 @@ export const LIMIT_FIELDS = {
     500,
     1,
     1_000_000,
-    "Calls that a client may cancel in a burst; above it, its connection takes no new ones. At most 500.",
+    "Number of calls that a client may cancel in a burst; above this limit, " +
+      "its connection accepts no new calls. At most 500.",
   ),
-  "limits.reset-rate": int(33, 1, 1_000_000, "Calls per second that refill reset-burst. At most 33."),
+  "limits.reset-rate": int(33, 1, 1_000_000, "Rate at which reset-burst refills, in calls per second. At most 33."),
 } as const;

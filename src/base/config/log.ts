@@ -13,7 +13,7 @@ export const LOG_FIELDS = {
     }),
   ),
   "log.format": oneOf(["text", "json"], "text", "TiKV's unified log format, or JSON lines."),
-  "log.enable-timestamp": bool(true, "Whether lines begin with the time."),
+  "log.enable-timestamp": bool(true, "Whether log lines begin with a timestamp."),
   "log.file.filename": text("", "Log file; empty writes to stderr. SIGHUP reopens it."),
   "log.file.max-size": int(300, 1, 4096, "Size in MiB at which the log file is rotated."),
   "log.file.max-days": int(0, 0, 36_500, "Days after which rotated files are removed; 0 = never."),

@@ -46,13 +46,13 @@ export const SHORTHAND_FIELDS = {
 export const MEMBERSHIP_FIELDS = {
   join: pdAddresses(
     [],
-    "Hosts or PDs of the cluster to join. Empty hosts bootstrap one only if all of them have this list.",
+    "Hosts or PDs of the cluster to join. Hosts without data bootstrap a cluster only if all of them have this list.",
     "urls",
   ),
-  "peer-urls": addresses([], "Listen URL for etcd peer traffic; empty = the port after that of client-urls.", "urls"),
+  "peer-urls": addresses([], "Listen URL for etcd peer traffic; empty = the port of client-urls plus one.", "urls"),
   "advertise-peer-urls": addresses(
     [],
-    "Peer URL advertised to the other etcd members; empty = that port at the host of advertise-client-urls.",
+    "Peer URL advertised to the other etcd members; empty = the peer port at the host of advertise-client-urls.",
     "urls",
   ),
   "initial-cluster": text("", "PDs that bootstrap a cluster together: NAME=PEER-URL, separated by commas."),

@@ -22,11 +22,14 @@ import type { Problem } from "./toml.js";
 import type { Validated } from "./validate.js";
 
 export const PD_FIELDS = {
-  name: text("pd", "Name of this member. If it is not set, server.host or a join gives one."),
-  "data-dir": directory("./rutile-data/pd", "Directory of PD's data."),
+  name: text(
+    "pd",
+    "Name of this member. If not set, the name is derived from server.host or assigned on joining a cluster.",
+  ),
+  "data-dir": directory("./rutile-data/pd", "Data directory of PD."),
   "client-urls": addresses(
     ["127.0.0.1:2379"],
-    "Where gRPC, the etcd API and HTTP are served, on one port; port 0 takes any free port.",
+    "Listen URL for gRPC, the etcd API and HTTP, which share one port; port 0 selects any free port.",
     "urls",
   ),
   "advertise-client-urls": addresses([], "URLs advertised to clients; empty = client-urls.", "urls"),
@@ -37,7 +40,8 @@ export const PD_FIELDS = {
     "50ms",
     "1ms",
     "10s",
-    "How often the time in timestamps advances. Beside the only store, it also advances at each request.",
+    "How often the physical part of timestamps advances. If PD runs alongside " +
+      "the only store, it also advances on each request.",
   ),
   "schedule.max-store-down-time": duration("30m", "1s", "365d", "Time without a heartbeat before a store is Down."),
   "schedule.leader-schedule-limit": int(4, 0, 1_000_000, "Maximum concurrent leader transfers."),
@@ -53,22 +57,22 @@ export const PD_FIELDS = {
     54,
     0,
     1_000_000,
-    "MiB up to which a Region merges into a neighbour; 0 = Regions do not merge.",
+    "Maximum size in MiB of a Region that is merged into a neighbour; 0 = Regions do not merge.",
   ),
   "schedule.max-merge-region-keys": int(
     0,
     0,
     10_000_000_000,
-    "Keys up to which a Region merges; 0 = 10,000 for each MiB of max-merge-region-size.",
+    "Maximum key count of a Region that is merged; 0 = 10,000 for each MiB of max-merge-region-size.",
   ),
   "schedule.split-merge-interval": duration(
     "1h",
     "0s",
     "365d",
-    "How long a Region does not merge after its split, or after PD's start.",
+    "Minimum time before a Region can merge after it is split, or after PD starts.",
   ),
-  "schedule.enable-one-way-merge": bool(false, "Whether Regions merge into the next one only."),
-  "schedule.enable-cross-table-merge": bool(true, "Whether Regions of different tables of TiDB merge."),
+  "schedule.enable-one-way-merge": bool(false, "Whether a Region can merge only into the next Region."),
+  "schedule.enable-cross-table-merge": bool(true, "Whether Regions of different TiDB tables can merge."),
   "schedule.patrol-region-interval": duration(
     "10ms",
     "1ms",
@@ -80,7 +84,7 @@ export const PD_FIELDS = {
     0,
     0,
     1_000_000,
-    "Tolerated imbalance between stores, in regions; 0 = follows the number of regions.",
+    "Tolerated imbalance between stores, in regions; 0 = derived from the number of regions.",
   ),
   "schedule.enable-joint-consensus": bool(
     true,
@@ -94,18 +98,20 @@ export const PD_FIELDS = {
   ),
   "schedule.max-pending-peer-count": int(64, 0, 2 ** 31 - 1, "Maximum pending peers on a store chosen for scheduling."),
   "replication.max-replicas": int(3, 1, 64, "Number of replicas per region, once there are enough stores."),
-  "replication.location-labels": names("Store labels that describe its location, broadest first."),
+  "replication.location-labels": names("Store labels that describe a store's location, broadest first."),
   "replication.avoid-two-voters": bool(
     false,
-    "A region with one voter keeps its second replica a learner until it has a third.",
+    "Whether a region with one voter keeps its second replica as a learner until it has a third replica.",
   ),
   "replication.isolation-level": text(
     "",
-    "A location label whose value no two replicas of a region share, even if a replica is missing then.",
+    "A location label whose value must differ between all replicas of a " +
+      "region, even if that leaves a replica missing.",
   ),
   "etcd.endpoints": addresses(
     [],
-    "An external etcd that holds the data of several PDs; empty = data-dir, and their own etcd once one joins.",
+    "An external etcd that holds the data of several PDs; empty = use " +
+      "data-dir, and the PDs' own etcd once another PD joins.",
     "list",
   ),
   "etcd.prefix": text("/rutile", "Prefix of this cluster's keys in that etcd."),
@@ -118,15 +124,16 @@ export const PD_FIELDS = {
   "etcd.password-path": filePath("File whose first line is the password of etcd.username."),
   "gc.enable": bool(
     true,
-    "Whether PD leads GC of transactional data, until a client moves a safe point. " +
-      "If not set, a directory keeps its own.",
+    "Whether PD leads GC of transactional data, until a client moves a safe point. If " +
+      "not set, the value recorded in the data directory applies.",
   ),
   "gc.run-interval": duration("10m", "100ms", "365d", "Interval between rounds of PD's GC leader."),
   "gc.life-time": duration(
     "10m",
     "100ms",
     "365d",
-    "How long an overwritten version can still be read, if PD leads GC. If not set, a directory keeps its own.",
+    "How long an overwritten version can still be read, if PD leads GC. If not " +
+      "set, the value recorded in the data directory applies.",
   ),
   "gc.max-wait-time": duration(
     "24h",
@@ -140,7 +147,7 @@ export const PD_FIELDS = {
     "Whether the dashboard shows keys and values, read-only, to everybody who can open it.",
   ),
   "dashboard.allowed-hosts": names(
-    "Dotted host names by which browsers may reach PD's dashboard and API, besides those of its URLs.",
+    "Dotted host names by which browsers may reach PD's dashboard and API, in addition to the hosts in PD's URLs.",
   ),
   ...LOG_FIELDS,
   ...SHARED_FIELDS,
@@ -175,7 +182,7 @@ export function checkPd(checked: Validated<typeof PD_FIELDS>): Problem[] {
   const wantsTls = etcd.some(isHttps) || values["etcd.ca-path"] + values["etcd.cert-path"] !== "";
   const plain = etcd.find((endpoint) => !isHttps(endpoint));
   if (wantsTls && plain !== undefined) {
-    const text = `etcd.endpoints: given "${plain}", but TLS is asked for; write https://${plain}`;
+    const text = `etcd.endpoints: given "${plain}", but TLS is configured; write https://${plain}`;
     problems.push({ where: where("etcd.endpoints"), text });
   }
   if ((values["etcd.username"] === "") !== (values["etcd.password-path"] === "")) {
@@ -184,7 +191,7 @@ export function checkPd(checked: Validated<typeof PD_FIELDS>): Problem[] {
     problems.push({ where: where(key), text });
   }
   if (values["backup.restore-if-empty"] && values["backup.continuous"].trim() === "") {
-    const text = "backup.restore-if-empty: given alone; name the backup by backup.continuous";
+    const text = "backup.restore-if-empty: given alone; specify the backup in backup.continuous";
     problems.push({ where: where("backup.restore-if-empty"), text });
   }
   return problems;

@@ -26,8 +26,8 @@ export const RAFTSTORE_FIELDS = {
     "9s",
     "1ms",
     "1d",
-    "How long a leader serves reads after a quorum confirmed it. At most the election timeout less " +
-      "one tick; where that is shorter than the default, it is the default.",
+    "How long a leader serves reads after a quorum has confirmed its leadership. The maximum is the election " +
+      "timeout minus one tick; if that is shorter than the default, it becomes the default.",
   ),
   "raftstore.store-liveness-timeout": duration(
     "1500ms",
@@ -47,8 +47,8 @@ export const RAFTSTORE_FIELDS = {
       196_608,
       1,
       COUNT_MAX,
-      "Applied entries above which the log is truncated although a replica lacks some; that replica " +
-        "then needs a snapshot. The default follows coprocessor.region-split-size: 3/4 of it in KiB.",
+      "Number of applied entries above which the log is truncated even if a replica lacks some; that replica " +
+        "then needs a snapshot. The default is 3/4 of coprocessor.region-split-size in KiB.",
     ),
   ),
   "raftstore.raft-log-gc-size-limit": online(
@@ -56,7 +56,7 @@ export const RAFTSTORE_FIELDS = {
       "192MiB",
       "1B",
       "1TiB",
-      "As raft-log-gc-count-limit, in bytes; the default is 3/4 of coprocessor.region-split-size.",
+      "Like raft-log-gc-count-limit, but in bytes; the default is 3/4 of coprocessor.region-split-size.",
     ),
   ),
   "raftstore.raft-log-reserve-max-ticks": int(
@@ -84,7 +84,7 @@ export const RAFTSTORE_FIELDS = {
   ),
   "raftstore.right-derive-when-split": bool(
     true,
-    "Whether the right-most part of a split keeps the id, else the left-most.",
+    "Whether the right-most Region of a split keeps the id; if false, the left-most Region does.",
   ),
   "raftstore.hibernate-regions": bool(true, "Whether idle Regions stop their ticks and heartbeats."),
   "raftstore.peer-stale-state-check-interval": duration(
@@ -97,13 +97,13 @@ export const RAFTSTORE_FIELDS = {
     "10m",
     "1ms",
     "7d",
-    "After this time without a leader a peer asks the other peers whether it was removed.",
+    "Time without a leader after which a peer asks the other peers whether it was removed.",
   ),
   "raftstore.max-leader-missing-duration": duration(
     "2h",
     "1ms",
     "30d",
-    "After this time without a leader a peer asks PD.",
+    "Time without a leader after which a peer asks PD whether it was removed.",
   ),
   "raftstore.max-peer-down-duration": duration(
     "10m",
@@ -121,7 +121,7 @@ export const RAFTSTORE_FIELDS = {
     10,
     1,
     COUNT_MAX,
-    "Log entries that a replica may lack when its Region is merged into a neighbour.",
+    "Maximum log entries that a replica may lack when its Region is merged into a neighbour.",
   ),
   "raftstore.merge-check-tick-interval": duration(
     "2s",
@@ -134,13 +134,13 @@ export const RAFTSTORE_FIELDS = {
     40_960,
     1,
     COUNT_MAX,
-    "Queued messages of one Region, above which requests are answered with ServerIsBusy.",
+    "Maximum queued messages for one Region; above this limit, requests fail with ServerIsBusy.",
   ),
   "raftstore.store-pool-size": int(
     2,
     1,
     POOL_MAX,
-    "Rounds that Raft runs for each round of work with low priority. In TiKV these are threads.",
+    "Number of Raft rounds for each round of low-priority work. In TiKV, this is a number of threads.",
   ),
   "raftstore.store-max-batch-size": int(256, 1, BATCH_MAX, "Maximum Regions in one Raft batch."),
   "raftstore.store-reschedule-duration": duration(
@@ -153,16 +153,26 @@ export const RAFTSTORE_FIELDS = {
     2,
     1,
     POOL_MAX,
-    "Rounds that apply entries for each round with low priority. In TiKV these are threads.",
+    "Number of apply rounds for each round of low-priority work. In TiKV, this is a number of threads.",
   ),
   "raftstore.apply-max-batch-size": int(256, 1, BATCH_MAX, "Maximum Regions in one apply batch."),
-  "raftstore.apply-reschedule-duration": duration("5s", "1ms", "1h", "As store-reschedule-duration, for applying."),
-  "raftstore.apply-yield-write-size": size("32KiB", "1B", "1GiB", "As apply-reschedule-duration, in bytes written."),
+  "raftstore.apply-reschedule-duration": duration(
+    "5s",
+    "1ms",
+    "1h",
+    "Like store-reschedule-duration, but for applying entries.",
+  ),
+  "raftstore.apply-yield-write-size": size(
+    "32KiB",
+    "1B",
+    "1GiB",
+    "Like apply-reschedule-duration, but in bytes written.",
+  ),
   "raftstore.max-apply-unpersisted-log-limit": int(
     1024,
     0,
     COUNT_MAX,
-    "Maximum log entries that a Region with one replica applies in place of writing them to its " +
+    "Maximum log entries that a Region with one replica applies instead of writing them to its " +
       "log; 0 = none. Nothing is visible or acknowledged before it is on disk.",
   ),
   "coprocessor.region-split-size": online(
@@ -180,7 +190,7 @@ export const RAFTSTORE_FIELDS = {
     ),
   ),
   "coprocessor.region-max-keys": online(
-    int(3_840_000, 1, COUNT_MAX, "Keys above which a Region is split; the default is 3/2 of region-split-keys."),
+    int(3_840_000, 1, COUNT_MAX, "Key count above which a Region is split; the default is 3/2 of region-split-keys."),
   ),
   "coprocessor.batch-split-limit": online(int(10, 1, 1000, "Maximum Regions that one split adds.")),
 } as const;
@@ -268,7 +278,7 @@ const RELATIONS: readonly Relation[] = [
     key: "raftstore.raft-store-max-leader-lease",
     holds: (v) => v["raftstore.raft-store-max-leader-lease"] <= leaseMaxMs(v),
     expected: (v) =>
-      `at most ${formatDuration(leaseMaxMs(v))}: ${TICKS} less one, times raftstore.raft-base-tick-interval`,
+      `at most ${formatDuration(leaseMaxMs(v))}: ${TICKS} minus one, times raftstore.raft-base-tick-interval`,
   },
   {
     key: "raftstore.peer-stale-state-check-interval",

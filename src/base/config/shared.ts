@@ -14,8 +14,8 @@ export const SHARED_FIELDS = {
   "engine.binding": oneOf(
     ENGINE_BINDINGS,
     "auto",
-    "librocksdb = the system's library; rocksdb = the bundled engine; memory = nothing is written to disk; " +
-      "auto = librocksdb if it loads, else rocksdb.",
+    "librocksdb = the system's library; rocksdb = the bundled engine; memory = nothing is " +
+      "written to disk; auto = librocksdb if it loads, otherwise rocksdb.",
   ),
   "engine.library": filePath("Path of librocksdb; empty = search for it."),
   "security.redact-info-log": bool(false, "Whether the log shows ? instead of keys."),
@@ -24,7 +24,7 @@ export const SHARED_FIELDS = {
   ),
   "security.key-path": filePath("The private key of security.cert-path (PEM, not encrypted)."),
   "security.cert-allowed-cn": texts(
-    "Common names of certificates that clients may use; empty = all that the CA has signed.",
+    "Common names of certificates that clients may use; empty = any certificate that the CA has signed.",
   ),
   "security.access-rules": accessRules(
     "Access rules, each of which lets one client read, write or administer keys with a prefix; none = no restrictions.",

@@ -37,7 +37,7 @@ export const TIKV_FIELDS = {
   ...TXN_FIELDS,
   ...CDC_FIELDS,
   ...BACKUP_FIELDS,
-  "server.addr": address("127.0.0.1:20160", "Listen address for gRPC; port 0 takes any free port."),
+  "server.addr": address("127.0.0.1:20160", "Listen address for gRPC; port 0 selects any free port."),
   "server.advertise-addr": address(
     "",
     "Address advertised to clients; empty = server.addr, with the port that was bound.",
@@ -45,7 +45,7 @@ export const TIKV_FIELDS = {
   ),
   "server.status-addr": address(
     "127.0.0.1:20180",
-    "Where the status page, /metrics and /config are served; empty = disabled.",
+    "Listen address for the status page, /metrics and /config; empty = disabled.",
     true,
   ),
   "server.advertise-status-addr": address(
@@ -54,7 +54,8 @@ export const TIKV_FIELDS = {
     true,
   ),
   "server.status-allowed-hosts": names(
-    "Dotted host names by which browsers may reach the status port, besides those of the store's addresses.",
+    "Dotted host names by which browsers may reach the status port, in " +
+      "addition to the hosts in the store's addresses.",
   ),
   "server.labels": labels('Location of this store for PD, such as { zone = "z1", host = "h1" }.'),
   "server.grpc-concurrent-stream": int(1024, 1, 1_000_000, "Maximum concurrent streams per connection."),
@@ -70,15 +71,17 @@ export const TIKV_FIELDS = {
     "10m",
     "How long a graceful shutdown may take to transfer leaders and finish requests.",
   ),
-  "storage.data-dir": directory("./rutile-data/store", "Directory of the store's data."),
+  "storage.data-dir": directory("./rutile-data/store", "Data directory of the store."),
   "storage.api-version": intOf(
     [1, 2],
     1,
-    "1 = keys as they are; 2 = keyspaces, with TTL. If not set, a directory keeps its own.",
+    "1 = keys are stored unchanged; 2 = keyspaces, with TTL. If not set, " +
+      "the value recorded in the data directory applies.",
   ),
   "storage.enable-ttl": bool(
     false,
-    "Whether raw values carry an expiry. Always on with api-version 2. If not set, a directory keeps its own.",
+    "Whether raw values carry an expiry. Always on with api-version 2. If not " +
+      "set, the value recorded in the data directory applies.",
   ),
   "storage.ttl-check-poll-interval": online(
     duration("12h", "1s", "365d", "How often a background pass deletes expired values."),
@@ -107,7 +110,7 @@ export const TIKV_FIELDS = {
     "1GiB",
     "1MiB",
     "1PiB",
-    'Data, with its old versions, above which a store in memory (":memory:", --memory) refuses writes.',
+    'Data size, including old versions, above which an in-memory store (":memory:", --memory) refuses writes.',
   ),
   "storage.max-key-size": size("8KiB", "1B", "64KiB", "Longest key."),
   "storage.scheduler-pending-write-threshold": online(
@@ -115,8 +118,7 @@ export const TIKV_FIELDS = {
       "100MiB",
       "1KiB",
       "1TiB",
-      "Bytes of writes in flight above which writes are answered with ServerIsBusy. " +
-        "If not set, at most 1/16 of the memory.",
+      "Bytes of writes in flight above which writes fail with ServerIsBusy. If not set, at most 1/16 of the memory.",
     ),
   ),
   "storage.block-cache.capacity": size(
@@ -127,7 +129,7 @@ export const TIKV_FIELDS = {
   ),
   "in-memory-engine.enable": bool(
     true,
-    "Keep the key ranges that are read in memory, in front of RocksDB. TiKV's default is false.",
+    "Whether to cache the key ranges that are read in memory, in front of RocksDB. TiKV's default is false.",
   ),
   "in-memory-engine.capacity": size(
     "256MiB",
@@ -152,12 +154,12 @@ export const TIKV_FIELDS = {
     "100ms",
     "0s",
     "1d",
-    "A probe of the disk that takes longer raises the store's slow score; 0s = no score.",
+    "Disk probe latency above which the store's slow score rises; 0s = no slow score.",
   ),
   "raftstore.raft-entry-max-size": size("8MiB", "1KiB", "1GiB", "Largest write."),
   "raftstore.pd-heartbeat-tick-interval": duration("1m", "10ms", "1d", "Time between region heartbeats."),
   "raftstore.pd-store-heartbeat-tick-interval": duration("10s", "10ms", "1d", "Time between store heartbeats."),
-  "resolved-ts.enable": bool(true, "Whether replicas learn up to which timestamp they may answer stale reads."),
+  "resolved-ts.enable": bool(true, "Whether replicas track the timestamp up to which they can serve stale reads."),
   "resolved-ts.advance-ts-interval": online(
     duration("20s", "10ms", "1d", "How often the timestamp for stale reads advances."),
   ),
@@ -191,7 +193,7 @@ export function checkTikv(checked: Validated<typeof TIKV_FIELDS>): Problem[] {
   }
   const refusesTtl = checked.given.has("storage.enable-ttl") && !values["storage.enable-ttl"];
   if (values["storage.api-version"] === 2 && refusesTtl) {
-    const text = "storage.enable-ttl: given false, but storage.api-version 2 always has TTLs; leave it out";
+    const text = "storage.enable-ttl: given false, but storage.api-version 2 always has TTLs; remove the setting";
     problems.push({ where: where("storage.enable-ttl"), text });
   }
   if (values["storage.max-key-size"] >= values["raftstore.raft-entry-max-size"]) {
@@ -200,11 +202,11 @@ export function checkTikv(checked: Validated<typeof TIKV_FIELDS>): Problem[] {
   }
   const soft = "storage.flow-control.soft-pending-compaction-bytes-limit";
   if (values[soft] > values["storage.flow-control.hard-pending-compaction-bytes-limit"]) {
-    const text = `${soft}: must not be greater than the hard-pending-compaction-bytes-limit beside it`;
+    const text = `${soft}: must not be greater than hard-pending-compaction-bytes-limit in the same section`;
     problems.push({ where: where(soft), text });
   }
   if (values["server.addr"] === values["server.status-addr"] && !/:0$/.test(values["server.addr"])) {
-    const text = `server.status-addr: given "${values["server.addr"]}", which is server.addr too`;
+    const text = `server.status-addr: given "${values["server.addr"]}", which is the same as server.addr`;
     problems.push({ where: where("server.status-addr"), text });
   }
   return problems;

@@ -69,7 +69,7 @@ export function checkTls(
   }
   for (const key of ["security.cert-allowed-cn", "security.access-rules"] as const) {
     if (authority.path !== "" || values[key].length === 0) continue;
-    add(key, `clients are known by their certificates, which need ${authority.key}`);
+    add(key, `clients are identified by their certificates, which need ${authority.key}`);
   }
   if (given !== undefined) return problems;
   for (const key of URL_KEYS) {

@@ -50,7 +50,7 @@ export function readTomlFile(file: string): ReadResult {
     if (found.isDirectory()) return broken(file, "is a directory, expected a TOML file");
     if (found.size > CONFIG_FILE_BYTES_MAX) {
       const limit = CONFIG_FILE_BYTES_MAX;
-      return broken(file, `is ${found.size} bytes, a configuration has at most ${limit}`);
+      return broken(file, `is ${found.size} bytes, but a configuration file is limited to ${limit}`);
     }
     bytes = readFileSync(file);
   } catch (error) {
@@ -114,7 +114,7 @@ export function parseToml(text: string, file: string): ReadResult {
     }
     const bare = BARE_TEXT.exec(line);
     if (bare !== null) {
-      return broken(`${file}:${error.line}`, `put the text in quotes: ${bare[1]} = "${bare[2]}"`);
+      return broken(`${file}:${error.line}`, `put the string in quotes: ${bare[1]} = "${bare[2]}"`);
     }
     const reason = error.message.split("\n", 1)[0]?.replace(/^Invalid TOML document: /, "");
     return broken(`${file}:${error.line}`, `not valid TOML at column ${error.column}: ${reason}`);

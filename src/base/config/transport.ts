@@ -42,12 +42,12 @@ export const TRANSPORT_FIELDS = {
     "100MiB",
     "1KiB",
     "1TiB",
-    "Bytes per second of all snapshots that are sent, or received.",
+    "Rate limit of all snapshots that are sent, or received, in bytes per second.",
   ),
   "server.snap-max-total-size": size(
     "0B",
     "0B",
     "1PiB",
-    "Bytes that received snapshots may take on disk together; 0B = no limit.",
+    "Maximum total size of received snapshots on disk; 0B = no limit.",
   ),
 } as const;

@@ -8,11 +8,13 @@ import { addStatusCommands } from "./status.js";
 import { addUndoCommand } from "./undo.js";
 
 const BACKUP_HELP = `
-Holds all raw keys, all transactional keys as of one timestamp, and what PD keeps: keyspaces, configuration,
-schedulers, placement rules, region labels, GC barriers, and the keys of its etcd API. It reports what it omits.
+A backup contains all raw keys, all transactional keys as of one timestamp, and PD's metadata: keyspaces,
+configuration, schedulers, placement rules, region labels, GC barriers, and the keys of PD's etcd API.
+The command reports anything that it omits.
 An interrupted backup resumes when the same command runs again.
-In place of a directory, name s3://BUCKET/PREFIX, with BR's parameters such as ?endpoint=http://minio:9000.
-Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from access-key and secret-access-key there.
+Instead of a directory, you can specify s3://BUCKET/PREFIX, with BR's parameters such as ?endpoint=http://minio:9000.
+Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from the URL parameters access-key and
+secret-access-key.
 Roles and profiles need the package @aws-sdk/credential-provider-node.
 For point-in-time recovery, set backup.continuous in the configuration.
 
@@ -21,7 +23,7 @@ Examples:
   rutile ctl backup 's3://backups/monday?region=eu-west-1'
   rutile ctl backup verify /backups/monday       check the integrity of each file
   rutile ctl backup status s3://backups/shop     the points in time that a continuous backup can restore
-  rutile ctl restore /backups/monday             into a new cluster with the same key mode`;
+  rutile ctl restore /backups/monday             restore into a new cluster with the same key mode`;
 
 /** Adds the commands to `ctl`. */
 export function addBackupCommands(ctl: Command, context: CtlContext): void {
@@ -29,8 +31,8 @@ export function addBackupCommands(ctl: Command, context: CtlContext): void {
   backup.addHelpText("after", BACKUP_HELP);
   backup
     .command("create", { isDefault: true })
-    .description("makes a backup")
-    .argument("<dir>", "an empty directory or s3://…, or that of a backup that was interrupted")
+    .description("creates a backup")
+    .argument("<dir>", "an empty directory or s3://…, or the location of an interrupted backup")
     .option(...KEY_FLAG)
     .action((given: string, flags: KeyFlags) =>
       inSession(context, async (session) => {

@@ -42,12 +42,12 @@ import {
 } from "./shared.js";
 
 const RESTORE_HELP = `
-With --data-dir it makes a new directory: rutile ctl --data-dir ./data restore /backups/monday
+With --data-dir, the command creates a new directory: rutile ctl --data-dir ./data restore /backups/monday
 A continuous backup restores any point in time:
   rutile ctl --data-dir ./data restore s3://backups/shop --at 2026-03-01T14:05:00Z
 
-To replace a cluster of servers, run it twice: first with --pd-data-dir, before PD starts for the first time,
-then without it, when PD and a store run.
+To replace a cluster of servers, run the command twice: first with --pd-data-dir, before PD starts for the first time,
+then without that flag, once PD and a store are running.
 
 Example:
   rutile ctl restore /backups/monday --pd-data-dir ./rutile-data/pd
@@ -71,21 +71,25 @@ export function addRestoreCommand(ctl: Command, context: CtlContext): void {
     .command("restore")
     .description("restores a backup into an empty cluster")
     .argument("<dir>", "directory of the backup, or s3://…")
-    .option("--at <time>", `of a continuous backup: ${POINT_IN_TIME_HELP} (default: the newest)`, parsePointInTime)
+    .option(
+      "--at <time>",
+      `the point in time to restore from a continuous backup: ${POINT_IN_TIME_HELP} (default: the newest)`,
+      parsePointInTime,
+    )
     .option(...GENERATION_FLAG)
-    .option("--pd-data-dir <dir>", "only prepares the directory of a PD that has never run")
-    .option("--force", "restore into a non-empty cluster, overwriting keys that the backup has")
+    .option("--pd-data-dir <dir>", "only prepare the data directory of a PD that has never run")
+    .option("--force", "restore into a non-empty cluster, overwriting the keys that are in the backup")
     .option(...KEY_FLAG);
   addRangeFlags(command)
     .addHelpText("after", RESTORE_HELP)
     .action((given: string, flags: RestoreFlags) => context.guard(() => run(context, given, flags)));
   ctl
     .command("restore-abandon")
-    .description("lets a half-restored cluster serve as it is")
+    .description("lets a partially restored cluster serve the data that it has")
     .action(() =>
       context.guard(async () => {
         await context.usePd((pd) => markRestoring(pd, false));
-        context.printOne("The cluster serves what it has.", { is_restoring: false });
+        context.printOne("The cluster now serves the data that it has.", { is_restoring: false });
       }),
     );
 }
@@ -114,8 +118,7 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
     const job = { context, request, force, find };
     return path === undefined ? intoCluster(job) : intoDirectory(job, path);
   }
-  if (path !== undefined)
-    throw new InvalidArgumentError("--data-dir prepares its PD by itself; leave --pd-data-dir out");
+  if (path !== undefined) throw new InvalidArgumentError("--data-dir prepares its own PD; omit --pd-data-dir");
   const { manifest } = await find();
   const { preparePdFor } = await import("../../node/restore/index.js");
   const clusterId = await preparePdFor({ dataDir: pdDataDir, ...context.engine() }, manifest);
@@ -129,7 +132,7 @@ async function timestampFor(context: CtlContext, place: BackupLocation, time: Po
   const { newest } = await overviewOf(await continuousAt(place), false);
   if (newest === undefined || newest.lastTs <= ownTs) return timestampAt(time, ownTs);
   const newestText = `the newest point in time, ${timeOf(newest.lastTs)},`;
-  context.note(`${newestText} is ahead of this machine's clock; the age counts back from it`);
+  context.note(`${newestText} is ahead of this machine's clock; the age is counted back from that point`);
   return timestampAt(time, newest.lastTs);
 }
 
@@ -153,7 +156,7 @@ async function intoCluster(job: Run): Promise<void> {
   const half = `the ${request.selection === undefined ? "cluster" : "range"} is half restored`;
   let state: string | undefined;
   const begin = async (): Promise<void> => {
-    state = `${half}; keep its clients away, and go on${needs} by \`${variables}rutile ctl ${words} --force\``;
+    state = `${half}; keep its clients away, and continue${needs} with \`${variables}rutile ctl ${words} --force\``;
   };
   const report = await tellingState(
     context,
@@ -169,7 +172,7 @@ async function intoDirectory(job: Run, path: string): Promise<void> {
   const { holdsData } = await import("../../open/internal.js");
   const isOther = (name: string): boolean => !OWN_NAMES.includes(name) && !isClutter(name);
   if (existsSync(path) && !holdsData(path) && !hasMark(path) && readdirSync(path).some(isOther))
-    throw new ToolError(`--data-dir: ${path} holds other files; name a new or empty directory`);
+    throw new ToolError(`--data-dir: ${path} contains other files; specify a new or empty directory`);
   const former = readMark(path);
   // Among other keys, only the same point in time leaves nothing of the first attempt.
   const isPinned = former?.isDisposable === false && former.source === sourceOf(request.from).source;
@@ -198,7 +201,8 @@ async function intoDirectory(job: Run, path: string): Promise<void> {
   };
   const untilMs = performance.now() + timeout * 1000;
   const onBusy = (): void => {
-    if (performance.now() > untilMs) throw new ToolError(`another restore runs in ${path}; wait for it, or stop it`);
+    if (performance.now() > untilMs)
+      throw new ToolError(`another restore is running in ${path}; wait for it, or stop it`);
   };
   checkDataDir(path);
   await tellingState(

@@ -10,7 +10,7 @@ import type { CtlContext } from "../ctl/context.js";
 
 export const GENERATION_FLAG = [
   "--generation <number>",
-  "of a continuous backup, as backup status shows it (default: the newest that is not a branch)",
+  "the generation of a continuous backup, as shown by backup status (default: the newest that is not a branch)",
   countFrom(1),
 ] as const;
 
@@ -39,7 +39,7 @@ export interface RangeFlags {
 function nonEmpty<T>(parse: (text: string) => T): (text: string) => T {
   return (text) => {
     if (text !== "" && text !== "0x") return parse(text);
-    throw new InvalidArgumentError("It is empty; leave the flag out to take all keys.");
+    throw new InvalidArgumentError("The value is empty; omit the flag to select all keys.");
   };
 }
 
@@ -52,7 +52,7 @@ export function addRangeFlags(command: Command): Command {
   return command
     .option(
       "--prefix <key>",
-      `only keys with this prefix: text, 0x… or an array such as '["user"]'`,
+      `only keys with this prefix: a string, 0x… or an array such as '["user"]'`,
       nonEmpty(prefixRangeOf),
     )
     .option("--start <key>", "first key", nonEmpty(spelledKeyOf))
@@ -69,7 +69,7 @@ export function rangeOfFlags({ end, prefix, start }: RangeFlags): KeyRange | und
     end: ends.sort(compareBytes)[0] ?? EMPTY_BYTES,
   };
   if (range.end.length === 0 || compareBytes(range.start, range.end) < 0) return range;
-  throw new InvalidArgumentError("--prefix, --start and --end leave no key");
+  throw new InvalidArgumentError("--prefix, --start and --end select an empty range");
 }
 
 /** Returns a function that prints a note without mixing it into the line of progress. */

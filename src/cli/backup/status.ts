@@ -50,9 +50,11 @@ function checkAge(newestTs: bigint, maxAgeMs: number): void {
   const ageMs = Date.now() - Number(tsPhysical(newestTs));
   const what = `the newest point in time, ${timeOf(newestTs)},`;
   if (ageMs > maxAgeMs)
-    throw new ToolError(`${what} is ${Math.ceil(ageMs / 1000)} s old; the store's warnings say why`);
+    throw new ToolError(
+      `${what} is ${Math.ceil(ageMs / 1000)} s old; see the warnings in the store's log for the reason`,
+    );
   if (-ageMs > maxAgeMs + SKEW_MS)
-    throw new ToolError(`${what} lies in the future, so its age is unknown; check the clocks of this host and of PD`);
+    throw new ToolError(`${what} is in the future, so its age is unknown; check the clocks of this host and of PD`);
 }
 
 async function look(

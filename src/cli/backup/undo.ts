@@ -21,16 +21,16 @@ import {
 } from "./shared.js";
 
 const HELP = `
-Without --yes it only says what it would change. It writes ordinary transactions while the cluster serves, so
-watches see them. The cluster keeps old versions for gc.life-time; --from reaches further back.
-An undo that was interrupted resumes when the same command runs again within an hour.
-Locks stay as they are. Jobs that were waiting or active at that time are requeued.
+Without --yes, the command only reports what it would change. It writes ordinary transactions while the cluster
+is online, so watches see the changes. The cluster keeps old versions for gc.life-time; use --from to go further back.
+An interrupted undo resumes when the same command runs again within an hour.
+Locks are not changed. Jobs that were waiting or active at that time are requeued.
 
 Examples:
   rutile ctl undo --prefix '["user"]' --at 5m
   rutile ctl undo --prefix '["user"]' --at 3h --from s3://backups/shop --yes`;
 
-const NO_WAY_BACK = "only a backup that holds the keys as they are now can undo this undo";
+const NO_WAY_BACK = "this undo can be reverted only from a backup that contains the keys as they are now";
 
 interface UndoFlags extends KeyFlags, RangeFlags {
   readonly at?: PointInTime;
@@ -49,8 +49,8 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
     .option("--from <backup>", "read from the backup in this directory or s3://…; without --at, its latest state")
     .option(...GENERATION_FLAG)
     .option(...KEY_FLAG)
-    .option("--no-txn", "raw keys in place of transactional ones; needs --from")
-    .option("--yes", "writes the changes")
+    .option("--no-txn", "revert raw keys instead of transactional keys; requires --from")
+    .option("--yes", "write the changes")
     .addHelpText("after", HELP)
     .action((flags: UndoFlags) => context.guard(() => run(context, flags)));
 }
@@ -60,7 +60,7 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
   if (from === undefined && at === undefined)
     throw new InvalidArgumentError("specify the point in time with --at, such as --at 5m");
   if (from === undefined && !txn)
-    throw new InvalidArgumentError("raw keys have no old versions; name a backup by --from");
+    throw new InvalidArgumentError("raw keys have no old versions; specify a backup with --from");
   if (from === undefined && generation !== undefined)
     throw new InvalidArgumentError("--generation applies to a backup; specify one with --from");
   const range = rangeOfFlags(flags) ?? { start: EMPTY_BYTES, end: EMPTY_BYTES };
@@ -110,8 +110,8 @@ function report(
     lines.push("Raw keys have no old versions. To be able to undo this undo, run rutile ctl backup first.");
   const wayBack = isReversible
     ? `The same command with --at ${before} undoes it.`
-    : `To undo it, name by --from a backup that holds the keys as of ${pointInTimeText(before)}.`;
-  lines.push(isDone ? `Done. ${wayBack}` : `Nothing was written. To do it, give --at ${at} --yes.`);
+    : `To undo it, use --from with a backup that contains the keys as of ${pointInTimeText(before)}.`;
+  lines.push(isDone ? `Done. ${wayBack}` : `Nothing was written. To apply the changes, pass --at ${at} --yes.`);
   const times = {
     at: `${at}`,
     time: timeOf(at),

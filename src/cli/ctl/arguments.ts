@@ -19,7 +19,7 @@ export function countFrom(least: number): (text: string) => number {
   return (text) => {
     const count = Number(text);
     if (/^\d+$/.test(text) && Number.isSafeInteger(count) && count >= least) return count;
-    throw new InvalidArgumentError(`Expected a whole number from ${least} on.`);
+    throw new InvalidArgumentError(`Expected a whole number of at least ${least}.`);
   };
 }
 
@@ -27,7 +27,7 @@ export function countFrom(least: number): (text: string) => number {
 export function secondsOf(text: string): number {
   const seconds = Number(text);
   if (/^[\d.]+$/.test(text) && seconds > 0) return seconds;
-  throw new InvalidArgumentError("Expected seconds above 0, such as 10 or 0.5.");
+  throw new InvalidArgumentError("Expected a positive number of seconds, such as 10 or 0.5.");
 }
 
 /** Returns `before` and more addresses of PD, without "http://" but with "https://". */
@@ -53,13 +53,13 @@ function parsedBy(parse: (text: string) => Uint8Array, text: string): Uint8Array
     return parse(text);
   } catch (error) {
     rethrowAssertion(error);
-    throw new InvalidArgumentError(`After 0x comes hex: ${errorMessage(error)}.`);
+    throw new InvalidArgumentError(`Expected hex digits after 0x: ${errorMessage(error)}.`);
   }
 }
 
 /** Returns a key: as bytesOf, not empty. */
 export function keyOf(text: string): Uint8Array {
-  if (text === "" || text === "0x") throw new InvalidArgumentError("A key has at least one byte.");
+  if (text === "" || text === "0x") throw new InvalidArgumentError("A key must have at least one byte.");
   return bytesOf(text);
 }
 
@@ -74,7 +74,7 @@ export function rangeOfKey(key: Uint8Array): {
 /** Returns a timestamp. */
 export function timestampOf(text: string): bigint {
   if (/^\d{1,20}$/.test(text)) return BigInt(text);
-  throw new InvalidArgumentError("Expected a timestamp, as ctl tso prints it.");
+  throw new InvalidArgumentError("Expected a timestamp, as printed by ctl tso.");
 }
 
 export const POINT_IN_TIME_HELP = "a timestamp, a date such as 2026-03-01T14:05:00Z, or an age such as 5m";
@@ -125,7 +125,7 @@ export function timestampAt(time: PointInTime, nowTs: bigint): bigint {
 /** Returns the id of a region or store. */
 export function idOf(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("Expected an id, a number.");
+  throw new InvalidArgumentError("Expected a numeric id.");
 }
 
 export type Pairs = readonly (readonly [string, string])[];

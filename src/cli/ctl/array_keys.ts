@@ -7,7 +7,7 @@ import { compareBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../base/index.js
 import { arrayPrefixRange, encodeArrayKey, type KeyPart, parseArrayKey } from "../../format/codec/index.js";
 import { bytesText } from "./output.js";
 
-export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' (default: if only those exist)`;
+export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' (default: if only array keys exist)`;
 
 export interface ArrayFlags {
   readonly array?: boolean;
@@ -23,7 +23,7 @@ export function isSpelledAsArray(given: Uint8Array): boolean {
 function partsOf(given: Uint8Array): KeyPart[] {
   const parts = given.length === 0 ? [] : parseArrayKey(utf8Decode(given));
   if (parts !== undefined) return parts;
-  const expected = `expected texts, numbers, bigints, booleans or bytes, such as '["user",10]'`;
+  const expected = `expected strings, numbers, bigints, booleans or bytes, such as '["user",10]'`;
   throw new InvalidArgumentError(`--array: ${bytesText(given)} is not an array; ${expected}`);
 }
 

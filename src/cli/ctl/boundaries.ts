@@ -15,7 +15,7 @@ import { ClusterKinds, checkTransactional, mustPd, storeMode } from "../../tools
 import { spelledKeyOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 
-export const TXN_KEYS_HELP = "transactional keys, as those of open() are (default: by the cluster)";
+export const TXN_KEYS_HELP = "transactional keys, such as the keys of open() (default: detected from the cluster)";
 
 export interface KindFlags {
   /** True with --txn, false with --no-txn, undefined without either. */
@@ -43,7 +43,7 @@ async function kindsOf(context: CtlContext): Promise<ClusterKinds | undefined> {
     return await ClusterKinds.of({ ...(await context.rawOptions()), cf: "" });
   } catch (error) {
     if (!(error instanceof TikvError && error.code === "RUTILE:Client:StoreUnavailable")) throw error;
-    context.note("no store tells its key mode, so this assumes API V1; see --api-version");
+    context.note("no store reports its key mode, so API V1 is assumed; see --api-version");
     return undefined;
   }
 }
@@ -57,12 +57,12 @@ async function isTxnInV1(
 ): Promise<boolean> {
   if (kinds?.showsVersions === true) {
     if (txn !== false) return true;
-    throw new ToolError("the cluster holds transactional keys, so a raw key cannot be a boundary; leave --no-txn out");
+    throw new ToolError("the cluster holds transactional keys, so a raw key cannot be a boundary; omit --no-txn");
   }
   if (txn !== undefined) return txn;
   if ((await splitKind(pd)) === "raw" || (await kinds?.seemsToHaveRaw({}))) return false;
   if (kindInDoubt(keys) === "raw") return false;
-  context.note("no raw key was found, so this takes transactional keys; --no-txn takes raw ones");
+  context.note("no raw key was found, so the keys are treated as transactional; use --no-txn for raw keys");
   return true;
 }
 
@@ -81,7 +81,7 @@ export async function boundariesAt(
     const isTxn = flags.txn ?? (!(await kinds.seemsToHaveRaw({})) || (await kinds.isTransactional()));
     prefix = await prefixOf(context, pd, isTxn ? "txn" : "raw");
   } else if (kinds?.mode === "V1TTL") {
-    if (flags.txn === true) checkTransactional(kinds.mode, "leave --txn out");
+    if (flags.txn === true) checkTransactional(kinds.mode, "omit --txn");
     return keys;
   } else if (!(await isTxnInV1(context, pd, kinds, keys, flags))) return keys;
   return keys.map((key) => {

@@ -78,7 +78,7 @@ async function storeStates(context: CtlContext, pd: PdClient): Promise<ReadonlyM
     return new Map(stores.map(({ store }) => [String(store.id), store.state_name]));
   } catch (error) {
     rethrowAssertion(error);
-    context.note(`stores that are silent are shown as Up: ${errorMessage(error)}`);
+    context.note(`stores that do not respond are shown as Up: ${errorMessage(error)}`);
     return new Map();
   }
 }
@@ -91,7 +91,7 @@ interface StoreAnswer {
 export function addClusterCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("stores")
-    .description("stores, with address and state")
+    .description("lists the stores, with address and state")
     .option("--all", "include removed stores")
     .action((options: { all?: boolean }) =>
       context.withPd(async (pd) => {
@@ -110,7 +110,7 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
     );
   ctl
     .command("regions")
-    .description("regions in key order")
+    .description("lists the regions in key order")
     .option("--limit <count>", "most regions", countFrom(1), 1000)
     .option("--check <name>", "only regions with a problem: miss-peer, down-peer, pending-peer …")
     .action((options: { limit: number; check?: string }) =>
@@ -132,28 +132,28 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
     );
   ctl
     .command("region")
-    .description("one region, by its id or by a key in it")
+    .description("shows one region, by its id or by a key that it contains")
     .argument("[id]", "region id", idOf)
-    .option("--key <key>", "text, 0x… for hex, an array, or an encoded boundary")
+    .option("--key <key>", "a string, 0x… for hex, an array, or an encoded boundary")
     .option("--txn", `among ${TXN_KEYS_HELP}`)
-    .option("--no-txn", "among raw keys")
+    .option("--no-txn", "treat the key as a raw key")
     .action((id: number | undefined, flags: KindFlags) => {
       // With an id, the only --key is that of TLS.
       const text = id === undefined ? context.takeKey() : undefined;
       return context.withPd(async (pd) => {
         const key = text === undefined ? undefined : spelledKeyOf(text);
-        if ((id === undefined) === (key === undefined)) throw new InvalidArgumentError("give an id or --key");
+        if ((id === undefined) === (key === undefined)) throw new InvalidArgumentError("specify an id or --key");
         const reply =
           id === undefined ? await regionOfKey(context, pd, key ?? EMPTY_BYTES, flags) : await pd.locateRegionById(id);
         const region = mustPd(reply);
-        if (region === undefined) throw new ToolError("PD knows no such region");
+        if (region === undefined) throw new ToolError("no such region in PD");
         return regionRows(context, [region], await noteOutage(context, pd));
       });
     });
   ctl
     .command("tso")
     .description("allocates a timestamp, or decodes one")
-    .argument("[timestamp]", "timestamp to explain", timestampOf)
+    .argument("[timestamp]", "timestamp to decode", timestampOf)
     .action((timestamp: bigint | undefined) => {
       if (timestamp !== undefined) return context.print([tsoRow(timestamp)]);
       return context.withPd(async (pd) => [tsoRow(mustPd(await pd.getTimestamps(1)))]);

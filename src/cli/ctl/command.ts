@@ -33,25 +33,25 @@ import { addUnsafeCommands } from "./unsafe.js";
 import { addWatchCommand } from "./watch.js";
 
 const HELP = `
-Keys and values are text, or hex after 0x; a key may be an array such as '["user",10]'.
+Keys and values are strings, or hex after 0x; a key may be an array such as '["user",10]'.
 Each command has its own --help.
 
 Examples:
-  rutile ctl status                                      may any one host fail now?
-  rutile ctl put --txn hello world                       a pair that open() and transactions read
-  rutile ctl get hello                                   its value; beside raw pairs it needs --txn too
-  rutile ctl --data-dir ./data scan                      the keys of open("./data"), also while it runs
-  rutile ctl watch hello                                 its changes while they happen
-  rutile ctl queue && rutile ctl lock                    the queues and named locks of programs
-  rutile ctl export pairs.jsonl                          pairs into a file, and from there by ctl import
+  rutile ctl status                                      check whether any one host may fail now
+  rutile ctl put --txn hello world                       write a pair that open() and transactions can read
+  rutile ctl get hello                                   read it; needs --txn if there are also raw pairs
+  rutile ctl --data-dir ./data scan                      list the keys of open("./data"), even while it runs
+  rutile ctl watch hello                                 print the changes of a key as they happen
+  rutile ctl queue && rutile ctl lock                    list the queues and named locks of programs
+  rutile ctl export pairs.jsonl                          write pairs to a file that ctl import can read
   rutile ctl undo --prefix '["user"]' --at 5m            preview reverting these keys by five minutes
-  rutile ctl mvcc account/alice                          versions of a transactional key, and its lock
-  rutile ctl locks && rutile ctl resolve-locks           locks of transactions; resolve those of dead ones
-  rutile ctl txn                                         running and waiting transactions, store by store
-  rutile ctl gc                                          safe points, and what holds them back
-  rutile ctl stores && rutile ctl regions                the stores, and the regions that they hold
-  rutile ctl drain 1                                     empty store 1 of leaders before it is restarted
-  rutile ctl raft 2                                      the log of region 2 on each of its stores`;
+  rutile ctl mvcc account/alice                          show the versions and the lock of a transactional key
+  rutile ctl locks && rutile ctl resolve-locks           list locks, then resolve the locks of dead transactions
+  rutile ctl txn                                         show running and waiting transactions on each store
+  rutile ctl gc                                          show the safe points, and what holds them back
+  rutile ctl stores && rutile ctl regions                list the stores, and the regions that they hold
+  rutile ctl drain 1                                     move all leaders off store 1 before a restart
+  rutile ctl raft 2                                      show the Raft log of region 2 on each of its stores`;
 
 const COMMANDS_BY_TASK = {
   "Read and write keys:": [addRawCommands, addWatchCommand],
@@ -83,11 +83,11 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .command("ctl")
     .description(CTL_DESCRIPTION)
     .addOption(
-      new Option("--pd, --pd-endpoints <list>", "placement drivers, separated by commas; the port is 2379 unless given")
+      new Option("--pd, --pd-endpoints <list>", "placement drivers, separated by commas; the default port is 2379")
         .argParser((text, before: readonly string[]) => endpointsOf(text, before === PD_DEFAULT ? [] : before))
         .default(PD_DEFAULT, PD_DEFAULT.join()),
     )
-    .option("--data-dir <dir>", "in place of --pd: a directory, whether it is open or not")
+    .option("--data-dir <dir>", "use a data directory instead of --pd, whether or not it is open")
     .addOption(
       new Option("--engine-binding <name>", "engine.binding, for directories that ctl opens").env(
         "RUTILE_ENGINE_BINDING",
@@ -103,14 +103,14 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
         .choices(API_VERSIONS)
         .default("auto"),
     )
-    .option("--keyspace <name>", "API V2: the keyspace", "DEFAULT")
+    .option("--keyspace <name>", "the keyspace (API V2 only)", "DEFAULT")
     .option("--cf <name>", "column family", "")
     .option("--timeout <seconds>", "timeout of one request", secondsOf, 10)
     .option("--certs <dir>", "a directory written by rutile cert, instead of the next three flags; turns TLS on")
     .option("--cacert <file>", "CA certificates of the cluster (PEM); turns TLS on")
     .option("--cert <file>", "this client's certificate (PEM)")
-    .option("--key <file>", "the private key of --cert (PEM); before the command", keepAll)
-    .option("--json", "one JSON document instead of a table")
+    .option("--key <file>", "the private key of --cert (PEM); must precede the command", keepAll)
+    .option("--json", "print one JSON document instead of a table")
     .option("--hex", "print keys and values as hex")
     .option("--full", "do not shorten long values in tables")
     .addHelpText("after", HELP);

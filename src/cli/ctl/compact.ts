@@ -14,11 +14,11 @@ const COMPACT = methodInfo("debugpb.Debug", "Compact");
 const DATA_CFS = ["default", "lock", "write"];
 
 const HELP = `
-Stores free the space of deleted data by themselves, where that is worth the work. This command
-rewrites the files whatever it costs, one store after the other, and returns when they are done.
-Requests are served meanwhile. --cf limits it to default, lock, write or raft.
-It first runs GC and removes expired raw pairs. Old versions stay for gc.life-time, and
-while a barrier or a reader needs them: see rutile ctl gc.`;
+Stores free the space of deleted data automatically, where that is worth the cost. This command
+rewrites the files regardless of the cost, one store at a time, and returns when all stores are done.
+The stores keep serving requests. --cf limits the compaction to default, lock, write or raft.
+The command first runs GC and removes expired raw pairs. Old versions are kept for gc.life-time, and
+for as long as a barrier or a reader needs them: see rutile ctl gc.`;
 
 /** What to compact, and where. */
 interface Scope {
@@ -53,7 +53,7 @@ async function advanceSafePoint(pd: PdClient, context: CtlContext): Promise<void
     await unlessMissing(askPd(pd, "POST", "gc/run", {}));
   } catch (error) {
     rethrowAssertion(error);
-    context.note(`warning: GC has not advanced, so old versions may stay: ${errorMessage(error)}`);
+    context.note(`warning: GC has not advanced, so old versions may remain: ${errorMessage(error)}`);
   }
 }
 
@@ -86,7 +86,7 @@ export function addCompactCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("compact")
     .description("frees the space of deleted data now")
-    .argument("[store]", "store id; without it every store", idOf)
+    .argument("[store]", "store id (default: all stores)", idOf)
     .option("--region <id>", "only the keys of this Region", idOf)
     .addHelpText("after", HELP)
     .action(async (storeId: number | undefined, { region }: { region?: number }) => {

@@ -100,9 +100,9 @@ export class CtlContext {
   /** Returns the path of --data-dir. Throws if --pd names a cluster too. */
   dataPath(): string | undefined {
     const { dataDir } = this.options;
-    if (dataDir === "") throw new InvalidArgumentError("--data-dir is empty; name a directory");
+    if (dataDir === "") throw new InvalidArgumentError("--data-dir is empty; specify a directory");
     const hasBoth = dataDir !== undefined && this.ctl.getOptionValueSource("pdEndpoints") === "cli";
-    if (hasBoth) throw new InvalidArgumentError("give --data-dir or --pd, not both");
+    if (hasBoth) throw new InvalidArgumentError("specify --data-dir or --pd, not both");
     return dataDir;
   }
 
@@ -112,7 +112,7 @@ export class CtlContext {
     const binding = BINDINGS.find((name) => name === (engineBinding || "auto"));
     if (binding !== undefined) return { binding, library };
     const what = `--engine-binding (RUTILE_ENGINE_BINDING) is ${JSON.stringify(engineBinding)}`;
-    throw new InvalidArgumentError(`${what}; for a directory, give one of ${BINDINGS.join(", ")}`);
+    throw new InvalidArgumentError(`${what}; for a directory, specify one of ${BINDINGS.join(", ")}`);
   }
 
   /** Returns where PD is. The first call reaches --data-dir; a store that it starts there gets `keys`. */
@@ -312,7 +312,7 @@ export class CtlContext {
   printBytes(bytes: Uint8Array): void {
     const text = this.io.isTerminal?.() === true ? utf8Decode(bytes) : "";
     if (text.includes("\ufffd") || forTerminal(text) !== text) {
-      const fix = "send it to a file or a pipe, or leave --raw out to see it as hex";
+      const fix = "redirect it to a file or a pipe, or omit --raw to print it as hex";
       throw new ToolError(`the value has bytes that a terminal cannot show; ${fix}`);
     }
     this.io.bytes(bytes);
@@ -358,7 +358,7 @@ export class CtlContext {
   async guard(work: () => Promise<void>): Promise<void> {
     try {
       await work();
-      if (this.hasShortened) this.note("long values are shortened; --full or --json prints them whole");
+      if (this.hasShortened) this.note("long values are shortened; --full or --json prints them in full");
       this.hasShortened = false;
     } catch (error) {
       this.fail(error);

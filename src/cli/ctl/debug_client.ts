@@ -62,7 +62,7 @@ export class DebugClient {
     const known = this.channels.get(store);
     if (known !== undefined) return known;
     const address = typeof store === "string" ? store : mustPd(await this.pd.getStore(store))?.address;
-    if (!address) throw new ToolError(`PD knows no address of store ${store}`);
+    if (!address) throw new ToolError(`PD has no address for store ${store}`);
     const channel = this.channels.get(store) ?? openChannel(address, this.pd.tls);
     this.channels.set(store, channel);
     return channel;
@@ -82,6 +82,6 @@ export function withDebug(
 
 export async function mustLocate(pd: PdClient, regionId: number): Promise<LocatedRegion> {
   const region = mustPd(await pd.locateRegionById(regionId));
-  if (region === undefined) throw new ToolError("PD knows no such region");
+  if (region === undefined) throw new ToolError("no such region in PD");
   return region;
 }

@@ -80,7 +80,7 @@ class Drain {
     const isUnheard = ({ status, store }: StoreStatus): boolean =>
       status.last_heartbeat_ts === this.heardBefore.get(store.id);
     const unheard = others.filter((other) => other.store.state_name === "Up" && isUnheard(other));
-    if (unheard.length > 0) return `no heartbeat yet of store ${idsText(unheard)}`;
+    if (unheard.length > 0) return `no heartbeat from store ${idsText(unheard)} yet`;
     // A store that is being removed is called Offline whether it runs or not.
     const silent = others.filter(
       (other) =>
@@ -120,7 +120,7 @@ async function drain(context: CtlContext, pd: PdClient, id: number, waitMs: numb
   };
   const obstacle = await poll({ pauseMs: POLL_MS, limitMs: waitMs }, () => state.obstacle(), isOver);
   if (obstacle === undefined) return;
-  const undo = `it stays without new leaders until: rutile ctl undrain ${id}`;
+  const undo = `it receives no new leaders until you run: rutile ctl undrain ${id}`;
   throw new ToolError(`store ${id} cannot stop yet: ${obstacle}; ${undo}`);
 }
 

@@ -11,7 +11,7 @@ import { sendToPd } from "./http.js";
 export function addGcCommands(ctl: Command, context: CtlContext): void {
   const gc = ctl.command("gc").description("garbage collection: safe points, barriers, leader");
   gc.command("state", { isDefault: true })
-    .description("safe points, and the barriers that hold them back")
+    .description("shows the safe points, and the barriers that hold them back")
     .action(() =>
       context.withPd(async (pd) => {
         const { barriers, gcSafePoint, txnSafePoint } = mustPd(await pd.getGcState());
@@ -31,8 +31,8 @@ export function addGcCommands(ctl: Command, context: CtlContext): void {
   gc.command("barrier-set")
     .description("keeps snapshots at and above a timestamp readable")
     .argument("<id>", "name of the barrier")
-    .argument("<timestamp>", "not below the txn safe point", timestampOf)
-    .option("--ttl <seconds>", "time to live; without it, until it is deleted", countFrom(1))
+    .argument("<timestamp>", "must not be below the txn safe point", timestampOf)
+    .option("--ttl <seconds>", "time to live (default: until the barrier is deleted)", countFrom(1))
     .action((id: string, timestamp: bigint, { ttl }: { ttl?: number }) =>
       context.withPd(async (pd) => {
         const ttlSeconds = ttl === undefined ? undefined : BigInt(ttl);
@@ -46,7 +46,7 @@ export function addGcCommands(ctl: Command, context: CtlContext): void {
     .action((id: string) =>
       context.withPd(async (pd) => {
         const gone = mustPd(await pd.deleteGcBarrier(id));
-        if (gone === undefined) throw new ToolError(`PD knows no barrier ${id}`);
+        if (gone === undefined) throw new ToolError(`PD has no barrier ${id}`);
         return [{ id: gone.id, timestamp: gone.ts.toString() }];
       }),
     );

@@ -25,12 +25,12 @@ export function addMemberCommands(ctl: Command, context: CtlContext): void {
   const send = (method: Method, path: string): Promise<void> => sendToPd(context, method, async () => ({ path }));
   ctl
     .command("members")
-    .description("placement drivers, with their client URLs")
+    .description("lists the placement drivers, with their client URLs")
     .action(() => context.withPd(memberRows));
-  const member = ctl.command("member").description("health and leader of several placement drivers");
+  const member = ctl.command("member").description("manages the members and the leader of a PD cluster");
   member
     .command("health")
-    .description("which members answer the leader")
+    .description("shows which members respond to the leader")
     .action(() => context.withPd(healthRows));
   member
     .command("delete")
@@ -40,7 +40,7 @@ export function addMemberCommands(ctl: Command, context: CtlContext): void {
   const leader = member.command("leader").description("shows or changes the PD leader");
   leader
     .command("show")
-    .description("the PD leader")
+    .description("shows the PD leader")
     .action(() => context.withPd(async (pd) => (await memberRows(pd)).filter((row) => row.leader)));
   leader
     .command("resign")

@@ -89,20 +89,23 @@ async function askDetails(pd: PdClient, command: string, path: string): Promise<
 
 /** Adds `operator` to `ctl`. */
 export function addOperatorCommands(ctl: Command, context: CtlContext): void {
-  const operator = ctl.command("operator").description("what PD is doing with Regions, and why");
+  const operator = ctl.command("operator").description("shows and changes what PD is doing with Regions");
   const list = (command: string, path: string) => () =>
     context.withPd(async (pd) => {
       const found = (await askDetails(pd, command, `${path}?object=true`)) as OperatorJson[];
       return found.map(operatorRow);
     });
-  operator.command("list", { isDefault: true }).description("operators under way").action(list("list", "operators"));
+  operator
+    .command("list", { isDefault: true })
+    .description("lists the operators in progress")
+    .action(list("list", "operators"));
   operator
     .command("history")
-    .description("finished operators and their outcomes")
+    .description("lists finished operators and their outcomes")
     .action(list("history", "operators/records"));
   operator
     .command("why")
-    .description("why Regions that need an operator get none")
+    .description("explains why Regions that need an operator have none")
     .action(() =>
       context.withPd(async (pd) => {
         const found = (await askDetails(pd, "why", "operators/reasons")) as ReasonJson[];
@@ -116,7 +119,7 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
     );
   operator
     .command("show")
-    .description("the steps of the operator of a Region, under way or the last that ended")
+    .description("shows the steps of a Region's current or most recent operator")
     .argument("<region>", "region id", idOf)
     .action((region: number) =>
       context.withPd(async (pd) => {
@@ -136,10 +139,11 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
     .argument("<region>", "region id", idOf)
     .argument(
       "[args...]",
-      "store ids, as the operator needs them; for a split the keys (text, 0x… or arrays), for a merge the neighbour",
+      "the store ids that the operator needs; for a split, the keys (strings, " +
+        "0x… or arrays); for a merge, the adjacent Region",
     )
     .option("--txn", `a split at ${TXN_KEYS_HELP}`)
-    .option("--no-txn", "a split at raw keys")
+    .option("--no-txn", "split at raw keys")
     .action((name: string, region: number, args: readonly string[], flags: KindFlags) =>
       sendToPd(context, "POST", async (pd) => {
         const make = Object.hasOwn(ADD, name) ? ADD[name] : undefined;

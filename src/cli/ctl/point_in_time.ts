@@ -14,7 +14,7 @@ export async function timestampIn(context: CtlContext, pd: PdClient, time: Point
   const nowTs = mustPd(await pd.getTimestamps(1));
   if (Math.abs(Number(tsPhysical(nowTs)) - Date.now()) > SKEW_NOTED_MS) {
     const clocks = `PD's time is ${timeOf(nowTs)}, and this machine's ${new Date().toISOString()}`;
-    context.note(`${clocks}; ages and dates go by PD's`);
+    context.note(`${clocks}; ages and dates are interpreted by PD's clock`);
   }
   return timestampAt(time, nowTs);
 }

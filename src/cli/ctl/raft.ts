@@ -14,7 +14,7 @@ const RAFT_LOG = methodInfo("debugpb.Debug", "RaftLog");
 export function addRaftCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("raft")
-    .description("the log of a Region on each of its stores: term, commit, applied")
+    .description("shows the Raft log state of a Region on each of its stores: term, commit, applied")
     .argument("<region>", "region id", idOf)
     .option("--index <index>", "show this entry of the log instead", countFrom(1))
     .action((regionId: number, { index }: { index?: number }) =>

@@ -59,7 +59,7 @@ Examples:
   rutile ctl put --txn --array --view values '["user",10]' '{"name":"Ada"}'
   rutile ctl put picture --raw < picture.png && rutile ctl get picture --raw > copy.png`;
 
-const TXN_HELP = "a transactional key, as those of open() are";
+const TXN_HELP = "a transactional key, such as a key of open()";
 const AT_HELP = `with --txn: as of ${POINT_IN_TIME_HELP} (default: now)`;
 
 const NO_TXN_HELP = "raw keys, without checking for transactional ones";
@@ -88,7 +88,7 @@ async function transactional<T>(site: Site, work: () => Promise<T>): Promise<T> 
     return await work();
   } catch (error) {
     const isMismatch = error instanceof TikvError && error.code === "KV:Storage:ApiVersionNotMatched";
-    if (isMismatch) checkTransactional((await site.kinds()).mode, "leave --txn out");
+    if (isMismatch) checkTransactional((await site.kinds()).mode, "omit --txn");
     throw error;
   }
 }
@@ -102,8 +102,8 @@ async function hasOtherKind({ kinds }: Site, { txn }: SideFlags, range: KeyRange
 /** Returns a text that says how to reach a key of the kind that the command did not take. */
 function otherKeyText({ txn }: SideFlags): string {
   return txn
-    ? "there is a raw key of this name, which needs the command without --txn"
-    : "there is a transactional key of this name, which needs --txn";
+    ? "there is a raw key with this name; run the command without --txn to use it"
+    : "there is a transactional key with this name, which needs --txn";
 }
 
 function keyIn({ kinds }: Site, given: Uint8Array, flags: SideFlags): Promise<Uint8Array> {
@@ -159,8 +159,8 @@ async function checkRawWrite(site: Site, key: Uint8Array): Promise<string | unde
     ((await kinds.seemsToHaveRaw({}, PASSED_MAX)) && !(await kinds.isTransactional(PASSED_MAX)));
   if (usesRaw) return otherKeyText({});
   throw new ToolError(
-    `${quoteKey(key)} is a transactional key, as those of open() are, and stays as it is; ` +
-      "give --txn to change it, or --no-txn for a raw key of this name",
+    `${quoteKey(key)} is a transactional key, like the keys of open(), and was not changed; ` +
+      "pass --txn to change it, or --no-txn for a raw key with this name",
   );
 }
 
@@ -187,7 +187,7 @@ function write(
     }
     context.printOne("ok", { ok: true });
     if (key === given && isSpelledAsArray(given)) {
-      context.note("this key was a text; with --array it is the array");
+      context.note("this key was a string; pass --array for the array key");
     }
     if (doubt !== undefined) context.note(`this was a raw key; ${doubt}`);
   });
@@ -271,7 +271,7 @@ async function printScan(
   };
   const count = await context.printUpTo(limit, rows());
   if (count < limit && scanned === options.limit) {
-    context.note(`stopped after ${PASSED_MAX} values of transactions; more raw keys may follow`);
+    context.note(`stopped after ${PASSED_MAX} transactional values; more raw keys may follow`);
   }
   // Who asks for transactional keys and finds some does not miss the raw ones.
   if ((txn === true && count > 0) || !(await hasOtherKind(site, flags, range))) return;
@@ -286,9 +286,9 @@ async function printScan(
 export function addRawCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("get")
-    .description("prints the value of a key; exit code 1 if there is none")
-    .argument("<key>", "text; 0x… for hex", keyOf)
-    .option("--raw", "prints only the bytes of the value")
+    .description("prints the value of a key; exit code 1 if the key does not exist")
+    .argument("<key>", "a string, or 0x… for hex", keyOf)
+    .option("--raw", "print only the bytes of the value")
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
@@ -297,12 +297,14 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("put")
     .description("writes a pair")
-    .argument("<key>", "text; 0x… for hex", keyOf)
-    .argument("[value]", "text; 0x… for hex", bytesOf)
-    .option("--ttl <seconds>", "time to live; a raw key needs stores with TTLs", countFrom(0), 0)
-    .option("--raw", "reads the value from standard input, byte for byte")
+    .argument("<key>", "a string, or 0x… for hex", keyOf)
+    .argument("[value]", "a string, or 0x… for hex", bytesOf)
+    .option("--ttl <seconds>", "time to live; for a raw key, the stores must have TTL enabled", countFrom(0), 0)
+    .option("--raw", "read the value from standard input, byte for byte")
     .addOption(
-      new Option("--view <view>", "values: store JSON as the view values does; bytes: as it is").choices(VIEWS),
+      new Option("--view <view>", "values: store JSON as db.values does; bytes: store the value unchanged").choices(
+        VIEWS,
+      ),
     )
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
@@ -310,7 +312,9 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .addHelpText("after", PUT_HELP)
     .action(async (key: Uint8Array, given: Uint8Array | undefined, flags: PutFlags) => {
       if ((given === undefined) !== (flags.raw === true)) {
-        return context.fail(new InvalidArgumentError("give a value, or --raw and the value as input"));
+        return context.fail(
+          new InvalidArgumentError("specify a value, or pass --raw and write the value to standard input"),
+        );
       }
       let value: Uint8Array | undefined;
       return write(context, flags, key, async (to, named) => {
@@ -324,16 +328,16 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("delete")
     .description("deletes a key; a missing key is not an error")
-    .argument("<key>", "text; 0x… for hex", keyOf)
+    .argument("<key>", "a string, or 0x… for hex", keyOf)
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
     .action((key: Uint8Array, flags: SideFlags) => write(context, flags, key, (from, named) => from.delete(named)));
   ctl
     .command("scan")
-    .description("prints the pairs of [start, end)")
-    .argument("[start]", "first key; none: from the beginning", bytesOf)
-    .argument("[end]", "end, exclusive; none: to the end", bytesOf)
+    .description("prints the pairs in [start, end)")
+    .argument("[start]", "first key (default: from the beginning)", bytesOf)
+    .argument("[end]", "end key, exclusive (default: to the end)", bytesOf)
     .option("--prefix <key>", "only keys with this prefix", bytesOf)
     .option("--limit <count>", "maximum number of pairs; a note says when there are more", countFrom(0), 100)
     .option("--reverse", "in reverse key order")

@@ -24,8 +24,8 @@ const CURRENT: Reading = ["checksum", "region.applied_index", "gc.safe_point"];
 const AT_MARK: Reading = ["check.checksum", "check.index", "check.safe_point"];
 
 const CHECK_HELP = `
-Each replica computes a checksum of its data. If the Region is being written, all do so at one
-index of its log. Exit code 0: all are equal.
+Each replica computes a checksum of its data. If the Region is being written, all replicas do so at the same
+log index. The exit code is 0 if all checksums are equal.
 Replace a replica that differs from the others: rutile ctl operator add remove-peer REGION STORE.`;
 
 interface Replica {
@@ -96,7 +96,7 @@ async function checkRow(debug: DebugClient, region: LocatedRegion, tries: number
 export function addReplicaCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("region-properties")
-    .description("rows, versions and bytes of a Region on each of its stores")
+    .description("shows the rows, versions and bytes of a Region on each of its stores")
     .argument("<region>", "region id", idOf)
     .action((id: number) =>
       withDebug(context, async (debug, pd) => propertyRows(await replicasOf(debug, await mustLocate(pd, id)))),
@@ -104,7 +104,7 @@ export function addReplicaCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("consistency-check")
     .description("compares the data of a Region's replicas")
-    .argument("[region]", "region id; none: all, one after the other", idOf)
+    .argument("[region]", "region id (default: all regions, one at a time)", idOf)
     .option("--tries <count>", "maximum attempts per Region", countFrom(1), 5)
     .addHelpText("after", CHECK_HELP)
     .action((id: number | undefined, { tries }: { tries: number }) =>
@@ -119,10 +119,10 @@ export function addReplicaCommands(ctl: Command, context: CtlContext): void {
     );
   ctl
     .command("mvcc-scan")
-    .description("locks and versions of transactional keys, as one store holds them")
+    .description("shows the locks and versions of transactional keys on one store")
     .argument("<store>", "store id", idOf)
     .argument("[start]", "first key; in API V2 an array, or hex with its keyspace's prefix")
-    .argument("[end]", "end, exclusive; none: to the end")
+    .argument("[end]", "end key, exclusive (default: to the end)")
     .option("--limit <count>", "most keys", countFrom(1), 100)
     .action((storeId: number, from = "", to = "", { limit }: { limit: number }) =>
       withDebug(context, async (debug, pd) => {

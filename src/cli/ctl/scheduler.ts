@@ -48,7 +48,7 @@ async function list(context: CtlContext, pd: PdClient): Promise<void> {
   );
   const lines = [
     ...pauses.map(({ name, resume_at }) => {
-      return `${name} is paused ${until(resume_at)}; to end that: rutile ctl scheduler resume ${name}`;
+      return `${name} is paused ${until(resume_at)}; to resume it: rutile ctl scheduler resume ${name}`;
     }),
     ...temporary.map(({ ends_at, key, value }) => `${key} is ${value} ${until(ends_at)}`),
     ...(temporary.length > 0 ? ["to end the temporary values: rutile ctl config end-temporary"] : []),
@@ -66,13 +66,13 @@ export function addSchedulerCommands(ctl: Command, context: CtlContext): void {
     }));
   scheduler
     .command("list", { isDefault: true })
-    .description("schedulers, which are paused, and temporary settings")
+    .description("lists the schedulers, whether they are paused, and temporary settings")
     .action(() => context.guard(() => context.usePd((pd) => list(context, pd))));
   scheduler
     .command("add")
     .description("starts a scheduler, such as evict-leader-scheduler for a store")
     .argument("<name>", "name")
-    .argument("[store]", "store id, for those that empty or fill stores", idOf)
+    .argument("[store]", "store id, for schedulers that empty or fill a store", idOf)
     .action((name: string, store: number | undefined) =>
       sendToPd(context, "POST", async () => ({
         path: "schedulers",
@@ -102,7 +102,7 @@ export function addSchedulerCommands(ctl: Command, context: CtlContext): void {
     });
   scheduler
     .command("describe")
-    .description("what a scheduler does now")
+    .description("shows what a scheduler is doing")
     .argument("<name>", "name")
     .action((name: string) =>
       context.withPd(async (pd) => {
@@ -113,13 +113,13 @@ export function addSchedulerCommands(ctl: Command, context: CtlContext): void {
     );
   scheduler
     .command("pause")
-    .description("pauses a scheduler, or all")
+    .description("pauses one scheduler, or all schedulers")
     .argument("<name>", 'name, or "all"')
-    .argument("<seconds>", "for how long", countFrom(0))
+    .argument("<seconds>", "duration of the pause", countFrom(0))
     .action(pause);
   scheduler
     .command("resume")
-    .description("resumes a scheduler, or all")
+    .description("resumes one scheduler, or all schedulers")
     .argument("<name>", 'name, or "all"')
     .action((name: string) => pause(name, 0));
 }

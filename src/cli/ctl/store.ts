@@ -38,10 +38,10 @@ function fieldRows({ status, store }: StoreAnswer): Row[] {
 
 /** Adds `store` to `ctl`. */
 export function addStoreCommands(ctl: Command, context: CtlContext): void {
-  const store = ctl.command("store").description("stores: load and scores, removing and restoring them");
+  const store = ctl.command("store").description("manages stores: load and scores, removal and restoration");
   store
     .command("show", { isDefault: true })
-    .description("all that PD knows about a store, or the load of each store")
+    .description("shows all that PD knows about a store, or the load of each store")
     .argument("[id]", "store id", idOf)
     .action((id: number | undefined) =>
       context.withPd(async (pd) => {
@@ -56,10 +56,10 @@ export function addStoreCommands(ctl: Command, context: CtlContext): void {
     );
   store
     .command("delete")
-    .description("moves everything away from a store, which becomes a tombstone")
+    .description("moves all data off a store, which then becomes a tombstone")
     .argument("<id>", "store id", idOf)
-    .option("--force", "its data is lost: remove it even if too few stores are left")
-    .option("--shrink", "no store takes its place: drop the replicas that cannot move")
+    .option("--force", "the store's data is lost: remove the store even if too few stores remain")
+    .option("--shrink", "no store will replace it: drop the replicas that cannot be moved")
     .action((id: number, { force, shrink }: { force?: true; shrink?: true }) => {
       const query = [force && "force", shrink && "shrink=true"].filter(Boolean).join("&");
       return sendToPd(context, "DELETE", async (pd) => {
@@ -69,7 +69,7 @@ export function addStoreCommands(ctl: Command, context: CtlContext): void {
     });
   store
     .command("up")
-    .description("cancels a delete that is under way")
+    .description("cancels a delete that is in progress")
     .argument("<id>", "store id", idOf)
     .action((id: number) => sendToPd(context, "POST", async () => ({ path: `store/${id}/state?state=Up` })));
   store
@@ -85,10 +85,10 @@ export function addStoreCommands(ctl: Command, context: CtlContext): void {
     );
   store
     .command("limit")
-    .description("how many peers per minute a store may gain and lose")
+    .description("limits how many peers per minute a store may gain and lose")
     .argument("<id>", "store id", idOf)
     .argument("<rate>", "peers per minute", countFrom(0))
-    .option("--type <type>", "add-peer or remove-peer; both without it")
+    .option("--type <type>", "add-peer or remove-peer (default: both)")
     .action((id: number, rate: number, { type }: { type?: string }) =>
       sendToPd(context, "POST", async () => ({
         path: `store/${id}/limit`,

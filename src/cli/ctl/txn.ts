@@ -14,25 +14,25 @@ import type { CtlContext } from "./context.js";
 import { type Row, table } from "./output.js";
 
 const MVCC_HELP = `
-Prints the lock of a key, then its versions, the newest first. A version is visible to
+Prints the lock of a key, then its versions, newest first. A version is visible to
 reads at or above its commit_ts; a "Put" has a value, a "Del" deleted the key, a "Lock" and a "Rollback"
-changed nothing. From its expiry on, a "Put" counts as a "Del". Pessimistic locks that exist only in the
-leader's memory: see ctl locks.`;
+changed nothing. An expired "Put" counts as a "Del". For pessimistic locks that exist only in the
+leader's memory, see ctl locks.`;
 
 const LOCKS_HELP = `
-A lock exists from the prewrite of its transaction to the commit, a pessimistic lock from its request
-on. left_ms below 0: its client no longer keeps it alive, and any other client may end its transaction.
-The named locks of db.lock(): see ctl lock.
+A lock exists from the prewrite of its transaction until the commit; a pessimistic lock exists from the time
+it is requested. A negative left_ms means that the lock's client no longer keeps it alive, so any other client
+may end its transaction. For the named locks of db.lock(), see ctl lock.
 
 Examples:
-  rutile ctl locks                                   all that began before now
-  rutile ctl locks account/ account0 --limit 20      some keys
-  rutile ctl locks --before 470629388536250369       those that hold back a safe point`;
+  rutile ctl locks                                   locks of all transactions that began before now
+  rutile ctl locks account/ account0 --limit 20      locks in a range of keys
+  rutile ctl locks --before 470629388536250369       locks that hold back a safe point`;
 
 const RESOLVE_HELP = `
-Checks at each lock's primary how its transaction ended. Locks of committed transactions are committed,
-those of rolled back and expired ones removed. Locks of live transactions stay, and the oldest of these
-transactions is printed. Safe at any time: clients do the same when they meet such a lock.`;
+Checks the primary of each lock to find out how its transaction ended. Locks of committed transactions are
+committed, and locks of rolled-back or expired transactions are removed. Locks of live transactions are kept, and
+the oldest live transaction is printed. This is safe at any time: clients do the same when they encounter a lock.`;
 
 interface LocksFlags extends ArrayFlags {
   readonly before?: bigint;
@@ -43,8 +43,8 @@ interface LocksFlags extends ArrayFlags {
 export function addTxnCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("mvcc")
-    .description("all versions of a transactional key, and its lock")
-    .argument("<key>", "key as clients know it; 0x… for hex", keyOf)
+    .description("shows all versions of a transactional key, and its lock")
+    .argument("<key>", "the key as clients see it; 0x… for hex", keyOf)
     .option("--array", ARRAY_HELP)
     .addHelpText("after", MVCC_HELP)
     .action((given: Uint8Array, flags: ArrayFlags) =>
@@ -61,10 +61,14 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     );
   ctl
     .command("locks")
-    .description("locks of transactions, in key order")
-    .argument("[start]", "first key; none: from the beginning", bytesOf)
-    .argument("[end]", "end, exclusive; none: to the end", bytesOf)
-    .option("--before <timestamp>", "of transactions that began at or before it (default: now)", timestampOf)
+    .description("lists the locks of transactions, in key order")
+    .argument("[start]", "first key (default: from the beginning)", bytesOf)
+    .argument("[end]", "end key, exclusive (default: to the end)", bytesOf)
+    .option(
+      "--before <timestamp>",
+      "only locks of transactions that began at or before this timestamp (default: now)",
+      timestampOf,
+    )
     .option("--limit <count>", "most locks", countFrom(1), 100)
     .option("--array", ARRAY_HELP)
     .addHelpText("after", LOCKS_HELP)
@@ -85,14 +89,18 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("resolve-locks")
     .description("resolves the locks of dead transactions")
-    .option("--before <timestamp>", "those that began at or before it (default: now)", timestampOf)
+    .option(
+      "--before <timestamp>",
+      "only transactions that began at or before this timestamp (default: now)",
+      timestampOf,
+    )
     .addHelpText("after", RESOLVE_HELP)
     .action((flags: { before?: bigint }) =>
       context.withTxn((admin, now) => resolve(context, admin, flags.before ?? now)),
     );
   ctl
     .command("txn")
-    .description("transactions on each store: commands, lock waits, GC, max_ts, resolved_ts, contended keys")
+    .description("shows transactions on each store: commands, lock waits, GC, max_ts, resolved_ts, contended keys")
     .action(() =>
       context.guard(() =>
         context.usePd(async (pd) => {

@@ -16,8 +16,8 @@ const SILENCE_POLLS = 150;
 const NOT_YET = /is up and connected|unsafe recovery is running/;
 
 const HELP = `
-Without --yes it only says what would be lost. With it, the stores can never join again, acknowledged
-writes that only they had are lost, and a transaction may be left half applied.
+Without --yes, the command only reports what would be lost. With --yes, the failed stores can never rejoin,
+acknowledged writes that only they had are lost, and a transaction may be left half applied.
 If a store can still be started, start it instead.`;
 
 interface Stage {
@@ -93,7 +93,7 @@ export function addUnsafeCommands(ctl: Command, context: CtlContext): void {
   const idsOf = (text: string): number[] => text.split(",").map((part) => idOf(part.trim()));
   ctl
     .command("unsafe")
-    .description("last resorts, which may lose data")
+    .description("commands of last resort, which may lose data")
     .command("remove-failed-stores")
     .description("recovers Regions whose quorum was on permanently lost stores")
     .argument("[stores]", "store ids, separated by commas", idsOf)
@@ -106,6 +106,6 @@ export function addUnsafeCommands(ctl: Command, context: CtlContext): void {
       return context.withPd((pd) => recover(context, pd, body));
     })
     .command("show")
-    .description("the stages of the current or the last recovery")
+    .description("shows the stages of the current or most recent recovery")
     .action(() => context.withPd(async (pd) => rowsOf(await journalOf(pd))));
 }

@@ -11,8 +11,8 @@ import { decodedText, shownKey, wholeText } from "./output.js";
 import { timestampIn } from "./point_in_time.js";
 
 const WATCH_HELP = `
-Prints one line of JSON for each change, in the order of the commits, until it is interrupted. Keys and
-values are text, or hex after 0x. A key that expires is a "delete". To resume later without a gap, give
+Prints one line of JSON for each change, in commit order, until interrupted. Keys and
+values are strings, or hex after 0x. A key that expires is a "delete". To resume later without a gap, pass
 the "checkpoint" of the last line to --since.
 
 Examples:
@@ -33,18 +33,18 @@ const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 export function addWatchCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("watch")
-    .description("changes of a key, a prefix or a range while they happen, as JSON Lines")
-    .argument("[key]", "one key; none: all keys that the flags select", keyOf)
+    .description("prints the changes of a key, a prefix or a range as they happen, as JSON Lines")
+    .argument("[key]", "one key (default: all keys that the flags select)", keyOf)
     .option("--prefix <bytes>", "keys with this prefix", bytesOf)
     .option("--start <key>", "first key", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
     .option("--initial", "report the existing pairs first")
-    .option("--since <time>", `the changes after ${POINT_IN_TIME_HELP} (default: now)`, parsePointInTime)
+    .option("--since <time>", `report the changes after ${POINT_IN_TIME_HELP} (default: now)`, parsePointInTime)
     .option("--limit <count>", "exit after this many lines", countFrom(1))
-    .option("--txn", "transactional keys, as those of open() are (the default)")
-    .option("--no-txn", "raw keys, which needs API V2")
-    .option("--array", `keys are arrays such as '["user",10]' (default: if they are spelled so)`)
-    .option("--no-array", "keys are text, also if they are spelled as arrays")
+    .option("--txn", "transactional keys, such as the keys of open() (the default)")
+    .option("--no-txn", "raw keys; requires API V2")
+    .option("--array", `keys are arrays such as '["user",10]' (default: if they are written as arrays)`)
+    .option("--no-array", "keys are strings, even if they are written as arrays")
     .addHelpText("after", WATCH_HELP)
     .action((key: Uint8Array | undefined, flags: WatchFlags) =>
       context.guard(async () => {
@@ -64,7 +64,7 @@ async function targetOf(key: Uint8Array | undefined, flags: WatchFlags): Promise
   const nothingExists = async (): Promise<boolean> => false;
   if (key === undefined) return rangeNamed({ start, end, prefix }, how, nothingExists);
   if (named.length === 1) return { key: await keyNamed(key, how, nothingExists) };
-  throw new InvalidArgumentError("give a key, or a range by --prefix, --start and --end");
+  throw new InvalidArgumentError("specify a key, or a range with --prefix, --start and --end");
 }
 
 async function use(

@@ -32,8 +32,9 @@ interface DataFlags extends KeyRange<Uint8Array>, ArrayFlags {
 }
 
 const EXPORT_HELP = `
-FILE appears when it is complete; until then it is FILE.part. A killed export resumes when the same
-command runs again. With --txn the file shows all keys at one timestamp, without it each key when it was read.
+The export is written to FILE.part, which becomes FILE when it is complete. A killed export resumes when the same
+command runs again. With --txn, the file contains all keys as of one timestamp; without --txn, it contains each
+key as of the time it was read.
 
 Examples:
   rutile ctl export pairs.jsonl
@@ -45,13 +46,16 @@ Examples:
 export function addDataCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("export")
-    .description("writes pairs into a file")
+    .description("writes pairs to a file")
     .argument("<file>", "output file; - for standard output")
     .addOption(formatOption())
-    .option("--txn", "transactional keys, as of one timestamp (default: if raw ones are absent or stray)")
-    .option("--no-txn", "raw keys, also if there are only transactional ones")
+    .option(
+      "--txn",
+      "transactional keys, as of one timestamp (default: if there are no raw keys, or only a few stray ones)",
+    )
+    .option("--no-txn", "raw keys, even if there are only transactional keys")
     .option("--at <time>", `with --txn: as of ${POINT_IN_TIME_HELP} (default: now)`, parsePointInTime)
-    .option("--no-ttl", "omits expiry times")
+    .option("--no-ttl", "omit expiry times")
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
     .option("--prefix <key>", "only keys with this prefix", bytesOf)
@@ -63,15 +67,15 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
 }
 
 function formatOption(): Option {
-  const help = "default: by the name of the file; jsonl for -";
+  const help = "file format (default: from the file name; jsonl for -)";
   return new Option("--format <name>", help).choices(FORMAT_NAMES);
 }
 
 function formatFor(path: string, { format }: DataFlags): FormatName {
   const found = format ?? (path === "-" ? "jsonl" : formatOf(path));
   if (found !== undefined) return found;
-  const endings = "FILE ends with none of .jsonl, .csv, .bin";
-  throw new InvalidArgumentError(`${endings}; give --format ${FORMAT_NAMES.join("|")}`);
+  const endings = "FILE does not end in .jsonl, .csv or .bin";
+  throw new InvalidArgumentError(`${endings}; specify --format ${FORMAT_NAMES.join("|")}`);
 }
 
 /** Returns a text that distinguishes this command from others on the same file. */

@@ -42,14 +42,15 @@ async function chooseTxn(context: CtlContext, kinds: ClusterKinds, { range, txn 
   if (txn !== undefined) return txn;
   if (context.options.cf !== "" || !(await kinds.hasTransactional(range))) return false;
   if (!(await kinds.hasRaw(range))) {
-    context.note("there are only transactional keys, so this export has them, as with --txn");
+    context.note("there are only transactional keys, so they are exported, as with --txn");
     return true;
   }
   const isTxn = await kinds.isTransactional(Infinity);
   context.note(
     isTxn
-      ? "this export has the transactional keys; there are also a few raw ones, which need an export with --no-txn"
-      : "this export has the raw keys; there are also transactional ones, which need an export with --txn",
+      ? "this export contains the transactional keys; there are also a few " +
+          "raw keys, which need an export with --no-txn"
+      : "this export contains the raw keys; there are also transactional keys, which need an export with --txn",
   );
   return isTxn;
 }
@@ -86,11 +87,11 @@ export async function exportFromCluster(context: CtlContext, pd: PdClient, order
     shareBefore: progress.isShown ? await shares(config, pd, kinds, range, isTxn) : () => undefined,
     saveMs: SAVE_MS,
     progress,
-    onResume: (pairs) => context.note(`resumes after ${pairs} pairs`),
-    onEmptyKey: () => context.note("left out: the pair with the empty key, which no import can write"),
+    onResume: (pairs) => context.note(`resuming after ${pairs} pairs`),
+    onEmptyKey: () => context.note("skipped the pair with the empty key, which cannot be imported"),
   };
   if (isTxn) {
-    checkTransactional(kinds.mode, "leave --txn out");
+    checkTransactional(kinds.mode, "omit --txn");
     const done = await withTxnClient(config, (client) =>
       exportPairs({
         ...plan,

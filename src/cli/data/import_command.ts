@@ -33,13 +33,13 @@ const SIZES_WAIT_MS = 2000;
 
 const RAW_NOTE =
   "without a flag, these pairs are written as raw keys, which open() and transactions do not see; " +
-  "give --txn for those, or --no-txn to leave this note out";
+  "pass --txn to write transactional keys, or --no-txn to suppress this note";
 
 const HELP = `
 Reads CSV and TSV, JSON Lines, a JSON array, the output of etcdctl get -w json, and binary exports; each
-optionally compressed with gzip. A file to write by hand: {"key":"a","value":"1"} on each line, or CSV that begins
-with "key,value". Existing keys get the values of the file, other keys stay. A killed import resumes when
-the same command runs again.
+optionally compressed with gzip. To write a file by hand, put {"key":"a","value":"1"} on each line, or use CSV
+that begins with "key,value". Keys in the file overwrite existing keys; other keys are not changed.
+A killed import resumes when the same command runs again.
 
 Examples:
   rutile ctl import --dry-run pairs.csv.gz
@@ -47,23 +47,26 @@ Examples:
 
 /** Adds the command to `ctl`. */
 export function addImportCommand(ctl: Command, context: CtlContext): void {
-  const format = new Option("--format <name>", "default: by the content and the name of the file");
+  const format = new Option(
+    "--format <name>",
+    "file format (default: detected from the content and the name of the file)",
+  );
   const rowAsJson = new Option("--row-as-json", "the value is the whole row, as a JSON object");
   ctl
     .command("import")
     .description("writes the pairs of a file into the cluster")
-    .argument("<file>", "what ctl export wrote, or a table of your own; - for standard input")
+    .argument("<file>", "a file written by ctl export, or a table of your own; - for standard input")
     .addOption(format.choices(FORMAT_NAMES))
     .option("--key-column <name>", "the column or JSON member with the keys (default: key)")
-    .option("--value-column <name>", "the one with the values (default: value)")
-    .option("--ttl-column <name>", "the one with the seconds to live (default: ttl)")
+    .option("--value-column <name>", "the column or JSON member with the values (default: value)")
+    .option("--ttl-column <name>", "the column or JSON member with the TTL in seconds (default: ttl)")
     .addOption(rowAsJson.conflicts("valueColumn"))
     .option("--columns <names>", "the columns of a table without a header, such as key,value", namesOf)
-    .option("--txn", "as transactional keys (default: the kind that the file names, else raw)")
-    .option("--no-txn", "as raw keys, also if the file says that they are transactional")
-    .option("--no-ttl", "imports pairs without their expiry")
+    .option("--txn", "import as transactional keys (default: the kind that the file specifies, otherwise raw)")
+    .option("--no-txn", "import as raw keys, even if the file says that they are transactional")
+    .option("--no-ttl", "import pairs without their expiry")
     .option("--array", `parse the keys as arrays, such as ["user",10,7n]`)
-    .option("--dry-run", "checks the file against the cluster's limits, and writes nothing")
+    .option("--dry-run", "check the file against the cluster's limits, and write nothing")
     .addHelpText("after", HELP)
     .action((path: string, flags: ImportFlags) => context.guard(() => runImport(context, path, flags)));
 }
@@ -142,7 +145,7 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     const identity = JSON.stringify([`${cluster}`, apiVersion, keyspace, cf, Object.entries(flags).sort()]);
     const prepare = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS), note);
     const totals = await side.writing(config, (writer) => importPairs({ ...plan, prepare, identity, writer }));
-    if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are left out`);
+    if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are skipped`);
     return totals;
   };
   const totals = await context.usePd(flags.dryRun === true ? dryRun : write).finally(() => progress.end());

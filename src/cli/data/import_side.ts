@@ -12,8 +12,8 @@ import {
 } from "../../tools/import_export/index.js";
 
 const MIXED =
-  "the file has both raw and transactional pairs; import each kind from a file of its own, " +
-  "or give --txn or --no-txn to write all of them as one kind";
+  "the file has both raw and transactional pairs; import each kind from a separate " +
+  "file, or pass --txn or --no-txn to write all of them as one kind";
 
 export class ImportSide {
   /** The keys of locks that the writer has left out. */

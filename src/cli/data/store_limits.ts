@@ -101,13 +101,13 @@ function storedSizes(pair: DataPair, isTxn: boolean, mode: ApiVersionName | unde
 /** Returns why the key mode has no place for a pair. */
 function modeProblem(pair: DataPair, isTxn: boolean, mode: ImportLimits["mode"]): string | undefined {
   if (isTxn && mode === "V1TTL") {
-    const fix = "give --no-txn to write raw keys, or use a cluster of API V2";
+    const fix = "pass --no-txn to write raw keys, or use an API V2 cluster";
     return `the stores use API V1 with TTL, which has no transactional keys; ${fix}`;
   }
   if (pair.expires === 0 || isTxn) return undefined;
   // A pair that has expired is not written at all.
   if (mode !== "V1" || pair.expires <= Date.now() / 1000) return undefined;
-  const fix = "give --no-ttl to keep it forever, or use a cluster that was started with --ttl";
+  const fix = "pass --no-ttl to keep it forever, or use a cluster that was started with --ttl";
   return `the pair ${quoted(pair.key)} expires, but TTL is not enabled on the stores; ${fix}`;
 }
 

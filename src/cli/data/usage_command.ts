@@ -10,9 +10,9 @@ import type { CtlContext } from "../ctl/context.js";
 import { withRawSource } from "./raw_usage.js";
 
 const HELP = `
-Groups keys by the next part of an array, or up to the next / : or ! of a text. Bytes are those of
-keys and values, without compression and old versions. A figure with ~ is estimated from a sample and file sizes.
-Raw keys have rows of their own, for which all their pairs are read.
+Groups keys by the next part of an array, or up to the next / : or ! of a string. Sizes count
+keys and values, uncompressed and without old versions. A figure marked ~ is estimated from a sample and
+from file sizes. Raw keys are shown in separate rows, which are computed by reading all raw pairs.
 
 Examples:
   rutile ctl usage
@@ -43,7 +43,7 @@ async function groupsOf(context: CtlContext, admin: TxnAdmin, given: Uint8Array,
     const search = { pagesLeft: hasTxn ? SEARCHED_PAGES_MAX : Number.POSITIVE_INFINITY };
     try {
       const groups = await withRawSource(config, kinds, search, (it) => usageBelow(it, prefix, limit));
-      if (search.pagesLeft < 0) notes.add("the search for raw keys has stopped early; --no-txn finds all");
+      if (search.pagesLeft < 0) notes.add("the search for raw keys stopped early; use --no-txn to find all of them");
       return groups.map((group) => ({ ...group, raw: true }));
     } catch (error) {
       rethrowAssertion(error);
@@ -66,7 +66,7 @@ async function groupsOf(context: CtlContext, admin: TxnAdmin, given: Uint8Array,
 export function addUsageCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("usage")
-    .description("keys and bytes by prefix, the largest first")
+    .description("shows key counts and sizes by prefix, largest first")
     .argument("[prefix]", "only keys with this prefix", bytesOf)
     .option("--limit <count>", "maximum number of groups of each kind; further keys share one row", countFrom(1), 100)
     .option("--txn", "only transactional keys")

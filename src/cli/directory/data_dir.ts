@@ -11,7 +11,7 @@ import { type Entry, IpcClient, KnownStore, OwnerRoutes, type Service, visitOrOw
 /** Settings of the config file. */
 export type ConfigKeys = Readonly<Record<string, string | number | boolean>>;
 
-const ADVICE = "stop it, raise --timeout, or name a server by --pd";
+const ADVICE = "stop it, raise --timeout, or specify a server with --pd";
 
 /** A restore also gets a directory whose restore has not finished. A reader changes nothing in a stopped one. */
 export type Purpose = "read" | "write" | "restore";
@@ -86,6 +86,6 @@ export class DataDir {
 
 function checkHoldsData(path: string): void {
   if (holdsData(path)) return;
-  const fix = "name the path of open() or rutile start; only restore makes a new directory";
+  const fix = "specify the path used by open() or rutile start; only restore creates a new directory";
   throw new TikvError("RUTILE:Start:Directory", `--data-dir: ${path} holds no store; ${fix}`);
 }

@@ -63,7 +63,7 @@ export async function askToLeave(
 export function retireHosts(pd: PdClient, ids: string[], limitMs: number): Promise<void> {
   return patiently(limitMs, async () => {
     const left = (await askToLeave(pd, ids, false)).find(({ id, state }) => ids.includes(id) && state !== "removed");
-    if (left !== undefined) throw new ToolError(`${left.address} still has its member of etcd`);
+    if (left !== undefined) throw new ToolError(`${left.address} still has its etcd member`);
   });
 }
 

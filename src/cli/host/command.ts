@@ -4,15 +4,16 @@ import { countFrom } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 
 const REMOVE_HELP = `
-It moves the host's replicas and its vote to other hosts, or does without them if there are none.
-A host that runs then exits 0. It refuses if data or a majority would be lost. If interrupted, run it again.
+Moves the host's replicas and its vote to other hosts, or drops them if no other host can take them.
+If the host is running, it then exits with code 0. The command refuses to remove a host if data or a majority
+would be lost. If the command is interrupted, run it again.
 
 Example:
   rutile ctl --pd 10.0.0.1 host remove 10.0.0.3`;
 
 const RECOVER_HELP = `
-Name a surviving host with --pd. Without --yes it only says what may be lost.
-If a lost host can still be started, start it instead. If interrupted, run it again.
+Specify a surviving host with --pd. Without --yes, the command only reports what may be lost.
+If a lost host can still be started, start it instead. If the command is interrupted, run it again.
 
 Example:
   rutile ctl --pd 10.0.0.1 host recover`;
@@ -24,8 +25,12 @@ export function addHostCommands(ctl: Command, context: CtlContext): void {
   const host = ctl.command("host").description("removes hosts, and recovers from the loss of several");
   host
     .command("remove")
-    .description("retires a live or dead host with its store, its PD and its member of etcd")
-    .argument("<address>", "its host name, its IP or the name of its PD; with the port of its PD if hosts share that")
+    .description("retires a live or dead host with its store, its PD and its etcd member")
+    .argument(
+      "<address>",
+      "the host's name, its IP address or the name of its PD; add PD's " +
+        "port if several hosts share the name or address",
+    )
     .option("--wait <seconds>", WAIT_HELP, countFrom(1), 3600)
     .addHelpText("after", REMOVE_HELP)
     .action((address: string, { wait }: { wait: number }) =>

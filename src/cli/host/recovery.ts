@@ -33,7 +33,7 @@ const LOST_WRITES = [
   "A range that had no replica on a survivor comes back empty.",
 ];
 const NO_LOSS = "No range has lost its majority, so no write is lost.";
-const LOST_SETTINGS = "PD continues from this host's copy, which may lack the last changes of its settings.";
+const LOST_SETTINGS = "PD continues from this host's copy, which may lack the latest changes to its settings.";
 const SPLIT =
   "If the lost hosts still run behind a network partition, the result is split-brain, and their writes are lost too.";
 /** The roster is part of every meeting of hosts. */
@@ -47,7 +47,7 @@ async function askSurvivor(tools: RecoveryTools): Promise<{ address: string; los
     if (typeof loss !== "string") return { address, loss };
     failures.push(`${address}: ${loss}`);
   }
-  throw new ToolError(`${failures.join("; ")}; start a surviving host, and name it with --pd`);
+  throw new ToolError(`${failures.join("; ")}; start a surviving host, and specify it with --pd`);
 }
 
 /** The survivor may be the one that is cut off. A lost host may also have a new address, which --pd names. */
@@ -105,7 +105,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
   const facts = { lost, survivors, pd_is_rebuilt: loss.isForced, is_done: isConfirmed };
   const { lines: lastLines = [], lostIds: lastIds = [] } = loss.verdict ?? {};
   if (lost.length === 0 && !loss.isForced) {
-    const last = lastLines.length === 0 ? [] : ["The last recovery has said:", ...lastLines];
+    const last = lastLines.length === 0 ? [] : ["The last recovery reported:", ...lastLines];
     const text = ["All hosts answer, so there is nothing to recover.", ...last].join("\n");
     return { text, facts: { ...facts, ranges: [] } };
   }
@@ -132,7 +132,7 @@ export async function recover(tools: RecoveryTools, isConfirmed: boolean): Promi
     ...verdictOf(ranges),
     ...(!canAsk && lost.length > 0 ? [SPLIT] : []),
     isConfirmed
-      ? "The cluster serves again. The lost hosts can join with empty directories; keep their old ones."
+      ? "The cluster is serving again. The lost hosts can rejoin with empty directories; keep their old directories."
       : "Nothing has changed. If a lost host can still be started, start it. To remove them permanently, add --yes.",
   ];
   return { text: lines.join("\n"), facts: { ...facts, ranges } };

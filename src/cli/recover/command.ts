@@ -5,7 +5,7 @@ import type { CtlContext } from "../ctl/context.js";
 import { withDebug } from "../ctl/debug_client.js";
 
 const HELP = `
-No PD of the cluster may run. Stores are only read. Then start PD on the new directory.
+No PD of the cluster may be running. The command only reads the stores. Afterwards, start PD on the new directory.
 
 Example:
   rutile ctl pd recover --data-dir /var/lib/rutile/pd 10.0.0.2:20160 10.0.0.3:20160 --lost 5`;
@@ -13,8 +13,8 @@ Example:
 const DATA_DIR = "--data-dir <dir>";
 
 const NOT_RECOVERED =
-  "not recovered: changes of the configuration, schedulers, placement rules, labels, " +
-  "keyspaces, GC barriers, keys of the etcd API";
+  "not recovered: configuration changes, schedulers, placement rules, " +
+  "labels, keyspaces, GC barriers, keys of the etcd API";
 
 /** Adds `pd recover` to `ctl`. */
 export function addRecoverCommand(ctl: Command, context: CtlContext): void {
@@ -23,12 +23,12 @@ export function addRecoverCommand(ctl: Command, context: CtlContext): void {
     .description("rebuilds a placement driver whose data is lost")
     .command("recover")
     .description("rebuilds PD's data from the stores")
-    .argument("<store...>", "each store: host:port if it runs, else its data directory")
+    .argument("<store...>", "for each store: host:port if it is running, otherwise its data directory")
     // For the help: the value arrives at the flag of ctl that has the same name.
     .option(DATA_DIR, "the new directory of PD (required)")
     .option(
       "--lost <id>",
-      "a store that is permanently gone; repeat the flag",
+      "a store that is permanently lost; can be repeated",
       (text, before: number[]) => [...before, idOf(text)],
       [],
     )

@@ -49,18 +49,20 @@ function checkStores(stores: readonly StoreFacts[], regions: readonly Region[], 
   }
   const named = [...stores.map(({ storeId }) => storeId), ...lost];
   const twice = named.find((id, at) => named.indexOf(id) !== at);
-  if (twice !== undefined) throw new ToolError(`store ${twice} is named twice`);
+  if (twice !== undefined) throw new ToolError(`store ${twice} is specified twice`);
   const holders = new Set(regions.flatMap(({ peers }) => peers.map(({ storeId }) => storeId)));
   const missing = [...holders].filter((id) => !named.includes(id));
   if (missing.length > 0) {
     throw new ToolError(
-      `store ${missing.join(", ")} holds replicas too: name it, or declare it with --lost; ${SNAPSHOTS_ADVICE}`,
+      `store ${missing.join(", ")} holds replicas too: specify it, or ` +
+        `declare it lost with --lost; ${SNAPSHOTS_ADVICE}`,
     );
   }
   const [gap] = gapsBetween(regions);
   if (gap !== undefined && lost.length === 0) {
     throw new ToolError(
-      `no store holds the key "${printWireKey(wireKeyOf(gap.startKey))}": name all, or declare them with --lost`,
+      `no store holds the key "${printWireKey(wireKeyOf(gap.startKey))}": specify ` +
+        "all stores, or declare the missing ones with --lost",
     );
   }
 }

@@ -10,28 +10,28 @@ import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 
 const HELP = `
-A holder renews its lock at least every 10 s. The locks that transactions put on keys: see ctl locks.
+A holder renews its lock at least every 10 s. For the locks that transactions put on keys, see ctl locks.
 
 Examples:
-  rutile ctl lock                                    all holders and waiters
-  rutile ctl lock free '["leader"]'                  forcibly releases a lock`;
+  rutile ctl lock                                    list all holders and waiters
+  rutile ctl lock free '["leader"]'                  forcibly release a lock`;
 
 const FREE_HELP = `
-The next waiter gets the lock at once. Transactions that the holder guards with it fail from then on, but
-a live holder learns of the loss only at its next renewal, up to 10 s later, and one that cannot reach
-the store only when its lease ends. So stop it first if you can.`;
+The next waiter gets the lock immediately. Transactions that the holder guards with it fail from then on, but
+a live holder learns of the loss only at its next renewal, up to 10 s later, or, if it cannot reach
+the store, when its lease expires. Stop the holder first if you can.`;
 
-const NAME_HELP = `the lock's name: text, 0x… for hex, or an array such as '["leader"]'`;
+const NAME_HELP = `the lock's name: a string, 0x… for hex, or an array such as '["leader"]'`;
 
 /** Adds the commands to `ctl`. */
 export function addLockCommands(ctl: Command, context: CtlContext): void {
   const group = ctl
     .command("lock")
-    .description("named locks of db.lock(): their holders and waiters; frees one")
+    .description("lists and releases the named locks of db.lock()")
     .addHelpText("after", HELP);
   group
     .command("list", { isDefault: true })
-    .description("each lock's holder, and its waiters in their order")
+    .description("lists each lock's holder, and its waiters in order")
     .argument("[name]", `${NAME_HELP}; none: all`, keyOf)
     .option("--limit <count>", "most lines", countFrom(1), 100)
     .action((name: Uint8Array | undefined, { limit }: { limit: number }) =>
@@ -50,7 +50,7 @@ export function addLockCommands(ctl: Command, context: CtlContext): void {
 
 function tokenOf(text: string): string {
   if (/^\d{1,20}$/.test(text)) return text;
-  throw new InvalidArgumentError("Expected a token, as ctl lock prints it.");
+  throw new InvalidArgumentError("Expected a token, as printed by ctl lock.");
 }
 
 async function firstUser(txn: Transaction, name?: Uint8Array): Promise<LockUser | undefined> {
@@ -109,5 +109,5 @@ async function free(context: CtlContext, client: Client, given: Uint8Array, toke
     return user;
   });
   context.print([{ ...rowOf(context, holder), role: "former holder" }]);
-  context.note("if that holder lives and reaches the store, it hears of the loss within 10 s");
+  context.note("if that holder is alive and can reach the store, it learns of the loss within 10 s");
 }

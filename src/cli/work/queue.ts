@@ -8,17 +8,17 @@ import type { CtlContext } from "../ctl/context.js";
 import { decodedText, linesText, type Row, shownKey, wholeText } from "../ctl/output.js";
 
 const HELP = `
-A queue's name is a text, or an array such as '["mails","eu"]'. A queue without jobs and schedules has no
-keys, and is not listed. To find the queues, list reads all keys that are arrays; --prefix shortens that.
+A queue's name is a string, or an array such as '["mails","eu"]'. A queue without jobs and schedules has no
+keys, and is not listed. To find the queues, list reads all array keys; --prefix narrows the search.
 
 Examples:
-  rutile ctl queue                                   all queues, with their counts
-  rutile ctl queue jobs mails --state failed         the jobs in one state
+  rutile ctl queue                                   list all queues, with their counts
+  rutile ctl queue jobs mails --state failed         list the jobs in one state
   rutile ctl queue show mails 0680c3f0a4c0000100000000
   rutile ctl queue retry mails --all                 run all failed jobs again`;
 
 const STATES: readonly JobState[] = ["failed", "active", "waiting", "delayed"];
-const NAME_HELP = `the queue's name: a text, or an array such as '["mails"]'`;
+const NAME_HELP = `the queue's name: a string, or an array such as '["mails"]'`;
 /** A job can have 1 MiB. */
 const PAGE_JOBS = 32;
 
@@ -28,7 +28,7 @@ interface JobsFlags {
 }
 
 function nameOf(text: string): KeyPart[] {
-  if (text === "") throw new InvalidArgumentError("A name has at least one letter.");
+  if (text === "") throw new InvalidArgumentError("A name must have at least one character.");
   return parseArrayKey(text) ?? [text];
 }
 
@@ -38,7 +38,7 @@ const shownName = (name: readonly KeyPart[]): string => shownKey(encodeArrayKey(
 export function addQueueCommands(ctl: Command, context: CtlContext): void {
   const group = ctl
     .command("queue")
-    .description("queues of db.queue(): counts, shows, retries and discards jobs")
+    .description("counts, shows, retries and discards the jobs of db.queue()")
     .addHelpText("after", HELP);
   const named = (name: string, description: string): Command =>
     group.command(name).description(description).argument("<queue>", NAME_HELP, nameOf);
@@ -46,21 +46,21 @@ export function addQueueCommands(ctl: Command, context: CtlContext): void {
     context.withClient((client) => work(client.queue(name)));
   group
     .command("list", { isDefault: true })
-    .description("all queues, with their counts")
-    .option("--prefix <name>", "only those whose names begin with these parts", nameOf)
+    .description("lists all queues, with their job counts")
+    .option("--prefix <name>", "only queues whose names begin with these parts", nameOf)
     .option("--limit <count>", "most queues", countFrom(1), 100)
     .action((flags: { prefix?: KeyPart[]; limit: number }) =>
       context.withClient((client) => listQueues(context, client, flags.prefix ?? [], flags.limit)),
     );
-  named("counts", "the numbers of its jobs by state").action((name: KeyPart[]) =>
+  named("counts", "counts the jobs of a queue by state").action((name: KeyPart[]) =>
     on(name, async (queue) => context.print([await countsRow(name, queue)])),
   );
-  named("jobs", "its jobs, the failed ones first")
-    .addOption(new Option("--state <state>", "only those in this state").choices(STATES))
+  named("jobs", "lists the jobs of a queue, failed jobs first")
+    .addOption(new Option("--state <state>", "only jobs in this state").choices(STATES))
     .option("--limit <count>", "most jobs", countFrom(1), 100)
     .action((name: KeyPart[], flags: JobsFlags) => on(name, (queue) => listJobs(context, queue, flags)));
-  named("show", "one job, with its whole value and the stack of its error")
-    .argument("<job>", "its id, or the key that it was added with")
+  named("show", "shows one job, with its full value and the stack trace of its error")
+    .argument("<job>", "the job's id, or the key that it was added with")
     .action((name: KeyPart[], job: string) => on(name, (queue) => showJob(context, queue, job)));
   named("schedules", "its schedules").action((name: KeyPart[]) => on(name, (queue) => listSchedules(context, queue)));
   for (const [verb, change] of Object.entries(CHANGES)) {
@@ -69,7 +69,7 @@ export function addQueueCommands(ctl: Command, context: CtlContext): void {
       .option("--all", "all failed jobs")
       .action((name: KeyPart[], ids: string[], { all = false }: { all?: boolean }) =>
         all === ids.length > 0
-          ? context.fail(new InvalidArgumentError("give the ids of jobs, or --all"))
+          ? context.fail(new InvalidArgumentError("specify job ids, or --all"))
           : on(name, (queue) => changeJobs(context, queue, change, all ? undefined : ids)),
       );
   }
@@ -167,9 +167,9 @@ const CHANGES: Readonly<Record<string, Change>> = {
     apply: (queue, id) => queue.retry(id),
   },
   discard: {
-    description: "deletes jobs that have failed, wait or are delayed",
+    description: "deletes failed, waiting or delayed jobs",
     done: "discarded",
-    needs: "no job that has failed, waits or is delayed has",
+    needs: "no failed, waiting or delayed job has",
     apply: async (queue, id) => (await queue.discard(id)) || queue.cancel(id),
   },
 };

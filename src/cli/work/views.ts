@@ -8,7 +8,7 @@ import { decodedText } from "../ctl/output.js";
 export const VIEWS = ["bytes", "values"] as const;
 export type ViewName = (typeof VIEWS)[number];
 
-const ADVICE = "give --view values to store JSON as such a record, or --view bytes to store the value as it is";
+const ADVICE = "pass --view values to store JSON as such a record, or --view bytes to store the value unchanged";
 
 const isRecord = (value: Uint8Array | undefined): boolean => value !== undefined && decodedText(value) !== undefined;
 
@@ -21,7 +21,9 @@ export async function storedIn(view: ViewName | undefined, given: Uint8Array): P
     value = JSON.parse(utf8Decode(given).replace(/^\uFEFF/, ""));
   } catch (error) {
     rethrowAssertion(error);
-    throw new InvalidArgumentError(`--view values: the value is not JSON; a text needs its quotes, as in '"Ada"'`);
+    throw new InvalidArgumentError(
+      "--view values: the value is not valid JSON; a string needs quotes, as in '\"Ada\"'",
+    );
   }
   return VALUES.bytes("the value", value);
 }
@@ -36,7 +38,7 @@ export async function checkView(
   if (isRecord(value) || counterIn(value) !== undefined) return undefined;
   const present = await store.get(key);
   if (isRecord(present)) {
-    const what = `${quoteKey(key)} holds a record of the view values, which could not read this value`;
+    const what = `${quoteKey(key)} holds a record of the values view, which would be unable to read this value`;
     throw new ToolError(`${what}; ${ADVICE}`);
   }
   const parent = decodeArrayKey(key)?.slice(0, -1) ?? [];
@@ -47,5 +49,5 @@ export async function checkView(
     .toArray()
     .catch(fallbackTo([]));
   if (!isRecord(first?.value)) return undefined;
-  return `the keys beside it hold records of the view values, whose scans fail at this value; ${ADVICE}`;
+  return `the adjacent keys hold records of the values view, whose scans fail at this value; ${ADVICE}`;
 }

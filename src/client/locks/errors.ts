@@ -33,7 +33,7 @@ export function isPassing(error: unknown): boolean {
 /** Replaces refusals that speak of keys and expiries, of which a caller of lock() knows nothing. */
 export function forCaller(cause: unknown, lockName: string): unknown {
   if (cause instanceof ClientError && cause.message.includes("permission denied")) {
-    const remedy = 'A lock needs the right "write" for its name, as a key of that name would.';
+    const remedy = 'A lock needs the "write" permission for its name, as a key with that name would.';
     return new ClientError(cause.code, `the lock ${lockName}: ${cause.withoutRemedy}`, {
       cause,
       remedy,

@@ -53,7 +53,7 @@ export class Holder implements Guard {
 
   /** If the time has run out too, that is the cause. */
   #onGone(): void {
-    if (!this.signal.aborted) this.end("was taken by another, or its keys were deleted");
+    if (!this.signal.aborted) this.end("was taken by another holder, or its keys were deleted");
   }
 
   #runOut(): void {

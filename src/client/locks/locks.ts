@@ -137,7 +137,7 @@ export class Locks {
     const onEnded = (): void => {
       if (left === undefined) this.#forget(claim);
     };
-    this.#open.set(claim, (reason) => void release("has ended with its client", reason));
+    this.#open.set(claim, (reason) => void release("ended when its client was closed", reason));
     const { signal } = holder;
     if (signal.aborted) onEnded();
     signal.addEventListener("abort", onEnded);

@@ -68,7 +68,7 @@ function listed(entry: unknown): readonly string[] {
   const { keyspace = RAW_CLIENT_DEFAULTS.keyspace, pdEndpoints } = parseTarget(entry);
   if (keyspace === RAW_CLIENT_DEFAULTS.keyspace) return pdEndpoints;
   throw invalidArgument(
-    `an address in the target's list has the keyspace ${JSON.stringify(keyspace)}; give it as the option keyspace`,
+    `an address in the target's list has the keyspace ${JSON.stringify(keyspace)}; pass it as the keyspace option`,
   );
 }
 

@@ -36,27 +36,27 @@ export function isGiven<T>(option: T | null | undefined): option is T {
 
 /** For calls of transactions that could be taken to set the expiry of the pairs that they write. */
 export const NO_EXPIRY: OptionRule = ({ ttlSeconds }) =>
-  ttlSeconds ? "ttlSeconds: this call sets no expiry by that option; give it to each put or insert" : undefined;
+  ttlSeconds ? "ttlSeconds: this option does not apply to this call; pass it to each put or insert" : undefined;
 
 /** For calls that always read values. */
 export const WITH_VALUES: OptionRule = ({ keyOnly }) =>
-  keyOnly ? "keyOnly: this call reads values; only scan and reverseScan leave them out" : undefined;
+  keyOnly ? "keyOnly: this call reads values; only scan and reverseScan can omit them" : undefined;
 
 /** For raw calls that read many keys. */
 export const NO_SNAPSHOT: OptionRule = ({ isolation }) =>
   isolation === "snapshot" || isolation === "serializable"
-    ? "isolation: raw pairs have no snapshots; leave it out, or read in a transaction"
+    ? "isolation: raw pairs have no snapshots; omit the option, or read in a transaction"
     : undefined;
 
 /** For calls on the first `limit` keys of a range. */
 export const FROM_FIRST: OptionRule = ({ limit, reverse }) =>
   reverse && isGiven(limit)
-    ? "reverse: this call counts its limit from the first key; scan for the last keys, and name them"
+    ? "reverse: this call counts its limit from the first key; scan for the last keys, and pass them explicitly"
     : undefined;
 
 /** For calls on a range that have no direction in which they could go on behind a key. */
 export const NO_AFTER: OptionRule = ({ after }) =>
-  isGiven(after) ? "after: only scan and reverseScan continue after a key; give start or end" : undefined;
+  isGiven(after) ? "after: only scan and reverseScan continue after a key; use start or end" : undefined;
 
 /** For expire(), whose seconds are an argument. */
 export const NO_TTL_OPTION: OptionRule = ({ ttlSeconds }) =>
@@ -65,7 +65,9 @@ export const NO_TTL_OPTION: OptionRule = ({ ttlSeconds }) =>
 /** For calls that name no keys, and that begin or end other calls. */
 export const NO_RANGE: OptionRule = (options) => {
   const name = RANGE_NAMES.find((candidate) => isGiven(options[candidate]));
-  return name && `${name}: this call cannot be limited to some keys; give it to the calls that can`;
+  return (
+    name && `${name}: this call cannot be limited to a range of keys; pass the option to the calls that support it`
+  );
 };
 
 /** Returns the rule for calls of a transaction or snapshot, whose way to read and lock is fixed. */
@@ -74,7 +76,7 @@ export function fixedAs(isolation: IsolationName, pessimistic: boolean): OptionR
     const fixed = { isolation, pessimistic };
     for (const name of ["isolation", "pessimistic"] as const) {
       if (!isGiven(options[name]) || options[name] === fixed[name]) continue;
-      return `${name}: it is ${JSON.stringify(fixed[name])} here; only begin and transaction set it`;
+      return `${name}: it is ${JSON.stringify(fixed[name])} here; only begin and transaction can set it`;
     }
     return undefined;
   };
@@ -117,7 +119,7 @@ export function joinOptions<T extends CallOptions>(
 /** Throws InvalidArgument if a client of transactions was given a column family. */
 export function checkNoColumnFamily(cf: string | undefined): void {
   if (isDefaultCf(cf)) return;
-  throw invalidArgument(`cf: transactions cannot use the column family "${cf}"; leave it out`);
+  throw invalidArgument(`cf: transactions cannot use the column family "${cf}"; omit the option`);
 }
 
 /** Returns whether the option `cf` names the default column family. */

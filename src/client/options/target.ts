@@ -33,6 +33,6 @@ function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
-    throw invalidArgument(`the target's path ${JSON.stringify(text)} has a wrong % sequence`);
+    throw invalidArgument(`the target's path ${JSON.stringify(text)} has an invalid percent-encoding`);
   }
 }

@@ -95,7 +95,7 @@ export function checkIncrement(by: number, options: IncrementOptions, ...rules: 
     problemOf("by", by, SAFE_INTEGER) ?? problemOf("initialTtlSeconds", initialTtlSeconds ?? 0, TTL_SECONDS);
   if (problem !== undefined) throw invalidArgument(problem);
   if (isGiven(initialTtlSeconds) && isGiven(options.ttlSeconds)) {
-    throw invalidArgument("initialTtlSeconds is for a new key, and ttlSeconds for every key; give one of them");
+    throw invalidArgument("initialTtlSeconds applies to a new key, and ttlSeconds to every key; pass only one of them");
   }
 }
 
@@ -110,7 +110,7 @@ export function rangeCall(
   let range = { start: first, end: second } as SummedRange;
   if (isObject(first)) {
     if (isGiven(second) && !isObject(second)) {
-      throw invalidArgument(invalidValueText("end", second, "nothing but options after an object with the range"));
+      throw invalidArgument(invalidValueText("end", second, "only options after a range object"));
     }
     range = joinOptions(first as SummedRange, second ?? undefined, TAKES_RANGE, ...rules);
   }
@@ -129,16 +129,19 @@ export function toDeletedRange(mode: KeyMode, range: SummedRange): WireRange {
   const { end, prefix = "", start, startsWith } = range;
   // As with the other bounds, one that is missing by mistake must not delete more.
   if ("startsWith" in range && !isGiven(startsWith)) {
-    throw invalidArgument(invalidValueText("startsWith", startsWith, "a text or bytes, or leave the name out"));
+    throw invalidArgument(invalidValueText("startsWith", startsWith, "a string or bytes, or omit the property"));
   }
   const isBounded =
     toKeyBytes(mode, "prefix", prefix).length + toKeyBytes(mode, "startsWith", startsWith ?? "").length > 0;
   if (!isBounded && start === undefined) {
-    throw invalidArgument('start is missing, expected a key, or "" for the first one');
+    throw invalidArgument(
+      "start is missing: deleteRange needs a prefix, or a start and an end; " +
+        'pass "" as start to delete from the first key',
+    );
   }
   if (!isBounded && end === undefined) {
-    const all = 'expected a key, or "" to delete everything from start on';
-    throw invalidArgument(`end is missing, ${all}; { prefix } deletes what begins with it`);
+    const all = 'pass "" as end to delete everything from start onward';
+    throw invalidArgument(`end is missing: deleteRange needs { prefix }, or a start and an end; ${all}`);
   }
   return toWireRange(mode, range);
 }

@@ -46,6 +46,6 @@ export function nextTime({ cron, timeZone }: Times, afterMs: number): number | u
   } catch (error) {
     rethrowAssertion(error);
     const why = errorMessage(error).replace(/^CronPattern: |\.$/g, "");
-    throw invalidArgument(`cron: ${JSON.stringify(cron)} cannot be read (${why}), ${EXPECTED}`);
+    throw invalidArgument(`cron: ${JSON.stringify(cron)} cannot be parsed (${why}), ${EXPECTED}`);
   }
 }

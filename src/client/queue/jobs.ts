@@ -70,7 +70,7 @@ const KEYED_RETRIES = 256;
 const LATCHES_OF_CALLERS = new WeakMap<OpenTransaction, KeyLatches>();
 
 export function jobLost(id: string): ClientError {
-  return new ClientError("RUTILE:Client:JobLost", `this run no longer has the job ${id}`);
+  return new ClientError("RUTILE:Client:JobLost", `this attempt no longer holds the job ${id}`);
 }
 
 /** Takes a job before and after withOwnKeys(). A replaced one must not run again after its successor. */

@@ -68,7 +68,7 @@ export function plainFailure(error: string): Failure {
 /** The error of a run whose lease has ended. */
 export const ABANDONED = "its worker died or stalled";
 /** The error of a value among the jobs that no queue has written. */
-export const NO_JOB = "the stored value is no job";
+export const NO_JOB = "the stored value is not a job";
 
 export const LEASE_BYTES_MAX = 80 + MARK_LENGTH_MAX;
 /** The first line of a job that has only its id and attempts, and the value of a pointer. */

@@ -46,7 +46,7 @@ const TIME: OptionKind = {
 };
 /** Of a job's key and of a schedule. A zero would end the part of a stored key. */
 export const NAME: OptionKind = {
-  expected: `a text of 1 to ${NAME_BYTES_MAX} bytes without \\0`,
+  expected: `a string of 1 to ${NAME_BYTES_MAX} bytes without \\0`,
   accepts: (given) =>
     typeof given === "string" &&
     /^[^\0]+$/.test(given) &&
@@ -94,13 +94,13 @@ export function checkedOperation(options: OperationOptions, kinds: OptionKinds):
 }
 
 export function checkSize({ length }: Uint8Array): void {
-  const advice = "store the data under a key, and add that key";
+  const advice = "store the data under a key, and put that key in the job";
   if (length > JOB_BYTES_MAX) refuse(`the job has ${length} bytes, more than ${JOB_BYTES_MAX}; ${advice}`);
 }
 
 export function toNewJob(bytes: Uint8Array, { at, delayMs, key, replace }: AddOptions): NewJob {
-  if (isGiven(at) && isGiven(delayMs)) refuse("at and delayMs both say when the job is due; give one of them");
-  if (replace && !isGiven(key)) refuse("replace: it needs the option key, which names the job to replace");
+  if (isGiven(at) && isGiven(delayMs)) refuse("at and delayMs both set when the job is due; pass only one of them");
+  if (replace && !isGiven(key)) refuse("replace: requires the key option, which identifies the job to replace");
   const atMs = isGiven(at) ? +at : undefined;
   return { bytes, delayMs: delayMs ?? 0, atMs, key: key ?? undefined, replaces: replace ?? false };
 }

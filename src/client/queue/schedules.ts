@@ -71,7 +71,7 @@ export class Schedules {
   async #checkNew({ cron }: Times, comingMs: number | undefined): Promise<void> {
     if (comingMs === undefined) throw invalidArgument(`cron: ${JSON.stringify(cron)} matches no future time`);
     if ((await countIn(this.#txn, this.#jobs.layout.schedules, SCHEDULES_MAX)) < SCHEDULES_MAX) return;
-    const advice = "let one schedule add the jobs of many, or add each with the option at";
-    throw invalidArgument(`the queue has ${SCHEDULES_MAX} schedules already; ${advice}`);
+    const advice = "let one schedule add the jobs of many, or add each job with the at option";
+    throw invalidArgument(`the queue already has ${SCHEDULES_MAX} schedules; ${advice}`);
   }
 }

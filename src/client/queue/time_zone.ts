@@ -11,7 +11,7 @@ export class CronZone {
       this.#format = new Intl.DateTimeFormat("en", { timeZone, timeZoneName: "longOffset" });
     } catch {
       const expected = 'expected a name such as "Europe/Berlin" or "UTC"';
-      throw invalidArgument(`timeZone: there is no zone ${JSON.stringify(timeZone)}, ${expected}`);
+      throw invalidArgument(`timeZone: unknown time zone ${JSON.stringify(timeZone)}, ${expected}`);
     }
   }
 

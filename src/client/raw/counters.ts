@@ -59,7 +59,7 @@ export class Counters {
     };
     const { pendingMax } = this.#requests.options;
     if (counter.waiting.size >= pendingMax) {
-      const text = `${pendingMax} increments of one key wait already (pendingMax)`;
+      const text = `${pendingMax} increments of one key are already waiting (pendingMax)`;
       throw new ClientError("RUTILE:Client:TooManyPending", text);
     }
     counter.waiting.add(waiter);

@@ -127,16 +127,16 @@ export class RawPairs implements PairAccess {
     if (!this.#requests.parts.sender.hasForeignStore) return;
     const undetermined = (text: string, cause?: unknown): ClientError =>
       new ClientError("RUTILE:Client:Undetermined", text, {
-        remedy: "On a store that cannot delete by a swap, use delete().",
+        remedy: "If the store cannot delete with compare-and-swap, use delete().",
         cause,
       });
     const left = await this.get(key, options).catch((cause: unknown) => {
-      throw undetermined("the read that confirms a swap that deletes has failed", cause);
+      throw undetermined("the read that confirms a deleting compare-and-swap failed", cause);
     });
     if (left === undefined || !equalBytes(left, value)) return;
     throw undetermined(
-      "the key still has its value after a swap that deletes: either the store cannot delete by a " +
-        "swap, and has kept the value without its expiry, or somebody has written it again",
+      "the key still has its value after a deleting compare-and-swap: either the store cannot delete with " +
+        "compare-and-swap and has kept the value without its expiry, or another client has written the key again",
     );
   }
 

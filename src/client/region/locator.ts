@@ -106,7 +106,7 @@ export class RegionLocator {
       op.check();
       if (failure !== undefined) await onPdFailure(op, failure);
       else if (find() === undefined) {
-        await op.wait("regionMiss", "PD knows no region with peers, or an older one than a store");
+        await op.wait("regionMiss", "PD has no region with peers, or its region is older than a store's");
       }
     }
   }

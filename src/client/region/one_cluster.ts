@@ -3,7 +3,8 @@ import type { PdClient } from "../../pd_client/index.js";
 import { ClientError, WARNING_NAME } from "../errors.js";
 
 const REMEDY =
-  "Give only the addresses of the cluster that you mean; rutile ctl --pd ADDRESS stores shows the stores of each.";
+  "Specify only the addresses of the intended cluster; rutile ctl --pd " +
+  "ADDRESS stores shows the stores of each cluster.";
 
 function warnProcess(text: string): void {
   process.emitWarning(text, WARNING_NAME);

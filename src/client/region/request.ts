@@ -282,9 +282,9 @@ export class RegionSender {
       if (isRepeatable(command) || !(error instanceof ClientError)) throw error;
       if (ENDED_BY_CALLER.has(error.code)) throw error;
       // Any other code would hide that the swap may have been executed.
-      throw op.error(FAILURES.undetermined, "no store has said what became of the request", error);
+      throw op.error(FAILURES.undetermined, "no store has reported the outcome of the request", error);
     }
-    throw op.error(FAILURES.undetermined, "the leader does not remember what became of the request");
+    throw op.error(FAILURES.undetermined, "the leader does not remember the outcome of the request");
   }
 
   async #sendProbe(

@@ -56,7 +56,7 @@ export async function findApiVersion(
     } catch (error) {
       rethrowAssertion(error);
       const reasons = (error as AggregateError).errors.map(({ message }: Error) => message);
-      await op.wait("tikvRpc", reasons.join("; ") || "PD knows no store yet");
+      await op.wait("tikvRpc", reasons.join("; ") || "PD has no stores yet");
     }
   }
 }

@@ -31,7 +31,7 @@ export type SendReply = Result<AnyResponse, SendFailure>;
 /** Is asked again and again while a store is silent; returns whether another serves the region. */
 export type HasMoved = () => boolean;
 
-export const MOVED_TEXT = "it is silent, and another store serves the region";
+export const MOVED_TEXT = "the store does not respond, and another store serves the region";
 
 /** The store as a stream sees it. */
 export interface BatchTarget {
@@ -95,10 +95,10 @@ export function pendingLimitText(
   { pendingBytesMax, pendingMax }: PendingLimits,
 ): string | undefined {
   if (count >= pendingMax) {
-    return `${count} requests wait for this store, pendingMax is ${pendingMax}`;
+    return `${count} requests are waiting for this store, pendingMax is ${pendingMax}`;
   }
   if (count === 0 || countBytes + bytes <= pendingBytesMax) return undefined;
-  return `requests of ${countBytes} bytes wait for this store, pendingBytesMax is ${pendingBytesMax}`;
+  return `requests of ${countBytes} bytes are waiting for this store, pendingBytesMax is ${pendingBytesMax}`;
 }
 
 /** Requests that wait for their answers. */

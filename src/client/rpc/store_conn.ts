@@ -93,7 +93,7 @@ export function sizeFailure(
   { requestBytesMax = Infinity }: Pick<RpcPoolOptions, "requestBytesMax">,
 ): SendFailure | undefined {
   if (bytes <= requestBytesMax) return undefined;
-  const message = `the request has ${bytes} bytes, and the option requestBytesMax is ${requestBytesMax}`;
+  const message = `the request has ${bytes} bytes, but requestBytesMax is ${requestBytesMax}`;
   return { kind: "tooLarge", message, sent: false };
 }
 

@@ -7,12 +7,12 @@ import { addressOf } from "../../pd_client/index.js";
 import { ClientError } from "../errors.js";
 import { type Diagnosis, diagnose, type EndpointState } from "./diagnosis.js";
 
-const CHECK = "Check the address, and that PD runs (rutile start, rutile up).";
-const CHECK_STORES = "Check that a store runs; with the option apiVersion the client connects without asking one.";
+const CHECK = "Check the address, and that PD is running (rutile start, rutile up).";
+const CHECK_STORES =
+  "Check that a store is running; with the option apiVersion the client connects without asking one.";
 const WAIT_FOR_LEADER =
-  "PD may be electing a leader: try again, or raise connectTimeoutMs. rutile ctl status tells more.";
-const WAIT_FOR_HOST =
-  "A PD there may be overloaded or stopped: try again, or raise connectTimeoutMs. Also check the address.";
+  "PD may be electing a leader: try again, or raise connectTimeoutMs. See rutile ctl status for details.";
+const WAIT_FOR_HOST = "PD may be overloaded or stopped: try again, or raise connectTimeoutMs. Also check the address.";
 
 /** A host that is busy must not get new connections at each attempt. */
 const BUSY_PAUSE_MS = 5000;

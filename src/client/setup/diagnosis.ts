@@ -29,24 +29,24 @@ const RAW_GET = methodInfo("tikvpb.Tikv", "RawGet");
 
 /** What the operating system's codes mean; others are shown as they are. */
 const SOCKET_ERRORS: Readonly<Record<string, Diagnosis>> = {
-  ECONNREFUSED: { reason: "connection refused: nothing listens there", state: "absent" },
+  ECONNREFUSED: { reason: "connection refused: nothing is listening there", state: "absent" },
   ENOTFOUND: { reason: "unknown host", state: "never" },
   EHOSTUNREACH: { reason: "no route to the host", state: "absent" },
 };
 
-const NOT_PD = `the server is not a PD, whose port is ${PD_PORT} by default`;
-const STORE = `this is the port of a store: give PD's, ${PD_PORT} by default`;
+const NOT_PD = `the server is not a PD (PD's default port is ${PD_PORT})`;
+const STORE = `this is the port of a store: use PD's port, ${PD_PORT} by default`;
 /** What every client of gRPC sends first, and the type of the frame with which a server begins. */
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const SETTINGS_FRAME = 4;
 const SILENT: Diagnosis = {
-  reason: "the host takes the connection, but gives no answer in time",
+  reason: "the host accepts the connection, but does not respond in time",
   state: "busy",
 };
 
 /** Returns why host:port is no PD, or not yet. `tls`: how the client connects. */
 export async function diagnose(address: string, tls: ClientTls | undefined): Promise<Diagnosis> {
-  if (isPortless(address)) return { reason: "the directory has no owner that answers", state: "absent" };
+  if (isPortless(address)) return { reason: "no owner of the directory responds", state: "absent" };
   const found = (await tcpFailure(address)) ?? (await askPd(address, tls));
   const hasPort = found.state === "pd" || found.reason === STORE || found.reason === NOT_PD;
   return hasPort ? found : { ...found, reason: withPortHint(address, found.reason) };
@@ -82,7 +82,7 @@ function tcpFailure(address: string): Promise<Diagnosis | undefined> {
     socket.once("error", ({ code = "", message }: NodeJS.ErrnoException) =>
       done(SOCKET_ERRORS[code] ?? { reason: message || code, state: "absent" }),
     );
-    return { reason: "no answer to the connection", state: "absent" };
+    return { reason: "no response to the connection attempt", state: "absent" };
   });
 }
 

@@ -84,7 +84,7 @@ export function checkedOptions(options: ConnectOptions): TxnClientOptions {
   const { txn } = optionsOf({ ...options, pdEndpoints: [] });
   checkNoColumnFamily(options.cf);
   if (options.pdEndpoints !== undefined) {
-    throw invalidArgument("pdEndpoints: the target is a directory; give the addresses as the target");
+    throw invalidArgument("pdEndpoints: the target is a directory; pass the addresses as the target");
   }
   checkHasTransactions(txn.apiVersion);
   newBackoffer(txn, REAL_TIME, options.signal ? { signal: options.signal } : {}).check();
@@ -244,7 +244,7 @@ function clientOn(
 
 function checkHasTransactions(apiVersion: ApiVersionOption): void {
   if (apiVersion !== "V1TTL") return;
-  const text = "open() needs transactions, and stores of API V1 with TTL (--ttl) have none";
+  const text = "open() needs transactions, which stores of API V1 with TTL (--ttl) do not support";
   const remedy =
     "Use connect() for their raw pairs. A new cluster needs no flag: the keys of open() can expire without --ttl.";
   throw new ClientError("KV:Storage:ApiVersionNotMatched", text, { remedy });
@@ -317,6 +317,6 @@ function transactionalOn(
 function storeFailure(cause: unknown): ClientError {
   const code = cause instanceof TikvError ? cause.code : "RUTILE:Client:StoreUnavailable";
   const text = `the store in this process has stopped: ${errorMessage(cause)}`;
-  const remedy = "Remove the cause, close this client, and open the directory again.";
+  const remedy = "Fix the cause, close this client, and open the directory again.";
   return new ClientError(code, text, { cause, remedy });
 }

@@ -126,8 +126,8 @@ export class TxnClientContext {
       if (ts <= nowTs) return;
       const aheadMs = Number(tsPhysical(ts) - tsPhysical(nowTs));
       if (aheadMs >= Math.min(op.leftMs(), AHEAD_MAX_MS)) {
-        const ahead = `the timestamp ${ts} is ${aheadMs} ms ahead of the cluster's present`;
-        throw invalidArgument(`${ahead}, expected one that timestamp() or a commit has returned`);
+        const ahead = `the timestamp ${ts} is ${aheadMs} ms ahead of the cluster's current time`;
+        throw invalidArgument(`${ahead}, expected a timestamp returned by timestamp() or by a commit`);
       }
       await this.sleep(Math.max(aheadMs, CLOCK_STEP_MS), op);
     }

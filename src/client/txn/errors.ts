@@ -110,7 +110,7 @@ export class TxnTooLargeError extends ClientError {
     maxBytes: number,
     option: keyof typeof TOO_LARGE_REMEDIES = "txnBytesMax",
   ) {
-    const message = `${what} has ${sizeBytes} bytes, at most ${maxBytes} may be`;
+    const message = `${what} has ${sizeBytes} bytes, but the limit is ${maxBytes}`;
     super("RUTILE:Client:TxnTooLarge", message, { remedy: TOO_LARGE_REMEDIES[option] });
     this.sizeBytes = sizeBytes;
     this.maxBytes = maxBytes;
@@ -138,7 +138,8 @@ export function historyText(start: HistoryStart, ts: bigint): string {
 
 const BEFORE_HISTORY = {
   remedy:
-    "Read a later point in time, or take this one from a backup: rutile ctl restore --at, or rutile ctl undo --from.",
+    "Read a later point in time, or recover this point from a backup: " +
+    "rutile ctl restore --at, or rutile ctl undo --from.",
 };
 
 /**

@@ -17,7 +17,7 @@ import { type LockView, lockView } from "./lock/view.js";
 
 const CONFLICTS: Readonly<Record<number, string>> = {
   [kvrpcpb.WriteConflict.Reason.Optimistic]: "written since this transaction began",
-  [kvrpcpb.WriteConflict.Reason.PessimisticRetry]: "written since the lock was asked for",
+  [kvrpcpb.WriteConflict.Reason.PessimisticRetry]: "written since the lock was requested",
   [kvrpcpb.WriteConflict.Reason.RcCheckTs]: "written since the read began",
   [kvrpcpb.WriteConflict.Reason.LazyUniquenessCheck]: "written since this transaction began",
   [kvrpcpb.WriteConflict.Reason.NotLockedKeyConflict]: "written, and not locked before",
@@ -44,12 +44,14 @@ export function locksOf(errors: readonly kvrpcpb.KeyError[], startTs: bigint, mo
 export function errorOf(error: kvrpcpb.KeyError, startTs: bigint, mode: KeyMode): ClientError {
   const { alreadyExist, assertionFailed, conflict, deadlock } = error;
   if (conflict?.reason === kvrpcpb.WriteConflict.Reason.SelfRolledBack) {
-    return new TxnAbortedError(startTs, "others have rolled it back");
+    return new TxnAbortedError(startTs, "another client has rolled it back");
   }
   if (conflict !== null) {
     const commitTs = toBigInt(conflict.conflictCommitTs);
     const isUnwritten = commitTs === 0n && conflict.reason === kvrpcpb.WriteConflict.Reason.PessimisticRetry;
-    const reason = isUnwritten ? "in use by another transaction" : (CONFLICTS[conflict.reason] ?? "written by others");
+    const reason = isUnwritten
+      ? "in use by another transaction"
+      : (CONFLICTS[conflict.reason] ?? "written by another transaction");
     return new WriteConflictError(mode.fromWire(conflict.key), toBigInt(conflict.conflictTs), commitTs, reason);
   }
   if (alreadyExist !== null) return new KeyExistsError(mode.fromWire(alreadyExist.key));

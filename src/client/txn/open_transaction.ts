@@ -188,7 +188,8 @@ export class OpenTransaction {
   async giveWay(key = this.#locks?.primary as Uint8Array): Promise<void> {
     if (!this.canGiveWay) return;
     const reason =
-      "given up, because a call on the client inside this transaction's function seemed to wait for its lock";
+      "aborted, because a call on the client inside this transaction's function " +
+      "appeared to be waiting for the transaction's lock";
     this.#gaveWay = new WriteConflictError(this.#context.parts.mode.fromWire(key), 0n, 0n, reason);
     await this.#locks?.release();
   }

@@ -65,7 +65,7 @@ export class Transactions {
   ): Promise<Snapshot<F>> {
     const ts = isDate(time) && time.getTime() >= 0 ? composeTsUnchecked(BigInt(time.getTime()), 0n) : time;
     if (ts !== undefined && (typeof ts !== "bigint" || ts < 0n || ts > TS_MAX)) {
-      throw invalidArgument(invalidValueText("the timestamp", time, "a bigint, as timestamp() returns, or a Date"));
+      throw invalidArgument(invalidValueText("the timestamp", time, "a bigint, as returned by timestamp(), or a Date"));
     }
     checkOptions(options, OF_SNAPSHOT, NO_RANGE, WITH_VALUES);
     // The largest timestamp stands for the present, and leaves no trace in a store.

@@ -90,7 +90,7 @@ class CborReader {
 
   whole(): unknown {
     const value = this.#item(this.#tokens.next());
-    if (!this.#tokens.done()) throw new Error("bytes follow its end");
+    if (!this.#tokens.done()) throw new Error("it has trailing bytes");
     return value;
   }
 
@@ -141,7 +141,7 @@ class CborReader {
   #set(size: number): Set<unknown> {
     const members = this.#list(size);
     const set = new Set(members);
-    if (set.size < members.length) throw new Error("a set repeats a member");
+    if (set.size < members.length) throw new Error("a set has a duplicate member");
     return set;
   }
 
@@ -150,7 +150,7 @@ class CborReader {
     if (items.length % 2 !== 0) throw new Error("the last key of a map has no value");
     const map = new Map<unknown, unknown>();
     for (let i = 0; i < items.length; i += 2) map.set(items[i], items[i + 1]);
-    if (2 * map.size < items.length) throw new Error("a map repeats a key");
+    if (2 * map.size < items.length) throw new Error("a map has a duplicate key");
     return map;
   }
 }

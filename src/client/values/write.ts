@@ -116,7 +116,7 @@ class CborWriter {
     if (prototypes > 2 && !isDate) throw this.#notKept(value);
     for (const symbol of Object.getOwnPropertySymbols(value)) {
       if (Object.prototype.propertyIsEnumerable.call(value, symbol) && !types.isPromise(value)) {
-        throw this.#refusal(`has the property ${String(symbol)}; name it by a text`);
+        throw this.#refusal(`has the property ${String(symbol)}; use a string as its name`);
       }
     }
     if (types.isDate(value)) this.#date(value);

@@ -46,7 +46,7 @@ export interface WatchOptions<B extends KeyLike = KeyLike> extends KeyRange<B> {
 export type WatchArguments<B extends KeyLike = KeyLike> = [target?: B | WatchOptions<B>, options?: WatchOptions<B>];
 
 const TIMESTAMP: OptionKind = {
-  expected: "a bigint, such as the checkpoint of a watch or what timestamp() returns, or a checkpointText",
+  expected: "a bigint, such as the checkpoint of a watch or the result of timestamp(), or a checkpointText",
   accepts: (given) =>
     typeof given === "string"
       ? /^\d{1,20}$/.test(given) && BigInt(given) <= TS_MAX
@@ -67,8 +67,8 @@ const OWN_NAMES = [
 ];
 
 const IN_COMMIT_ORDER: OptionRule = ({ limit, reverse }) => {
-  if (isGiven(limit)) return "limit: a watch has none; leave the loop with break";
-  return reverse ? "reverse: a watch reports changes in the order of their commits" : undefined;
+  if (isGiven(limit)) return "limit: a watch has no limit; leave the loop with break";
+  return reverse ? "reverse: a watch reports changes in commit order" : undefined;
 };
 
 /** Returns both arguments as one object. Throws InvalidArgument. */
@@ -91,14 +91,14 @@ function joined([target = {}, more = {}]: WatchArguments): WatchOptions {
 function rangeOf(mode: KeyMode, options: WatchOptions): WireRange {
   if ("key" in options) {
     if (isGiven(options.prefix ?? options.startsWith ?? options.start ?? options.end)) {
-      throw invalidArgument("key: a watch takes a key, or a range by prefix, start and end");
+      throw invalidArgument("key: a watch takes either a key, or a range given by prefix, start and end");
     }
     const start = toWireKey(mode, options.key as KeyLike);
     return { start, end: nextKey(start) };
   }
   const range = toWireRange(mode, options);
   if (range.end.length === 0 || compareBytes(range.start, range.end) < 0) return range;
-  throw invalidArgument("the range holds no key, so the watch would never report a change");
+  throw invalidArgument("the range is empty, so the watch would never report a change");
 }
 
 /** Returns what a call asks for, and whether keys come back as arrays. Throws InvalidArgument. */

@@ -3,8 +3,8 @@ import { ClientError } from "../errors.js";
 import { type HistoryStart, historyText } from "../txn/errors.js";
 
 const LOST_TEXT =
-  "the store no longer has a change that it had before: its data was put back to an earlier state, " +
-  "or was removed without a trace in the change feed";
+  "the store no longer has a change that it had before: its data was reverted to an " +
+  "earlier state, or was removed without a trace in the change feed";
 const BEFORE_HISTORY = { remedy: "Start over with initial: true." };
 
 /**

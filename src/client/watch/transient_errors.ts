@@ -14,7 +14,7 @@ const PASSING: ReadonlySet<string> = new Set([
 /** Logs an error that may pass, and throws any other. */
 export function tolerate(error: unknown, { options }: TxnClientContext): void {
   if (!(error instanceof ClientError && PASSING.has(error.code))) throw error;
-  options.log.warn("a watch waits for the cluster", { message: errorMessage(error) });
+  options.log.warn("a watch is waiting for the cluster", { message: errorMessage(error) });
 }
 
 /** Waits for the next try after so many failures in a row. */

@@ -179,7 +179,7 @@ function physicalAt(bytes: Uint8Array, at: number): Physical | string {
   const length = lengthAt(bytes, at);
   if (type === 0 || type > TYPE_MAX) return `unknown record type ${type}`;
   const header = type >= RECYCLABLE_FIRST ? HEADER_RECYCLABLE : HEADER;
-  if (header + length > blockLeft) return "a record leaves its block";
+  if (header + length > blockLeft) return "a record extends past the end of its block";
   const end = at + header + length;
   if (end > bytes.length) return "a record is cut off";
   const stored = new DataView(bytes.buffer, bytes.byteOffset + at, 4).getUint32(0, true);

@@ -40,7 +40,7 @@ export class DirectoryPathGuard {
     const found = this.identityAt(this.witness);
     if (found !== undefined && found === this.identity) return undefined;
     const what = `${this.path} was removed, moved or replaced while it was open`;
-    return new TikvError("RUTILE:Engine:Io", `${what}; open the directory again where it is now`);
+    return new TikvError("RUTILE:Engine:Io", `${what}; open the directory again at its new location`);
   }
 
   private identityAt(file: string): string | undefined {

@@ -1,4 +1,4 @@
-/** The lock of a directory on Windows, and a name for it that the npm binding can open. */
+/** The lock of a directory on Windows, and a name for it that the bundled engine can open. */
 import { spawnSync } from "node:child_process";
 import { closeSync, constants, mkdtempSync, openSync, rmdirSync, symlinkSync, unlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -60,8 +60,8 @@ export function plainName(path: string, links: string): PlainName {
     return junctionTo(path, links);
   } catch (cause) {
     const text =
-      `${path} is too long for RocksDB on Windows or not ASCII, and no link to it can be made ` +
-      `(${errorMessage(cause)}); choose a directory such as C:\\data`;
+      `${path} is too long for RocksDB on Windows or is not ASCII, and no link to it can be ` +
+      `created (${errorMessage(cause)}); choose a directory such as C:\\data`;
     throw new TikvError("RUTILE:Engine:Io", text, { cause });
   }
 }

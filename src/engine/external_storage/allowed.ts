@@ -42,8 +42,8 @@ export function checkEndpoint(endpoint: URL, { endpoints, isOneMachine }: Allowe
   if (named.some((entry) => covers(entry, endpoint))) return;
   const allows = listed(hasLoopback ? ["loopback addresses", ...named] : named);
   throw notAllowed(
-    `this store may not call ${endpoint.origin}: add it to backup.allowed-endpoints ` +
-      `in the configuration of every store (it allows ${allows})`,
+    `this store may not connect to ${endpoint.origin}: add it to ` +
+      `backup.allowed-endpoints in the configuration of every store (it allows ${allows})`,
   );
 }
 
@@ -76,7 +76,7 @@ export async function allowedPath(path: string, allowed: AllowedStorage): Promis
     if (rest.split(sep)[0] !== ".." && !isAbsolute(rest)) return real;
   }
   throw notAllowed(
-    `this store may not touch ${real}: add its folder to backup.allowed-folders ` +
-      `in the configuration of every store (it allows ${listed(folders)})`,
+    `this store may not access ${real}: add its folder to backup.allowed-folders in the ` +
+      `configuration of every store (it allows ${listed(folders)})`,
   );
 }

@@ -14,5 +14,5 @@ export function storageFailure(message: string, cause?: unknown): TikvError {
 export function partsOfName(name: string): readonly string[] {
   const parts = name.split("/");
   if (parts.every((part) => !["", ".", ".."].includes(part) && !/[\0\\]/.test(part))) return parts;
-  throw notAllowed(`${JSON.stringify(name)} is no name of a file inside a backup`);
+  throw notAllowed(`${JSON.stringify(name)} is not a valid file name inside a backup`);
 }

@@ -23,5 +23,5 @@ export function readBackupKey(path: string, name: string): Uint8Array {
   if (/^[\w+/-]{43}=?$/.test(text)) return Buffer.from(text, "base64");
   // A text of this length is a password or half a key.
   if (bytes.length === KEY_BYTES && /[^\t\n\r -~]/.test(bytes.toString("latin1"))) return bytes;
-  throw refusal(`${path} holds no key of ${KEY_BYTES} bytes; make one with: openssl rand -hex 32`);
+  throw refusal(`${path} does not contain a key of ${KEY_BYTES} bytes; generate one with: openssl rand -hex 32`);
 }

@@ -64,7 +64,7 @@ export class LocalStorage implements ExternalStorage {
       const found = await file.stat();
       if (found.isFile()) return readerOf(file, path, found.size);
       await file.close();
-      throw new Error("it is no file");
+      throw new Error("it is not a file");
     });
   }
 

@@ -30,7 +30,7 @@ export async function openStorage(
   checkIsPath(location.path);
   if (!isAbsolute(location.path)) {
     const example = "local:///backups/monday";
-    throw notAllowed(`${JSON.stringify(location.path)} is no absolute path, as in ${example}`);
+    throw notAllowed(`${JSON.stringify(location.path)} is not an absolute path like ${example}`);
   }
   await allowedPath(location.path, allowed);
   return new LocalStorage(location.path, allowed);

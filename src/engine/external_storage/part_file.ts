@@ -45,7 +45,7 @@ export async function lock(path: string): Promise<void> {
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
     const pid = Number(await readFile(name, "utf8"));
     if (pid > 0 && pid !== process.pid && isAlive(pid)) {
-      throw new ToolError(`the process ${pid} is writing ${path}; if it does not, delete ${name}`);
+      throw new ToolError(`process ${pid} is writing ${path}; if it is not, delete ${name}`);
     }
     await writeFile(name, own);
   }

@@ -57,7 +57,9 @@ export class S3Storage implements ExternalStorage {
     const status = this.requests.refusesConditions
       ? NOT_IMPLEMENTED
       : await this.requests.send({ ...request, headers, answers: [NAME_TAKEN, NOT_IMPLEMENTED] }, (answer) =>
-          answer.status >= 400 || etagOf(answer).ok ? ok(answer.status) : notOfS3("the object got no ETag"),
+          answer.status >= 400 || etagOf(answer).ok
+            ? ok(answer.status)
+            : notOfS3("no ETag was returned for the object"),
         );
     if (status === NOT_IMPLEMENTED) {
       await this.requests.send(request, etagOf);

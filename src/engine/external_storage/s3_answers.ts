@@ -80,12 +80,12 @@ export function documentOf(answer: S3Answer, ...names: string[]): Result<XmlElem
   const root = rootOf(answer, ...names);
   if (root !== undefined) return ok(root);
   if (errorCodeOf(answer) !== "") return err(problemOf(answer));
-  return notOfS3(`the answer is no whole ${names[0]}`);
+  return notOfS3(`the response is not a complete ${names[0]}`);
 }
 
 export function etagOf({ headers }: S3Answer): Result<string, Problem> {
   const etag = headers.get("etag");
-  return etag ? ok(etag) : notOfS3("the answer has no ETag");
+  return etag ? ok(etag) : notOfS3("the response has no ETag");
 }
 
 export function notOfS3(text: string): Result<never, Problem> {
@@ -102,7 +102,7 @@ function kindOf(status: number, code: string): Problem["kind"] {
 
 function adviceOf(status: number, code: string): string | undefined {
   if (code === "RequestTimeTooSkewed") return "set the clock of this machine";
-  if (code === "ExpiredToken") return "take a new session token";
+  if (code === "ExpiredToken") return "get a new session token";
   if (status === 401 || status === 403) return "check the credentials and their permissions";
   if (status === 412) return "the object was replaced while it was read";
   const isElsewhere = (status >= 300 && status < 400) || code === "AuthorizationHeaderMalformed";

@@ -51,7 +51,7 @@ async function newProvider(): Promise<Result<Provider, string>> {
     return err(
       source === undefined
         ? `set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or for roles and profiles run: npm install ${PEER}`
-        : `${source} is set, which needs a further package: npm install ${PEER}`,
+        : `${source} is set, which needs an additional package: npm install ${PEER}`,
     );
   }
 }

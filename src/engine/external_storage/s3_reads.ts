@@ -21,7 +21,7 @@ interface Head {
 function headOf({ headers, status }: S3Answer): Result<Head | undefined, Problem> {
   if (status === 404) return ok(undefined);
   const size = Number(headers.get("content-length") ?? Number.NaN);
-  if (!Number.isSafeInteger(size)) return notOfS3("the answer has no length");
+  if (!Number.isSafeInteger(size)) return notOfS3("the response has no length");
   return ok({ size, etag: headers.get("etag") });
 }
 
@@ -102,7 +102,7 @@ function pageOf(answer: S3Answer, tokens: ReadonlySet<string>): Result<Page, Pro
   if (textOf(page.value, "IsTruncated") === "false") return ok({ keys, next: undefined });
   const next = detached(textOf(page.value, "NextContinuationToken"));
   if (next !== "" && !tokens.has(next)) return ok({ keys, next });
-  return notOfS3("a page is not the last, and names no next one");
+  return notOfS3("a page is not the last, but has no continuation token");
 }
 
 /** Returns the names of a range below `prefix`, without it. They are complete, or it throws. */

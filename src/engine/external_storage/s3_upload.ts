@@ -37,7 +37,7 @@ function uploadIdOf(answer: S3Answer): Result<string, Problem> {
   const result = documentOf(answer, "InitiateMultipartUploadResult", "InitiateMultipartUpload");
   if (!result.ok) return result;
   const uploadId = textOf(result.value, "UploadId");
-  return uploadId === "" ? notOfS3("the upload got no id") : ok(uploadId);
+  return uploadId === "" ? notOfS3("no id was returned for the upload") : ok(uploadId);
 }
 
 function completionOf(answer: S3Answer): Result<"stored" | "gone", Problem> {

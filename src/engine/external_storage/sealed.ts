@@ -104,7 +104,7 @@ const idIn = (head: Uint8Array): Uint8Array => head.subarray(MAGIC.length, MAGIC
 function keyProblemOf(head: Uint8Array, key: Uint8Array): string | undefined {
   const id = idOf(key);
   if (idIn(head).filter((byte, i) => byte === id[i]).length >= TELLING_BYTES) return undefined;
-  if (PLAIN_START.test(utf8Decode(head))) return "is not encrypted; if it never was, leave the key out";
+  if (PLAIN_START.test(utf8Decode(head))) return "is not encrypted; if it never was, omit the key";
   if (!isSealed(head) || head.length < HEAD_BYTES) return undefined;
   const random = head.subarray(MAGIC.length);
   const isFilled = random.some(
@@ -132,7 +132,7 @@ async function* unlessSealed(chunks: Chunks, path: string): AsyncGenerator<Uint8
   let isFirst = true;
   for await (const chunk of chunks) {
     if (isFirst && isSealed(chunk))
-      throw new BackupKeyError(`${path} is encrypted; give its key by --key-file or backup.key-path`);
+      throw new BackupKeyError(`${path} is encrypted; specify its key with --key-file or backup.key-path`);
     isFirst = false;
     yield chunk;
   }

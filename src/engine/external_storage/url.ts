@@ -36,18 +36,19 @@ const OTHER_HOST = /^(?:[\w.-]+@(?:[a-z][\w.-]*|[\d.]+|\[[\w:]+\]):|[\w.-]{2,}:(
  * a mistyped URL could show a secret. A folder that has such a name is taken.
  */
 export function checkIsPath(path: string): void {
-  const mistyped = `the name of the folder looks like a mistyped URL; name another, or write ${FORM}`;
+  const mistyped = `the directory name looks like a mistyped URL; choose another name, or write ${FORM}`;
   if (STRAY_PARAMETER.test(path) || namesSecret(path)) throw notAllowed(mistyped);
-  const literal = 'for a folder of that name, put "./" before it';
+  const literal = 'for a directory with that name, prefix it with "./"';
   const refusals = [
     [BROKEN_SCHEME, mistyped],
     [
       UNEXPANDED,
-      `the folder begins with "~" or a variable, which only a shell expands; write the whole path, or ${literal}`,
+      `the path begins with "~" or a variable, which only a shell expands; write the full path, or ${literal}`,
     ],
     [
       OTHER_HOST,
-      `the folder looks like HOST:PATH, but other hosts are reached only by s3://… or a mounted folder; ${literal}`,
+      "the path looks like HOST:PATH, but other hosts can be reached only " +
+        `through s3://… or a mounted directory; ${literal}`,
     ],
   ] as const;
   const refusal = refusals.find(([pattern]) => pattern.test(path));
@@ -66,7 +67,7 @@ function unescaped(text: string): string {
 function parseS3(rest: string): S3Location {
   const [, bucket = "", prefix = "", query = ""] = /^([^/?]*)([^?]*)\??(.*)$/s.exec(rest) ?? [];
   if (STRAY_PARAMETER.test(prefix)) {
-    throw notAllowed(`the URL of S3 has a parameter before its "?"; write ${FORM}`);
+    throw notAllowed(`the S3 URL has a parameter before its "?"; write ${FORM}`);
   }
   const { env } = process;
   const location: { -readonly [F in keyof S3Location]: S3Location[F] } = {
@@ -83,7 +84,7 @@ function parseS3(rest: string): S3Location {
     const [given = "", ...value] = parameter.split("=");
     const [name, text] = [given.toLowerCase().replaceAll("_", "-"), unescaped(value.join("="))];
     if (STRAY_PARAMETER.test(parameter)) {
-      throw notAllowed(`the URL of S3 lacks an "&" between two parameters; write ${FORM}`);
+      throw notAllowed(`the S3 URL lacks an "&" between two parameters; write ${FORM}`);
     }
     if (name === PATH_STYLE) location.forcePathStyle = !/^(false|0)$/i.test(text);
     else if (Object.hasOwn(PARAMETERS, name)) {
@@ -92,7 +93,7 @@ function parseS3(rest: string): S3Location {
       // The name is not shown: after a typing error it may be a part of a secret.
       const meant = nearestName(name, NAMES);
       const hint = meant === undefined ? `it takes ${NAMES.join(", ")}` : `did you mean ${meant}?`;
-      throw notAllowed(`the URL of S3 has an unknown parameter; ${hint}`);
+      throw notAllowed(`the S3 URL has an unknown parameter; ${hint}`);
     }
   }
   return location;
@@ -107,5 +108,5 @@ export function parseLocation(text: string): Exclude<StorageLocation, { kind: "n
     return { kind: "local", path };
   }
   if (/^s3$/i.test(scheme)) return parseS3(rest);
-  throw notAllowed(`${scheme}:// is not supported; name a directory, local://… or s3://…`);
+  throw notAllowed(`${scheme}:// is not supported; specify a directory, local://… or s3://…`);
 }

@@ -169,7 +169,7 @@ export function librocksdbPresent(): boolean {
 
 function load(file?: string): Librocksdb {
   if (process.platform === "win32") {
-    const text = "Windows has the npm binding only; leave out engine.binding and engine.library";
+    const text = "only the bundled engine is available on Windows; omit engine.binding and engine.library";
     throw new TikvError("RUTILE:Engine:Unavailable", text);
   }
   try {
@@ -191,11 +191,11 @@ function load(file?: string): Librocksdb {
   const wanted = `librocksdb of version ${VERSION_MIN} or newer`;
   const problem =
     file === undefined
-      ? `no ${wanted} loads; install it with ${installCommand()}, or set engine.binding`
+      ? `no ${wanted} can be loaded; install it with ${installCommand()}, or set engine.binding`
       : `engine.library must name the file of a ${wanted}`;
   // A process has one C++ library: the one with which Node has started.
   const remedy = /GLIBCXX|CXXABI/.test(tried)
-    ? "; for a library with a newer libstdc++ beside it, as under conda, put its folder in LD_LIBRARY_PATH"
+    ? "; for a library with a newer libstdc++ beside it, as under conda, put its directory in LD_LIBRARY_PATH"
     : "";
   throw new TikvError("RUTILE:Engine:Unavailable", `${problem}; tried ${tried}${remedy}`);
 }

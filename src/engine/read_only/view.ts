@@ -63,8 +63,8 @@ export function viewOf(directory: string, state: DirectoryState, lastBatch?: Uin
     }
   }
   const [cause] = failures;
-  const text = `this directory can be read only through a temporary folder: ${errorMessage(cause)}`;
-  const advice = "let TMPDIR name a folder with room, or open the directory once without readOnly";
+  const text = `this directory can be read only through a temporary directory: ${errorMessage(cause)}`;
+  const advice = "set TMPDIR to a directory with free space, or open the directory once without readOnly";
   throw new TikvError("RUTILE:Engine:Io", `${text}; ${advice}`, { cause });
 }
 

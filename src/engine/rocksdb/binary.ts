@@ -1,5 +1,5 @@
 /**
- * Finds the binary of the npm `rocksdb` binding and makes it loadable.
+ * Finds the binary of the bundled engine and makes it loadable.
  *
  * The prebuilt Linux binary was compiled against the old layout of std::string. It contains its own
  * instances of std::regex, and recent Node programs export functions with the same names for the
@@ -73,15 +73,14 @@ export function bindingWarning(file: string, platform = process.platform): strin
   const unverified = "its scans verify no checksums, so tables are verified only at each start";
   if (platform === "darwin") {
     return (
-      "on macOS the npm binding of RocksDB does not flush the drive, so a power cut can lose " +
-      `acknowledged writes, and ${unverified}; for data that matters, use librocksdb: ` +
-      installCommand({ platform, osRelease: "" })
+      "on macOS the bundled engine does not flush the drive, so a power cut can lose acknowledged writes, and " +
+      `${unverified}; for data that matters, use librocksdb: ${installCommand({ platform, osRelease: "" })}`
     );
   }
   if (isCorrected(file)) return undefined;
   return (
-    `${file} is a build of the npm package rocksdb that Rutile cannot correct: ${unverified}; ` +
-    "remove that package, or use librocksdb"
+    `${file} is a build of the npm package rocksdb that Rutile cannot patch: ` +
+    `${unverified}; remove that package, or use librocksdb`
   );
 }
 
@@ -201,6 +200,6 @@ function adaptedCopy(name: string, read: () => Buffer): string {
 }
 
 function unavailable(error: unknown): TikvError {
-  const text = `the npm rocksdb binding cannot be loaded: ${errorMessage(error)}`;
+  const text = `the bundled engine cannot be loaded: ${errorMessage(error)}`;
   return new TikvError("RUTILE:Engine:Unavailable", text, { cause: error });
 }

@@ -77,7 +77,7 @@ interface DynamicSymbol {
 
 function symbolsOf(bytes: Buffer): DynamicSymbol[] {
   if (bytes.length < 64 || bytes.readUInt32LE(0) !== MAGIC || bytes[4] !== 2 || bytes[5] !== 1) {
-    throw damagedBinary("it is no 64-bit little-endian ELF file");
+    throw damagedBinary("it is not a 64-bit little-endian ELF file");
   }
   const sections = sectionsOf(bytes);
   const symbols = sections.find(({ type }) => type === DYNAMIC_SYMBOLS);

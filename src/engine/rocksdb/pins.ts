@@ -142,7 +142,7 @@ export class Cursor {
 }
 
 export function unreadableBlock(): TikvError {
-  const text = "a seek met neither an entry nor the end: a block of a table cannot be read";
+  const text = "a seek found neither an entry nor the end: a block of a table cannot be read";
   return new TikvError("RUTILE:Engine:Corruption", text);
 }
 

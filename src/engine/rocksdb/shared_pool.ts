@@ -6,9 +6,9 @@ import { devNull } from "node:os";
 const LATE_MS = 250;
 
 export const POOL_WARNING =
-  "writes wait for libuv's thread pool, whose threads are all busy, as with password hashes, zlib or file calls of " +
-  "the program; install librocksdb, with which Rutile writes on a thread of its own, or run fewer such calls at once " +
-  "than UV_THREADPOOL_SIZE (default 4)";
+  "writes are waiting for libuv's thread pool, whose threads are all busy, for example with the program's " +
+  "password hashing, zlib or file system calls; install librocksdb, with which Rutile writes on its own " +
+  "thread, or run fewer such calls at once than UV_THREADPOOL_SIZE (default 4)";
 
 /** Resolves when the pool has begun all that was queued before. */
 function poolRoundTrip(): Promise<void> {

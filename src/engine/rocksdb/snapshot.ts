@@ -1,5 +1,5 @@
 /**
- * Snapshots of the npm RocksDB binding, which has no snapshot handles. A snapshot refers to a pin:
+ * Snapshots of the bundled engine, which has no snapshot handles. A snapshot refers to a pin:
  * an iterator pair in the worker (pins.ts). Snapshots taken between two writes share one pin, which
  * is opened only when necessary: before the next write, or for an iterator. Until then the newest
  * state is their state, and reads are batched point reads. So a snapshot that lasts for one turn
@@ -106,7 +106,7 @@ export class Snapshots implements PinOwner {
   /** `exempt`: how many of the open snapshots do not count against the limit. */
   take(exempt = 0): RocksdbSnapshot {
     if (this.handles.snapshots - exempt >= this.snapshotsMax) {
-      const text = `${this.handles.snapshots} snapshots are open, at most ${this.snapshotsMax} may be`;
+      const text = `${this.handles.snapshots} snapshots are open, and the limit is ${this.snapshotsMax}`;
       throw new TikvError("RUTILE:Engine:Busy", text);
     }
     this.current ??= { id: this.newId(), opened: false, newest: true, snapshots: 0 };

@@ -70,7 +70,7 @@ function sized(decode: (contents: Uint8Array, bodyAt: number, length: number) =>
 /** Returns the plain length that a Zstandard frame states, if it does (RFC 8878, 3.1.1.1). */
 function statedLength(frame: Uint8Array): number | undefined {
   const reader = new ByteReader(frame);
-  if (reader.u32() !== 0xfd2fb528) throw new ByteEnd("a block is no Zstandard frame");
+  if (reader.u32() !== 0xfd2fb528) throw new ByteEnd("a block is not a Zstandard frame");
   const [descriptor = 0] = reader.take(1);
   const hasWindow = (descriptor & 0x20) === 0;
   reader.take((hasWindow ? 1 : 0) + ((1 << (descriptor & 3)) >> 1));

@@ -51,7 +51,7 @@ export class BackupAlarm {
   }
 
   get lastReason(): string {
-    return this.reason || "it waits for its target or for the cluster";
+    return this.reason || "it is waiting for its target or for the cluster";
   }
 
   /** Takes what PD's ledger knows, when this PD begins to lead. */

@@ -19,7 +19,7 @@ function startThread(
     workerData,
   });
   const onEnd = (cause: unknown): void =>
-    tell({ kind: "ended", failure: `its thread has ended: ${errorMessage(cause)}` });
+    tell({ kind: "ended", failure: `its thread has exited: ${errorMessage(cause)}` });
   thread.on("message", tell).on("error", onEnd).on("exit", onEnd);
   return { send: (order) => thread.postMessage(order), end: () => thread.terminate() };
 }

@@ -62,7 +62,7 @@ class Threads {
     const stopped = { code: status.UNAVAILABLE, details: "the server is stopping" };
     if (this.stopping.aborted || call.cancelled) return stopped;
     if (this.running.size >= DIAGNOSTICS_THREADS_MAX) {
-      const details = `${DIAGNOSTICS_THREADS_MAX} diagnostics requests are under way; try again when one has ended`;
+      const details = `${DIAGNOSTICS_THREADS_MAX} diagnostics requests are in progress; try again when one finishes`;
       return { code: status.RESOURCE_EXHAUSTED, details };
     }
     const request = new AbortController();
@@ -112,7 +112,7 @@ function untilAborted(work: Promise<void> | void, signal: AbortSignal): Promise<
 function whyUnsearchable(log: OwnLog): string | undefined {
   if (log.filename === "")
     return "this member logs to stderr, which cannot be searched; start it with log.file.filename (--log-file)";
-  return log.timestamps ? undefined : "the lines of this log have no times; set log.enable-timestamp = true";
+  return log.timestamps ? undefined : "the lines of this log have no timestamps; set log.enable-timestamp = true";
 }
 
 async function searchLog(threads: Threads, log: OwnLog, call: SearchCall): Promise<Failure | undefined> {

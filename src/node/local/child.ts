@@ -127,7 +127,7 @@ export class ChildServer {
 
   /** Returns the error to report if the process ended before it was ready. */
   startError(exit: ChildExit): TikvError {
-    const last = this._lastLines.at(-1)?.replace(/^rutile: /, "") ?? "it said nothing";
+    const last = this._lastLines.at(-1)?.replace(/^rutile: /, "") ?? "it printed nothing";
     const text = `${this.name} ended before the cluster was ready (${exitText(exit)}): ${last}`;
     return new TikvError(this.wasRemoved ? "RUTILE:Store:Tombstone" : "RUTILE:Start:Child", text);
   }

@@ -232,7 +232,7 @@ export class LocalCluster {
     if (config.values["etcd.endpoints"].length > 0) return false;
     const has = (name: string): boolean => dataDir !== "" && existsSync(join(dataDir, name));
     if (pds > 1 && has("pd")) {
-      const text = `${dataDir} holds a cluster with one PD: leave out --pds, or choose another --data-dir`;
+      const text = `${dataDir} holds a cluster with one PD: omit --pds, or choose another --data-dir`;
       throw new TikvError("RUTILE:Pd:Move", text);
     }
     return pds > 1 || has(ETCD_NAME);

@@ -20,7 +20,7 @@ function lackOf(region: LocatedRegion, running: ReadonlySet<number>, wanted: num
   );
   if (voters.length >= wanted) return undefined;
   const coming = here.length - voters.length;
-  return `has ${voters.length} of ${wanted} voters${coming > 0 ? `, and ${coming} on the way` : ""}`;
+  return `has ${voters.length} of ${wanted} voters${coming > 0 ? `, and ${coming} being added` : ""}`;
 }
 
 /** Names a Region that has no majority on the `running` stores, and adds `advice`; undefined if all have one. */

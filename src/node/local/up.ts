@@ -118,7 +118,7 @@ class MemberExits {
     const last = child.lastLines.map((line) => `\n  ${line}`).join("");
     this.output.onNotice(`${child.name} (pid ${child.pid}) ended with ${exitText(exit)}${last}`);
     const hasPd = cluster.pds.some((pd) => pd.child.exit === undefined);
-    if (!hasPd || child.name === ETCD_NAME) void this.end("PD has ended, so the cluster was stopped");
+    if (!hasPd || child.name === ETCD_NAME) void this.end("PD has exited, so the cluster was stopped");
     else if (cluster.stores.every((store) => store.child.exit !== undefined)) {
       void this.end("no store is left, so the cluster was stopped");
     }

@@ -144,7 +144,7 @@ export function createLogger(options: LogOptions, clock: Clock): ProcessLogger {
       sink.reopen();
     } catch (error) {
       if (!(error instanceof TikvError)) throw error;
-      own.error("the log goes on in its old file until the new one opens", {}, error);
+      own.error("logging continues in the old file until the new file opens", {}, error);
     }
   };
   const fork = (): RootLogger => {

@@ -51,7 +51,7 @@ function whyNotOnline(key: string): string {
   if ([...KNOWN_KEYS].includes(key)) return `${key} is a setting of TiKV or PD that a store of Rutile does not use`;
   const shown = key.slice(0, SHOWN_CHARS);
   const near = nearestName(shown, Object.keys(FIELDS));
-  const hint = near === undefined ? "GET /config/online lists those that can change" : `did you mean ${near}?`;
+  const hint = near === undefined ? "GET /config/online lists the settings that can change" : `did you mean ${near}?`;
   return `unknown key ${JSON.stringify(shown)}; ${hint}`;
 }
 

@@ -21,7 +21,7 @@ import { loadChanges, saveChanges } from "./saved.js";
 const PROBLEMS_SHOWN = 16;
 
 function refusal(problems: readonly string[]): string {
-  return `nothing is changed: ${problems.slice(0, PROBLEMS_SHOWN).join("; ")}`;
+  return `nothing was changed: ${problems.slice(0, PROBLEMS_SHOWN).join("; ")}`;
 }
 
 /** Copies the numbers, texts and booleans that differ. Nested objects stay the same objects. */
@@ -122,14 +122,14 @@ export class LiveConfig {
   private async save(saved: Changes): Promise<string | undefined> {
     const afterRestart = changedValues(this.configured, saved);
     if (!afterRestart.ok) {
-      const why = "after a restart it would lack a change made with persist=false, so send that one again with it";
+      const why = "after a restart it would lack a change made with persist=false, so send that change again with it";
       return refusal([why, ...afterRestart.error]);
     }
     try {
       await saveChanges(this.dataDir, this.configured, saved);
     } catch (error) {
       rethrowAssertion(error);
-      return refusal([`it cannot be saved (${errorMessage(error)}); with persist=false it holds until a restart`]);
+      return refusal([`it cannot be saved (${errorMessage(error)}); with persist=false it applies until a restart`]);
     }
     this.saved = saved;
     return undefined;

@@ -32,7 +32,7 @@ async function readRecords(path: string, logger: Logger): Promise<JsonObject> {
   try {
     const records: unknown = JSON.parse(await readFile(path, "utf8"));
     if (isJsonObject(records)) return records;
-    throw new Error("it holds no JSON object");
+    throw new Error("it does not contain a JSON object");
   } catch (error) {
     rethrowAssertion(error);
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") {

@@ -37,7 +37,7 @@ export function addLeaving(
         regions: unsettled,
         ...fields,
       });
-    } else if (ledAfter > 0) logger.info("leaders stay, because nobody can take over", fields);
+    } else if (ledAfter > 0) logger.info("leaders stay on this store, because no other store can take over", fields);
     else logger.info("leaders are handed over", fields);
   });
 }

@@ -62,5 +62,5 @@ export function limitConnections(logger: Logger): void {
   PROCESS_CONNECTIONS.max = connections;
   if (limit >= OPEN_FILES_WANTED) return;
   const fields = { limit, wanted: OPEN_FILES_WANTED, connections };
-  logger.warn("few open files are allowed; raise it with ulimit -n", fields);
+  logger.warn("the open-file limit is low; raise it with ulimit -n", fields);
 }

@@ -32,7 +32,7 @@ function afterOthers(dir: string, { logger, signal }: Starting, work: () => Prom
     signal?.throwIfAborted();
     if (isTold || !hasMark(dir)) return;
     isTold = true;
-    logger.warn("the start waits for a restore of its directory", { dir, by: holderIn(refusal) });
+    logger.warn("startup is waiting for a restore of the directory", { dir, by: holderIn(refusal) });
   };
   return withRestoreLock(dir, onBusy, work);
 }
@@ -84,7 +84,7 @@ async function inThread(task: RestoreTask, { logger, signal }: Starting): Promis
   const fields = { component: "backup", dir: task.dirs.base };
   const failure = await new Promise<string | undefined>((settle) => {
     const onEnd = (cause: unknown): void =>
-      settle(`the thread that restores ${task.dirs.base} has ended: ${errorMessage(cause)}`);
+      settle(`the thread that restores ${task.dirs.base} has exited: ${errorMessage(cause)}`);
     worker.on("error", onEnd).on("exit", onEnd);
     worker.on("message", (news: RestoreNews) => {
       if (news.kind === "ended") settle(news.failure);

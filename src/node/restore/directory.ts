@@ -75,12 +75,12 @@ export async function restoreDirectory(
     }
     await preparePdFor({ dataDir: dirs.pd, ...engine }, manifest);
   } else if (former !== undefined && !goesOn && !job.force) {
-    const what = "this is another restore than the unfinished one, whose keys lie among others";
-    throw new TikvError("RUTILE:Start:Restore", `${what}; --force writes over them`);
+    const what = "this restore differs from the unfinished restore, whose keys are mixed with other keys";
+    throw new TikvError("RUTILE:Start:Restore", `${what}; --force overwrites them`);
   }
   const begin = (isUnused: boolean): void => {
     if (startsAnew) return;
-    if (former !== undefined && !goesOn) job.note("the keys of the unfinished restore stay");
+    if (former !== undefined && !goesOn) job.note("the keys of the unfinished restore are kept");
     mark(isUnused && former === undefined);
   };
   const mode = dataState("store", dirs.store) === "new" ? keysOfMode(manifest.mode) : {};
@@ -98,7 +98,7 @@ async function claim(dirs: NodeDirs, mark: (isDisposable: boolean) => void): Pro
     if (isNew(dirs)) return;
     await removeMark(dirs.base);
   }
-  const text = `${dirs.base} got a new store while the backup was checked; restore into another directory`;
+  const text = `a new store appeared in ${dirs.base} during the backup check; restore into another directory`;
   throw new TikvError("RUTILE:Start:Restore", text);
 }
 

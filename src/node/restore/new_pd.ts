@@ -44,7 +44,7 @@ export async function prepareNewPd(
   await withPdDirectory({ dataDir, binding }, open, async (kv) => {
     const known = loadClusterId(kv);
     if (known !== undefined) {
-      throw new ToolError(`${dataDir} belongs to the cluster ${known}; name an empty directory`);
+      throw new ToolError(`${dataDir} belongs to the cluster ${known}; specify an empty directory`);
     }
     await writeNewPd(kv, predecessor, moreRecords);
   });

@@ -246,9 +246,8 @@ export function removedStore(
   const leaves = store.meta.state === STORE_STATE.up;
   if (leaves && !shrinks && !physicallyDestroyed && up.length - 1 < maxReplicas) {
     const message =
-      `can not remove store ${id} since there are no extra up store to store the replica: ` +
-      `${up.length} up, ${maxReplicas} replicas; add a store first, or go on with fewer ` +
-      `replicas: ${wayOut(id)}`;
+      `can not remove store ${id} since there are no extra up store to store the replica: ${up.length} up, ` +
+      `${maxReplicas} replicas; add a store first, or continue with fewer replicas: ${wayOut(id)}`;
     return { kind: "conflict", message };
   }
   const meta = {

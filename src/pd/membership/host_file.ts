@@ -23,7 +23,7 @@ function hasHostFile(dir: string): boolean {
 
 function parse(text: string): HostFile {
   const json: unknown = JSON.parse(text);
-  if (!isJsonObject(json)) throw new Error("it is no object");
+  if (!isJsonObject(json)) throw new Error("it is not an object");
   const { droppedMemberId, format, id, peerPort, roster, seat, token } = json;
   if (format !== FORMAT) throw new Error(`it has format ${format}, and this version reads ${FORMAT}`);
   const task = TASKS.find((known) => known === json.task);

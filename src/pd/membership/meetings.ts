@@ -23,8 +23,8 @@ interface OpenChannel {
 function obstacleOf(address: string, failure: CallFailure): Obstacle {
   if (failure.status === status.UNIMPLEMENTED) {
     const text =
-      `${address} takes no hosts; upgrade it if it is a PD, or if it has --etcd-endpoints, ` +
-      "give this one the same in place of --join";
+      `${address} does not accept hosts; upgrade it if it is a PD, or if it has ` +
+      "--etcd-endpoints, give this host the same flag instead of --join";
     return { text: withPortHint(address, text), isFinal: true };
   }
   const isFinal = failure.status === status.PERMISSION_DENIED;

@@ -191,7 +191,7 @@ export class OperatorController {
       return this.refuse(operator, "already-have", `the region has an operator: ${old.desc}`);
     }
     if (this.operators.size >= OPERATORS_MAX) {
-      return this.refuse(operator, "exceed-limit", `${OPERATORS_MAX} operators are under way`);
+      return this.refuse(operator, "exceed-limit", `${OPERATORS_MAX} operators are in progress`);
     }
     const isDenied = this.cluster.placement.label(region.meta, "schedule") === "deny";
     if (isDenied && operator.kind !== "admin" && operator.desc !== LEAVE_JOINT_STATE) {

@@ -82,7 +82,7 @@ function certificateFindings(host: string, roles: readonly Role[], nowMs: number
   const when = endMs <= nowMs ? "has ended" : `ends within ${left}`;
   const text = `A certificate on ${host} ${when} (${titlesOf(ending)}).`;
   const advice = ending.every(({ isExternal }) => isExternal)
-    ? "Renew it at the authority of etcd."
+    ? "Renew it with etcd's certificate authority."
     : "Renew it, as `rutile cert` does, and copy the new files over the old ones.";
   return [{ kind: "certificate", text, advice }];
 }
@@ -96,7 +96,7 @@ function roleFindings({ disk, host, isDown, obstacle, title }: Role): Finding[] 
   // A stalled disk is also the store's reason for not being ready.
   if (obstacle !== undefined && !isDown && disk !== "stalled") {
     const text = `On ${host}, ${title} is not ready: ${obstacle}.`;
-    found.push({ kind: "unready", text, advice: "If that lasts, read its log." });
+    found.push({ kind: "unready", text, advice: "If this persists, read its log." });
   }
   return found;
 }
@@ -118,7 +118,7 @@ export function ownFindings({ clockGapMs, host, unreached }: HostFacts, facts: F
   const broken = unreached.filter(runs).map(({ address, role }) => `${role} at ${address}`);
   const found: Finding[] = [];
   if (broken.length > 0) {
-    const text = `Host ${host} does not reach ${broken.join(", ")}.`;
+    const text = `Host ${host} cannot reach ${broken.join(", ")}.`;
     found.push({ kind: "link", text, advice: "Fix the network or the firewall between them." });
   }
   if (clockGapMs !== 0) {
@@ -126,7 +126,7 @@ export function ownFindings({ clockGapMs, host, unreached }: HostFacts, facts: F
     found.push({
       kind: "clock",
       text,
-      advice: "Set it, as NTP does. Until then its PD does not lead.",
+      advice: "Set the clock, for example with NTP. Until then, the host's PD does not lead.",
     });
   }
   return found;
@@ -155,7 +155,7 @@ function crowdedFinding(
         ? "The data is on two hosts"
         : `No second host is known to have a current copy of ${lack}. There are two hosts`;
     const where = ["No host has a store", "All data is on one host", onTwo];
-    const text = `${where[hosts]}, and it takes three to do without one.`;
+    const text = `${where[hosts]}, and it takes three hosts to tolerate the loss of one.`;
     const more = ["three hosts", "two hosts", "a host"][hosts];
     return { kind: "layout", text, advice: `Add ${more} ${ADD_HOSTS}.` };
   }
@@ -177,7 +177,7 @@ export function replicaFindings(facts: Facts, count: ReplicaCount): Finding[] {
   if (crowded > 0) found.push(crowdedFinding(facts, count));
   if (behind > 0) {
     const text = `Replicas of ${regionsText(behind)} are not known to have caught up.`;
-    const advice = "Wait. If that lasts, check that the stores reach each other.";
+    const advice = "Wait. If this persists, check that the stores can reach each other.";
     found.push({ kind: "behind", text, advice });
   }
   const { copyProgress } = facts;
@@ -196,13 +196,13 @@ export function solePdFinding(host: string, { etcd }: Facts): Finding {
 export function crowdedEtcdFinding(host: string, isOwn: boolean): Finding {
   const advice = isOwn
     ? `Add hosts ${ADD_HOSTS}, or wait for those that are joining.`
-    : "Run members of etcd on three hosts.";
+    : "Run etcd members on three hosts.";
   return { kind: "layout", text: `etcd has no majority without ${host}.`, advice };
 }
 
 export function soleEndpointFinding(host: string): Finding {
   const text = `PD reaches etcd only on ${host}.`;
-  return { kind: "layout", text, advice: "Name all its members in `--etcd-endpoints`." };
+  return { kind: "layout", text, advice: "List all etcd members in `--etcd-endpoints`." };
 }
 
 export function backupFindings({ backup }: Facts): Finding[] {
@@ -219,8 +219,8 @@ export function backupFindings({ backup }: Facts): Finding[] {
 
 export const UNKNOWN_ETCD: Finding = {
   kind: "unready",
-  text: "etcd does not say who its members are.",
-  advice: "If that lasts, read the logs of PD and etcd.",
+  text: "etcd does not report its members.",
+  advice: "If this persists, read the logs of PD and etcd.",
 };
 
 export const ETCD_QUOTA: Finding = {

@@ -109,7 +109,7 @@ export function checkLink(
   refusalOf: (need: Need) => string | undefined,
 ): { readonly answer: Buffer | undefined; readonly rest: Buffer | undefined } {
   const frames = framesOf(batch, LINK_MESSAGE.framesMax);
-  if (frames === undefined) throw new Error("it is no batch of the link");
+  if (frames === undefined) throw new Error("it is not a link batch");
   const [answers, rest]: [LinkFrame[], LinkFrame[]] = [[], []];
   for (const frame of frames.filter(({ kind }) => kind === FRAME.call)) {
     try {

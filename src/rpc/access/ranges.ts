@@ -45,5 +45,5 @@ export function remedyForIdle(rule: AccessRule, isV2: boolean): string | undefin
   if (rangesOf(rule, isV2).some(canHaveKeys)) return undefined;
   return isV2
     ? `add keyspace-id, which is ${DEFAULT_KEYSPACE_ID} for the keyspace DEFAULT`
-    : "leave keyspace-id out: only API V2 has keyspaces";
+    : "omit keyspace-id: only API V2 has keyspaces";
 }

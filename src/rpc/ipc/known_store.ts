@@ -32,7 +32,7 @@ export class KnownStore {
     // A reader opens a copy that lacks some of these files, and the next writer creates them.
     if (this.signs.every((sign, at) => sign === undefined || sign === found[at])) return;
     const what = `${this.dir} was removed, moved or replaced while it was open`;
-    throw new TikvError("RUTILE:Engine:Io", `${what}; open the directory again where it is now`);
+    throw new TikvError("RUTILE:Engine:Io", `${what}; open the directory again at its new location`);
   }
 
   /** Idempotent. */

@@ -85,7 +85,7 @@ const REFUSAL_TEXT: Readonly<Record<Refusal, string>> = {
   http1: "connection closed: HTTP/1.1 is not served on this port",
   silence: "connection closed: nothing was sent in time",
   connection_limit: "connection closed: too many connections",
-  open_files: "connection closed: too few open files are allowed; raise it with ulimit -n",
+  open_files: "connection closed: the open-file limit is too low; raise it with ulimit -n",
 };
 
 /** For people who open the port in a browser, or with curl, without TLS. */

@@ -63,7 +63,7 @@ export type WebGuard = (headers: IncomingHttpHeaders) => string | undefined;
 export function webGuard(own?: OwnHosts): WebGuard {
   const names = new Set(own?.names.map(hostNameOf));
   return (headers) => {
-    if (isFromOtherSite(headers)) return "other web sites get no answers";
+    if (isFromOtherSite(headers)) return "requests from other web sites are refused";
     const { host } = headers;
     if (host === undefined || isOwnHost(host, names) || isFromProgram(headers)) return undefined;
     const advice = own === undefined ? "use the address" : `if it is yours, add it to ${own.key}`;

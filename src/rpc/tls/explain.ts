@@ -13,8 +13,9 @@ const CLIENT_TEXTS: Readonly<Record<string, string>> = {
   CERT_SIGNATURE_FAILURE: "the certificate of % is signed by another authority with the same name as the given CA",
   ERR_SSL_WRONG_VERSION_NUMBER: "% does not use TLS on this port; connect without TLS, or turn it on there",
   ERR_SSL_PACKET_LENGTH_TOO_LONG: "% does not use TLS on this port; connect without TLS, or turn it on there",
-  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: "% wants a client certificate; give cert and key",
-  ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE: "% refused the TLS handshake; it may want a client certificate (cert and key)",
+  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: "% requires a client certificate; provide cert and key",
+  ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE:
+    "% refused the TLS handshake; it may require a client certificate (cert and key)",
   ERR_SSL_TLSV1_ALERT_UNKNOWN_CA: "% does not know the authority that signed this client's certificate",
   ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE: "% refused this client's certificate",
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: "% refused this client's certificate: it has expired",

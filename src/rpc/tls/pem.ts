@@ -109,8 +109,8 @@ function readKey(name: string, given: string): { readonly text: string; readonly
   const place = placeOf(name, given);
   if (ENCRYPTED.test(text)) {
     fail(
-      `${place}: the private key is encrypted, and nobody can type its password here; ` +
-        "openssl pkey -in FILE -out NEW writes it without one",
+      `${place}: the private key is encrypted, and its password cannot be entered ` +
+        "here; openssl pkey -in FILE -out NEW writes it without one",
     );
   }
   if (!KEY.test(text)) fail(`${place}: expected a private key, found a certificate or another block`);

@@ -112,7 +112,7 @@ function badFormat(key: Uint8Array, what: string): TikvError {
 /** Returns the region key of an entry of a table, as a view. */
 function regionKeyOf(stored: Uint8Array): Uint8Array {
   const end = stored.length - KEY_TRAILER_BYTES;
-  if (end < 1 || !isDataKey(stored)) throw badFormat(stored, "it is no key of TiKV's data");
+  if (end < 1 || !isDataKey(stored)) throw badFormat(stored, "it is not a TiKV data key");
   if (stored[end] !== KIND_PUT) throw badFormat(stored, "a backup holds only puts");
   return stored.subarray(1, end);
 }
@@ -143,7 +143,7 @@ function explained(place: string, { cipher }: Download, thrown: unknown): unknow
   // After these words of RocksDB, BR tries a file once more without its key.
   const cause =
     cipher === undefined
-      ? "it is cut off, encrypted, or no SST file"
+      ? "it is cut off, encrypted, or not an SST file"
       : "it is cut off, or the key is wrong (Engine Engine: Corruption: Bad table magic number)";
   return new TikvError(error.code, `${error.message}; ${cause}`);
 }

@@ -69,9 +69,8 @@ export function checkKeyModeSwitch(engine: Engine, from: number, to: number): vo
   }
   throw new TikvError(
     "RUTILE:Store:ApiVersionSwitch",
-    `the data directory is in key mode ${describeKeyMode(from)}, but this start asks for ` +
-      `${describeKeyMode(to)}; leave out --api-version and --ttl (storage.api-version and ` +
-      "storage.enable-ttl), and it starts in its own mode. To change the mode, carry the data over " +
-      "to a new cluster with rutile ctl export and import",
+    `the data directory is in key mode ${describeKeyMode(from)}, but this start asks for ${describeKeyMode(to)}; ` +
+      "omit --api-version and --ttl (storage.api-version and storage.enable-ttl), and it starts in its own mode. " +
+      "To change the mode, migrate the data to a new cluster with rutile ctl export and import",
   );
 }

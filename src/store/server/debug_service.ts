@@ -126,7 +126,7 @@ async function scanMvcc(debug: StoreDebug, stream: MvccStream): Promise<void> {
 function propertyHandlers({ consistency, debug }: Storage, logger: Logger): UntypedServiceImplementation {
   const admit = (): void => {
     if (debug.isBusy)
-      throw new DebugRefusal(status.RESOURCE_EXHAUSTED, "too many ranges are being read: ask again later");
+      throw new DebugRefusal(status.RESOURCE_EXHAUSTED, "too many ranges are being read: try again later");
   };
   const ofRegion = async (id: Wire64, abort: AbortController): Promise<Properties> => {
     admit();
@@ -205,7 +205,7 @@ export function debugHandlers(storage: Storage, logger: Logger): UntypedServiceI
       if (storage.consistency.begin(regionIdOf(regionId))) return {};
       throw new DebugRefusal(
         status.FAILED_PRECONDITION,
-        `region ${toBigInt(regionId)} is not led here: ask its leader's store`,
+        `the leader of region ${toBigInt(regionId)} is not on this store: ask the leader's store`,
       );
     }),
     Compact: unary(logger, (request: debugpb.CompactRequest, { signal }) => compact(storage, request, signal)),

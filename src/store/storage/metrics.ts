@@ -66,8 +66,8 @@ export class StorageMetrics extends Meters {
 
   bind(gauges: () => StorageGauges): void {
     this.scrape(gauges)
-      .gauge("tikv_scheduler_writing_bytes", "Bytes of the writes under way.", (it) => it.writingBytes)
-      .gauge("tikv_unified_read_pool_running_tasks", "Long reads under way or waiting.", (it) => it.runningReads)
+      .gauge("tikv_scheduler_writing_bytes", "Bytes of the writes in flight.", (it) => it.writingBytes)
+      .gauge("tikv_unified_read_pool_running_tasks", "Long reads in progress or waiting.", (it) => it.runningReads)
       .gauge(
         "tikv_ttl_checker_poll_interval",
         "Interval of the TTL checker, milliseconds.",

@@ -69,7 +69,7 @@ export async function exportPairs(plan: ExportPlan, open = openOutput): Promise<
   const output = await open<ExportState>(plan.path, plan.identity, plan.saveMs);
   try {
     if (output.isTerminal && plan.format === "binary") {
-      throw new ToolError("a terminal cannot show the binary format; name a file, or use a pipe");
+      throw new ToolError("a terminal cannot show the binary format; specify a file, or use a pipe");
     }
     const done = await writePairs(plan, output);
     await output.finish(await encoderOf(plan).end(done.totals));
@@ -117,7 +117,9 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   const reader = await plan.open(savedTs).catch((error: unknown) => {
     if (savedTs === undefined || !(error instanceof GcTooEarlyError)) throw error;
     const fix = `delete ${plan.path}.part.json and start over`;
-    throw new ToolError(`GC has passed ${savedTs}, the timestamp of this export, or a restore lies after it; ${fix}`);
+    throw new ToolError(
+      `GC has passed ${savedTs}, the timestamp of this export, or a restore happened after it; ${fix}`,
+    );
   });
   let next = saved === undefined ? range.start : fromHex(saved.next);
   let hasExpiry = saved?.hasExpiry === true;

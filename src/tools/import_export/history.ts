@@ -38,7 +38,7 @@ export async function checkInHistory(pd: PdClient, at: bigint, fix: string): Pro
   }
   const collected = await patiently(() => pd.getGcSafePoint());
   if (collected > firstTs) parts.push(`and GC has reached ${pointInTimeText(collected)}`);
-  const unit = "a small number is a timestamp, so give an age with its unit, such as 5m";
+  const unit = "a small number is read as a timestamp, so specify an age with its unit, such as 5m";
   throw new ToolError(`${parts.join(", ")}; ${at < FIRST_REAL_TS ? unit : fix}`);
 }
 

@@ -62,7 +62,7 @@ class Journal {
     const file = `${path}.import.json`;
     const found = (await readJsonObject(file)) as { identity?: string; written?: number };
     const written = found?.identity === own ? (found.written ?? 0) : 0;
-    if (written > 0) note(`resumes after ${written} pairs`);
+    if (written > 0) note(`resuming after ${written} pairs`);
     return new Journal(file, own, plan, written);
   }
 
@@ -130,7 +130,7 @@ async function sizeOfFile(path: string): Promise<number | undefined> {
   if (path === "-") return undefined;
   const found = await stat(path);
   if (!found.isDirectory()) return found.isFile() ? found.size : undefined;
-  throw new DataError(`${path} is a directory; a backup is read by rutile ctl restore`);
+  throw new DataError(`${path} is a directory; to read a backup, use rutile ctl restore`);
 }
 
 /** Returns the totals of the whole file. Throws DataError, which names the file and the place. */
@@ -171,11 +171,11 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
       throw error;
     }
     await queue?.end();
-    const written = queue?.written ? ` (${queue.written} pairs before it are written)` : "";
+    const written = queue?.written ? ` (${queue.written} pairs before it were written)` : "";
     throw new DataError(`${path === "-" ? "standard input" : path}: ${error.message}${written}`);
   }
   await journal.end();
   const expired = writer?.expired ?? foundExpired;
-  if (expired > 0) plan.note(`${expired} of the pairs have expired and are left out`);
+  if (expired > 0) plan.note(`${expired} of the pairs have expired and are skipped`);
   return totals;
 }

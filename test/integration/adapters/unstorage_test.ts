@@ -73,7 +73,7 @@ each("an idle driver lets its process end, and one without a target says so", as
     console.log(await driver.getItem("k"));`;
   const given = JSON.stringify(options(), (_, value) => (value === Infinity ? 1e9 : value));
   assert.is(await new UserProgram(code, target(), given).output(), "v");
-  assert.throws(() => rutileDriver({} as never), /needs the option target/);
+  assert.throws(() => rutileDriver({} as never), /needs the target option/);
 });
 
 test.run();

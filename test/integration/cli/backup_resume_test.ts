@@ -72,7 +72,7 @@ test("interrupted within each part, it reads nothing twice and keeps its timesta
   assert.ok(readdirSync(folder).includes("tidb.bin.part.json"));
   const notes: string[] = [];
   assert.is(await backUpSome(folder, Infinity, notes), 2, "TiDB's second key, and etcd's");
-  assert.match(notes.join(), /^resumes the backup that began at \d{4}-/);
+  assert.match(notes.join(), /^resuming the backup that began at \d{4}-/);
   const resumed = await verifiedBackup(folder);
   assert.equal([sums(resumed), resumed.timestamp], [sums(whole), timestamp]);
   assert.is(statSync(join(folder, "raw-0.bin")).ino, ino);
@@ -98,7 +98,7 @@ test("the unfinished backup of another cluster stays as it is", async () => {
   writeFileSync(journal, JSON.stringify({ ...saved, clusterId: "7" }));
   const before = readdirSync(folder);
   const { error } = await runCtl("--pd", endpoint, "backup", folder);
-  assert.match(error, "an unfinished backup of the cluster 7; name a new directory");
+  assert.match(error, "an unfinished backup of the cluster 7; use a new directory");
   assert.equal(readdirSync(folder), before);
 });
 
@@ -124,7 +124,7 @@ test("when GC has passed its timestamp, it begins anew and says so", async () =>
   pd.close();
   const notes: string[] = [];
   await backUpSome(folder, Infinity, notes);
-  assert.match(notes.join("\n"), /^starts over: GC has passed/m);
+  assert.match(notes.join("\n"), /^starting over: GC has passed/m);
   const fresh = await verifiedBackup(folder);
   assert.equal(sums(fresh), sums(whole));
   assert.ok(BigInt(fresh.timestamp) > BigInt(saved.timestamp));

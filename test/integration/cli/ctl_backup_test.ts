@@ -102,9 +102,9 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
     const printed = await ctl(node, "backup", folder);
     assert.match(printed, /^raw-2\.bin +shop +3 /m);
     assert.is(await ctl(node, "backup", "verify", folder), printed);
-    assert.match(await refusal(node, "backup", folder), /monday is not empty; name a new directory/);
+    assert.match(await refusal(node, "backup", folder), /monday is not empty; use a new directory/);
     const before = await verifiedBackup(folder);
-    assert.match(await refusal(node, "restore", folder), /^error: the cluster is not empty, it has/);
+    assert.match(await refusal(node, "restore", folder), /^error: the cluster is not empty: it contains/);
 
     node = await startedAnew(node, V2);
     for (const [name, damage] of [
@@ -127,7 +127,7 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
     const prepare = ["restore", folder, "--pd-data-dir", join(dataDir, "pd")];
     const clusterId = (await ctl(node, ...prepare)).replace("cluster ", "");
     assert.ok(isRestoredAfter([BigInt(clusterId)], [BigInt(before.clusterId)]));
-    assert.match(await refusal(node, ...prepare), /belongs to the cluster \d+; name an empty/);
+    assert.match(await refusal(node, ...prepare), /belongs to the cluster \d+; specify an empty/);
     assert.is(await node.stop(), 0);
     node = await startRutile({ config: V2, dataDir });
     assert.is(await ctl(node, "restore", folder), printed);
@@ -183,7 +183,7 @@ test("API V1: raw keys beside transactional ones, and those of all column famili
     node = await startedAnew(node, QUIET);
     for (const cf of ["default", "lock", "write"]) await ctl(node, "--cf", cf, "put", "k", cf);
     await ctl(node, "backup", raw);
-    assert.match(await refusal(node, "restore", mixed), /it has the raw key k;/);
+    assert.match(await refusal(node, "restore", mixed), /it contains the raw key k;/);
 
     node = await startedAnew(node, QUIET);
     await ctl(node, "restore", mixed);
@@ -199,7 +199,7 @@ test("API V1: raw keys beside transactional ones, and those of all column famili
     for (const cf of ["default", "lock", "write"]) assert.is(await ctl(node, "--cf", cf, "get", "k"), cf);
 
     node = await startedAnew(node, V2);
-    assert.match(await refusal(node, "restore", raw), /the backup is of mode V1, the stores have V2/);
+    assert.match(await refusal(node, "restore", raw), /the backup has key mode V1, but the stores have V2/);
   } finally {
     assert.is(await node.stop(), 0);
   }
@@ -217,7 +217,7 @@ test("a new PD begins above the backup, though its clock is a day behind", async
   } as const;
   await writeManifest(backupLocation(folder), { ...content, files: [], pd });
   const before = await startRutile({ config: QUIET });
-  assert.match(await refusal(before, "restore", folder), /timestamps are behind those of the backup/);
+  assert.match(await refusal(before, "restore", folder), /timestamps are behind the backup's timestamps/);
   await ctl(before, "restore", folder, "--pd-data-dir", join(dataDir, "pd"));
   assert.is(await before.stop(), 0);
   const node = await startRutile({ config: QUIET, dataDir });

@@ -54,7 +54,7 @@ test("raft shows the log of a Region on its stores", async () => {
     assert.is(row?.leader, true);
     assert.is(row?.state, "Normal");
     assert.ok(Number(row?.applied) >= 5 && Number(row?.last) >= Number(row?.applied));
-    assert.match(await ctl.error("raft", "999"), /^PD knows no such region$/);
+    assert.match(await ctl.error("raft", "999"), /^no such region in PD$/);
   });
 });
 

@@ -167,7 +167,7 @@ test("what is wrong is named: file, line and cause, or the flag", async () => {
   for (const [args, code, expected] of [
     [["import", file], 1, `error: ${file}: line 3: ttl is "soon"; expected whole seconds from now`],
     [["import", join(folder, "none.csv")], 1, "error: ENOENT: no such file or directory"],
-    [["export", "x.doc"], 2, "error: FILE ends with none of .jsonl, .csv, .bin; give --format"],
+    [["export", "x.doc"], 2, "error: FILE does not end in .jsonl, .csv or .bin; specify --format"],
     [["export", "--at", "5", "x.csv"], 2, "error: --at needs --txn"],
     [["scan", "--at", "5"], 2, "error: --at needs --txn"],
   ] as const) {

@@ -38,7 +38,7 @@ test("gc shows both safe points with their times, and barriers; barriers are set
     assert.match(shown.out, new RegExp(`barrier forever +${TS + 2n} +\\S+ +-$`, "m"));
     assert.is((await ctl(pd, "gc", "barrier-delete", "backup")).code, 0);
     const gone = await ctl(pd, "gc", "barrier-delete", "backup");
-    assert.equal([gone.code, gone.error], [1, "error: PD knows no barrier backup"]);
+    assert.equal([gone.code, gone.error], [1, "error: PD has no barrier backup"]);
     const behind = await ctl(pd, "gc", "barrier-set", "late", "5");
     assert.match(behind.error, /^error: PD: .*ErrGCBarrierTSBehindTxnSafePoint/);
   }));

@@ -62,7 +62,7 @@ for (const [mode, config] of Object.entries(MODES)) {
       const own = join(folder, "own.csv");
       writeFileSync(own, "key,value\nr/1,a\nu/2,b\n");
       succeeded(await ctl("import", own), /written as raw keys.* --txn/);
-      succeeded(await ctl("export", file), /has the raw keys.* --txn/);
+      succeeded(await ctl("export", file), /contains the raw keys.* --txn/);
       assert.equal(keysIn(file), ["r/1", "u/2"]);
       assert.is(succeeded(await ctl("scan", "--keys-only"), /--txn/), "key\nr/1\nu/2");
       assert.is(succeeded(await ctl("scan", "--keys-only", "--reverse"), /--txn/), "key\nu/2\nr/1");
@@ -98,12 +98,12 @@ test("V1 with TTLs: raw keys need no flag, and transactional ones are refused wi
   on({ "storage.enable-ttl": true }, async (ctl) => {
     const file = join(folder, "ttl.jsonl");
     writeFileSync(file, '{"key":"a","value":"1","key_kind":"txn"}\n');
-    assert.match((await ctl("import", file)).error, /no transactional keys; give --no-txn/);
+    assert.match((await ctl("import", file)).error, /no transactional keys; pass --no-txn/);
     succeeded(await ctl("import", "--no-txn", file));
     assert.is(succeeded(await ctl("scan")), "key  value\na    1");
     assert.match(succeeded(await ctl("export", file)), /^1 pairs/);
     for (const args of [["get", "a"], ["put", "a", "2"], ["scan"], ["export", file]])
-      assert.match((await ctl(...args, "--txn")).error, /no transactional keys; leave --txn out/);
+      assert.match((await ctl(...args, "--txn")).error, /no transactional keys; omit --txn/);
   }));
 
 test.run();

@@ -89,9 +89,9 @@ test("stores, members, regions, region", () =>
     assert.match((await run("regions")).out, /^\d+ +"" +m .*\n\d+ +m +"" /m);
     const id = String(cluster.regions[1]?.id);
     assert.is((await run("region", "--key", "z")).out, (await run("region", id)).out);
-    assert.match((await run("region", "99999")).error, "error: PD knows no such region");
+    assert.match((await run("region", "99999")).error, "error: no such region in PD");
     const neither = await run("region");
-    assert.equal([neither.error, neither.code], ["error: give an id or --key", 2]);
+    assert.equal([neither.error, neither.code], ["error: specify an id or --key", 2]);
   }));
 
 test("tso takes a timestamp and explains one", () =>
@@ -127,34 +127,34 @@ test("--timeout holds for the search for PD's leader too", () =>
 
 /** Arguments, and what is said of them. */
 const WRONG: readonly (readonly [string, string])[] = [
-  ["--timeout foo get a", "Expected seconds above 0, such as 10 or 0.5."],
-  ["--timeout 0 get a", "Expected seconds above 0"],
+  ["--timeout foo get a", "Expected a positive number of seconds, such as 10 or 0.5."],
+  ["--timeout 0 get a", "Expected a positive number of seconds"],
   ["--pd 2379 get a", "Expected HOST or HOST:PORT, such as 127.0.0.1:2379: "],
   ["--pd 127.0.0.1:1,: get a", "Expected HOST or HOST:PORT"],
   ["--api-version V3 get a", "Allowed choices are auto, V1, V1TTL, V2."],
-  ["put '' x", "A key has at least one byte."],
-  ["get 0x", "A key has at least one byte."],
-  ["get 0xfoo", "After 0x comes hex"],
-  ["mvcc ''", "A key has at least one byte."],
-  ["put a", "give a value, or --raw and the value as input"],
-  ["put a b --raw", "give a value, or --raw and the value as input"],
-  ["put a b --ttl soon", "Expected a whole number from 0 on."],
-  ["scan --limit x", "Expected a whole number from 0 on."],
-  ["locks --limit 0", "Expected a whole number from 1 on."],
+  ["put '' x", "A key must have at least one byte."],
+  ["get 0x", "A key must have at least one byte."],
+  ["get 0xfoo", "Expected hex digits after 0x"],
+  ["mvcc ''", "A key must have at least one byte."],
+  ["put a", "specify a value, or pass --raw and write the value to standard input"],
+  ["put a b --raw", "specify a value, or pass --raw and write the value to standard input"],
+  ["put a b --ttl soon", "Expected a whole number of at least 0."],
+  ["scan --limit x", "Expected a whole number of at least 0."],
+  ["locks --limit 0", "Expected a whole number of at least 1."],
   ["locks --before now", "Expected a timestamp"],
-  ["regions --limit -1", "Expected a whole number from 1 on."],
-  ["region x", "Expected an id, a number."],
-  ["raft x", "Expected an id, a number."],
+  ["regions --limit -1", "Expected a whole number of at least 1."],
+  ["region x", "Expected a numeric id."],
+  ["raft x", "Expected a numeric id."],
   ["tso now", "Expected a timestamp"],
   ["gc barrier-set b now", "Expected a timestamp"],
-  ["store show x", "Expected an id, a number."],
-  ["store limit 1 many", "Expected a whole number from 0 on."],
+  ["store show x", "Expected a numeric id."],
+  ["store limit 1 many", "Expected a whole number of at least 0."],
   ["store label 1 zone", "Expected key=value."],
   ["config set a", "Expected key=value."],
-  ["scheduler pause all x", "Expected a whole number from 0 on."],
+  ["scheduler pause all x", "Expected a whole number of at least 0."],
   ["operator add dance 1", "no operator dance"],
   ["operator add transfer-leader 1", "transfer-leader takes 1 stores, not 0"],
-  ["operator add add-peer 2 x", "Expected an id, a number."],
+  ["operator add add-peer 2 x", "Expected a numeric id."],
   ["resolve-locks --before -1", "Expected a timestamp"],
 ];
 

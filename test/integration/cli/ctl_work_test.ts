@@ -125,7 +125,7 @@ each("put leaves no value among the records of the view values unsaid that fails
     all.map(({ value }) => value),
     [{ name: "Ada" }, 7],
   );
-  assert.match((await put(3, "text")).error, "the keys beside it hold records");
+  assert.match((await put(3, "text")).error, "the adjacent keys hold records");
   assert.is((await put(1, "text", "--view", "bytes")).code, 0);
 });
 

@@ -43,7 +43,7 @@ test("each command refuses a new directory with advice, and leaves it new", asyn
     assert.match(await refusalOf(run(args, dir, ENCRYPTED)), /"aes256-ctr".*encrypted volume/);
     assert.equal(readdirSync(dir), []);
   }
-  await run([...START, "--config-check"], dir, ENCRYPTED).printed("a new one is refused");
+  await run([...START, "--config-check"], dir, ENCRYPTED).printed("a new directory is refused");
 });
 
 test("each command opens an existing directory, and logs an error", async () => {

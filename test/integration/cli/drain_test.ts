@@ -23,7 +23,7 @@ test("a store that others need is not given free", async () => {
     await cluster.stopStore(1);
     const refused = await ctl("drain", first as string, "--wait", "3");
     assert.is(refused.code, 1);
-    const why = new RegExp(`store ${first} cannot stop yet: .*(heartbeat yet|majority|leads)`);
+    const why = new RegExp(`store ${first} cannot stop yet: .*(no heartbeat|majority|leads)`);
     assert.match(refused.error, why);
     assert.match((await ctl("undrain", second as string)).error, /scheduler not found/);
     const undrained = await ctl("undrain", first as string);

@@ -125,7 +125,7 @@ test("PD is rebuilt from two running stores and the directory of a third", async
   const running = cluster.stores.slice(0, 2).map(({ address }) => address);
   const recover = (into: string, ...more: string[]) => ctl("pd", "recover", "--data-dir", into, ...running, ...more);
   const [third, thirdId] = [join(dataDir, "store-3"), `${cluster.stores[2]?.id}`];
-  assert.match((await recover(pdDir, third)).stderr, "name an empty directory");
+  assert.match((await recover(pdDir, third)).stderr, "specify an empty directory");
   rmSync(pdDir, { recursive: true });
   assert.match((await recover(pdDir)).stderr, `store ${thirdId} holds replicas too`);
   assert.match((await recover(pdDir, dataDir)).stderr, "neither host:port nor the data directory");

@@ -130,7 +130,7 @@ test("the end of PD ends all with exit code 1", async () => {
   process.kill(pd[0] as number, "SIGKILL");
   assert.is((await up.exited).code, 1);
   assert.match(up.stderr, /pd \(pid \d+\) ended with signal SIGKILL/);
-  assert.match(up.stderr, /PD has ended, so the cluster was stopped/);
+  assert.match(up.stderr, /PD has exited, so the cluster was stopped/);
   assert.not(isAlive(ready.stores[0]?.pid as number));
 });
 

@@ -74,7 +74,7 @@ test("what the caller changes after a call is not sent", () =>
   }));
 
 const REFUSED: readonly [string, (client: Untyped) => Promise<unknown> | undefined, RegExp][] = [
-  ["a number as key", (c) => c.put?.(42, "x"), /^the key: given the number 42, expected text or/],
+  ["a number as key", (c) => c.put?.(42, "x"), /^the key: given the number 42, expected a string or/],
   ["undefined as value", (c) => c.put?.("k", undefined), /^the value: given undefined, expected/],
   ["null as value", (c) => c.put?.("k", null), /^the value: given null/],
   ["an object as value", (c) => c.put?.("k", { a: 1 }), /^the value: given an object/],
@@ -83,11 +83,11 @@ const REFUSED: readonly [string, (client: Untyped) => Promise<unknown> | undefin
   ["a promise", (c) => c.put?.("k", Promise.resolve("v")), /given a promise \(await it first\)/],
   ["half a pair as key", (c) => c.get?.("\ud83d"), /^the key: .*surrogate/],
   ["half a pair as value", (c) => c.put?.("k", "a\udc00"), /^the value: .*surrogate/],
-  ["one text for many keys", (c) => c.batchGet?.("abc"), /^keys: given the text "abc", expected an/],
+  ["one text for many keys", (c) => c.batchGet?.("abc"), /^keys: given the string "abc", expected an/],
   ["a hole among keys", (c) => c.batchGet?.(new Array(2)), /^keys\[0\]: given undefined/],
   ["an empty key among keys", (c) => c.batchDelete?.(["a", ""]), /^keys\[1\] is empty/],
   ["pairs of another form", (c) => c.batchPut?.([["k", "v"]]), /^pairs\[0\]\.key: given undefined/],
-  ["a text as pair", (c) => c.batchPut?.(["k"]), /^pairs\[0\]: given the text "k"/],
+  ["a text as pair", (c) => c.batchPut?.(["k"]), /^pairs\[0\]: given the string "k"/],
   ["a misnamed TTL", (c) => c.batchPut?.([{ key: "k", value: "v", ttl: 5 }]), /mean ttlSeconds\?/],
   ["a number as expected", (c) => c.compareAndSwap?.("k", 1, "v"), /^the expected value: given the/],
   ["an unknown option", (c) => c.put?.("k", "v", { ttl: 5 }), /"ttl"; did you mean ttlSeconds\?/],
@@ -95,7 +95,7 @@ const REFUSED: readonly [string, (client: Untyped) => Promise<unknown> | undefin
   ["a far name", (c) => c.get?.("k", { consistency: 5 }), /"consistency"; there are timeoutMs, sig/],
   ["a number as options", (c) => c.get?.("k", 500), /^options: given the number 500, expected an obj/],
   ["null as options", (c) => c.put?.("k", "v", null), /^options: given null/],
-  ["a text as timeout", (c) => c.get?.("k", { timeoutMs: "5" }), /^timeoutMs: given the text "5"/],
+  ["a text as timeout", (c) => c.get?.("k", { timeoutMs: "5" }), /^timeoutMs: given the string "5"/],
   ["a controller", (c) => c.get?.("k", { signal: new AbortController() }), /given an AbortController/],
   ["deletion without an end", (c) => c.deleteRange?.("zz/"), /^end is missing.*\{ prefix \}/],
   ["deletion without a start", (c) => c.deleteRange?.(undefined, "b"), /^start is missing/],
@@ -106,7 +106,7 @@ const REFUSED: readonly [string, (client: Untyped) => Promise<unknown> | undefin
   ["deletion by undefined", (c) => c.deleteRange?.({ prefix: undefined }), /^start is missing/],
   ["a misnamed prefix", (c) => c.deleteRange?.({ prefx: "a" }), /"prefx"; did you mean prefix\?/],
   ["options as end", (c) => c.deleteRange?.("a", { timeoutMs: 5 }), /^end: given an object/],
-  ["two ends", (c) => c.deleteRange?.({ prefix: "a" }, "b"), /^end: given the text "b", expected no/],
+  ["two ends", (c) => c.deleteRange?.({ prefix: "a" }, "b"), /^end: given the string "b", expected only/],
   ["a sum from a number", (c) => c.checksum?.(1, 2), /^start: given the number 1/],
 ];
 
@@ -136,7 +136,7 @@ test("wrong arguments of a scan reach whoever reads from it", () =>
       [{ prefx: "a" }, /did you mean prefix\?/],
       [{ start: 5 }, /start: given the number 5/],
       [{ after: 5 }, /after: given the number 5/],
-      [{ limit: "3" }, /limit: given the text "3"/],
+      [{ limit: "3" }, /limit: given the string "3"/],
       [{ keysOnly: true }, /did you mean keyOnly\?/],
     ];
     for (const [options, expected] of cases) {
@@ -193,13 +193,13 @@ test("connect says what is missing or unknown, at once", async () => {
   const cases: [unknown, RegExp][] = [
     [{}, /: pdEndpoints is missing, expected an array such as \["127\.0\.0\.1:2379"\]\.$/],
     [undefined, /given undefined, expected an object such as \{ pdEndpoints: … \}/],
-    ["10.0.0.1:2379", /given the text "10\.0\.0\.1:2379", expected an object such as/],
-    [{ pdEndpoints: "10.0.0.1:2379" }, /pdEndpoints: given the text .*expected an array/],
+    ["10.0.0.1:2379", /given the string "10\.0\.0\.1:2379", expected an object such as/],
+    [{ pdEndpoints: "10.0.0.1:2379" }, /pdEndpoints: given the string .*expected an array/],
     [{ pdEndpoints: [] }, /pdEndpoints is empty/],
-    [{ pdEndpoints: ["nonsense"] }, /pdEndpoints\[0\]: given the text "nonsense", expected "host:p/],
+    [{ pdEndpoints: ["nonsense"] }, /pdEndpoints\[0\]: given the string "nonsense", expected "host:p/],
     [{ pdEndpoints: ["10.0.0.1:2379", 5] }, /pdEndpoints\[1\]: given the number 5/],
     [{ endpoints: ["10.0.0.1:2379"] }, /"endpoints"; did you mean pdEndpoints\?/],
-    [{ pdEndpoints: ["a:1"], apiVersion: "v2" }, /apiVersion: given the text "v2", expected "auto" or "V1"/],
+    [{ pdEndpoints: ["a:1"], apiVersion: "v2" }, /apiVersion: given the string "v2", expected "auto" or "V1"/],
     [{ pdEndpoints: ["a:1"], concurrencyMax: 0 }, /concurrencyMax: given the number 0/],
     [{ pdEndpoints: ["a:1"], log: console.log }, /log: given a function, expected console, a pino logger/],
   ];

@@ -63,7 +63,7 @@ test("addresses of two clusters are refused with their ids, also if one has no l
   const [a, b, c] = [await pdOf(5n), await pdOf(6n), await leaderless(6n)];
   for (const other of [b, c]) {
     const addresses = [a.address, other.address];
-    const text = `2 clusters: cluster 5 at ${a.address}; cluster 6 at ${other.address}. Give only`;
+    const text = `2 clusters: cluster 5 at ${a.address}; cluster 6 at ${other.address}. Specify only`;
     for (const connecting of [
       () => open(addresses.join(), V1),
       () => connect(addresses, V1),
@@ -111,7 +111,7 @@ test("it waits for hosts that answer, as long as a call would, and for no others
   assert.equal(await Promise.all(waiting), ["resolved", "resolved"]);
   assert.match(refused, /PdUnavailable: cannot connect to PD within 3000 ms: .*connection refused/);
   assert.match(explicit, /PdUnavailable: PD has answered .* no leader serves within 2500 ms/);
-  assert.match(silent, /PdUnavailable: .* within 4000 ms: .*takes the connection, but gives no answer/);
+  assert.match(silent, /PdUnavailable: .* within 4000 ms: .*accepts the connection, but does not respond/);
   assert.match(spent, /PdUnavailable: PD has answered .* no leader serves within \d+ ms/);
 });
 

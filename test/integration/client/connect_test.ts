@@ -91,7 +91,10 @@ test("a web server is no PD, and the message names PD's port", async () => {
     createHttpServer((_, answer) => answer.end("hello")),
     async (address) => {
       const message = await rejection(connect(address));
-      assert.match(message, /PdUnavailable: .*: (the server is not a PD.* 2379|.*no answer)/);
+      assert.match(
+        message,
+        /PdUnavailable: .*: (the server is not a PD.* 2379|.*no answer|.*no response|.*does not respond)/,
+      );
       assert.ok(message.includes(address), message);
     },
   );
@@ -101,7 +104,10 @@ test("nor is a port that hangs up on gRPC and has no page of PD, as that of a st
   const server = createHttpServer((_, answer) => answer.writeHead(404).end());
   server.on("clientError", (_, socket) => socket.destroy());
   await listening(server, async (address) => {
-    assert.match(await rejection(connect(address)), /not a PD, whose port is 2379|no answer/);
+    assert.match(
+      await rejection(connect(address)),
+      /not a PD \(PD's default port is 2379\)|no answer|no response|does not respond/,
+    );
   });
 });
 

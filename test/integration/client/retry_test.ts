@@ -133,7 +133,7 @@ test("errors that no retry repairs are reported at once", () =>
       ["max key size exceeded, size: 9000, limit: 8192", /^KV:Storage:KeyTooLarge: key "a": RawPut: max key/],
       ["ttl is not enabled, but get put request with ttl", /^KV:Storage:TtlNotEnabled: .*enable-ttl/],
       ["Api version in request does not match with TiKV storage", /^KV:Storage:ApiVersionNotMatched/],
-      ["something else", /^RUTILE:Client:Refused: RawPut: something else\. Read the store's text/],
+      ["something else", /^RUTILE:Client:Refused: RawPut: something else\. See the store's error/],
     ];
     store.script = () => undefined;
     for (const [refusal, pattern] of texts) {
@@ -240,7 +240,7 @@ test("a dead store ends in StoreUnavailable, with what was tried and the remedy"
       const told = await rejection(client.get("a"));
       assert.match(told, /^RUTILE:Client:StoreUnavailable: gave up after \d+ ms/);
       assert.match(told, /tikvRpc: store 1 at 127\.0\.0\.1:\d+: /);
-      assert.match(told, /Check that the store runs/);
+      assert.match(told, /Check that the store is running/);
     },
     { retryBudgetMs: 200 },
   ));
@@ -282,7 +282,7 @@ test("more waiting requests than allowed are refused", () =>
       (stores[0] as Store).silent = true;
       const waiting = Array.from({ length: 10 }, () => rejection(client.get("a", { timeoutMs: 150 })));
       const over = await rejection(client.get("a"));
-      assert.match(over, /^RUTILE:Client:TooManyPending: .*10 requests wait.*pendingMax/);
+      assert.match(over, /^RUTILE:Client:TooManyPending: .*10 requests are waiting.*pendingMax/);
       for (const told of await Promise.all(waiting)) assert.match(told, /^RUTILE:Client:Timeout/);
     },
     { pendingMax: 10 },
@@ -341,10 +341,10 @@ test("calls of client.pd are repeated while PD is unavailable, but not when it r
     for (const reply of [limited, await pending]) assert.is(reply.ok || reply.error.kind, "unavailable");
   }));
 
-test("a store that cannot delete by a swap gives an error, and gets no key that was absent", () =>
+test("a store that cannot delete with compare-and-swap gives an error, and gets no key that was absent", () =>
   withCluster(async ({ client, cluster }) => {
     await client.put("a", "1");
-    const kept = /^RUTILE:Client:Undetermined: .*cannot delete by a swap.*use delete\(\)/;
+    const kept = /^RUTILE:Client:Undetermined: .*cannot delete with compare-and-swap.*use delete\(\)/;
     assert.match(await rejection(client.compareAndDelete("a", "1")), kept);
     assert.match(await rejection(client.getAndDelete("a")), kept);
     assert.is((await client.compareAndDelete("a", "2")).deleted, false);

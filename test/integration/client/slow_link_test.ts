@@ -98,7 +98,10 @@ test("messages are bounded by bytes, and so is what waits", () =>
       const puts = ["a", "b", "c", "d", "e", "f"].map((key) => client.put(key, value));
       const ends = await Promise.all(puts.map((put) => rejection(put)));
       assert.equal(ends.slice(0, 5), new Array(5).fill("resolved"));
-      assert.match(ends[5] as string, /requests of 2000\d+ bytes wait for this store, pendingBytesMax is 2100000/);
+      assert.match(
+        ends[5] as string,
+        /requests of 2000\d+ bytes are waiting for this store, pendingBytesMax is 2100000/,
+      );
       await client.put("g", new Uint8Array(3_000_000));
     },
     { pendingBytesMax: 2_100_000 },

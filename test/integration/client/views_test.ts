@@ -78,11 +78,11 @@ test("a value that does not fit its view names the key, in transactions too", as
   for (const { reason: error } of reads as PromiseRejectedResult[]) {
     assert.instance(error, UndecodableError);
     assert.is(Buffer.from((error as UndecodableError).key).toString(), "bad");
-    assert.match((error as Error).message, /^the value of "bad" is no (UTF-8 text|JSON)/);
+    assert.match((error as Error).message, /^the value of "bad" is not valid (UTF-8 text|JSON)/);
   }
   await client.transaction((txn) => txn.delete("bad"));
   await client.put(Uint8Array.of(0xfe), "x");
-  assert.match(await rejection(listOf(client.text.scan({ start: "z" }))), /the key 0xfe is not UTF/);
+  assert.match(await rejection(listOf(client.text.scan({ start: "z" }))), /the key 0xfe is not valid UTF/);
   await client.delete(Uint8Array.of(0xfe));
 });
 

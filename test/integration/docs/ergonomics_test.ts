@@ -52,7 +52,10 @@ each("every call on a range obeys startsWith, and the others refuse to leave it"
   assert.equal((await watch.next()).value?.key, ["n", "Ada"]);
   assert.equal(await keysOf(db.text.scan({ prefix: "n/", startsWith: "A" })), ["n/Ada"]);
   assert.equal([await db.count({ startsWith: "n/B" }), await db.count({ prefix: [], startsWith: "n" })], [1, 2]);
-  assert.match(await rejection(db.get(["n", "Bob"], range as object)), "outside of the prefix, startsWith");
+  assert.match(
+    await rejection(db.get(["n", "Bob"], range as object)),
+    "outside the range set by its prefix, startsWith",
+  );
   assert.match(await rejection(db.begin({ startsWith: "A" } as object)), "startsWith: this call cannot");
   assert.match(await rejection(db.count({ startsWith: 5 } as object)), "startsWith: given the number 5");
   assert.match(await rejection(db.deleteRange({ ...range, startsWith: undefined })), "startsWith: given undefined");
@@ -126,10 +129,10 @@ each("messages name the view, the key and the options that would work", async (d
   const own = (names: string): RegExp => new RegExp(`there are timeoutMs, signal${names}\\.$`);
   const [long, named] = [["long", "x".repeat(9000)], /KeyTooLarge: key \["long","x+….*max key size/];
   const cases: [() => Promise<unknown>, string | RegExp][] = [
-    [() => db.json.get("values"), "The view values reads it"],
-    [() => db.text.scan({ prefix: "values" }).toArray(), "The view values reads it"],
-    [() => db.values.get("json"), "The view json reads it"],
-    [() => db.transaction((txn) => txn.json.get("text")), "The view text reads it"],
+    [() => db.json.get("values"), "Read it with the values view"],
+    [() => db.text.scan({ prefix: "values" }).toArray(), "Read it with the values view"],
+    [() => db.values.get("json"), "Read it with the json view"],
+    [() => db.transaction((txn) => txn.json.get("text")), "Read it with the text view"],
     [() => db.json.get("bytes"), "Read it as bytes"],
     [() => db.put("k", object), /given an object, .*; db\.json stores/],
     [() => db.text.transaction((txn) => txn.put("k", object)), "db.json stores"],

@@ -50,7 +50,7 @@ scenario("a join that cannot work says why, and changes nothing on either side",
   await join2(/etcd does not start: no disk/);
   script('exec etcd "$@"');
   const squatter = createServer().listen(2380, first.address);
-  await join2(/cannot listen on .*\.1:2380.*the system's service etcd/).finally(() => squatter.close());
+  await join2(/cannot listen on .*\.1:2380.*the system's etcd service/).finally(() => squatter.close());
   await join2(/key mode V2, but storage\.api-version is 1/, "--api-version 1");
   await join2(/in memory cannot be one of several/, "--memory");
   await refused(second, "rutile start --data-dir data --host 10.0.0.2 --join 10.0.0.2", /join self is forbidden/);
@@ -127,7 +127,7 @@ scenario("the second host may fail, and can go on without the first", async (mac
   // A write does not wait for a learner.
   await eventually("the copy has the write", () => isCopied(machines));
   await first.kill();
-  assert.match(await machines.must("rutile ctl --pd 10.0.0.2 host recover --yes"), "serves again");
+  assert.match(await machines.must("rutile ctl --pd 10.0.0.2 host recover --yes"), "serving again");
   assert.match(await machines.must("rutile ctl --pd 10.0.0.2 get --txn last"), "word");
   assert.match(await machines.must("rutile ctl --pd 10.0.0.2 config show"), /leader-schedule-limit\W+7/);
   const { code, out } = await first.launch().ended();
@@ -190,7 +190,7 @@ const old = await programOf("b517c8b1");
       new Rutile(["start", "--data-dir", join(dir, "data"), "--pd-addr", `${address}:2379`, ...ANY_STORE_PORTS], old);
     const server = startOld(first);
     await server.ready();
-    await refused(second, startLine(2), /takes no hosts; upgrade it/).finally(() => server.stop());
+    await refused(second, startLine(2), /does not accept hosts; upgrade it/).finally(() => server.stop());
     await Promise.all([first.start(startLine(1)), second.start()]);
     await machines.close();
     for (const again of [first, second].map(startOld)) {

@@ -61,7 +61,7 @@ test("256 open files: a warning, and the process serves", async () => {
   const under = ["sh", "-c", 'ulimit -n 256; exec "$@"', "sh"];
   const rutile = new Rutile(["start", "--memory", ...ANY_PORTS], { under });
   const raw = await openRaw((await rutile.ready()).pd as string);
-  assert.match(rutile.stderr, /\[WARN\].*few open files are allowed.*\[limit=256\]/);
+  assert.match(rutile.stderr, /\[WARN\].*the open-file limit is low.*\[limit=256\]/);
   await raw.put(Buffer.from("k"), Buffer.from("v"));
   raw.close();
   assert.is((await rutile.stop()).code, 0);

@@ -105,7 +105,7 @@ test("idle connections on all ports leave files for the engine, and room for a n
     const late = await connect(pd as string, options);
     assert.is(await late.text.get("first"), "v");
     assert.ok((await askHttp(status as string, "/live", {}, undefined)).ok);
-    assert.match(rutile.stderr, "connection closed: too few open files are allowed");
+    assert.match(rutile.stderr, "connection closed: the open-file limit is too low");
     await Promise.all([early.close(), late.close()]);
     for (const each of [...silent, ...sessions]) each.destroy();
     assert.is((await rutile.stop()).code, 0, rutile.stderr);

@@ -66,7 +66,7 @@ test("few open files are warned about, and the process serves", async () => {
   const under = ["sh", "-c", 'ulimit -n 512; exec "$@"', "sh"];
   const rutile = new Rutile(["start", "--memory", ...ANY_PORTS], { under });
   await rutile.ready();
-  assert.match(rutile.stderr, /\[WARN\].*few open files are allowed.*\[limit=512\] \[wanted=4096\]/);
+  assert.match(rutile.stderr, /\[WARN\].*the open-file limit is low.*\[limit=512\] \[wanted=4096\]/);
   assert.is((await rutile.stop()).code, 0);
 });
 

@@ -112,7 +112,7 @@ test("on the npm binding, and only there, a line says how to install librocksdb"
     hints.push(rutile.stdout.split("\n").filter((line) => line.includes("librocksdb")));
     await rutile.stop();
   }
-  const hint = `  hint      librocksdb is faster than this binding; to install it: ${installCommand()}`;
+  const hint = `  hint      librocksdb is faster than the bundled engine; to install it: ${installCommand()}`;
   assert.equal(hints, [[hint], []]);
 });
 

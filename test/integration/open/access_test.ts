@@ -44,7 +44,10 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
             await (await waiting).release();
           }
           for (const name of [["users"], ["user\0"], "user", "app", "apq"])
-            assert.match(await rejection(db.lock(name)), /the lock .*permission denied.*"write" for its name/);
+            assert.match(
+              await rejection(db.lock(name)),
+              /the lock .*permission denied.*"write" permission for its name/,
+            );
         }
       } finally {
         await db.close();
@@ -57,7 +60,7 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
         // On a machine that stalls, the command may give up before it has found the reason.
         await eventually(`the advice of ${command}`, async () => {
           const { error } = await runCtl("--pd", pd, "--timeout", "1", ...command);
-          return /TLS.*: give --cacert/.test(error);
+          return /TLS.*: pass --cacert/.test(error);
         });
       }
     } finally {

@@ -348,7 +348,7 @@ test("connect() takes arrays, and returns them only for a range of arrays; RawCl
   assert.is(await db.get(["raw", 1]), undefined);
   const { pdEndpoints } = started.cluster;
   const plain = await RawClient.connect({ pdEndpoints, apiVersion: "V2" });
-  assert.match(await rejection(plain.get([1, 2]).finally(() => plain.close())), /open\(\) and connect/);
+  assert.match(await rejection(plain.get([1, 2]).finally(() => plain.close())), /open\(\) or connect/);
 });
 
 test("raw pairs are deleted by comparison, and their expiry is set and removed", async () => {
@@ -367,13 +367,13 @@ test("what is no key or no range is refused, and errors name array keys", async 
   await db.put(["taken", 1], "not JSON");
   const cases: [Promise<unknown>, RegExp][] = [
     [db.get([]), /the key is empty/],
-    [db.get(wrong(["a", undefined])), /the key\[1\]: given undefined, expected a text, a number/],
+    [db.get(wrong(["a", undefined])), /the key\[1\]: given undefined, expected a string, a number/],
     [db.get(wrong([null])), /the key\[0\]: given null/],
     [db.get(wrong([["a"]])), /the key\[0\]: given an array/],
     [db.get(wrong([new Date()])), /given a Date/],
     [db.get([Number.NaN]), /given the number NaN/],
     [db.get(["\ud83d"]), /surrogate/],
-    [db.get([1n << 2040n]), /at most 255 bytes/],
+    [db.get([1n << 2040n]), /limited to 255 bytes/],
     [db.batchGet(wrong(["user", 10])), /keys\[1\]: given the number 10/],
     [db.count(wrong(["post"])), /the range: given an array.*{ prefix }/],
     [raw.count(wrong("post")), /the range: given .*{ prefix }/],
@@ -385,7 +385,7 @@ test("what is no key or no range is refused, and errors name array keys", async 
     [db.json.compareAndDelete("k", undefined), /the expected value/],
     [db.expire("k", wrong(undefined)), /seconds: given undefined/],
     [db.expire("k", -1), /or null to remove the expiry/],
-    [db.json.get(["taken", 1]), /the value of \["taken",1\] is no JSON/],
+    [db.json.get(["taken", 1]), /the value of \["taken",1\] is not valid JSON/],
   ];
   const ends = await Promise.all(cases.map(([call]) => rejection(call)));
   for (const [i, [, expected]] of cases.entries()) assert.match(ends[i] as string, expected);

@@ -28,7 +28,7 @@ async function checkLifetimes(db: Client): Promise<void> {
   await eventually("a limiter resets", async () => (await db.increment("rate", 1, { initialTtlSeconds: 1.5 })) > 1);
   await eventually("a limiter resets", async () => (await db.increment("rate", 1, { initialTtlSeconds: 1.5 })) === 1);
 
-  assert.match(await rejection(db.increment("k", 1, { initialTtlSeconds: 1, ttlSeconds: 1 })), "give one of them");
+  assert.match(await rejection(db.increment("k", 1, { initialTtlSeconds: 1, ttlSeconds: 1 })), "pass only one of them");
   assert.match(await rejection(db.increment("k", 1, { initialTtlSeconds: -1 })), "initialTtlSeconds: given");
   assert.match(await rejection(db.put("k", "", { initialTtlSeconds: 1 } as never)), "there is no option");
   assert.match(await rejection(db.put("k", "", { ttlSeconds: Infinity })), "ttlSeconds: given");

@@ -74,7 +74,7 @@ for (const apiVersion of ["V1", "V2"] as const) {
       await ctl("put", '["n",2]', "of a text");
       assert.match((await ctl("scan", '["n",0]', '["n",9]')).out, "of an array");
       await ctl("put", "--no-txn", "a", "raw");
-      assert.match((await ctl("get", "a")).error, "there is a transactional key of this name");
+      assert.match((await ctl("get", "a")).error, "there is a transactional key with this name");
 
       // Where raw pairs are the most, it is the others that have strayed.
       for (const key of ["b", "c", "d"]) await db.delete(key);

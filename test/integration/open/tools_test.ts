@@ -48,7 +48,7 @@ async function assertArrays(db: Client, ctl: Ctl): Promise<void> {
   await ctl("delete", "--txn", '["user",9]');
   assert.is(await db.get(["user", 9]), undefined);
   // A text of that spelling is still a key of its own, and comes first.
-  assert.match((await ctl("put", "--txn", "[1]", "text")).error, "with --array");
+  assert.match((await ctl("put", "--txn", "[1]", "text")).error, "pass --array");
   await db.text.put([1], "array");
   assert.equal([await out("get", "[1]"), await out("get", "--array", "[1]")], ["text", "array"]);
   assert.is(await db.text.get("[1]"), "text");

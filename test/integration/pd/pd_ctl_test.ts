@@ -186,7 +186,7 @@ test("what is not there says so", () =>
       ["GET", "regions/check/hist-keys?bound=1", undefined, 400, /at least 1000/],
       ["GET", "regions/store/1?type=x", undefined, 400, /unknown type x/],
       ["GET", "stores/check?state=x", undefined, 400, /unknown StoreState: x/],
-      ["POST", "store/1/weight", { leader: -1, region: 1 }, 400, /from 0 on/],
+      ["POST", "store/1/weight", { leader: -1, region: 1 }, 400, /non-negative/],
       ["POST", "store/9/weight", { leader: 1, region: 1 }, 404, /store 9 not found/],
       [
         "POST",

@@ -176,7 +176,7 @@ test("barriers are the safe points of services, with exact timestamps", () =>
     assert.match(out, new RegExp(`barrier 12345678901234567 +${TS + 2n} +\\S+ +[56]\\d\\d$`, "m"));
     assert.match(out, new RegExp(`barrier forever +${TS + 4n} +\\S+ +-$`, "m"));
     assert.match((await gc("barrier-delete", "forever")).out, `${TS + 4n}`);
-    assert.is((await gc("barrier-delete", "forever")).error, "error: PD knows no barrier forever");
+    assert.is((await gc("barrier-delete", "forever")).error, "error: PD has no barrier forever");
     for (const ts of [5n, TS - 1n]) assert.match((await gc("barrier-set", "late", `${ts}`)).error, "comes too late");
     assert.match((await gc("barrier-set", "gc_worker", `${TS + 9n}`)).error, "is reserved");
   }));

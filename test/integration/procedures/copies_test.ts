@@ -92,7 +92,7 @@ procedure(["Snapshots of all hosts"], async () => {
   assert.is(machines.of(start), third);
   third.launch(start);
   await third.logs(/waits for its cluster/);
-  assert.match(await machines.must(recover), "serves again");
+  assert.match(await machines.must(recover), "serving again");
   for (const host of [first, second]) {
     host.wipe();
     host.launch();

@@ -195,7 +195,7 @@ procedure(["Two hosts are lost"], async () => {
   });
   assert.match(warning, /Lost: 10\.0\.0\.[25]:2379, 10\.0\.0\.[25]:2379\..*Acknowledged writes.*add --yes/s);
   assert.is(first.file?.roster.epoch, 1);
-  assert.match(await machines.must(confirming), "serves again");
+  assert.match(await machines.must(confirming), "serving again");
 
   second.wipe();
   third.wipe();

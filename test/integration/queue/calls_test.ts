@@ -120,7 +120,7 @@ each("what cannot be decoded fails at once, and holds nothing up", async (db) =>
   );
   assert.equal(
     (await queue.failed({ after: id })).map(({ error }) => error),
-    ["the stored value is no job"],
+    ["the stored value is not a job"],
   );
   assert.equal([await queue.discard(id), await queue.discard(id)], [true, false]);
 });

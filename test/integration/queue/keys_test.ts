@@ -302,17 +302,17 @@ each("wrong keys, times and states are refused by name", async (db) => {
   const queue = db.json.queue("wrong");
   const calls: [string, () => unknown][] = [
     ["key: given the number", () => queue.add(1, { key: 7 as never })],
-    ["key: given the text", () => queue.add(1, { key: "" })],
-    ["key: given the text", () => queue.add(1, { key: "a\0b" })],
-    ["key: given the text", () => queue.cancel({ key: "\ud800" })],
-    ["replace: it needs", () => queue.add(1, { replace: true })],
+    ["key: given the string", () => queue.add(1, { key: "" })],
+    ["key: given the string", () => queue.add(1, { key: "a\0b" })],
+    ["key: given the string", () => queue.cancel({ key: "\ud800" })],
+    ["replace: requires", () => queue.add(1, { replace: true })],
     ["at: given a Date", () => queue.add(1, { at: new Date("never") })],
-    ["at: given the text", () => queue.add(1, { at: "tomorrow" as never })],
+    ["at: given the string", () => queue.add(1, { at: "tomorrow" as never })],
     ["at and delayMs", () => queue.add(1, { at: 1, delayMs: 1 })],
     ["the job: given undefined", () => queue.cancel(undefined as never)],
     ["the job: given an object", () => queue.get({} as never)],
     ["state: given undefined", () => queue.list({} as never)],
-    ["state: given the text", () => queue.list({ state: "done" as never })],
+    ["state: given the string", () => queue.list({ state: "done" as never })],
     ["jobTimeoutMs: ", () => queue.work(() => {}, { jobTimeoutMs: 0 })],
   ];
   for (const [text, call] of calls) assert.match(await refusalOf(call), `InvalidArgument ${text}`);

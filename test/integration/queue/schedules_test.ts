@@ -126,13 +126,13 @@ test("wrong schedules are refused by name, and so is one too many", async () => 
   const queue = db.queue("wrong");
   const wrong: [string, unknown, unknown][] = [
     ["the schedule's name", "", { cron: "* * * * *" }],
-    ["the times: given the text", "s", "* * * * *"],
+    ["the times: given the string", "s", "* * * * *"],
     ["the times: there is no option", "s", { cron: "* * * * *", tz: "UTC" }],
     ["cron: given undefined", "s", {}],
-    ['cron: "61 * * * *" cannot be read (Invalid value for minute: 61)', "s", { cron: "61 * * * *" }],
+    ['cron: "61 * * * *" cannot be parsed (Invalid value for minute: 61)', "s", { cron: "61 * * * *" }],
     ['cron: "0 0 30 2 *" matches no future time', "s", { cron: "0 0 30 2 *" }],
     ['cron: "2099-01-01T00:00:00" has a colon', "s", { cron: "2099-01-01T00:00:00" }],
-    ['timeZone: there is no zone "Berlin"', "s", { cron: "* * * * *", timeZone: "Berlin" }],
+    ['timeZone: unknown time zone "Berlin"', "s", { cron: "* * * * *", timeZone: "Berlin" }],
   ];
   for (const [text, name, times] of wrong)
     assert.match(await refusalOf(() => queue.schedule(name as string, times as never, 1)), `InvalidArgument ${text}`);

@@ -98,15 +98,15 @@ test("a cluster that has served, and is stopped twice", async () => {
     [() => cluster.leaderOf(5 as never), /^the key: given the number 5/],
     [() => cluster.splitAt({} as never), /^the key: given an object/],
     [() => cluster.transferLeader(2 as never, 0), /^regionId: given the number 2/],
-    [() => cluster.injectRegionError(0, "notleader" as never), /^error: given the text "notleader"/],
-    [() => cluster.delayRequests("5" as never), /^ms: given the text "5"/],
+    [() => cluster.injectRegionError(0, "notleader" as never), /^error: given the string "notleader"/],
+    [() => cluster.delayRequests("5" as never), /^ms: given the string "5"/],
     [() => cluster.delayRequests(5, { methd: "RawGet" } as never), /did you mean method\?/],
     [() => cluster.dropRequests(50), /^fraction: given the number 50, expected a number from 0 to 1/],
     [() => cluster.dropRequests(1, { store: 7 }), /^no store 7$/],
     [() => cluster.cut(0 as never), /^the filter: given the number 0, expected an object/],
     [() => cluster.cut({ form: 0 } as never), /did you mean from\?/],
-    [() => cluster.cut({ from: "PD" } as never), /^from: given the text "PD"/],
-    [() => cluster.addStore("zone"), /^labels: given the text "zone"/],
+    [() => cluster.cut({ from: "PD" } as never), /^from: given the string "PD"/],
+    [() => cluster.addStore("zone"), /^labels: given the string "zone"/],
     [() => cluster.client({ timeout: 5 } as never), /did you mean timeoutMs\?/],
   ];
   for (const [call, expected] of wrong) {
@@ -120,10 +120,10 @@ test("a cluster that has served, and is stopped twice", async () => {
 test("options that do not exist, or are of the wrong kind", async () => {
   const wrong: readonly (readonly [unknown, RegExp])[] = [
     [{ store: 3 }, /did you mean stores\?/],
-    [{ mode: "inprocess" }, /^mode: given the text "inprocess", expected "processes" or "inProcess"/],
-    [{ stores: "3" }, /^stores: given the text "3"/],
+    [{ mode: "inprocess" }, /^mode: given the string "inprocess", expected "processes" or "inProcess"/],
+    [{ stores: "3" }, /^stores: given the string "3"/],
     [{ seed: 1 }, /^seed: given the number 1, expected a bigint/],
-    [{ labels: "zone=z1" }, /^labels: given the text "zone=z1", expected an array/],
+    [{ labels: "zone=z1" }, /^labels: given the string "zone=z1", expected an array/],
     [{ dataDir: "" }, /^dataDir is empty; memory: true/],
     [3, /^the options of a Cluster: given the number 3/],
   ];

@@ -243,7 +243,7 @@ const suites = KINDS.map(({ reach, title, version }) => {
       ["", /the key is empty/],
       [7, /options/],
       [{ key: "a", prefix: "a" }, /key: /],
-      [{ start: "b", end: "a" }, /holds no key/],
+      [{ start: "b", end: "a" }, /range is empty/],
       [{ since: 5 }, /since/],
       [{ since: "" }, /since/],
       [{ since: "0x10" }, /since/],

@@ -160,7 +160,7 @@ test("the initial pairs wait out an outage that outlasts the retries of a call",
     assert.equal(await lines(watch, 1), ["a=v"]);
     cluster.injectRegionError(0, "staleCommand");
     const rest = lines(watch, 3);
-    await Promise.race([rest, eventually("it waits", () => warnings.join().includes("watch waits"))]);
+    await Promise.race([rest, eventually("it waits", () => warnings.join().includes("watch is waiting"))]);
     cluster.clearRequestFaults();
     assert.equal(await rest, ["b=v", "c=v", "d=v"]);
   } finally {

@@ -17,7 +17,7 @@ import { take } from "../../support/watch/changes.js";
 async function endsAsLost(watch: Watch<unknown, unknown>): Promise<void> {
   const end = await take(watch, 1).catch((error: unknown) => error);
   assert.instance(end, WatchTooOldError, inspect(end));
-  assert.match(`${end}`, "put back to an earlier state");
+  assert.match(`${end}`, "reverted to an earlier state");
 }
 
 /** After a kill, PD's timestamps go on from those that it has reserved, so with many they fall back with the disk. */

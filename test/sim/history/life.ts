@@ -172,7 +172,7 @@ export class Life extends HostsLife {
     for (const { process } of world.boxes) process?.kill();
     this.start(survivor);
     await world.sleep(8000);
-    if (!/serves again/.test(await this.recover(this.desk()))) return;
+    if (!/serving again/.test(await this.recover(this.desk()))) return;
     this.write();
     await world.sleep(2 * BACKED_UP_MS);
     for (const { store } of backups.runs.values())

@@ -34,7 +34,7 @@ export async function followAdvice(life: Life, status: string): Promise<string> 
     life.mend();
     return "";
   }
-  if (/as NTP does/.test(said)) for (const box of world.boxes) box.clockAheadMs = 0;
+  if (/for example with NTP/.test(said)) for (const box of world.boxes) box.clockAheadMs = 0;
   for (const { box, warning } of logged) {
     const minor = /install etcd 3\.(\d)/.exec(warning.text)?.[1];
     if (minor !== undefined) life.restart(Object.assign(box, { etcdMinor: Number(minor) }));

@@ -129,7 +129,7 @@ export class Life {
     // The verdict counts once the cluster keeps it, because the next run prints it.
     const isKept = cutAt === "retiring" && /interrupted/.test(said);
     if (isKept && /Acknowledged writes/.test(`${roster?.verdict?.lines}`)) this.written = [];
-    if (!/serves again/.test(said)) return said;
+    if (!/serving again/.test(said)) return said;
     this.count("recoveries");
     this.forked.clear();
     for (const { agent, box } of before) {

@@ -45,9 +45,9 @@ test("a URL in quotes keeps its keyspace and options", () => {
 
 test("what is no address is refused with the reason, and without its password", () => {
   for (const [reason, ...texts] of [
-    ["names no address", "", ' " , " ', "rutile://"],
-    ["is no address", "2379", ":2379", "a:", "a: 1", "a:0", "a:65536", "a:1:2", "[a]", "$HOST"],
-    ["is no address", "10.0.0.256", "10.0.0.1.2379", "a --host b", "https://", "a=http://b:1"],
+    ["contains no address", "", ' " , " ', "rutile://"],
+    ["is not a valid address", "2379", ":2379", "a:", "a: 1", "a:0", "a:65536", "a:1:2", "[a]", "$HOST"],
+    ["is not a valid address", "10.0.0.256", "10.0.0.1.2379", "a --host b", "https://", "a=http://b:1"],
     ["IPv6 is written [ADDRESS]:2379", "::1:20160"],
     ["has a path or options", "a:1/shop", "http://a/dashboard/", "a?x=1"],
     ["have no effect here", "rutile://a/shop", "rutile://a?x=1"],

@@ -14,7 +14,7 @@ test("missing fields and null have the type's empty value", () => {
 test("the first wrong field is noted, and reads as empty", () => {
   const fields = new JsonFields({ a: 1, b: 1.5, c: ["x", 2] }, "it");
   assert.equal([fields.text("a"), fields.whole("b"), fields.texts("c")], ["", 0, []]);
-  assert.is(fields.wrong, "a: given the number 1, expected a text");
+  assert.is(fields.wrong, "a: given the number 1, expected a string");
 });
 
 test("what is no object is wrong at once", () => {

@@ -54,7 +54,7 @@ for (const [role, flag, key] of [
   test(`${role} ${flag} adds up, and is refused if it is empty`, () => {
     const read = (...texts: string[]) => configured(role, flag, key, texts);
     assert.equal(read("a", "b:1,a"), ["a:2379", "b:1"]);
-    for (const empty of ["", " \r"]) assert.throws(() => read(empty), /It is empty/);
+    for (const empty of ["", " \r"]) assert.throws(() => read(empty), /The value is empty/);
     // The second is what a shell makes of an empty variable without quotes.
     for (const wrong of ['""', "--memory"]) assert.is(read(wrong), false, wrong);
   });

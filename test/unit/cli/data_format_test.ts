@@ -164,7 +164,7 @@ test("JSON Lines with a mark, in UTF-16, with CRLF and empty lines", async () =>
 });
 
 const WRONG: readonly (readonly [FormatName, string, string])[] = [
-  ["csv", "", "the file is empty; it begins with key,value"],
+  ["csv", "", "the file is empty; it should begin with key,value"],
   ["csv", "name,age\nx,1\n", "line 1: no column key"],
   ["csv", "key,value,\na,1,5\n", "line 2: cell 3 has no column in the header"],
   ["csv", "key\na\n", "line 1: no column value"],
@@ -174,13 +174,13 @@ const WRONG: readonly (readonly [FormatName, string, string])[] = [
   ["csv", "key,value\na,1,5\n", "line 2: cell 3 has no column in the header"],
   ["csv", 'key,value\na,"1"5\n', "line 2: text follows the closing quote"],
   ["csv", 'key,value\na,"1\nb,2\n', "line 2: a quote is opened and never closed"],
-  ["csv", "key,value64\na,b!\n", "line 2: value64 is not base64"],
+  ["csv", "key,value64\na,b!\n", "line 2: value64 is not valid base64"],
   ["csv", "key,value,expires\na,b,1.8E+09\n", 'line 2: expires is "1.8E+09"'],
-  ["jsonl", '{"key":"a","value":"1"}\n{"key":"a",\n', "line 2: no JSON: "],
+  ["jsonl", '{"key":"a","value":"1"}\n{"key":"a",\n', "line 2: invalid JSON: "],
   ["jsonl", '[["a","1"]]', "line 1: no JSON object"],
   ["jsonl", '{"key":"a","vlaue":"1"}', 'line 1: no member value; the members are "key", "vlaue"'],
   ["jsonl", '{"key":"a","key64":"YQ==","value":""}', "line 1: both key and key64 are given"],
-  ["jsonl", '{"key":"\\ud800","value":""}', "line 1: key has half of a surrogate pair"],
+  ["jsonl", '{"key":"\\ud800","value":""}', "line 1: key contains a lone surrogate"],
   ["jsonl", '{"key":"a","value":"","ttl":-2}', 'line 1: ttl is "-2"'],
   ["binary", '{"key":"a","value":"1"}', "this is not a binary export"],
 ];
@@ -202,7 +202,7 @@ test("binary: every damaged byte and every cut is noticed", async () => {
     assert.not.equal(await refusal("binary", damaged), "accepted", `byte ${at}`);
     assert.not.equal(await refusal("binary", bytes.subarray(0, at)), "accepted", `cut at ${at}`);
   }
-  assert.match(await refusal("binary", Buffer.concat([bytes, bytes])), /^something follows/);
+  assert.match(await refusal("binary", Buffer.concat([bytes, bytes])), /^unexpected data after/);
 });
 
 test("binary: a pair above 126 MiB comes back, but a small block cannot claim so much", async () => {

@@ -118,7 +118,7 @@ test("two commands do not write one file; a lock of a dead process counts for no
   const path = join(tmpDir("export"), "a.jsonl");
   writeFileSync(`${path}.part.lock`, `${process.ppid}`);
   const refused = await failure(exportPairs(planOf(path, readerOf(COUNT))));
-  assert.match(refused, new RegExp(`^the process ${process.ppid} is writing .*a\\.jsonl; if`));
+  assert.match(refused, new RegExp(`^process ${process.ppid} is writing .*a\\.jsonl; if`));
   writeFileSync(`${path}.part.lock`, "999999999");
   assert.is(await failure(exportPairs(planOf(path, readerOf(COUNT)))), "done");
 });
@@ -150,7 +150,7 @@ test("an import that was killed goes on, and prints what the export printed", as
   writeFileSync(`${path}.import.json`, JSON.stringify({ ...savedBeside(path), written: 90 }));
   most = COUNT * 2;
   assert.is(totalsText(await run(), 1), totalsText(totals, 1));
-  assert.equal(notes, ["resumes after 90 pairs"]);
+  assert.equal(notes, ["resuming after 90 pairs"]);
   assert.equal(
     written.slice(100),
     PAIRS.slice(90).map(({ key }) => Buffer.from(key).toString()),

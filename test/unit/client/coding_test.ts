@@ -44,7 +44,7 @@ const LOSSY: readonly (readonly [unknown, RegExp])[] = [
   [new Date(Number.NaN), /invalid Date/],
   [() => 1, /a function/],
   [Symbol("s"), /a symbol/],
-  [1n, /has no JSON form/],
+  [1n, /cannot be represented in JSON/],
   [{ toJSON: () => new Map() }, /a Map/],
 ];
 
@@ -60,7 +60,7 @@ test("json refuses what it would store as something else, and names the place", 
   assert.match(refusalOf(new Array(1)), /^the value\[0\]: given undefined/);
   const circle: unknown[] = [];
   circle.push(circle);
-  assert.match(refusalOf(circle), /has no JSON form/);
+  assert.match(refusalOf(circle), /cannot be represented in JSON/);
 });
 
 test("json stores what JSON.stringify writes for everything else", () => {

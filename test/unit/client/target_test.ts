@@ -42,18 +42,18 @@ test("a target has a keyspace and options of their types; the second argument co
 });
 
 for (const [target, message] of [
-  ["", /names no address/],
-  ["rutile://", /names no address/],
+  ["", /contains no address/],
+  ["rutile://", /contains no address/],
   ["http://h:1,ftp://h:1", /begins with ftp:\/\//],
   ["rutile://me:secret@h:2379", /has a user or password/],
-  ["h:0", /"h:0" is no address/],
-  ["h:65536", /is no address/],
-  ["h:2379:1", /is no address/],
-  ["h 2379", /"2379" is no address/],
+  ["h:0", /"h:0" is not a valid address/],
+  ["h:65536", /is not a valid address/],
+  ["h:2379:1", /is not a valid address/],
+  ["h 2379", /"2379" is not a valid address/],
   ["h:2379/shop", /has a path or options; expected .*rutile:.*keyspace/],
-  [["rutile://h/shop"], /has the keyspace "shop"; give it as the option keyspace/],
+  [["rutile://h/shop"], /has the keyspace "shop"; pass it as the keyspace option/],
   ["rutile://h/a/b", /expected \/KEYSPACE/],
-  ["rutile://h/%zz", /wrong % sequence/],
+  ["rutile://h/%zz", /invalid percent-encoding/],
   [42, /the target: given the number 42/],
   [["h", null], /an address of the target: given null/],
 ] as const) {

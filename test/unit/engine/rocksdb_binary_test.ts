@@ -119,7 +119,7 @@ if (hasCrcInstruction()) {
 }
 
 test("a file that is no library is refused with the code that says so", () => {
-  assert.throws(() => hideSymbols(Buffer.alloc(100), () => true), "no 64-bit little-endian ELF");
+  assert.throws(() => hideSymbols(Buffer.alloc(100), () => true), "not a 64-bit little-endian ELF");
   try {
     loadBinding(import.meta.url.slice("file://".length));
     assert.unreachable();

@@ -48,7 +48,7 @@ test("what is not given comes from the directory; what contradicts it is refused
 test("a refusal names both modes and their flags", async () => {
   assert.match(
     await start("V1TTL", "2", ""),
-    "is in key mode V1 with TTL (--api-version 1 --ttl), but this start asks for V2 (--api-version 2); leave out",
+    "is in key mode V1 with TTL (--api-version 1 --ttl), but this start asks for V2 (--api-version 2); omit",
   );
 });
 

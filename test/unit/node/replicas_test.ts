@@ -25,7 +25,7 @@ for (const [what, regions, running, lack] of [
   ["a surplus learner", [region([1, 2, 3, -4])], [1, 2, 3, 4], undefined],
   ["two of three stores were started", [region(ALL)], [1, 2], undefined],
   ["the first store alone", [region([1])], ALL, "has 1 of 3 voters"],
-  ["a learner", [region([1, 2, -3])], ALL, "has 2 of 3 voters, and 1 on the way"],
+  ["a learner", [region([1, 2, -3])], ALL, "has 2 of 3 voters, and 1 being added"],
   ["a voter without the data", [region(ALL, { pendingPeerIds: [3] })], ALL, "has 2 of 3"],
   ["a voter on a store that is absent", [region([1, 2, 4])], ALL, "has 2 of 3"],
   ["no leader after a restart", [region(ALL, { leader: undefined })], ALL, "has no leader"],

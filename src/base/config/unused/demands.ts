@@ -85,36 +85,36 @@ const LACKS: readonly Lack[] = [
     },
     members: ["store"],
     isAboutFiles: true,
-    text: "Rutile starts with a log whose last write a crash has torn; remove the setting if that is enough",
+    text: "Rutile starts even if a crash has torn the last write in the log; remove the setting if that is enough",
   },
   {
     keys: { "rocksdb.create-if-missing": isNot("true"), "raftdb.create-if-missing": isNot("true") },
     members: ["store"],
     isAboutFiles: true,
-    text: "Rutile makes a database where it finds none; check --data-dir, and remove the setting",
+    text: "Rutile creates a database if none exists; check --data-dir, and remove the setting",
   },
   {
     keys: { "replication-mode.replication-mode": isNot("majority") },
     members: ["pd"],
     isAboutFiles: false,
     text:
-      "Rutile acknowledges a write that any majority has; " +
-      "spread the replicas over three sites by replication.location-labels, and remove the setting",
+      "Rutile acknowledges a write once any majority has it; spread the replicas over three " +
+      "sites with replication.location-labels, and remove the setting",
   },
   {
     keys: { "replication.strictly-match-label": isNot("false") },
     members: ["pd"],
     isAboutFiles: false,
     text:
-      "Rutile takes this setting only while PD runs; " +
-      "remove the setting, and run rutile ctl config set replication.strictly-match-label=true",
+      "Rutile accepts this setting only at runtime; remove the setting, and run " +
+      "rutile ctl config set replication.strictly-match-label=true",
   },
   {
     keys: { "initial-cluster-state": isNot("new") },
     members: ["pd"],
     isAboutFiles: false,
     isMetBy: ["etcd.endpoints", "join"],
-    text: "a PD that was added by hand would bootstrap a cluster of its own; start it with --join instead",
+    text: "a PD that was added by hand would bootstrap its own cluster; start it with --join instead",
   },
 ];
 

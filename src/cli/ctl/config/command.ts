@@ -41,7 +41,7 @@ async function show(pd: PdClient): Promise<Row[]> {
 }
 
 async function endTemporary(pd: PdClient): Promise<Row[]> {
-  await checkOwnPd(pd, "config end-temporary", "that PD does not list temporary values, so wait for their end");
+  await checkOwnPd(pd, "config end-temporary", "that PD does not list temporary values, so wait for them to expire");
   const values = await temporaryValues(pd);
   const body = Object.fromEntries(values.map(({ key, value }) => [key, value]));
   if (values.length > 0) await askPd(pd, "POST", "config?ttlSecond=0", body);
@@ -74,12 +74,12 @@ function set(context: CtlContext, changes: Pairs, { persist, store, ttl }: SetOp
 
 /** Adds `config` to `ctl`. */
 export function addConfigCommands(ctl: Command, context: CtlContext): void {
-  const config = ctl.command("config").description("the configuration of PD, and of running stores");
+  const config = ctl.command("config").description("shows or changes the configuration of PD and of running stores");
   const storeOption = (what: string): Option =>
     new Option("--store <id>", `${what}: an id, or "all"`).argParser(storeChoiceOf);
   config
     .command("show", { isDefault: true })
-    .description("keys and values")
+    .description("shows the settings and their values")
     .addOption(storeOption("the settings that these stores can change at runtime"))
     .action(({ store }: { store?: StoreChoice }) =>
       store === undefined ? context.withPd(show) : showStores(context, store),
@@ -88,9 +88,13 @@ export function addConfigCommands(ctl: Command, context: CtlContext): void {
     .command("set")
     .description("changes settings persistently, across restarts")
     .argument("<changes...>", "key=value, such as replication.max-replicas=5", pairsOf)
-    .addOption(storeOption("change these stores and not PD").conflicts("ttl"))
+    .addOption(storeOption("change these stores instead of PD").conflicts("ttl"))
     .option("--no-persist", "with --store: only until the store restarts")
-    .option("--ttl <seconds>", "only for this long; then PD's permanent values return", countFrom(1))
+    .option(
+      "--ttl <seconds>",
+      "apply the change only for this long, after which PD's permanent values apply again",
+      countFrom(1),
+    )
     .action((changes: Pairs, options: SetOptions) => set(context, changes, options));
   config
     .command("reset")
@@ -102,6 +106,6 @@ export function addConfigCommands(ctl: Command, context: CtlContext): void {
     );
   config
     .command("end-temporary")
-    .description("ends all temporary values, such as those that a failed restore has left")
+    .description("removes all temporary values, such as those left by a failed restore")
     .action(() => context.withPd(endTemporary));
 }

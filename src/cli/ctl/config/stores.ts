@@ -34,7 +34,7 @@ async function ask(
     return answer.ok ? ok(answer.text) : err(answer.text.trim());
   } catch (error) {
     rethrowAssertion(error);
-    const why = late.signal.aborted ? `no answer within ${timeout} s` : errorMessage(error);
+    const why = late.signal.aborted ? `no response within ${timeout} s` : errorMessage(error);
     return err(`${address}: ${why}`);
   } finally {
     timer.stop();
@@ -51,7 +51,7 @@ function askStores(
   const work = async (pd: PdClient): Promise<void> => {
     const all = mustPd(await pd.getAllStores(false));
     const stores = all.filter(({ id }) => choice === "all" || id === choice).sort((a, b) => a.id - b.id);
-    if (stores.length === 0) throw new ToolError("PD knows no such store; `rutile ctl stores` lists them");
+    if (stores.length === 0) throw new ToolError("no such store in PD; `rutile ctl stores` lists the stores");
     const answers = await Promise.all(
       stores.map(async ({ id, statusAddress }) => {
         return { store: id, answer: await ask(context, pd, statusAddress, path, request) };

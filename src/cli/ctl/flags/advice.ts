@@ -2,15 +2,15 @@
 
 /** What the client says, and what the command says in its place. */
 export const ADVICE: readonly (readonly [ofClient: string, ofCommand: string])[] = [
-  ["give the option tls", "give --cacert, and --cert and --key if the cluster asks for them"],
+  ["give the option tls", "pass --cacert, and also --cert and --key if the cluster requires them"],
   ["; with the option apiVersion the client connects without asking one", ": rutile ctl stores"],
   [
     "Use connect(), which asks the stores, or set the client's apiVersion to theirs",
-    "Leave --api-version out, or give that of the stores",
+    "Omit --api-version, or specify the stores' API version",
   ],
-  ["it may expect TLS on this port", "it may expect TLS on this port: give --cacert"],
+  ["it may expect TLS on this port", "it may expect TLS on this port: pass --cacert"],
   ["Raise timeoutMs", "Raise --timeout"],
-  ["Leave the option cf out", "Leave --cf out"],
+  ["Leave the option cf out", "Omit --cf"],
   ["cf: transactions cannot", "--cf: transactions cannot"],
   ["keyspace: API", "--keyspace: API"],
   ["with initial: true", "with --initial"],

@@ -20,7 +20,7 @@ function filesIn(dir: string): string[] {
   try {
     return readdirSync(dir).sort();
   } catch (error) {
-    return fail(dir, `${errorMessage(error)}; name the folder that rutile cert has written`);
+    return fail(dir, `${errorMessage(error)}; specify a directory written by rutile cert`);
   }
 }
 

@@ -10,20 +10,20 @@ const RETRY_MS = 200;
 /** What a PD answers while it knows no leader. */
 const NO_LEADER = 503;
 const OTHER_PD = "check the address, or upgrade it. Under TiKV's PD, see `rutile ctl stores` and `member health`";
-const RECOVER = "If most hosts are permanently lost, run `rutile ctl host recover` on one that is left.";
+const RECOVER = "If most hosts are permanently lost, run `rutile ctl host recover` on a surviving host.";
 
 export const NO_LEADER_ADVICE =
-  "Start the hosts that are down, and those of etcd. If they run, name them all in `--pd`, and fix the " +
-  `network between them. ${RECOVER}`;
+  "Start the hosts that are down, including etcd's hosts. If they are running, list them " +
+  `all in \`--pd\`, and fix the network between them. ${RECOVER}`;
 
 function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
   const all = [...misses.values()];
   const [at = "", refusal] = [...misses].find(([, { status }]) => status !== undefined && status !== NO_LEADER) ?? [];
   if (refusal?.status === 404) {
-    const text = `status needs a current version of Rutile's PD, and what answers at ${at} is none; ${OTHER_PD}`;
+    const text = `status needs a current version of Rutile's PD, but the server at ${at} is not one; ${OTHER_PD}`;
     throw new ToolError(withPortHint(at, text));
   }
-  if (refusal?.reason.includes("expects TLS")) throw new ToolError("PD expects TLS: give --certs DIR");
+  if (refusal?.reason.includes("expects TLS")) throw new ToolError("PD expects TLS: pass --certs DIR");
   if (refusal !== undefined) throw new ToolError(`PD: ${refusal.reason}`);
   const reasons = [...misses]
     .map(([address, { reason, status }]) => {
@@ -39,7 +39,7 @@ function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
     : {
         kind: "down",
         text: `No PD answers (${reasons}).`,
-        advice: `Start it, or name all hosts in \`--pd\`; with TLS give \`--certs DIR\`. ${RECOVER}`,
+        advice: `Start PD, or list all hosts in \`--pd\`; with TLS, pass \`--certs DIR\`. ${RECOVER}`,
       };
   return { may_fail: false, findings: [finding], hosts: [] };
 }

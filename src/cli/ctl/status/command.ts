@@ -7,8 +7,8 @@ import { table } from "../output.js";
 import { askVerdict } from "./ask.js";
 
 const HELP = `
-It counts replicas, PDs, members of etcd, disks and certificates. The exit code is 0 for yes, and 1 for
-no, also if no PD answers.
+The check covers replicas, PDs, etcd members, disks and certificates. The exit code is 0 if any one host
+may fail, and 1 if not or if no PD responds.
 
 Example:
   rutile ctl --pd 10.0.0.1,10.0.0.2,10.0.0.3 --certs certs status`;
@@ -32,7 +32,7 @@ function textOf({ findings, hosts, may_fail }: Verdict): string {
 export function addStatusCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("status")
-    .description("may any one host fail now? If not: why, and what to do")
+    .description("checks whether any one host may fail now; if not, says why and what to do")
     .addHelpText("after", HELP)
     .action(() =>
       context.guard(async () => {

@@ -118,7 +118,7 @@ export class Runs {
   /** The handler may go on, but nothing waits for it. */
   #timeOut(claim: Claim, controller: AbortController): void {
     const text = `the job has run for longer than jobTimeoutMs (${this.#setup.plan.jobTimeoutMs})`;
-    const remedy = "Raise it, or make the job smaller.";
+    const remedy = "Raise jobTimeoutMs, or make the job smaller.";
     const error = new ClientError("RUTILE:Client:Timeout", text, { remedy });
     this.#fail(claim, error, false);
     controller.abort(error);

@@ -64,7 +64,7 @@ export class Background {
       await work();
     } catch (error) {
       logAssertion(this.#log, error);
-      this.#log.warn("unfinished work of a transaction is left to others", {
+      this.#log.warn("a transaction's unfinished work is left to other clients", {
         what,
         message: errorMessage(error),
       });

@@ -19,8 +19,8 @@ export function refusesExpiry(abort: string): boolean {
 /** Returns the error of a commit with an expiry that a store cannot keep. */
 export function expiryUnsupported(startTs: bigint): ClientError {
   const message =
-    `transaction ${startTs} is not committed: it has a value that expires, ` +
-    "and the store cannot keep that. It is TiKV, or Rutile before 0.3.0";
+    `transaction ${startTs} is not committed: it has a value that expires, which the ` +
+    "store does not support. The store is TiKV, or Rutile before 0.3.0";
   const remedy = "Upgrade all members of a Rutile cluster, or write the value without ttlSeconds.";
   return new ClientError("RUTILE:Client:Refused", message, { remedy });
 }

@@ -28,5 +28,5 @@ export function splitGuard<O extends BeginOptions>(
   if (!isGiven(lock)) return { options };
   const guard = guards.get(lock);
   if (guard !== undefined) return { options, guard };
-  throw invalidArgument(invalidValueText("lock", lock, "what await lock() of this client returns"));
+  throw invalidArgument(invalidValueText("lock", lock, "a lock returned by await lock() on this client"));
 }

@@ -32,7 +32,7 @@ type Call = Promise<void>;
 /** Throws TooManyPending if no call may join `waiting` others. */
 export function checkPending(waiting: number, pendingMax: number): void {
   if (waiting < pendingMax) return;
-  const text = `${pendingMax} calls wait already (pendingMax)`;
+  const text = `${pendingMax} calls are already waiting (pendingMax)`;
   throw new ClientError("RUTILE:Client:TooManyPending", text);
 }
 

@@ -24,7 +24,8 @@ import { LockTimeoutError, WriteConflictError } from "../errors.js";
 import type { KeySpan, QueuedCall } from "./latches.js";
 
 const REMEDY =
-  "A call on db inside its own transaction is no part of that transaction: make it on txn, or after the commit.";
+  "A call on db inside its own transaction is not part of that " +
+  "transaction: make the call on txn, or after the commit.";
 /** Beyond so many, transactions are not followed, and their errors keep the general remedy. */
 const HOLDERS_MAX = 1024;
 /** Half of the default lockWaitMs, so that a pessimistic transaction in the cycle is still waiting. */

@@ -77,7 +77,7 @@ function explained(error: ClientError, first: Uint8Array, count: number, { parts
   const isTimeout = error.code === "RUTILE:Client:Timeout";
   if (!isTimeout && error.code !== "RUTILE:Client:Aborted") return error;
   const keys = `${quoteKey(parts.mode.fromWire(first))}${count > 1 ? ` and ${count - 1} more` : ""}`;
-  const text = `${isTimeout ? "timed out" : "aborted"} while waiting to lock ${keys}; nothing is written`;
+  const text = `${isTimeout ? "timed out" : "aborted"} while waiting to lock ${keys}; nothing was written`;
   const remedy = isTimeout ? "Raise timeoutMs, or shorten the transactions that hold the key." : "";
   return new ClientError(error.code, text, {
     attempts: error.attempts,

@@ -55,7 +55,7 @@ export function outageNotice(unavailable: UnavailableJson): Child {
       ? h("strong", {}, "Keys cannot be read or written: all of them, from the first to the last.")
       : [
           h("strong", {}, "These keys cannot be read or written:"),
-          h("ul", {}, items, more > 0 && h("li", {}, `and ${whole(more)} more of such ranges`)),
+          h("ul", {}, items, more > 0 && h("li", {}, `and ${whole(more)} more such ranges`)),
         ],
     reasons(unavailable),
   );

@@ -58,8 +58,8 @@ export function freeAddress(wanted: Host): Promise<Host> {
   return new Promise((resolve, reject) => {
     const server = createServer().on("error", (cause) => {
       const text =
-        `etcd cannot listen on ${formatAddress(wanted)}: ${errorMessage(cause)}; ` +
-        "stop what has that port, such as the system's service etcd, or choose other --peer-urls";
+        `etcd cannot listen on ${formatAddress(wanted)}: ${errorMessage(cause)}; stop the process that ` +
+        "uses the port, such as the system's etcd service, or choose other --peer-urls";
       reject(new TikvError("RUTILE:Net:Listen", text, { cause }));
     });
     server.listen(wanted.port, wanted.host, () => {

@@ -12,9 +12,9 @@ export interface EtcdProgram {
 const MINOR_MIN = 4;
 const VERSION_TIMEOUT_MS = 30_000;
 const INSTALL =
-  "install etcd 3.4 or newer (from Debian 12 and Ubuntu 24.04 on: " +
-  "`systemctl mask etcd && apt-get install etcd-server`; " +
-  "macOS: `brew install etcd`; others: https://etcd.io/docs/latest/install), or name the program in etcd.program";
+  "install etcd 3.4 or newer (from Debian 12 and Ubuntu 24.04 on: `systemctl mask etcd " +
+  "&& apt-get install etcd-server`; macOS: `brew install etcd`; others: " +
+  "https://etcd.io/docs/latest/install), or set etcd.program to its path";
 
 /**
  * etcd refuses to start if a variable sets what a flag sets, and other variables would change it unseen. It would

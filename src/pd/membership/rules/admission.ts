@@ -23,7 +23,7 @@ export function admit(roster: Roster, facts: HostFacts): Result<Roster, Obstacle
   }
   const namesake = others.find(({ name }) => name === facts.name);
   if (known === undefined && namesake !== undefined) {
-    const text = `the host at ${namesake.address} is named "${facts.name}" too; give this one another --name`;
+    const text = `the host at ${namesake.address} is also named "${facts.name}"; give this host another --name`;
     return err({ text, isFinal: true });
   }
   if (known === undefined && others.length >= HOSTS_MAX) {

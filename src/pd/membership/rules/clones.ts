@@ -52,7 +52,8 @@ export function elsewhereText(address: string): string {
 
 export function unlistedText(address: string): string {
   return (
-    `this directory belongs to the cluster that runs at ${address}, and --join names none of its hosts; if this host ` +
-    `has moved, add ${address} to --join; if it is a clone, let it not reach that cluster, or restore a backup instead`
+    `this directory belongs to the cluster that runs at ${address}, and --join names none of ` +
+    `its hosts; if this host has moved, add ${address} to --join; if it is a clone, keep it ` +
+    "from reaching that cluster, or restore a backup instead"
   );
 }

@@ -52,10 +52,10 @@ function forkText(own: HostReport, { host, roster }: HostReport): string {
   const running = present(roster).filter(({ id }) => !isBanned(roster, id));
   const others = [...new Set([host.address, ...running.map(({ address }) => address)])];
   return (
-    `cluster ${roster.clusterId} has split at a recovery: ${others.join(", ")} went on without ` +
-    `${own.host.address}, whose directory may have writes that they lack; to get those out, stop the other ` +
-    "side, delete the file CONFLICT on the hosts of this side, start them, and run `rutile ctl export FILE`; " +
-    `to serve without them, ${SET_ASIDE}, and start this host again`
+    `cluster ${roster.clusterId} has split at a recovery: ${others.join(", ")} continued without ` +
+    `${own.host.address}, whose directory may have writes that they lack; to extract those writes, stop the ` +
+    "other side, delete the file CONFLICT on the hosts of this side, start them, and run " +
+    `\`rutile ctl export FILE\`; to serve without them, ${SET_ASIDE}, and start this host again`
   );
 }
 
@@ -68,8 +68,9 @@ export function rejoinAdvice({ host }: HostReport, caller: HostReport): string {
 
 export function secondClusterText(own: HostReport, caller: HostReport): string {
   return (
-    `${own.host.address} belongs to cluster ${caller.roster.clusterId}, whose host ${caller.host.address} ` +
-    `is back, but this directory has a cluster of its own, whose writes that one lacks; ${rejoinAdvice(own, caller)}`
+    `${own.host.address} belongs to cluster ${caller.roster.clusterId}, whose host ` +
+    `${caller.host.address} is back, but this directory has its own cluster, whose ` +
+    `writes the other cluster lacks; ${rejoinAdvice(own, caller)}`
   );
 }
 

@@ -284,9 +284,9 @@ export class HostMachine {
       "this host waits for its cluster": waits ? this.obstacle : undefined,
       "a host of another cluster has a known address":
         kind === "joining" ? undefined : this.strangerAt(inputs.monotonicMs),
-      "this host gets no member of etcd": host.seat === "none" ? whyNotBeside(host, roster) : undefined,
+      "this host cannot get an etcd member": host.seat === "none" ? whyNotBeside(host, roster) : undefined,
       "the clock of this host is wrong, so its PD does not lead":
-        gapMs === 0 ? undefined : `it is ${clockGapText(gapMs)}; set it, as NTP does`,
+        gapMs === 0 ? undefined : `it is ${clockGapText(gapMs)}; set the clock, for example with NTP`,
     };
     return Object.entries(reasons).flatMap(([message, reason]) =>
       reason === undefined ? [] : [[message, reason] as const],
@@ -713,7 +713,7 @@ export class HostMachine {
   private endAsRemoved({ clusterId } = this.roster): void {
     this.end({
       kind: "removed",
-      text: `its directory has no place in cluster ${clusterId} any more`,
+      text: `its directory no longer belongs to cluster ${clusterId}`,
     });
   }
 

@@ -44,7 +44,7 @@ export function whyNotOnData(
   const isOutdated = members.some(({ id, isLearner }) => isLearner && voterIds.includes(id));
   if (clusterMinor === 5 && minor === 6 && isOutdated) {
     return (
-      "etcd 3.6 would take this member's voters for learners (etcd#19557); " +
+      "etcd 3.6 would mistake this member's voters for learners (etcd#19557); " +
       "run etcd 3.5.26 or a later 3.5 on all hosts first"
     );
   }

@@ -244,7 +244,7 @@ export class BackupLedger {
 
   private warnIfOrphaned(): void {
     if (!this.isOrphaned) return;
-    const reason = `${NOT_SET}; set it, or end the backup by rutile ctl gc barrier-delete ${BACKUP_SERVICE_ID}`;
+    const reason = `${NOT_SET}; set it, or end the backup with rutile ctl gc barrier-delete ${BACKUP_SERVICE_ID}`;
     this.deps.logger.warn("the continuous backup has stopped", { component: "backup", reason });
   }
 

@@ -134,13 +134,13 @@ export class EtcdHealth {
       const before = this.misses.get(name) ?? 0;
       const reason = isDown ? "it does not answer" : obstacle;
       if (reason === undefined || isLearner) {
-        if (before >= WARN_AT_MISSES) logger.info("a member of etcd is back", { name, host });
+        if (before >= WARN_AT_MISSES) logger.info("an etcd member is back", { name, host });
         continue;
       }
       misses.set(name, before + 1);
       if ((before + 1) % REPEAT_MISSES !== WARN_AT_MISSES) continue;
       const advice = "start or replace it; `rutile ctl status` says whether another may fail";
-      logger.warn("a member of etcd is out of service", { name, host, reason, advice });
+      logger.warn("an etcd member is out of service", { name, host, reason, advice });
     }
     this.misses = misses;
     this.checkLater();

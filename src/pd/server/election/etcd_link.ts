@@ -31,7 +31,7 @@ export function placeOf({ endpoints, isOwn, prefix }: EtcdOptions): string {
 }
 
 export const MAKE_ROOM =
-  "make room with `etcdctl compaction`, `defrag` and `alarm disarm`, and start etcd with " +
+  "free space with `etcdctl compaction`, `defrag` and `alarm disarm`, and start etcd with " +
   "--auto-compaction-retention=1h (docs/operate/recovery.md, When etcd fills up)";
 
 /** What to do about the refusals of etcd that waiting does not cure. */

@@ -65,7 +65,7 @@ export const KEYSPACE_ROUTES: Routes = bootstrapped({
   "PATCH keyspaces/{}/config": async ({ keyspaces }, { args: [text = ""], body }) => {
     const [patch, expected] = [configPatch(body.config), configPatch(body.preconditions)];
     if (patch === undefined || expected === undefined)
-      return fail(400, "config and preconditions must be objects with texts or null");
+      return fail(400, "config and preconditions must be objects with string or null values");
     const changed = await keyspaces.setConfig(parseName(text) ?? "", patch, expected);
     if (changed.ok) return ok(keyspaceJson(changed.value));
     return fail(changed.error.isConflict ? 409 : 500, changed.error.message);

@@ -14,11 +14,11 @@ export const RECOVERY_ROUTES: Routes = bootstrapped({
   "POST admin/unsafe/remove-failed-stores": ({ cluster }, { body }) => {
     const { "auto-detect": detects = false, "dry-run": isDryRun = false, timeout = TIMEOUT_SECONDS } = body;
     if (typeof detects !== "boolean" || typeof isDryRun !== "boolean")
-      return fail(400, "auto-detect and dry-run are true or false");
+      return fail(400, "auto-detect and dry-run must be true or false");
     const failedIds = idsOf(body.stores);
     if (detects !== (failedIds === undefined))
       return fail(400, "Store ids are invalid: give either a list of them or auto-detect");
-    if (typeof timeout !== "number" || timeout <= 0) return fail(400, "timeout is seconds, above 0");
+    if (typeof timeout !== "number" || timeout <= 0) return fail(400, "timeout must be a positive number of seconds");
     const wrong = cluster.recovery.start({ failedIds, isDryRun, timeoutMs: timeout * 1000 });
     return wrong === undefined ? ok("Request has been accepted.") : fail(500, wrong);
   },

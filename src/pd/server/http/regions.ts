@@ -114,7 +114,7 @@ async function oversized({ cluster, stores }: HttpDeps): Promise<Answer> {
   if (fallback === undefined) {
     return fail(
       503,
-      "no store has told its coprocessor.region-max-size; check that PD reaches the stores' status ports",
+      "no store has reported its coprocessor.region-max-size; check that PD reaches the stores' status ports",
     );
   }
   const found = allRegions(cluster).filter(({ leader, stats }) => {
@@ -159,7 +159,7 @@ function accelerate({ cluster }: HttpDeps, query: URLSearchParams, ranges: reado
       return typeof hex === "string" ? keyOfHex(hex) : undefined;
     });
     if (start === undefined || end === undefined)
-      return fail(400, "each range needs start_key and end_key, as text in hex");
+      return fail(400, "each range needs start_key and end_key, as hex strings");
     // The patrol finds the regions beyond the bound in its next round.
     if (ids.length >= REGIONS_MAX) continue;
     for (const { meta } of cluster.basic.scanRegions(start, end, limit) as RegionInfo[]) ids.push(meta.id);

@@ -7,7 +7,7 @@ import { changeFor } from "./config.js";
 import { type Answer, badId, bootstrapped, fail, type HttpDeps, ok, type Routes, refused, storeOf } from "./route.js";
 
 const ONLY_DEFAULT_LIMITS_END =
-  "the limits of single stores cannot be temporary: leave out ttlSecond, or POST stores/limit without labels";
+  "the limits of single stores cannot be temporary: omit ttlSecond, or POST stores/limit without labels";
 /** The values of a switch in a query; null: it is absent. */
 const SWITCH = new Map([
   [null, false],
@@ -32,7 +32,7 @@ async function changeState(
   }
   if (state !== "offline") return fail(400, `invalid state ${state}`);
   const switches = ["shrink", "check"].map((name) => SWITCH.get(query.get(name)));
-  if (switches.includes(undefined)) return fail(400, "shrink and check are true or false");
+  if (switches.includes(undefined)) return fail(400, "shrink and check must be true or false");
   const [shrinks = false, isCheck = false] = switches;
   const physicallyDestroyed = query.has("force");
   const wrong = await cluster.removeStore(id, { physicallyDestroyed, shrinks, isCheck });
@@ -102,7 +102,7 @@ export const STORE_ROUTES: Routes = bootstrapped({
     if ("status" in store) return store;
     const [leader, region] = [body.leader, body.region].map(Number) as [number, number];
     if (!(leader >= 0 && region >= 0 && leader + region < WEIGHT_MAX))
-      return fail(400, "weights are numbers from 0 on: leader, region");
+      return fail(400, "weights must be non-negative numbers: leader, region");
     await deps.storeSettings.setWeight(store.meta.id, { leader, region });
     return ok("The store's weight is updated.");
   },

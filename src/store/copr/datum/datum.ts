@@ -38,7 +38,7 @@ interface At {
 
 function varuintAt(bytes: Uint8Array, at: number): At {
   const end = varintEnd(bytes, at);
-  if (end === 0) throw corrupted("a datum is cut, or a number in it is too long");
+  if (end === 0) throw corrupted("a datum is truncated, or a number in it is too long");
   const isExact = end - at <= EXACT_VARINT_BYTES;
   return { value: isExact ? varintNumber(bytes, at, end) : intOf(varintU64(bytes, at, end)), end };
 }
@@ -56,7 +56,7 @@ function varintAt(bytes: Uint8Array, at: number): At {
 function compactAt(bytes: Uint8Array, at: number): { readonly from: number; readonly end: number } {
   const { value, end: from } = varintAt(bytes, at);
   const end = from + Number(value);
-  if (value < 0 || end > bytes.length) throw corrupted("a text in a datum is cut");
+  if (value < 0 || end > bytes.length) throw corrupted("a string in a datum is truncated");
   return { from, end };
 }
 
@@ -136,7 +136,7 @@ export function readInt(bytes: Uint8Array, at: number): Int {
     case DATUM.varuint:
       return varuintAt(bytes, at + 1).value;
     default:
-      throw corrupted(`a datum with the flag ${bytes[at]} is no number`);
+      throw corrupted(`a datum with the flag ${bytes[at]} is not a number`);
   }
 }
 
@@ -144,7 +144,7 @@ export function readInt(bytes: Uint8Array, at: number): Int {
 export function readBytes(bytes: Uint8Array, at: number): Uint8Array {
   if (bytes[at] === DATUM.bytes) return decodeBytesAt(bytes, at + 1).value;
   if (bytes[at] !== DATUM.compactBytes) {
-    throw corrupted(`a datum with the flag ${bytes[at]} is no text`);
+    throw corrupted(`a datum with the flag ${bytes[at]} is not a string`);
   }
   const { from, end } = compactAt(bytes, at + 1);
   return bytes.subarray(from, end);
@@ -161,10 +161,10 @@ export function readDatum(bytes: Uint8Array, at: number, type: FieldType, zone: 
     case undefined:
       return asBits(readInt(bytes, at), true);
     case "real":
-      if (flag !== DATUM.float) throw corrupted(`a datum with the flag ${flag} is no number`);
+      if (flag !== DATUM.float) throw corrupted(`a datum with the flag ${flag} is not a number`);
       return readReal(bytes, at + 1);
     case "decimal":
-      if (flag !== DATUM.decimal) throw corrupted(`a datum with the flag ${flag} is no decimal`);
+      if (flag !== DATUM.decimal) throw corrupted(`a datum with the flag ${flag} is not a decimal`);
       return readDecimal(bytes, at + 1).value;
     case "string":
       return readBytes(bytes, at);

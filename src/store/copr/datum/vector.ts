@@ -5,7 +5,7 @@ import { corrupted } from "../errors.js";
 export function floatsOf(bytes: Uint8Array): Float32Array {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const count = bytes.length < 4 ? -1 : view.getUint32(0, true);
-  if (bytes.length !== 4 + 4 * count) throw corrupted("a vector has not the length that it names");
+  if (bytes.length !== 4 + 4 * count) throw corrupted("a vector does not have its declared length");
   return Float32Array.from({ length: count }, (_, i) => view.getFloat32(4 + 4 * i, true));
 }
 

@@ -43,7 +43,7 @@ export function proposeJointly(lists: readonly (readonly WriteCommand[])[], ctx:
 
 /** `bytes` is the most that this round adds to a log. */
 function firstProblem(commands: readonly WriteCommand[], bytes: number, ctx: PeerContext): RegionError | undefined {
-  if (ctx.writer.isFull) return serverIsBusy("too many writes of logs are under way");
+  if (ctx.writer.isFull) return serverIsBusy("too many log writes are in flight");
   for (const command of commands) {
     const { regionId } = command.header;
     const peer = ctx.peers.get(regionId);

@@ -37,7 +37,7 @@ export function rangesProblem({ context, ranges }: coprocessor.Request): string 
   const hasKeyspace = context?.apiVersion === API_VERSION.V2;
   for (const { start, end } of ranges) {
     if (!isTableKey(start, hasKeyspace) || !isTableKey(end, hasKeyspace)) {
-      return `Invalid key range: a key is none of a table${hasKeyspace ? " in a keyspace" : ""}`;
+      return `Invalid key range: a key is not a table key${hasKeyspace ? " in a keyspace" : ""}`;
     }
     if (compareBytes(start, end) >= 0) return "Invalid key range: it ends before it begins";
   }

@@ -23,7 +23,7 @@ export function atPresentIfNeeded<T>(
   const again = async (): Promise<TxnReply<T>> => {
     const nowTs = await maxTs.timestamp();
     if (nowTs !== undefined) return read(nowTs);
-    const text = "a read at the largest timestamp has met a value that expires, and PD does not tell the time";
+    const text = "a read at the maximum timestamp found a value that expires, and PD does not provide the current time";
     return txnRegionFailure(serverIsBusy(text));
   };
   const settle = (reply: TxnReply<T>): MaybePromise<TxnReply<T>> =>

@@ -368,7 +368,7 @@ export class RaftKv implements KvEngine {
     const { disk, quota, router } = this.deps;
     if (disk.refuses(frees)) return regionFailure(diskFull(router.storeId, disk.reason?.()));
     if (admitted === true) return undefined;
-    return quota.tryAcquire(sizeBytes) ? undefined : busyFailure("too many bytes of writes are under way");
+    return quota.tryAcquire(sizeBytes) ? undefined : busyFailure("too many bytes of writes are in flight");
   }
 
   private proposeInOrder(write: PendingWrite): void {

@@ -139,7 +139,7 @@ export class TxnAdmission {
     if (this.memory.tryAcquire(bytes)) {
       if (quota.tryAcquire(bytes)) return undefined;
       this.memory.release(bytes);
-      cause = "too many bytes of writes are under way";
+      cause = "too many bytes of writes are in flight";
     }
     const refused = fromFailure(busyFailure(cause));
     metrics.onRefused(tag, refused.error);

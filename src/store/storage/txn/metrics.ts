@@ -109,7 +109,7 @@ export class TxnMetrics extends Meters {
       )
       .gauge(
         "tikv_scheduler_memory_quota_size{type}",
-        "Bytes of the commands under way, and how many there may be.",
+        "Bytes of the commands in progress, and their limit.",
         ({ memory }) => ({ inUse: memory.usedBytes, capacity: memory.maxBytes }),
       )
       .gauge(

@@ -48,7 +48,7 @@ export interface Attachment {
 export class Outdated extends Error {}
 
 export function targetGone(place: BackupLocation): TikvError {
-  const text = `${place.pathOf()} is gone; mount it again, or make an empty folder there to start over`;
+  const text = `${place.pathOf()} is gone; mount it again, or create an empty directory there to start over`;
   return new TikvError("RUTILE:ExternalStorage:Failed", text);
 }
 

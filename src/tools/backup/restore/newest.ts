@@ -22,7 +22,7 @@ export interface Waiting {
 
 /** Returns the generations of a target once nobody writes the newest. Throws ToolError. */
 async function onceAbandoned(place: BackupLocation, { note, sleep }: Waiting): Promise<readonly FoundGeneration[]> {
-  const busy = `another store still writes to ${place.pathOf()}`;
+  const busy = `another store is still writing to ${place.pathOf()}`;
   let lastEnd: string | undefined;
   for (let [round, waitedMs] = [0, 0]; ; round++) {
     const generations = await continuousAt(place);
@@ -31,15 +31,15 @@ async function onceAbandoned(place: BackupLocation, { note, sleep }: Waiting): P
     const { head, number } = await newest.files.end();
     if (head?.hasSeveralStores)
       throw new ToolError(
-        "it is the backup of several stores, which may still run; " +
-          "start with --join to replace a host, or restore it by rutile ctl restore",
+        "it is the backup of several stores, which may still be running; start with --join " +
+          "to replace a host, or restore it with rutile ctl restore",
       );
     // A writer without a segment has not named its interval.
     const intervalMs = number === 0 ? Infinity : head?.intervalMs;
     const end = `${newest.number}/${number}`;
     if (end === lastEnd || (round === 0 && intervalMs === undefined)) return generations;
-    if (waitedMs >= OTHER_WRITER_WAIT_MS) throw new ToolError(`${busy}; stop it before this one starts`);
-    if (round === 1) note(`${busy}, so the start waits until that has stopped`);
+    if (waitedMs >= OTHER_WRITER_WAIT_MS) throw new ToolError(`${busy}; stop that store before starting this one`);
+    if (round === 1) note(`${busy}, so startup waits until that store has stopped`);
     // Read-only credentials cannot write a probe, and their store begins no generation either.
     if (intervalMs !== undefined) await newest.files.askFor(number + 1).catch(rethrowAssertion);
     const ms = intervalMs === undefined ? CLOSING_MS : answerMsOf(intervalMs);
@@ -53,8 +53,10 @@ async function refuseNewerBranch(generations: readonly FoundGeneration[], { mani
   for (const { files, number } of generations.filter(({ isBranch }) => isBranch)) {
     const endTs = (await files.end()).head?.toTs ?? 0n;
     if (endTs <= BigInt(manifest.timestamp)) continue;
-    const what = `generation ${number} is a branch that continued until ${pointInTimeText(endTs)}, beyond all others`;
-    throw new ToolError(`${what}; choose one by the --generation of rutile ctl restore, and start that directory`);
+    const what =
+      `generation ${number} is a branch that continued until ` +
+      `${pointInTimeText(endTs)}, later than all other generations`;
+    throw new ToolError(`${what}; choose one with rutile ctl restore --generation, and start on that directory`);
   }
 }
 

@@ -24,7 +24,7 @@ function forkText({ isBranch, number, originGeneration, originTs }: FoundGenerat
     originTs === undefined
       ? "has lost its description"
       : `continues from the state at ${pointInTimeText(originTs)} of generation ${originGeneration}`;
-  const branch = `. It is a branch, because an earlier one has continued too; only --generation ${number} restores it`;
+  const branch = `. It is a branch, as an earlier generation also continued; only --generation ${number} restores it`;
   return `generation ${number} ${from}${isBranch ? branch : ""}`;
 }
 

@@ -47,9 +47,9 @@ export async function restorePoint(
   if (generations.length > 0) return pointAmong(place, generations, at, generation);
   const manifest = await verifiedBackup(place);
   const own = BigInt(manifest.timestamp);
-  if (generation !== undefined) throw new ToolError(`${place.pathOf()} is an ordinary backup; leave --generation out`);
+  if (generation !== undefined) throw new ToolError(`${place.pathOf()} is an ordinary backup; omit --generation`);
   if (at === undefined || at === own) return { manifest, base: place, notes: [] };
-  throw new ToolError(`${place.pathOf()} holds only the state at ${pointInTimeText(own)}; leave --at out`);
+  throw new ToolError(`${place.pathOf()} holds only the state at ${pointInTimeText(own)}; omit --at`);
 }
 
 const givesUpTo =
@@ -118,7 +118,7 @@ async function pointInLog(
 }
 
 function baseAlone(manifest: Manifest, base: BackupLocation): RestorePoint {
-  const note = "this is a base without its log: raw keys, range deletes and bulk loads are as it found them";
+  const note = "this is a base without its log: raw keys, range deletes and bulk loads are as the base found them";
   return { manifest, base, notes: [note] };
 }
 
@@ -152,7 +152,7 @@ async function walk(
   let [reachedTs, pd, isBroken] = [mark.fromTs, manifest.pd, false];
   const goodTs = (): bigint => (reachedTs < mark.firstTs ? mark.snapshotTs : reachedTs);
   const failure = ({ message }: ToolError): ToolError =>
-    new ToolError(`${message}. The last good point in time is ${pointInTimeText(goodTs())}; give it as --at`);
+    new ToolError(`${message}. The last good point in time is ${pointInTimeText(goodTs())}; pass it as --at`);
   for await (const head of checkedHeads(target, mark.number)) {
     if (head instanceof ToolError) throw failure(head);
     const stray = notFollowing(target, head, last.id);
@@ -172,7 +172,9 @@ async function walk(
     );
   }
   const notes =
-    at === undefined && isBroken ? [`this is the newest point in time, although the cluster went on: ${GAP_TEXT}`] : [];
+    at === undefined && isBroken
+      ? [`this is the newest point in time, although the cluster kept running: ${GAP_TEXT}`]
+      : [];
   if (reachedTs < mark.firstTs) {
     const alone = baseAlone(manifest, base);
     return { ...alone, notes: [...alone.notes, ...notes] };

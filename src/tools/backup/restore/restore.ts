@@ -55,7 +55,7 @@ export interface Restored {
 export function checkMode({ mode }: Access, manifest: Manifest): void {
   if (mode === manifest.mode) return;
   const fix = "start the stores with the same storage.api-version and storage.enable-ttl";
-  throw new ToolError(`the backup is of mode ${manifest.mode}, the stores have ${mode}; ${fix}`);
+  throw new ToolError(`the backup has key mode ${manifest.mode}, but the stores have ${mode}; ${fix}`);
 }
 
 /** Nothing is written before all checks have passed. */
@@ -68,7 +68,7 @@ export async function restore(point: RestorePoint, session: Session, options: Re
   const now = await patiently(() => pd.getTimestamps(1));
   if (now <= BigInt(manifest.timestamp)) {
     const fix = "prepare the directory of a new PD with --pd-data-dir, or correct its host's clock";
-    throw new ToolError(`PD's timestamps are behind those of the backup; ${fix}`);
+    throw new ToolError(`PD's timestamps are behind the backup's timestamps; ${fix}`);
   }
   if (selection === undefined) await checkKeyspaces(pd, manifest.pd);
   if (!force) await checkEmpty(access, point, selection);
@@ -149,7 +149,7 @@ async function restoreFile(
     throw new ToolError(`${file.name} changed while it was read`);
   }
   if (hasClientKeys && log !== undefined)
-    note(`the keys of PD's etcd API have no log; they are those of ${pointInTimeText(log.baseTs)}`);
+    note(`the keys of PD's etcd API have no log; they are restored as of ${pointInTimeText(log.baseTs)}`);
   return { ...file, ...savedTotals(totals) };
 }
 
@@ -179,10 +179,10 @@ async function checkEmpty(access: Access, point: RestorePoint, selection: KeySel
   if (what === undefined) return;
   if (selection !== undefined) {
     const fix = "`rutile ctl undo --from TARGET` reverts it, and --force overwrites its keys";
-    throw new ToolError(`the range is not empty, it has the ${what}; ${fix}`);
+    throw new ToolError(`the range is not empty: it contains the ${what}; ${fix}`);
   }
-  const fix = "restore into a new cluster, or over these keys with --force";
-  throw new ToolError(`the cluster is not empty, it has the ${what}; ${fix}`);
+  const fix = "restore into a new cluster, or overwrite these keys with --force";
+  throw new ToolError(`the cluster is not empty: it contains the ${what}; ${fix}`);
 }
 
 /** Names a raw or transactional key, if there is one. PD's etcd API has some from the start. */

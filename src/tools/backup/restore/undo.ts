@@ -189,7 +189,7 @@ async function targetOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promi
   const prefix = barrierPrefix(order);
   const begun = barriers.find(({ id }) => id.startsWith(prefix));
   const [begunAt, before] = begun?.id.slice(prefix.length).split("-").map(BigInt) ?? [];
-  if (begunAt !== undefined) order.note(`resumes the undo to ${pointInTimeText(begunAt)}, which was interrupted`);
+  if (begunAt !== undefined) order.note(`resuming the interrupted undo to ${pointInTimeText(begunAt)}`);
   const at = begunAt ?? order.at;
   // The point in time before an undo is one of this cluster, which the backup may never get.
   const undoesUndo = barriers.some(({ id }) => id.startsWith(BARRIERS) && id.endsWith(`-${at}`));
@@ -221,7 +221,7 @@ async function getsLogged({ from }: UndoOrder, ts: bigint): Promise<boolean> {
 export async function undo(order: UndoOrder, { config, pd, progress }: Session): Promise<Undone> {
   const { isTxn } = order;
   const access = await accessTo(pd, config);
-  if (isTxn) checkTransactional(access.mode, "give --no-txn and --from");
+  if (isTxn) checkTransactional(access.mode, "pass --no-txn and --from");
   const part: Part = {
     kind: isTxn ? "txn" : "raw",
     cf: "",
@@ -229,7 +229,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
   };
   const { barriers } = await patiently(() => pd.getGcState());
   const { at, point, ...target } = await targetOf(order, barriers);
-  if (point === undefined) await checkInHistory(pd, at, "name a backup by --from");
+  if (point === undefined) await checkInHistory(pd, at, "specify a backup with --from");
   else checkMode(access, point.manifest);
   for (const text of point?.notes ?? []) order.note(text);
   const nowTs = await patiently(() => pd.getTimestamps(1));
@@ -275,6 +275,6 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
   } catch (error) {
     if (!(error instanceof GcTooEarlyError) || point !== undefined) throw error;
     const oldest = `the oldest point in time in the cluster is ${pointInTimeText(error.gcSafePoint)}`;
-    throw new ToolError(`GC has passed ${pointInTimeText(at)}, and ${oldest}; name a continuous backup by --from`);
+    throw new ToolError(`GC has passed ${pointInTimeText(at)}, and ${oldest}; specify a continuous backup with --from`);
   }
 }

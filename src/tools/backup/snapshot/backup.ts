@@ -117,15 +117,15 @@ async function resumeOrBegin(run: Run, began: bigint): Promise<Manifest> {
   const { access, journal, note } = run;
   const { resumesAt } = journal;
   if (resumesAt !== undefined) {
-    note(`resumes the backup that began at ${timeOf(resumesAt)}`);
+    note(`resuming the backup that began at ${timeOf(resumesAt)}`);
     try {
       return await copyAt(run, resumesAt);
     } catch (error) {
       if (!(error instanceof GcTooEarlyError)) throw error;
-      note("starts over: GC has passed the timestamp of the unfinished backup, or a restore lies after it");
+      note("starting over: GC has passed the timestamp of the unfinished backup, or a restore happened after it");
     }
   } else if (journal.isBegun) {
-    note("starts over: the cluster has other keyspaces or kinds of keys than the unfinished backup");
+    note("starting over: the cluster's keyspaces or kinds of keys differ from the unfinished backup's");
   }
   const ts = access.hasTransactions ? await patiently(() => access.pd.getTimestamps(1)) : began;
   await journal.begin(ts);

@@ -63,7 +63,7 @@ export async function openEtcd(pd: PdClient, leaveOut: LeaveOut = () => {}): Pro
         if (!more) break;
         key = Uint8Array.from(nextKey(last.key));
       }
-      if (leased > 0) leaveOut(`${leased} of the etcd API's keys, which end with their leases`);
+      if (leased > 0) leaveOut(`${leased} of the etcd API's keys, which expire with their leases`);
     },
     most: { pairs: PAGE, bytes: MIB, writes: 1 },
     expired: 0,

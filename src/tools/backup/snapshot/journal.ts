@@ -130,7 +130,7 @@ export async function removeLeftovers(
     await place.remove(NAME);
   } catch (error) {
     rethrowAssertion(error);
-    note(`the backup is complete, but files that it does not need stay: ${errorMessage(error)}`);
+    note(`the backup is complete, but files that it does not need remain: ${errorMessage(error)}`);
   }
 }
 
@@ -142,7 +142,7 @@ async function lookInto(
   // In some services, a listing lags behind the objects.
   const [names, manifest, saved] = await Promise.all([place.list(), place.input(MANIFEST_NAME), savedIn(place)]);
   const folder = place.pathOf();
-  const fix = "name a new directory for each backup";
+  const fix = "use a new directory for each backup";
   const isContent = (name: string): boolean =>
     !NO_CONTENT.has(name) && !isClutter(name) && !(isBase && (name === NAME || OF_A_PART.test(name)));
   if (manifest !== undefined || (saved === undefined && names.some(isContent)))

@@ -130,7 +130,7 @@ export async function readManifest(place: BackupLocation): Promise<Manifest> {
   const path = place.pathOf(MANIFEST_NAME);
   const text = await textIn(place, MANIFEST_NAME);
   if (text === undefined && (await place.input(BR_META_NAME)) !== undefined) {
-    throw new ToolError(`${place.pathOf()} is a backup of BR; restore it with br, or with RESTORE in TiDB`);
+    throw new ToolError(`${place.pathOf()} is a BR backup; restore it with br, or with RESTORE in TiDB`);
   }
   if (text === undefined) {
     throw new ToolError(`${path} is missing: this is no backup, or one that did not finish`);
@@ -138,7 +138,7 @@ export async function readManifest(place: BackupLocation): Promise<Manifest> {
   const manifest = parsed(text);
   if (manifest === undefined) throw new ToolError(`${path} is damaged; take another copy`);
   if (FORMAT_NUMBERS.includes(manifest.format)) return manifest;
-  throw new ToolError(`${path} has format ${manifest.format}; use the Rutile that wrote it`);
+  throw new ToolError(`${path} has format ${manifest.format}; use the version of Rutile that wrote it`);
 }
 
 function parsed(text: string): Manifest | undefined {

@@ -79,7 +79,7 @@ async function configForWrites(access: Access, part: Part): Promise<RawClientCon
   const keyspaces = part.keyspace === "" ? [] : await keyspacesOf(access.pd);
   const own = keyspaces.find(({ name }) => name === part.keyspace);
   if (own === undefined || keepsKeys(own)) return configOf(access, part);
-  throw new ToolError(`the keyspace ${own.name} is archived and takes no keys; restore into a new cluster`);
+  throw new ToolError(`the keyspace ${own.name} is archived and accepts no keys; restore into a new cluster`);
 }
 
 /** What a backup reads of a part. */

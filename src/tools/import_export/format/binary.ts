@@ -179,11 +179,11 @@ export const BINARY_DECODER: Decoder = async function* decode(chunks) {
   const reader = new ExactReader(chunks[Symbol.asyncIterator]());
   const head = await reader.take(HEAD.length);
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
-    throw new DataError("this is not a binary export; name its format with --format");
+    throw new DataError("this is not a binary export; specify its format with --format");
   }
   if (head[MAGIC.length] !== FORMAT_NUMBER) {
     const known = `this version reads ${FORMAT_NUMBER}`;
-    throw new DataError(`the file has format ${head[MAGIC.length]}, ${known}; use a newer Rutile`);
+    throw new DataError(`the file has format ${head[MAGIC.length]}, ${known}; use a newer version of Rutile`);
   }
   let count = 0;
   for (;;) {
@@ -198,7 +198,7 @@ export const BINARY_DECODER: Decoder = async function* decode(chunks) {
       throw new DataError(`blocks are missing: there are ${count} pairs; ${DAMAGED}`);
     }
     if ((await reader.take(1)).length > 0) {
-      throw new DataError(`something follows the end block at byte ${reader.offset - 1}`);
+      throw new DataError(`unexpected data after the end block at byte ${reader.offset - 1}`);
     }
     return;
   }

@@ -98,7 +98,7 @@ export function missingText(
 ): string {
   const chosen = choice[`${field}Column`];
   const found = names.length === 0 ? "there are none" : `the ${part}s are ${listed(names)}`;
-  const whole = field === "value" ? ", or give --row-as-json" : "";
+  const whole = field === "value" ? ", or pass --row-as-json" : "";
   const name = chosen === undefined ? field : quoted(chosen);
   return `no ${part} ${name}; ${found}. Choose one with --${field}-column${whole}`;
 }

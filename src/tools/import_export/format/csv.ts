@@ -88,7 +88,7 @@ class Rows {
     if (header === undefined) this.header = this.headerOf(reader.cells());
     else if (this.isHeaderAgain(header)) {
       this.header = this.headerOf(this.unquotedCells());
-      notes.once("header", `line ${reader.line} is a header again; such lines are no pairs`);
+      notes.once("header", `line ${reader.line} repeats the header; such lines are not imported as pairs`);
     } else pairs.push(pairOf(this.fields(header), reader, this.nowSeconds, notes));
   }
 
@@ -162,7 +162,7 @@ export function csvDecoder(nowSeconds: number, options: ReadOptions = {}): Decod
     try {
       const notes = new Notes(options.note);
       const { dialect, line, offset, titles } = findTable(file, options);
-      if (titles > 0) notes.say(`the header is in line ${line}; what is above it is not read`);
+      if (titles > 0) notes.say(`the header is on line ${line}; the lines above it are ignored`);
       const reader = new CellReader(dialect, line);
       const rows = new Rows(reader, dialect.separator, nowSeconds, options, notes);
       let from = offset;

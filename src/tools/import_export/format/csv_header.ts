@@ -83,7 +83,7 @@ export function findTable(file: TextFile, choice: ColumnChoice): TableStart {
     if (choice.columns !== undefined) break;
   }
   if (failure !== undefined && (best === undefined || best.cells < 2)) throw failure;
-  if (best === undefined) throw new DataError("the file is empty; it begins with key,value");
+  if (best === undefined) throw new DataError("the file is empty; it should begin with key,value");
   if (file.head.includes(0)) throw new DataError("this is neither a text file nor a binary export");
   const { line, names } = best.candidate;
   const [field = "key"] = missingIn(layoutOf(names, choice), choice);

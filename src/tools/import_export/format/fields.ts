@@ -27,7 +27,7 @@ const PAIR_BYTES_MAX = (RECORD_BYTES_MAX / 4) * 3 - MIB;
 /** Throws DataError for a pair that an import could not read from a text file. */
 export function checkFitsText({ key, value }: DataPair): void {
   if (key.length + value.length <= PAIR_BYTES_MAX) return;
-  const limit = `a text file carries pairs of at most ${PAIR_BYTES_MAX / MIB} MiB`;
+  const limit = `a text file supports pairs of at most ${PAIR_BYTES_MAX / MIB} MiB`;
   throw new DataError(`${quoted(key)} has ${value.length} bytes; ${limit}: use --format binary`);
 }
 
@@ -67,11 +67,11 @@ function bytesOf(fields: Fields, name: "key" | "value"): Uint8Array | undefined 
   }
   if (text !== undefined) {
     if (text.isWellFormed()) return Buffer.from(text);
-    throw new DataError(`${name} has half of a surrogate pair, which has no UTF-8 form`);
+    throw new DataError(`${name} contains a lone surrogate, which cannot be encoded as UTF-8`);
   }
   if (base64 === undefined) return undefined;
   if (isBase64(base64)) return Buffer.from(base64, "base64");
-  throw new DataError(`${name}64 is not base64; text without encoding goes into ${name}`);
+  throw new DataError(`${name}64 is not valid base64; put unencoded text in ${name}`);
 }
 
 function keyOf(fields: Fields): Uint8Array | undefined {
@@ -80,12 +80,12 @@ function keyOf(fields: Fields): Uint8Array | undefined {
   const parts = parseArrayKey(text);
   if (parts === undefined) {
     if (!isArray) return bytesOf(fields, "key");
-    const expected = `texts, booleans and numbers that a double holds, such as ["user",10]`;
+    const expected = 'strings, booleans and numbers that fit in a double, such as ["user",10]';
     throw new DataError(`the key ${quoted(text)} is not an array of ${expected}`);
   }
   const key = encodeArrayKey(parts);
   if (equalBytes(key, bytesOf({ key64 }, "key") ?? key)) return key;
-  throw new DataError("key and key64 name different keys; keep key64, or keep key and give --array");
+  throw new DataError("key and key64 name different keys; keep key64, or keep key and pass --array");
 }
 
 /** A whole number, also as spreadsheets and pandas write it: 3600.0 or 3600,00. */
@@ -99,7 +99,7 @@ function secondsOf(given: string | undefined, name: "ttl" | "expires"): number {
   if (text === "") return 0;
   const whole = AMBIGUOUS.test(text) ? undefined : WHOLE.exec(text)?.[1];
   if (whole !== undefined) return Math.max(0, Number(whole));
-  const unit = name === "expires" ? "seconds since 1970" : "seconds from now on";
+  const unit = name === "expires" ? "seconds since 1970" : "seconds from now";
   const expected = `whole ${unit} in plain digits, or -1 or nothing for never`;
   throw new DataError(`${name} is ${quoted(text)}; expected ${expected}`);
 }
@@ -121,7 +121,7 @@ export function pairOf(fields: Fields, place: Place, nowSeconds: number, notes: 
   const key = keyOf(fields);
   if (key === undefined || key.length === 0) throw new DataError("there is no key");
   const value = bytesOf(fields, "value");
-  if (value === undefined) throw new DataError("there is no value; an empty one is given as text");
+  if (value === undefined) throw new DataError("there is no value; write an empty value as an empty string");
   const ttl = secondsOf(fields.ttl, "ttl");
   const time = secondsOf(fields.expires, "expires");
   if (ttl > 0 && time > 0) throw new DataError("both expires and ttl are given; keep one");

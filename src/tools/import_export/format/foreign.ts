@@ -70,7 +70,7 @@ const FOREIGN: readonly Foreign[] = [
 ];
 
 /** A table of RocksDB has its mark at the end, so only its name shows it. */
-const SST = { is: "a table of RocksDB (SST)", fix: "a backup of BR is restored with br restore" };
+const SST = { is: "a RocksDB table (SST)", fix: "restore a BR backup with br restore" };
 const SHOWN_BYTES = 512;
 
 /** Throws DataError if the start of a file shows a well-known kind that is not read. */
@@ -80,5 +80,5 @@ export function checkNotForeign(head: Buffer, path: string): void {
     typeof start === "string" ? new RegExp(`^${start}`).test(hex) : start.test(text);
   const found = FOREIGN.find(matches) ?? (/\.sst$/i.test(path) ? SST : undefined);
   if (found === undefined) return;
-  throw new DataError(`this is ${found.is}, which an import does not read; ${found.fix}`);
+  throw new DataError(`this is ${found.is}, which cannot be imported; ${found.fix}`);
 }

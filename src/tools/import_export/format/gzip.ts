@@ -32,7 +32,7 @@ export async function* gunzipped(chunks: AsyncIterable<Uint8Array>): AsyncGenera
       unpacked += chunk.length;
       if (unpacked > UNCHECKED_BYTES && unpacked > RATIO_MAX * gunzip.bytesWritten) {
         const fix = "if you trust it, unpack it yourself: zcat FILE | rutile ctl import -";
-        throw new DataError(`this gzip grows more than the limit of ${RATIO_MAX} times; ${fix}`);
+        throw new DataError(`this gzip file expands by more than the limit of ${RATIO_MAX} times; ${fix}`);
       }
       yield chunk;
     }
@@ -40,6 +40,6 @@ export async function* gunzipped(chunks: AsyncIterable<Uint8Array>): AsyncGenera
     rethrowAssertion(error);
     if ((error as NodeJS.ErrnoException).code?.startsWith("Z_") !== true) throw error;
     const where = `at about byte ${gunzip.bytesWritten} (${errorMessage(error)})`;
-    throw new DataError(`this gzip is damaged or cut ${where}; take another copy of the file`);
+    throw new DataError(`this gzip file is damaged or truncated ${where}; take another copy of the file`);
   }
 }

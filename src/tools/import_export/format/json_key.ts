@@ -40,6 +40,6 @@ function parsed(json: string): unknown {
 export function nestedKeyFields(json: string): Fields {
   const fields = json.startsWith("[") ? { key: json, isArray: true } : unwrapped(parsed(json));
   if (fields !== undefined) return fields;
-  const expected = `a text, a number, an array, or an id such as {"$oid":"…"}`;
+  const expected = `a string, a number, an array, or an id such as {"$oid":"…"}`;
   throw new DataError(`key is an object, ${quoted(json)}; expected ${expected}`);
 }

@@ -31,7 +31,7 @@ const ESCAPED: ReadonlySet<number> = new Set([...'"\\/bfnrt'].map(code));
 const HEX_DIGITS: ReadonlySet<number> = new Set([..."0123456789abcdefABCDEF"].map(code));
 const IN_WORD = Array.from({ length: 256 }, (_, byte) => /[\w+.-]/.test(String.fromCharCode(byte)));
 const WORD = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
-const EXAMPLE = 'a pair is like {"key":"a","value":"1"}';
+const EXAMPLE = 'a pair looks like {"key":"a","value":"1"}';
 
 /** What comes next between tokens; "first" is after an opening bracket. */
 type Expected = "value" | "first value" | "name" | "first name" | "colon" | "comma";
@@ -129,8 +129,8 @@ export class JsonReader {
     if (this.token === "escape") this.inEscape(byte);
     else if (byte === QUOTE) this.token = "none";
     else if (byte === BACKSLASH) this.token = "escape";
-    else if (byte === LF || byte === CR) throw this.noJson("the line ends within a text");
-    else if (byte < BLANK) throw this.noJson(`${shown(byte)} within a text must be escaped`);
+    else if (byte === LF || byte === CR) throw this.noJson("the line ends inside a string");
+    else if (byte < BLANK) throw this.noJson(`${shown(byte)} inside a string must be escaped`);
     this.record.add(byte);
   }
 
@@ -156,7 +156,7 @@ export class JsonReader {
     // A text of millions of numbers is mostly one of single digits.
     if (record.length === wordStart + 1 && first >= code("0") && first <= code("9")) return;
     const word = record.text(wordStart, record.length);
-    if (!WORD.test(word)) throw this.noJson(`${quoted(word)} is not a number, and text needs quotes`);
+    if (!WORD.test(word)) throw this.noJson(`${quoted(word)} is not a number, and a string needs quotes`);
   }
 
   /** Returns whether the byte completes an object. */
@@ -264,7 +264,7 @@ export class JsonReader {
 
   private noJson(problem: string, namesLine = true): DataError {
     const where = namesLine && this.presentLine !== this.line ? `in line ${this.presentLine}, ` : "";
-    return new DataError(`no JSON: ${where}${problem}`);
+    return new DataError(`invalid JSON: ${where}${problem}`);
   }
 }
 

@@ -64,7 +64,7 @@ class Objects {
     const { reader } = this;
     const names = reader.names();
     if (reader.isEtcdRest()) {
-      if (names.includes("more")) this.notes.say("etcd has more keys than it printed: --limit cut them");
+      if (names.includes("more")) this.notes.say("etcd has more keys than it printed: --limit truncated the output");
       return undefined;
     }
     const fields = reader.isEtcdPair ? this.etcdFields(names) : this.fields(names);
@@ -85,9 +85,9 @@ class Objects {
     if (choosesColumns(this.options)) {
       throw new DataError("this is the JSON of etcdctl, which has no columns to choose");
     }
-    if (names.includes("lease")) notes.once("lease", "keys with a lease of etcd will not expire");
+    if (names.includes("lease")) notes.once("lease", "keys with an etcd lease will not expire");
     if (!names.includes("value")) {
-      notes.once("empty", "keys that etcdctl printed without a value get an empty one");
+      notes.once("empty", "keys that etcdctl printed without a value get an empty value");
     }
     return { key64: member("key"), value64: member("value") ?? "" };
   }

@@ -13,7 +13,7 @@ export class Notes {
   isNew(topic: string): boolean {
     if (this.isFull || this.topics.has(topic)) return false;
     this.isFull = this.topics.size === TOPICS_MAX;
-    if (this.isFull) this.say(`more than ${TOPICS_MAX} things are not read; the others are not named`);
+    if (this.isFull) this.say(`more than ${TOPICS_MAX} items are ignored; the rest are not listed`);
     else this.topics.add(topic);
     return !this.isFull;
   }

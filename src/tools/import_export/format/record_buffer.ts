@@ -39,8 +39,8 @@ export class RecordBuffer {
   checkUtf8(): void {
     if (isUtf8(this.bytes.subarray(0, this.length))) return;
     throw new DataError(
-      'the text is not UTF-8; save the file as UTF-8 ("CSV UTF-8" in Excel, or iconv -f cp1252 ' +
-        "-t utf-8), or give these bytes as base64 in key64 or value64",
+      'the text is not UTF-8; save the file as UTF-8 ("CSV UTF-8" in Excel, or iconv -f ' +
+        "cp1252 -t utf-8), or provide these bytes as base64 in key64 or value64",
     );
   }
 }

@@ -47,7 +47,7 @@ test("a refusal names each wrong key and what to do, and nothing changes", () =>
       [{ "storage.flow-control.hard-pending-compaction-bytes-limit": "1GiB" }, /must not be greater/],
     ] as const) {
       const answer = await node.post({ [SLOW]: "5s", ...wrong });
-      assert.match(answer, /^500 nothing is changed: /);
+      assert.match(answer, /^500 nothing was changed: /);
       assert.match(answer, expected);
     }
     for (const body of ["", "{", "[]", "null"]) assert.match(await node.post(body), /^500 failed to decode/);
@@ -89,7 +89,7 @@ test("a change outlasts restarts, unless it is not to persist or the key is conf
     assert.is(await shown(node, SLOW), "4s until restart");
     const blocked = join(dir, "store", "online-config.json.new");
     mkdirSync(blocked);
-    assert.match(await node.post({ [SLOW]: "5s" }), /^500 nothing is changed: it cannot be saved .*persist=false/);
+    assert.match(await node.post({ [SLOW]: "5s" }), /^500 nothing was changed: it cannot be saved .*persist=false/);
     assert.is(await slowMs(node), 4000);
     rmdirSync(blocked);
     await node.set({ "log.level": null });
@@ -136,7 +136,7 @@ test("ctl config with --store: set, show, reset, and their mistakes", () =>
     assert.is((await ctl("reset", "--store", id, SLOW)).code, 0);
     assert.is(await slowMs(node), 1000);
     for (const [args, code, error] of [
-      [["--store", id, "server.addr=x:1"], 1, /store \d+: nothing is changed: server.addr cannot change/],
+      [["--store", id, "server.addr=x:1"], 1, /store \d+: nothing was changed: server.addr cannot change/],
       [["--store", "999", `${SLOW}=1s`], 1, /no such store/],
       [[`${SLOW}=1s`], 2, /is a store setting: add --store all/],
       [["--no-persist", "log.level=info"], 2, /needs --store/],

@@ -85,7 +85,7 @@ test("wrong targets are refused, and an interrupted backup goes on", async () =>
   assert.match(await rejection(db.backup(used)), /^RUTILE:Client:Refused: .*empty/);
   assert.match(await rejection(db.backup(backup, { signal: AbortSignal.abort() })), "Aborted");
   const late = rejection(db.backup(backup, { timeoutMs: 1 }));
-  assert.match(await rejection(db.backup(backup)), "runs already");
+  assert.match(await rejection(db.backup(backup)), "is already running");
   assert.match(await late, "RUTILE:Client:Timeout");
   assert.is((await db.backup(backup)).pairs, 1);
   const cut = rejection(db.backup(newPath()));
@@ -93,7 +93,7 @@ test("wrong targets are refused, and an interrupted backup goes on", async () =>
   assert.match(await cut, /Closed: .*interrupted by close/);
   assert.match(await rejection(db.backup(newPath())), "Closed");
 
-  assert.match((await restore(used, backup)).error, "holds other files");
+  assert.match((await restore(used, backup)).error, "contains other files");
   const dir = newPath();
   assert.equal([(await restore(dir, used)).code, existsSync(dir)], [1, false]);
 });

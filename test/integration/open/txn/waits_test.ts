@@ -91,7 +91,7 @@ each("a call that gives up its wait has written nothing, and says so", async () 
       errors.map(({ code }) => code),
       ["RUTILE:Client:Aborted", "RUTILE:Client:Timeout"],
     );
-    for (const { message } of errors) assert.match(message, /waiting to lock .*nothing is written/);
+    for (const { message } of errors) assert.match(message, /waiting to lock .*nothing was written/);
   }
   await db.put("alice", 2);
   holder.next();

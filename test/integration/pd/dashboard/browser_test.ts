@@ -25,7 +25,7 @@ const VIEWS = [
   ["heat", "Each of the 2 rows is a Region"],
   ["traffic", "Commands a second"],
   ["regions", "2 Regions"],
-  ["operators", "Under way"],
+  ["operators", "In progress"],
   ["transactions", "Who waits for whom"],
   ["slow", "slow-log-threshold"],
   ["keys", "<img src=x onerror=alert(1)>"],

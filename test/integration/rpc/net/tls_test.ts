@@ -120,7 +120,7 @@ test("each refused client gets a reason, and so does the log", async () => {
   const { ca } = authority.issue("unused");
   const expired = authority.issue("expired", { from: -10, until: -1 });
   const cases: readonly (readonly [TlsFiles, RegExp, string])[] = [
-    [{ ca }, /may not accept this client's certificate|wants a client certificate/, "the client has no certificate"],
+    [{ ca }, /may not accept this client's certificate|requires a client certificate/, "the client has no certificate"],
     [
       { ...other.issue("stranger"), ca },
       /may not accept this client's cert/,

@@ -148,7 +148,7 @@ check("a file that is missing, cut or damaged is refused by name at its download
       (await to.download(file, fields)).answer.error?.message ?? "accepted";
     assert.match(await refusal({ sst: { uuid: utf8("short") } }), /uuid of 16 bytes/);
     assert.match(await refusal({ sst: { cfName: "lock" } }), `${file.name}: cf lock`);
-    assert.match(await refusal({ name: "../other.sst" }), /no name of a file/);
+    assert.match(await refusal({ name: "../other.sst" }), /not a valid file name/);
     assert.match(await refusal({ name: "x".repeat(70_000) }), /more than 65536 bytes/);
     writeFileSync(path, whole.subarray(0, -9));
     assert.match(await refusal(), `${path}: it has ${whole.length - 9} bytes instead of ${whole.length}`);

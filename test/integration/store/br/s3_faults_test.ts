@@ -73,7 +73,7 @@ test("ctl aborts its upload at a signal, goes on, and never writes over the fini
       failEachOnce(bucket);
       const resumed = await runCtl(...args);
       assert.is(resumed.code, 0, resumed.error);
-      assert.match(resumed.error, "resumes the backup");
+      assert.match(resumed.error, "resuming the backup");
       assert.match((await runCtl(...args)).error, "is not empty");
       const lagging = xml("ListBucketResult", "<IsTruncated>false</IsTruncated>");
       bucket.serve = ({ apply, operation }) => (operation === "list" ? lagging : apply());

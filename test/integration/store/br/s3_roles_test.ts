@@ -65,7 +65,7 @@ test("without the provider, a program bundles, a refusal names the package, and 
     const install = "npm install @aws-sdk/credential-provider-node";
     assert.match(await backUp(), `or for roles and profiles run: ${install}`);
     process.env.AWS_CONTAINER_CREDENTIALS_FULL_URI = `${issuer}/container`;
-    assert.match(await backUp(), `FULL_URI is set, which needs a further package: ${install}`);
+    assert.match(await backUp(), `FULL_URI is set, which needs an additional package: ${install}`);
     valid.add("");
     assert.equal([await backUp(), asked], ["1\n", []]);
   }));

@@ -104,7 +104,7 @@ check("rutile ctl backs up to S3, goes on after an interruption, verifies and re
     await interruptBackup(url, pd);
     const resumed = await runCtl("--pd", pd, "backup", url);
     assert.is(resumed.code, 0, resumed.error);
-    assert.match(resumed.error, /resumes the backup/);
+    assert.match(resumed.error, /resuming the backup/);
     const again = await runCtl("--pd", pd, "backup", url);
     assert.match(again.error, "s3://backups/ctl/monday/ is not empty");
   });
@@ -120,7 +120,7 @@ check("rutile ctl backs up to S3, goes on after an interruption, verifies and re
   await s3.fetch("/br/backupmeta", { method: "PUT", body: "meta" });
   for (const [place, message] of [
     [url, "s3://backups/ctl/monday/txn-0.bin has 5 bytes"],
-    [s3.url("br"), "is a backup of BR"],
+    [s3.url("br"), "is a BR backup"],
     [url.replace("s3cr3t", "s3cr3tWrong"), "check the credentials"],
   ] as const) {
     const { code, error } = await runCtl("backup", "verify", place);

@@ -524,10 +524,10 @@ test("in a keyspace, queries, lookups, statistics and checksums read its keys al
   const { checksum } = tipb.ChecksumResponse.decode(sum.data);
   assert.is(toBigInt(checksum), crc64(within7(rowKey(1)), intRow([7001])), "with the keyspace");
 
-  assert.match((await ask(served, { context })).otherError, /none of a table in a keyspace/);
+  assert.match((await ask(served, { context })).otherError, /not a table key in a keyspace/);
   assert.match(
     (await askFor(ALL, { context: { ...context, apiVersion: kvrpcpb.APIVersion.V1 } })).otherError,
-    /none of a table/,
+    /not a table key/,
   );
   await served.stop();
 });

@@ -175,7 +175,7 @@ test("neither a lost piece, a lost journal nor a forgotten lock stops a base", a
     writeFileSync(journal, JSON.stringify({ ...saved, savedMs: Date.now() - ms }));
   };
   savedAgo(0);
-  assert.match(await failureOf(run(where, {})), `the process ${process.ppid} is writing`);
+  assert.match(await failureOf(run(where, {})), `process ${process.ppid} is writing`);
   savedAgo(600_000);
   assert.equal(namesOf(await run(where, {})), PIECES);
   await done("backup", "verify", join(where, "base"));

@@ -118,7 +118,7 @@ test("neither a copy of the files nor another store can write to the target", as
     shop.log.lines.length = 0;
     await shop.with(async (db) => {
       await db.put("a", "wrong");
-      await shop.warned(/holds the backup of another store, or of one from which this directory was copied/);
+      await shop.warned(/holds the backup of another store, or of the store from which this directory was copied/);
     }, dir);
   }
   assert.equal(shop.files(), files);
@@ -293,7 +293,7 @@ test("with a key, every kind of backup is encrypted, and a change or another key
       .filter((path) => statSync(path).isFile());
     assert.ok(files.every((path) => readFileSync(path, "latin1").startsWith("RUTILE-SEALED")));
     assert.equal(await restored(place, "--key-file", keyFile), ["a=secret"]);
-    assert.match(await refused("backup", "verify", place), /is encrypted; give its key by --key-file/);
+    assert.match(await refused("backup", "verify", place), /is encrypted; specify its key with --key-file/);
     assert.match(await refused("backup", "verify", place, "--key-file", otherKey), /with another key/);
     for (const path of files) {
       const whole = readFileSync(path);

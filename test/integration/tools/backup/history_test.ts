@@ -127,7 +127,7 @@ test("a client and its watch refuse a restored server in the place of their own"
   }
 });
 
-test("a running cluster: ages go by PD's time, and history begins anew with a restore", async () => {
+test("a running cluster: ages interpreted by PD's time, and history begins anew with a restore", async () => {
   const node = await startRutile();
   const { pd } = node.ready;
   const ctl = ["--pd", pd];
@@ -137,7 +137,7 @@ test("a running cluster: ages go by PD's time, and history begins anew with a re
     await db.put("key", "good");
     await passHour(pd, db);
     await db.put("key", "bad");
-    assert.match(await done(...ctl, "get", "key", "--txn", "--at", "30m"), /^good\n.*go by PD's/);
+    assert.match(await done(...ctl, "get", "key", "--txn", "--at", "30m"), /^good\n.*interpreted by PD's/);
     const file = `${newDir()}.jsonl`;
     await done(...ctl, "export", "--txn", "--at", "30m", file);
     assert.match(readFileSync(file, "utf8"), "good");

@@ -165,7 +165,7 @@ test("a container that starts before the last one stops waits for it, and the ne
   await reaches(`${config["backup.continuous"]}`, await first.timestamp());
   const log = new LogLines();
   const second = withDb(newDir(), (db) => db.put("second", "1"), { config, log });
-  await eventually("the wait", () => /waits until that has stopped/.test(JSON.stringify(log.lines)));
+  await eventually("the wait", () => /waits until that store has stopped/.test(JSON.stringify(log.lines)));
   await first.put("late", "1");
   await first.close();
   await second;
@@ -192,7 +192,7 @@ test("where the key cannot apply, it is refused or ignored with a warning", asyn
   assert.match(await failureOf(open(":memory:", { config })), "in memory cannot be restored");
   assert.match(
     await failureOf(open(newDir(), { config: { "backup.restore-if-empty": true } })),
-    "name the backup by backup.continuous",
+    "specify the backup in backup.continuous",
   );
   const file = tomlFile(copyOf(original.target));
   const [pdDir, hostDir] = [newDir(), newDir()];

@@ -49,7 +49,7 @@ for (const mode of ["V1", "V2"] as const) {
       const bad = await pairsOf(db);
       assert.match(
         await undo("--at", `${at}`),
-        `1 to restore, 2 to change, 2 to delete.\nNothing was written. To do it, give --at ${at} --yes.`,
+        `1 to restore, 2 to change, 2 to delete.\nNothing was written. To apply the changes, pass --at ${at} --yes.`,
       );
       assert.equal(await pairsOf(db), bad);
 
@@ -90,7 +90,7 @@ test("after a kill, the same command goes on with its moment although the age me
     await exited;
     await passHour(pd, db);
     const said = await done(...args);
-    assert.ok(said.includes("which was interrupted") && said.includes(first.trim()), said);
+    assert.ok(said.includes("the interrupted undo") && said.includes(first.trim()), said);
     assert.is(await db.count(), pairs.length);
     assert.not.match(await done("--pd", pd, "gc"), /rutile-undo-(?!done)/);
   } finally {

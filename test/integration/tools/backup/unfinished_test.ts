@@ -93,10 +93,10 @@ test("after a kill, another backup in another key mode leaves nothing of the fir
     const held = trap(bucket, "hold", LAST_FILE, () => isMarked(dir));
     const ctl = new Rutile(["ctl", "--data-dir", dir, "restore", url], { isServer: false });
     await held.reached();
-    assert.match(await refused("--data-dir", dir, "--timeout", "1", "restore", other), "another restore runs");
+    assert.match(await refused("--data-dir", dir, "--timeout", "1", "restore", other), "another restore is running");
     const log = new LogLines();
     const waiting = failureOf(open(dir, { shared: true, log }));
-    await eventually("it waits", () => log.lines.some(({ message }) => /waits/.test(message)));
+    await eventually("it waits", () => log.lines.some(({ message }) => /waits|is waiting/.test(message)));
     await ctl.kill();
     assert.match(await waiting, UNFINISHED);
     await done("--data-dir", dir, "restore", other);
@@ -129,7 +129,7 @@ test("a failed restore with --force or of a range keeps the data that was there,
     assert.not.ok(isMarked(dir));
     const said = await failed(bucket, ".seg", dir, url, "--prefix", "g");
     assert.match(await failureOf(open(dir)), /as it is, half restored, remove .*RESTORING/);
-    assert.match(await refused("--data-dir", dir, "restore", late), "is another restore");
+    assert.match(await refused("--data-dir", dir, "restore", late), "differs from the unfinished restore");
     await goOn(said);
     assert.equal(await pairsIn(dir), ["gone=1", "own=1"]);
 

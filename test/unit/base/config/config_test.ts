@@ -156,14 +156,14 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "names of certificates without certificates",
     '[security]\ncert-allowed-cn = ["client"]\n',
-    ["f.toml:2: security.cert-allowed-cn: clients are known by their certificates, which need security.ca-path"],
+    ["f.toml:2: security.cert-allowed-cn: clients are identified by their certificates, which need security.ca-path"],
   ],
   [
     "a soft limit above the hard one",
     '[storage.flow-control]\nsoft-pending-compaction-bytes-limit = "2TiB"\n',
     [
       "f.toml:2: storage.flow-control.soft-pending-compaction-bytes-limit: must not be greater than " +
-        "the hard-pending-compaction-bytes-limit beside it",
+        "hard-pending-compaction-bytes-limit in the same section",
     ],
   ],
   [
@@ -189,7 +189,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "an address without quotes",
     "[server]\naddr = 127.0.0.1:20160 # here\n",
-    ['f.toml:2: put the text in quotes: addr = "127.0.0.1:20160"'],
+    ['f.toml:2: put the string in quotes: addr = "127.0.0.1:20160"'],
   ],
   [
     "quotes from a word processor",
@@ -207,12 +207,12 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "api version 2 without TTL",
     "[storage]\napi-version = 2\nenable-ttl = false\n",
-    ["f.toml:3: storage.enable-ttl: given false, but storage.api-version 2 always has TTLs; leave it out"],
+    ["f.toml:3: storage.enable-ttl: given false, but storage.api-version 2 always has TTLs; remove the setting"],
   ],
   [
     "one address for two servers",
     '[server]\nstatus-addr = "127.0.0.1:20160"\n',
-    ['f.toml:2: server.status-addr: given "127.0.0.1:20160", which is server.addr too'],
+    ['f.toml:2: server.status-addr: given "127.0.0.1:20160", which is the same as server.addr'],
   ],
   [
     "several problems at once: all are told, in order",
@@ -312,7 +312,7 @@ test("files: empty, with a byte order mark, unreadable, a directory, huge, not U
   mkdirSync(join(dir, "folder"));
   assert.is(lineOf(join(dir, "folder")), "D/folder: is a directory, expected a TOML file");
   const huge = at("huge", Buffer.alloc(2 * MIB, 0x23));
-  assert.is(lineOf(huge), "D/huge: is 2097152 bytes, a configuration has at most 1048576");
+  assert.is(lineOf(huge), "D/huge: is 2097152 bytes, but a configuration file is limited to 1048576");
   const latin1 = Buffer.from('# Größe\n[server]\naddr = "h:1"', "latin1");
   const notUtf8 = "has a character that is not UTF-8; save the file as UTF-8";
   assert.is(lineOf(at("latin1", latin1)), `D/latin1:1: ${notUtf8}`);

@@ -48,7 +48,7 @@ test("a host sets all addresses, above weaker sources and below single keys of i
     assert.is(addresses({ "server.host": ipv6 }), "[::1]:2379  [::1]:20160 [::1]:20180");
 });
 
-test("a host is no address, and not all interfaces", () => {
+test("a host is not a valid address, and not all interfaces", () => {
   for (const wrong of ["10.0.0.1:2379", "http://h", "0.0.0.0", "::", "a b", "a,b"])
     assert.match(load({ "server.host": wrong }) as string, "without a port", wrong);
 });
@@ -57,8 +57,8 @@ test("join takes hosts, addresses and URLs", () => {
   const given = "a, b:1;http://c HTTPS://D:2/,::1,[::2]:3,";
   const { join } = load({ join: given, "security.certs-dir": "c" }) as StartConfig;
   assert.equal(join, ["a:2379", "b:1", "c:2379", "D:2", "[::1]:2379", "[::2]:3"]);
-  assert.match(load({ join: "a,b:x" }) as string, /hosts such as .*"b:x" is no address/);
-  assert.match(load({ join: "," }) as string, "names no address");
+  assert.match(load({ join: "a,b:x" }) as string, /hosts such as .*"b:x" is not a valid address/);
+  assert.match(load({ join: "," }) as string, "contains no address");
 });
 
 test("join and pd.endpoints read variables alike, and refuse https without certificates", () => {

@@ -97,7 +97,7 @@ const BAD: readonly (readonly [string, readonly string[], readonly string[]])[] 
     ['raftstore.raft-base-tick-interval = "100ms"', 'raftstore.raft-store-max-leader-lease = "1s"'],
     [
       "f.toml:2: raftstore.raft-store-max-leader-lease: given 1s, expected at most 900ms: " +
-        "raftstore.raft-election-timeout-ticks less one, times raftstore.raft-base-tick-interval",
+        "raftstore.raft-election-timeout-ticks minus one, times raftstore.raft-base-tick-interval",
     ],
   ],
   [
@@ -119,7 +119,7 @@ const BAD: readonly (readonly [string, readonly string[], readonly string[]])[] 
       "default: raftstore.raft-election-timeout-ticks: given 10, expected more than " +
         "raftstore.raft-heartbeat-ticks, which is 11",
       "f.toml:2: raftstore.raft-store-max-leader-lease: given 10s, expected at most 9s: " +
-        "raftstore.raft-election-timeout-ticks less one, times raftstore.raft-base-tick-interval",
+        "raftstore.raft-election-timeout-ticks minus one, times raftstore.raft-base-tick-interval",
       "default: coprocessor.region-split-keys: given 2560000, expected at most " +
         "coprocessor.region-max-keys, which is 1",
     ],

@@ -88,7 +88,7 @@ test("flow control's soft limit is not above the hard one", async () => {
   const checked = validate(TIKV_FIELDS, { document: read.document }, []);
   assert.equal(checkTikv(checked).map(formatProblem), [
     "f.toml:1: storage.flow-control.soft-pending-compaction-bytes-limit: must not be greater than " +
-      "the hard-pending-compaction-bytes-limit beside it",
+      "hard-pending-compaction-bytes-limit in the same section",
   ]);
 });
 

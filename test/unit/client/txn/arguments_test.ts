@@ -41,7 +41,7 @@ type Case = readonly [(to: Untyped) => Promise<unknown> | undefined, RegExp];
 
 const READS: readonly Case[] = [
   [(to) => to.get?.(42), /^the key: given the number 42/],
-  [(to) => to.batchGet?.("abc"), /^keys: given the text "abc"/],
+  [(to) => to.batchGet?.("abc"), /^keys: given the string "abc"/],
   [(to) => to.batchGet?.(["a", {}]), /^keys\[1\]: given an object/],
   [(to) => to.get?.("k", { timeout: 5 }), /did you mean timeoutMs\?/],
   [(to) => (to.scan?.({ prefx: "a" }) as unknown as AsyncGenerator).next(), /mean prefix\?/],
@@ -54,8 +54,8 @@ const WRITES: readonly Case[] = [
   [(to) => to.insert?.("k", 1n), /^the value: given the bigint 1n/],
   [(to) => to.insert?.("k", "\ud83d"), /^the value: .*surrogate/],
   [(to) => to.delete?.(undefined), /^the key: given undefined/],
-  [(to) => to.delete?.("k", "now"), /^options: given the text "now"/],
-  [(to) => to.lockKeys?.("k"), /^keys: given the text "k"/],
+  [(to) => to.delete?.("k", "now"), /^options: given the string "now"/],
+  [(to) => to.lockKeys?.("k"), /^keys: given the string "k"/],
   [(to) => to.lockKeys?.(["k"], { lockWait: 5 }), /did you mean lockWaitMs\?/],
   [(to) => to.getForUpdate?.(null), /^the key: given null/],
   [(to) => to.commit?.({ signal: 5 }), /^signal: given the number 5/],
@@ -104,7 +104,7 @@ test("a transaction keeps what it was given when it was called", async () => {
 test("options of a client are checked on other ports too", async () => {
   const over = (config: object) => refusalOf(() => TxnClient.over(nowhere(), config));
   assert.match(await over({ txnBytesMx: 5 }), /did you mean txnBytesMax\?/);
-  assert.match(await over({ lockWaitMs: "5" }), /^lockWaitMs: given the text "5"/);
+  assert.match(await over({ lockWaitMs: "5" }), /^lockWaitMs: given the string "5"/);
 });
 
 test.run();

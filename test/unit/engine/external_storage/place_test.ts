@@ -65,7 +65,7 @@ test("a listing asks only for the pages of its range, unless they come out of or
     bucket.serve = ({ request }) => (tokenOf(request.url) ? page(["a"]) : page(["c", "b"], 1));
     assert.equal(await backupLocation(url).list({ limit: 2 }), ["a", "b"]);
     bucket.serve = ({ request }) => page(["a"], 1 + (tokenOf(request.url) % 2));
-    await rejects(backupLocation(url, { triesMax: 1 }).list(), /names no next one/);
+    await rejects(backupLocation(url, { triesMax: 1 }).list(), /has no continuation token/);
   }));
 
 test("a log of more than a million segments is listed, also in short pages", async () => {

@@ -148,7 +148,7 @@ test("a completion counts only with its whole answer, or if the object has the b
   withRig(async ({ bucket, storage }) => {
     for (const body of ["", "  ", "<CompleteMultipartUploadResult><ETag>1</ETag>", "<html/>"]) {
       bucket.serve = only("complete", () => ({ status: 200, body }));
-      await rejects(put(storage, LARGE), /no whole CompleteMultipartUploadResult \(14 tries\)/);
+      await rejects(put(storage, LARGE), /not a complete CompleteMultipartUploadResult \(14 tries\)/);
       assert.is(bucket.uploads.size, 0);
     }
     bucket.objects.set(`${PREFIX}a`, Buffer.from(LARGE).fill(0, PART));

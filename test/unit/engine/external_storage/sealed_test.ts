@@ -109,7 +109,7 @@ test("a key file reads the same as people save it; a password is no key", () => 
   ];
   for (const form of forms) assert.is(keyIn(form), hex);
   for (const wrong of ["", "hunter2", hex.slice(32), `${hex}00`])
-    assert.throws(() => keyIn(wrong), /--key-file: .* holds no key of 32 bytes/);
+    assert.throws(() => keyIn(wrong), /--key-file: .* does not contain a key of 32 bytes/);
 });
 
 test.run();

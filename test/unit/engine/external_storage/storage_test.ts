@@ -55,16 +55,16 @@ test("no path, name or link leads out of the allowed folders", async () => {
     [join(inside, "link/new"), "a"],
     [inside, "link/a"],
   ] as const) {
-    const refusal = /may not touch .*backups-other.*backup\.allowed-folders/;
+    const refusal = /may not access .*backups-other.*backup\.allowed-folders/;
     assert.match(await outcomeOf(() => write(path, name, allowed)), refusal);
     const read = async () => (await openStorage({ kind: "local", path }, allowed)).open(name);
     assert.match(await outcomeOf(read), refusal);
   }
   for (const name of ["../backups-other/a", join(outside, "a"), "", "a//b", "a\0"]) {
-    assert.match(await outcomeOf(() => write(inside, name, allowed)), /no name of a file/);
+    assert.match(await outcomeOf(() => write(inside, name, allowed)), /not a valid file name/);
   }
   assert.match(await outcomeOf(() => write(inside, "dangling/a", allowed)), /cannot write/);
-  assert.match(await outcomeOf(() => write("backups", "a", allowed)), /no absolute path/);
+  assert.match(await outcomeOf(() => write("backups", "a", allowed)), /not an absolute path/);
   assert.equal(readdirSync(outside), []);
 });
 
@@ -115,7 +115,7 @@ test("a file appears only when it is finished, and a pipe is no file", async () 
   assert.equal(readdirSync(path), []);
   assert.is(await storage.open("a"), undefined);
   execFileSync("mkfifo", [join(path, "pipe")]);
-  assert.match(await outcomeOf(() => storage.open("pipe")), /pipe: it is no file/);
+  assert.match(await outcomeOf(() => storage.open("pipe")), /pipe: it is not a file/);
 });
 
 test("URLs are read as BR reads them, and a wrong one shows no secret", async () => {
@@ -150,7 +150,7 @@ test("no slip of one character makes a folder of a URL, or shows its secret", ()
         for (const slip of ["", "%3F", ..." /\\:;?&#=@,'x"]) {
           for (const dropped of [0, 1]) {
             const text = `${head.slice(0, at)}${slip}${head.slice(at + dropped)}hidden/hidden`;
-            assert.not.match(shownOf(text), /hidden|^the folder/, text);
+            assert.not.match(shownOf(text), /hidden|^the path/, text);
           }
         }
       }
@@ -177,7 +177,7 @@ test("what is nearly a URL is refused, and what is a path is not", async () => {
   assert.match(shownOf("s3://b/region=eu/a@b"), "s3://b/region=eu/a@b/");
   const root = tmpDir("mistyped");
   const byStore = () => write(`${root}/s3/b?access-key=hidden`, "a", only({ folders: [root] }));
-  assert.match(await outcomeOf(byStore), /^the name of the folder looks like a mistyped URL/);
+  assert.match(await outcomeOf(byStore), /^the directory name looks like a mistyped URL/);
 });
 
 test("a name for a shell or for another host is refused, unless that folder exists", () => {
@@ -189,7 +189,7 @@ test("a name for a shell or for another host is refused, unless that folder exis
   process.chdir(tmpDir("names"));
   try {
     for (const name of names) {
-      assert.match(shownOf(name), /^refused: .*(shell|other hosts).*put "\.\/" before it/, name);
+      assert.match(shownOf(name), /^refused: .*(shell|other hosts).*prefix it with "\.\/"/, name);
       assert.is(shownOf(`./${name}`), `the folder ./${name}`);
       mkdirSync(name, { recursive: true });
       assert.is(shownOf(name), `the folder ${name}`);

@@ -178,7 +178,7 @@ test("the data is on two hosts only if the second has PD's data too", () => {
 test("a broken link or a wrong clock is a no, and a link to a dead host is no further finding", () => {
   const unreached = [{ role: "etcd", host: "h3", address: "h3:2380" }] as const;
   const hosts = [saidBy("h2", { unreached })];
-  assert.match(said({ ...clusterOf(3), hosts }), /^no\nHost h2 does not reach etcd at h3:2380\./);
+  assert.match(said({ ...clusterOf(3), hosts }), /^no\nHost h2 cannot reach etcd at h3:2380\./);
   assert.is(said({ ...clusterOf(3, [3]), hosts }), said(clusterOf(3, [3])));
   const ahead = [saidBy("h1", { clockGapMs: 30 * DAY_MS })];
   assert.match(said({ ...clusterOf(3), hosts: ahead }), /^no\nThe clock of h1 is 30d\w* ahead/);

@@ -126,7 +126,7 @@ test("whatever is damaged, no write that goes on has a key of others", () => {
     const whole = link.batchOf([frameOf(link.DIRECT.write, prng.ratio(1, 5) ? body : damaged(body, prng))]);
     const batch = prng.ratio(1, 5) ? damaged(whole, prng) : whole;
     if (link.framesOf(batch) === undefined) {
-      assert.throws(() => checked(V1, "write", batch), /no batch of the link/);
+      assert.throws(() => checked(V1, "write", batch), /not a link batch/);
       continue;
     }
     for (const frame of link.framesOf(checked(V1, "write", batch).rest ?? Buffer.alloc(0)) ?? []) {

@@ -114,7 +114,7 @@ test("entries that the store could not read again are refused, in each key mode"
   const { found } = await readTable(await tableOf([[rawV2, Uint8Array.of(0)]]), {}, V2);
   assert.equal([found.newestRawTs, found.hasOtherKeys], [7n, true]);
   const foreign = await tableOf(ROWS, "zstd", utf8("w"));
-  assert.match(await refusalOf(readTable(foreign)), /no key of TiKV's data/);
+  assert.match(await refusalOf(readTable(foreign)), /not a TiKV data key/);
 });
 
 test("any part of an encrypted file is read, also where the counter carries", async () => {

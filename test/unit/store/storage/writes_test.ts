@@ -41,7 +41,7 @@ test("over the pending-write threshold the answer is ServerIsBusy, and later wri
     );
     assert.equal(regionErrorOf(replies[2] as Reply<void>), {
       kind: "serverIsBusy",
-      message: "too many bytes of writes are under way",
+      message: "too many bytes of writes are in flight",
       reason: "scheduler is busy",
       backoffMs: 0,
     });

@@ -44,9 +44,9 @@ export const OPERATORS: View = {
     const { finished, running, running_total, waiting, waiting_total } = all;
     const keyOf = ({ desc, region_id }: OperatorJson): string => `${region_id} ${desc}`;
     return [
-      h("p", { class: "muted" }, "An operator is a plan of PD for one Region: move a replica, a leader …"),
-      h("h2", {}, `Under way (${whole(running_total)})`),
-      table("Operators under way", COLUMNS, running, keyOf, "PD changes nothing now."),
+      h("p", { class: "muted" }, "An operator is PD's plan for one Region: move a replica, a leader …"),
+      h("h2", {}, `In progress (${whole(running_total)})`),
+      table("Operators in progress", COLUMNS, running, keyOf, "PD changes nothing now."),
       waiting_total > 0 && [
         h("h2", {}, `Regions that need one and have none (${whole(waiting_total)})`),
         table("Regions without an operator", WAITING, waiting, ({ region_id }) => region_id),

@@ -98,9 +98,9 @@ export const TRANSACTIONS: View = {
         : h("ul", { class: "tree" }, waitTrees(waits).map(tree)),
       h("h2", {}, "The most contended keys"),
       table("Contended keys", CONTENDED, contended, (row) => contended.indexOf(row), "No recent conflict."),
-      h("h2", {}, "Commands under way, the oldest first"),
+      h("h2", {}, "Commands in progress, oldest first"),
       table(
-        "Commands under way",
+        "Commands in progress",
         COMMANDS,
         commands.sort((a, b) => b.age_ms - a.age_ms),
         ({ age_ms, command, store }) => `${store} ${command} ${age_ms}`,

@@ -37,7 +37,7 @@ export class ManualCompaction {
     if (this.isRunning) {
       return err({
         kind: "running",
-        message: "a compaction is running: ask again when it has ended",
+        message: "a compaction is running: try again when it has finished",
       });
     }
     this.isRunning = true;
@@ -64,12 +64,12 @@ export class ManualCompaction {
     const needed = roomFor(effortOf(files, piece, tables.memtableBytes()));
     const free = this.deps.roomBytes();
     if (needed <= free) return undefined;
-    const message = `the compaction may need ${needed} free bytes, the disk has ${free}: make room, then ask again`;
+    const message = `the compaction may need ${needed} free bytes, the disk has ${free}: free space, then try again`;
     return { kind: "noRoom", message };
   }
 }
 
 const STOPPED: CompactionProblem = {
   kind: "stopped",
-  message: "the compaction was given up before its end: ask again",
+  message: "the compaction was abandoned before it finished: try again",
 };

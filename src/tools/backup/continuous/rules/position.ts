@@ -10,7 +10,7 @@ import { msBetween } from "./base_times.js";
 /** A store cannot reclaim a generation that has had a successor for this long. Until then it is not pruned. */
 export const TAKEOVER_MS = 24 * HOUR_MS;
 
-const NEW_TARGET = "give this store a new folder or prefix in backup.continuous";
+const NEW_TARGET = "give this store a new directory or prefix in backup.continuous";
 
 type Found = Omit<FoundGeneration, "files">;
 
@@ -61,12 +61,12 @@ export function successorsOf(generations: readonly Found[], own: Generation, wri
  */
 export function whyPassedOver(generations: readonly Found[], own: Generation, written: number): string | undefined {
   const { number } = own;
-  const fix = `Only --generation ${number} restores this store; give it a target of its own`;
+  const fix = `Only --generation ${number} restores this store; give it its own target`;
   const why = "the store from which it was restored has continued writing there";
   if (generations.some((it) => it.number === number && it.isBranch))
     return `this store writes generation ${number}, which is a branch: ${why}. ${fix}`;
   const successor = successorsOf(generations, own, written + 1).at(-1);
-  return successor && `generation ${successor.number} has replaced this store's. ${fix}`;
+  return successor && `generation ${successor.number} has replaced this store's generation. ${fix}`;
 }
 
 /** Returns whether the successors have written for so long that they are authoritative. */
@@ -92,7 +92,7 @@ function ownPosition(facts: PositionFacts): WritePosition | undefined {
   const hasStranger = generations.some(({ family }) => family !== own.family && family !== "");
   if (!isOwnFolder || hasStranger) return undefined;
   if (generations.some((it) => isRecoveryOf(own, it))) {
-    const what = `this cluster was recovered without these hosts, and the survivors go on in ${where}`;
+    const what = `this cluster was recovered without these hosts, and the survivors continue in ${where}`;
     return { kind: "refuse", reason: `${what}; stop this store, or ${NEW_TARGET}` };
   }
   // The upload of the newest claim may have failed.
@@ -119,7 +119,7 @@ export function positionOf(facts: PositionFacts): WritePosition {
   const families = new Set(generations.map(({ family }) => family).filter((it) => it !== ""));
   if (origin !== undefined && !isSpent && families.size === 1 && families.has(origin.family))
     return { kind: "begin", origin };
-  const what = `${where} holds the backup of another store, or of one from which this directory was copied`;
-  const fix = `to go on with it, restore it into an empty directory; otherwise ${NEW_TARGET}`;
+  const what = `${where} holds the backup of another store, or of the store from which this directory was copied`;
+  const fix = `to continue that backup, restore it into an empty directory; otherwise ${NEW_TARGET}`;
   return { kind: "refuse", reason: `${what}; ${fix}` };
 }

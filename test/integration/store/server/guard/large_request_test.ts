@@ -118,7 +118,7 @@ test("the client refuses it unsent, and learns the store's limit from the store"
   });
   try {
     const huge = new Uint8Array(VALUE_MIB * MIB);
-    const unsent = /^KV:Raftstore:EntryTooLarge: .* the option requestBytesMax/;
+    const unsent = /^KV:Raftstore:EntryTooLarge: .* but requestBytesMax/;
     assert.match(await rejection(client.put("k", huge)), unsent);
     assert.match(await rejection(client.batchPut([{ key: "k", value: huge }])), unsent);
     assert.match(await rejection(client.compareAndSwap("k", huge, "v")), unsent);
