@@ -1,4 +1,4 @@
-/** The PD whose page `rutile ctl page` passes on: only the leader serves it. */
+/** The PD whose dashboard `rutile ctl dashboard` relays: only the leader serves it. */
 import { setMaxListeners } from "node:events";
 import { addressOf, type PdClient } from "../../pd_client/index.js";
 import { leaderUrl } from "../../tools/import_export/index.js";

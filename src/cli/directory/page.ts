@@ -1,16 +1,16 @@
-/** `rutile ctl page`: the address of the dashboard. Where a browser could not open PD's, it serves the dashboard. */
+/** `rutile ctl dashboard`: prints the dashboard's URL, or serves the dashboard if a browser cannot open PD's. */
 import { type Command, InvalidArgumentError } from "commander";
 import { PORT_MAX } from "../../base/index.js";
 import { leaderUrl } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 
 const HELP = `
-For a directory, with TLS, or with --port, it serves the dashboard on 127.0.0.1 until Ctrl-C. Whoever knows
-the address can read all keys. Otherwise it prints the address of PD's own dashboard.
+For a directory, with TLS, or with --port, the command serves the dashboard on 127.0.0.1 until Ctrl-C.
+Anyone who knows the address can read all keys. In other cases, the command prints the address of PD's own dashboard.
 
 Examples:
-  rutile ctl --data-dir ./data page
-  rutile ctl --pd 10.0.0.1 --certs certs page`;
+  rutile ctl --data-dir ./data dashboard
+  rutile ctl --pd 10.0.0.1 --certs certs dashboard`;
 
 function portOf(text: string): number {
   if (/^\d+$/.test(text) && Number(text) <= PORT_MAX) return Number(text);
@@ -20,9 +20,10 @@ function portOf(text: string): number {
 /** Adds the command to `ctl`. */
 export function addPageCommand(ctl: Command, context: CtlContext): void {
   ctl
-    .command("page")
+    .command("dashboard")
+    .alias("page")
     .description("prints the URL of the dashboard; serves it for a directory or with TLS")
-    .option("--port <port>", "serve it on this port; 0 = any free one", portOf)
+    .option("--port <port>", "serve the dashboard on this port; 0 = any free port", portOf)
     .addHelpText("after", HELP)
     .action(({ port }: { port?: number }) => context.guard(() => showPage(context, port)));
 }

@@ -44,7 +44,7 @@ async function passOn(
   asked.on("error", (error) => refuse(response, 502, errorMessage(error)));
   asked.on("response", (answer) => {
     const { headers, statusCode = 502 } = answer;
-    if (statusCode === TO_LEADER) refuse(response, 503, "another PD has just taken the lead");
+    if (statusCode === TO_LEADER) refuse(response, 503, "another PD has just become the leader");
     else pipeline(answer, response.writeHead(statusCode, headers), () => {});
   });
   asked.end();
@@ -62,7 +62,7 @@ export async function servePage(upstream: Upstream, port: number, show: (url: st
     if (refusal !== undefined) return refuse(response, 403, refusal);
     // Nothing else of PD is passed on.
     if (!timingSafeEqual(given, Buffer.from(root)) || !pathname.startsWith(PAGE_PATH))
-      return refuse(response, 404, "open the whole address that rutile ctl page has printed");
+      return refuse(response, 404, "open the full URL printed by rutile ctl dashboard");
     passOn(upstream, method, pathname + search, response).catch((error: unknown) => {
       rethrowAssertion(error);
       refuse(response, 502, errorMessage(error));

@@ -1,5 +1,5 @@
 /**
- * `rutile ctl status`, its metric and `ctl page` on three hosts with TLS and an external etcd.
+ * `rutile ctl status`, its metric and `ctl dashboard` on three hosts with TLS and an external etcd.
  * @full
  * @timeout 600
  * @cluster
@@ -149,12 +149,12 @@ test("--certs takes the only client's pair, and names the choices among several"
   await says(/Yes/, 0, "--certs", folder, ...pair);
   rmSync(folder, { recursive: true });
   assert.match((await members()).error, /--certs: .*ENOENT/);
-  assert.match((await runCtl("--pd", endpoints().join(), "status")).error, /TLS: give --certs/);
+  assert.match((await runCtl("--pd", endpoints().join(), "status")).error, /TLS: pass --certs/);
 });
 
-test("ctl page serves the page without TLS, follows the leader, and refuses other sites", async () => {
+test("ctl dashboard serves the dashboard without TLS, follows the leader, and refuses other sites", async () => {
   const first = await leader();
-  const page = new Rutile(["ctl", "--pd", first.address, "--certs", authority.dir, "page"], {
+  const page = new Rutile(["ctl", "--pd", first.address, "--certs", authority.dir, "dashboard"], {
     isServer: false,
   });
   try {
@@ -183,7 +183,7 @@ test("ctl page serves the page without TLS, follows the leader, and refuses othe
 test("a dead member of etcd is named and logged, and so is the loss of all PDs", async () => {
   await etcds[2]?.stop();
   await says(/No\.\n- On 127\.0\.0\.3, etcd m2 does not answer\.\n.*etcdctl member/, 1);
-  await pds[0]?.logs(/WARN.*a member of etcd is out of service.*m2/);
+  await pds[0]?.logs(/WARN.*an etcd member is out of service.*m2/);
   await etcds[1]?.stop();
   await says(/No\.\n- No PD leads .*etcd.*\n.*rutile ctl host recover/, 1, "--timeout", "2");
   await Promise.all(pds.map((pd) => pd.kill()));

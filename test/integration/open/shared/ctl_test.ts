@@ -123,7 +123,8 @@ test("the directory of a server leads ctl to its port, and open() names its URL"
   const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", dir]);
   try {
     const { pd } = await server.ready();
-    assert.equal([await ctl("get", "hello"), await ctl("page")], ["world", `http://${pd}/dashboard/`]);
+    assert.equal([await ctl("get", "hello"), await ctl("dashboard")], ["world", `http://${pd}/dashboard/`]);
+    assert.is(await ctl("page"), `http://${pd}/dashboard/`, "the former name is an alias");
     for (const shared of [false, true]) {
       assert.match(await rejection(open(dir, { shared })), new RegExp(`Locked: .*open "rutile://${pd}"`));
     }
@@ -163,7 +164,7 @@ test("commands that open a directory take the binding of RUTILE_ENGINE_BINDING",
     ["pd", "recover", "--data-dir", tmpDir("pd"), join(closed, "store")],
   ]) {
     const wrong = await run("memory", args);
-    assert.match(wrong.stderr, "for a directory, give one of auto, librocksdb, rocksdb");
+    assert.match(wrong.stderr, "for a directory, specify one of auto, librocksdb, rocksdb");
     const ctl = await run("rocksdb", args);
     assert.is(ctl.child.exitCode, 0, args.join(" "));
     assert.not(/calling init: .*librocksdb/.test(ctl.stderr), args.join(" "));

@@ -33,7 +33,7 @@ const HOSTILE = "<img src=x onerror=alert(1)>";
   await db.lock(["<b>leader</b>"]);
   db.lock(["<b>leader</b>"]).catch(() => {});
 
-  const served = new Rutile(["ctl", "--data-dir", dir, "--timeout", "60", "page"], {
+  const served = new Rutile(["ctl", "--data-dir", dir, "--timeout", "60", "dashboard"], {
     isServer: false,
   });
   const browser = await launchBrowser();
