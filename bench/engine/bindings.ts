@@ -1,6 +1,6 @@
 /**
  * Compares reads and writes of the engine's bindings: 200k keys of 16 B with 100 B values, mostly
- * memtable hits. The npm binding comes first and is the base of the ratios.
+ * memtable hits. The bundled engine comes first and is the base of the ratios.
  */
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";

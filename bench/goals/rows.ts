@@ -59,7 +59,7 @@ export function figureIn(unit: string): Metric {
 /** A bound for a figure of Rutile: an upper one for times, a lower one for rates. */
 export interface Goal {
   readonly factor: number;
-  /** A peer under the same load; librocksdb, as a bound for the npm binding; or another load. */
+  /** A peer under the same load; librocksdb, as a bound for the bundled engine; or another load. */
   readonly of: Peer | "librocksdb" | Load;
 }
 

@@ -93,7 +93,7 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
       functions: passed.length,
     };
     for (const [what, count] of Object.entries(counts))
-      reports.push(figure(`${name}: ${what}`, "npm binding", [Math.round(count)], "-", "each", "lower"));
+      reports.push(figure(`${name}: ${what}`, "bundled engine", [Math.round(count)], "-", "each", "lower"));
   }
   return reports;
 }

@@ -70,7 +70,7 @@ export async function run(context: BenchContext): Promise<Report[]> {
   });
   const js = { ...BATCH_128, series: "128, twins" };
   reports.push(await withStore([{ binding, keys }, ON_TWINS_ENV], (store) => loadRounds(context, js, store)));
-  const npm = { ...BATCH_128, series: "128, npm binding" };
+  const npm = { ...BATCH_128, series: "128, bundled engine" };
   reports.push(await withStore([{ binding: "rocksdb", keys }], (store) => loadRounds(context, npm, store)));
   const echo = { ...BATCH_128, series: "grpc-js echo", echo: true };
   const echoServer = await startEchoProcess(BATCH_128.perMessage);

@@ -38,7 +38,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
   try {
     const { path, readOnly } = options;
     if (readOnly === undefined) prepareDirectory(path);
-    // When a worker thread ends, the npm binding closes its databases. Those of librocksdb may run on.
+    // When a worker thread ends, the bundled engine closes its databases. Those of librocksdb may run on.
     const outlivesThread = binding === "librocksdb";
     lock = readOnly ? lockForReading(path, outlivesThread, readOnly) : await lockAfterReaders(path, outlivesThread);
     prepareMarker(path, readOnly !== undefined);

@@ -436,7 +436,7 @@ export interface ReadOnlyOptions {
 
 export interface EngineOptions {
   readonly path: string;
-  /** "auto": librocksdb if the library can be loaded, otherwise the npm binding. */
+  /** "auto": librocksdb if the library can be loaded, otherwise the bundled engine. */
   readonly binding: "auto" | EngineBinding;
   /** The file of librocksdb, which "auto" then insists on; absent or empty: it is looked for. */
   readonly library?: string;

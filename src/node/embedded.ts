@@ -86,7 +86,7 @@ function invalid(text: string): TikvError {
 export function embeddedConfig(keys: ProgramKeys): Loaded<"start"> {
   const foreign = Object.keys(keys).find((key) => NOT_EMBEDDED.some((pattern) => pattern.test(key)));
   if (foreign !== undefined) {
-    throw invalid(`config: ${foreign} is for a server; leave it out, or use rutile start`);
+    throw invalid(`config: ${foreign} applies only to a server; remove it, or use rutile start`);
   }
   const loaded = loadProgramKeys(keys);
   if (loaded.ok) return loaded.value;
@@ -118,7 +118,7 @@ export async function startEmbedded(
   const real = memberEnvironment(rootOver(logger), graceMs, (error) => failure.abort(error));
   const env = nowMs ? { ...real, clock: { ...real.clock, nowMs, isOfTest: true } } : real;
   failure.signal.addEventListener("abort", () => {
-    logger.error("the embedded store has failed, and stops", { dir }, failure.signal.reason);
+    logger.error("the embedded store has failed and is stopping", { dir }, failure.signal.reason);
     void env.shutdown.run();
   });
   let backup: ContinuousBackup | undefined;
@@ -249,7 +249,7 @@ const START_MAX_SECONDS = 120;
 
 /** A server waits for its PD without end, because somebody may bring that back. Here nobody would. */
 function limitStart({ fatal }: Environment): { stop(): void } {
-  const text = `the store has not started within ${START_MAX_SECONDS} s; the option log shows what it waits for`;
+  const text = `the store did not start within ${START_MAX_SECONDS} s; set the log option to see the cause`;
   return startAwakeTimer(() => fatal(new TikvError("RUTILE:Client:Timeout", text)), START_MAX_SECONDS * 1000);
 }
 
@@ -280,7 +280,7 @@ function refuseLostPd({ base, pd, store }: NodeDirs): void {
   if (dataState("store", store) !== "existing" || !lacksData("pd", pd)) return;
   const what = `${base} holds a store, but the data of its PD is missing from ${pd}`;
   const rebuild = `if this is the cluster's only store, run rutile ctl pd recover --data-dir ${pd} ${store}`;
-  throw new TikvError("RUTILE:Engine:Corruption", `${what}; put it back or, ${rebuild}`);
+  throw new TikvError("RUTILE:Engine:Corruption", `${what}; put that folder back or, ${rebuild}`);
 }
 
 function openUrlAdvice(command: string): string {
@@ -294,13 +294,13 @@ async function checkStores({ base, store }: NodeDirs, links: LinkServer, isReadO
   const reply = await pd.getAllStores().finally(() => pd.close());
   const count = reply.ok ? reply.value.filter(({ removed }) => !removed).length : 0;
   if (count > 1) {
-    const what = `the cluster of ${base} has stores in other directories, and a path opens only one`;
+    const what = `the cluster of ${base} has stores in other directories, but opening a path starts only one store`;
     throw invalid(`${what}; ${openUrlAdvice("the commands that made it, such as rutile up")}`);
   }
   if (!lacksData("store", store)) return;
   if (count === 1) throw lostStoreError(store, openUrlAdvice("the commands that made it"));
   // A first start that was killed may have left a PD without a store.
-  const text = `${base} holds no store to read, only its PD; open it once without readOnly`;
+  const text = `${base} holds PD's data but no store to read; open it once without readOnly`;
   if (isReadOnly) throw new TikvError("RUTILE:Client:NoStore", text);
 }
 
@@ -314,8 +314,8 @@ function forProgram(error: unknown, dir: string, hasWaited = false): unknown {
   if (error.code === "RUTILE:Engine:Locked") {
     const what = `${dir} is open in ${holderIn(error)}${hasWaited ? SINCE_THE_WAIT : ""}`;
     const text = message.includes(FOR_READING)
-      ? `${what}${FOR_READING}. Close that client, or give it the option { shared: true }, with which it makes way`
-      : `${what}. To share it, give this open() the option { shared: true }; the owner needs none`;
+      ? `${what}${FOR_READING}. Close that client, or open it with { shared: true } so that it releases the directory`
+      : `${what}. To share it, pass { shared: true } to this open(); the owner does not need the option`;
     return new TikvError(error.code, text, { cause: error });
   }
   if (!message.includes("another --data-dir")) return error;

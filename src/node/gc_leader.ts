@@ -181,8 +181,8 @@ export class GcLeader {
     // With a pause above the life time, even the shortest reads would hold GC back.
     const read = await pd.oldestRead(Math.min(lifeTimeMs, READ_PAUSE_MAX_MS), this.stopping.signal);
     if (read === undefined || read.ts >= target) return target;
-    if (read.ts === 0n || read.ts >= bound) logger.info("gc waits for reads", { ...read });
-    else logger.warn("gc passes a read that has outlasted gc.max-wait-time", { ...read });
+    if (read.ts === 0n || read.ts >= bound) logger.info("gc is waiting for reads", { ...read });
+    else logger.warn("gc no longer waits for a read that has run longer than gc.max-wait-time", { ...read });
     return read.ts > bound ? read.ts : bound;
   }
 

@@ -45,17 +45,17 @@ export function wantsOthers(values: PdConfig): boolean {
 function whyNotJoining(values: PdConfig, own: string, state: DataState, dir: string): string | undefined {
   const join = values.join.map(withoutScheme);
   if (!wantsOthers(values) || hasHostFile(dir)) return undefined;
-  if (state === "memory") return "a PD in memory cannot be one of several; give it a --data-dir";
+  if (state === "memory") return "a PD in memory cannot be a member of a multi-host cluster; give it a --data-dir";
   // All hosts may have the same list, once the first has its cluster.
   if (state === "existing" && join.includes(own)) return undefined;
   if (state === "existing") {
     return (
-      `${dir} has a cluster of its own, and cannot join another; ` +
-      "let the others join this host, or keep it, and join with an empty --data-dir"
+      `${dir} already holds a cluster and cannot join another one; ` +
+      "have the other hosts join this host, or keep this directory and join with an empty --data-dir"
     );
   }
   if (join.length > 0 && join.every((address) => address === own))
-    return "join self is forbidden; name all hosts in --join, or start the first one without it";
+    return "join self is forbidden; list all hosts in --join, or start the first host without --join";
   return membershipProblem(values);
 }
 

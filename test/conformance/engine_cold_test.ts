@@ -219,7 +219,7 @@ check("a snapshot that is read in slices frees what it has passed", async () => 
 
 check("snapshots and the engine can close while a fetch is running", async () => {
   const engine = await filled(10, 0);
-  // More than the npm binding allows of snapshots that do not wait.
+  // More than the bundled engine allows of snapshots that do not wait.
   const readers = Array.from({ length: 300 }, () => {
     const snapshot = engine.snapshot();
     const reading = Promise.resolve(readThrough(snapshot, () => scan(snapshot, "", "", 5, false)));

@@ -28,7 +28,7 @@ const RUNTIMES: Record<string, Host> = {
 };
 
 for (const [name, host] of Object.entries(RUNTIMES)) {
-  withTools(`${name}: a directory on the npm binding`, () =>
+  withTools(`${name}: a directory on the bundled engine`, () =>
     project().assertCycle(host, `./${name}-npm`, NPM_BINDING, ON_NPM),
   );
 

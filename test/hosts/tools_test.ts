@@ -93,7 +93,7 @@ withTools("node:cluster: workers share a directory, and outlive its owner", asyn
 testWith("yarn")("Yarn's Plug'n'Play: threads find their packages, and no other preload", async () => {
   const own = new Project();
   const { env, line } = await own.withYarn();
-  // Node's own thread for loaders runs it too, so it looks for the worker of the npm binding.
+  // Node's own thread for loaders runs it too, so it looks for the worker of the bundled engine.
   own.write("once.cjs", 'if (require("node:worker_threads").workerData?.binding) throw new Error("preloaded again");');
   const yarn = { line, env: { ...env, NODE_OPTIONS: "--require ./once.cjs" } };
   assert.match(await own.run(yarn, "visits.mjs"), /^3 visits$/m);

@@ -212,7 +212,7 @@ export class OpenWatch {
     const op = this.#newOp(this.#ended.signal);
     const nowTs = await context.leadingTimestamp(op, isRaw ? this.#keepRawHistory(op) : undefined);
     if (since !== undefined && since > nowTs) {
-      throw invalidArgument(`since is ${since}, which is after the cluster's present ${nowTs}`);
+      throw invalidArgument(`since is ${since}, which is later than the cluster's current timestamp ${nowTs}`);
     }
     const fromTs = since ?? nowTs;
     await this.#holdGc(fromTs);

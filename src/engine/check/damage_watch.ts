@@ -1,5 +1,5 @@
 /**
- * Finds the damage on which a compaction of the npm binding has failed. The binding would repeat that compaction
+ * Finds the damage on which a compaction of the bundled engine has failed. The binding would repeat that compaction
  * silently until writes stall, whereas librocksdb refuses the next write. RocksDB only counts such failures, and a
  * full disk counts too. So the tables are verified when the count grows.
  */

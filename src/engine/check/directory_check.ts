@@ -38,7 +38,7 @@ export function holdsDatabase(directory: string): boolean {
 
 /**
  * Checks a directory, and cuts off what a power cut or a full disk has left of writes that were not synced:
- * librocksdb would refuse that, and the npm binding would replay the batches after a gap. A refused
+ * librocksdb would refuse that, and the bundled engine would replay the batches after a gap. A refused
  * directory stays as it is. Throws as `checkDirectory` does, or what the file system throws.
  */
 export function recoverDirectory(directory: string, options: DirectoryCheckOptions): void {

@@ -81,18 +81,18 @@ export function endpointOf(location: S3Location): URL {
   const { acl, bucket, endpoint, prefix, region, sse, sseKmsKeyId, storageClass } = location;
   if ([bucket, prefix, endpoint, region, acl, sse, sseKmsKeyId, storageClass].some(namesSecret)) {
     throw notAllowed(
-      'a key of S3 stands inside another part of the URL; write "?" before the first parameter, ' +
-        'and "&" before each other',
+      'an S3 credential appears inside another part of the URL; write "?" before the first parameter, ' +
+        'and "&" before each later parameter',
     );
   }
   if (!BUCKET.test(bucket)) {
-    throw notAllowed("what follows s3:// is no name of a bucket; write s3://BUCKET/PREFIX");
+    throw notAllowed("the text after s3:// is not a valid bucket name; write s3://BUCKET/PREFIX");
   }
-  if (!REGION.test(region)) throw notAllowed("the region of S3 must look like eu-west-1");
+  if (!REGION.test(region)) throw notAllowed("the S3 region must look like eu-west-1");
   const domain = region.startsWith("cn-") ? "amazonaws.com.cn" : "amazonaws.com";
   const text = endpoint || `https://s3.${region || DEFAULT_REGION}.${domain}`;
   if (/^https?:\/\/[^@=]+$/i.test(text) && URL.canParse(text)) return new URL(text);
-  throw notAllowed("the endpoint of S3 must look like http://host:9000 or https://host");
+  throw notAllowed("the S3 endpoint must look like http://host:9000 or https://host");
 }
 
 /** Calls back when the signal is aborted, or at once if it is. Returns what ends the listening. */

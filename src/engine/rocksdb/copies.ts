@@ -57,7 +57,7 @@ export function checkExecutable(file: string): void {
   try {
     accessSync(file, constants.X_OK);
   } catch (cause) {
-    throw new Error(`the system lets no code run from ${file}`, { cause });
+    throw new Error(`the system does not allow executing code from ${file}`, { cause });
   }
 }
 
@@ -135,7 +135,7 @@ export const IN_MEMORY: Place = {
     return files.findLast((file) => orNothing(() => isCopy(file)));
   },
   keep(name, bytes) {
-    if (process.platform !== "linux") throw new Error("only Linux loads a library from memory");
+    if (process.platform !== "linux") throw new Error("a library can be loaded from memory only on Linux");
     const koffi = orNothing(loadKoffi);
     if (koffi === undefined) throw new Error("loading it from memory needs the optional package koffi");
     const create = loadLibrary(null).func("memfd_create", "int", ["const char *", "unsigned int"]);
@@ -188,7 +188,7 @@ export function firstPlaced(attempts: readonly (() => string)[]): string {
     }
   }
   throw new Error(
-    `there is no place for a copy of its library (${failures.join("; ")}); ` +
-      "let TMPDIR name a writable folder that is not mounted with noexec, or use librocksdb",
+    `its library cannot be copied to any usable location (${failures.join("; ")}); ` +
+      "set TMPDIR to a writable folder that is not mounted with noexec, or use librocksdb",
   );
 }

@@ -109,8 +109,8 @@ export async function joinNode(client: NodeClient): Promise<NodeLease> {
   while (nodeOn(dir)?.stopping !== undefined) await nodeOn(dir)?.stopping;
   const node = nodeOn(dir) ?? new SharedNode(dir, keys, config, client);
   if (Object.keys(keys).length > 0 && !isDeepStrictEqual(keys, node.keys)) {
-    const what = `${dir} is open in this process with another config or apiVersion`;
-    const text = `${what}; give the same or none, or close the other clients first`;
+    const what = `${dir} is open in this process with a different config or apiVersion`;
+    const text = `${what}; pass the same options or omit them, or close the other clients first`;
     throw new TikvError("RUTILE:Client:InvalidArgument", text);
   }
   node.clients.add(client);

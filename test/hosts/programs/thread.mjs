@@ -14,7 +14,7 @@ if (isMainThread) {
     await worker.terminate();
     return directory;
   };
-  // Deno closes the npm binding under its running write, which can crash the process. The manual says so.
+  // Deno closes the bundled engine under its running write, which can crash the process. The manual says so.
   if (!(process.versions.deno && process.argv[2] === "rocksdb")) await leaveOpen(true);
   // A store at rest writes now and then, so a thread may end during a write all the same.
   let db;

@@ -1,4 +1,4 @@
-// A directory on the npm binding takes a guest, is backed up, and opens again in the same process.
+// A directory on the bundled engine takes a guest, is backed up, and opens again in the same process.
 import { deepEqual } from "node:assert/strict";
 import { fork, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -38,7 +38,7 @@ test("each command refuses a new directory with advice, and leaves it new", asyn
   // In memory there is no file to encrypt, but there is a cluster to join.
   const { pd } = await run([...PD, "--memory"], dir, ENCRYPTED).ready();
   const joining = run([...PD, "--memory"], dir, { RUTILE_JOIN: `http://${pd}` });
-  assert.match(await refusalOf(joining), /in memory cannot be one of several.*--data-dir/);
+  assert.match(await refusalOf(joining), /in memory cannot be a member.*--data-dir/);
   for (const args of [START, PD, store(pd), [...UP, "--tls"]]) {
     assert.match(await refusalOf(run(args, dir, ENCRYPTED)), /"aes256-ctr".*encrypted volume/);
     assert.equal(readdirSync(dir), []);

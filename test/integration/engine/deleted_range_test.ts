@@ -46,7 +46,7 @@ check("a scan across a range delete reads at most the keys beside it", () =>
     await apply(engine, [["range", "write", name(2), name(KEYS - 2)]]);
     const before = engineReads(engine);
     await workOf(async () => assert.equal(scanNow(engine, "write"), LEFT));
-    // The npm binding would run through the range, so it has read those keys before the delete.
+    // The bundled engine would run through the range, so it has read those keys before the delete.
     // The other misses once, and loads a page on each side.
     assert.is(engineReads(engine) - before, binding === "rocksdb" ? 0 : 3);
   }),

@@ -89,7 +89,7 @@ mounting("without koffi, one copy in a private folder serves all runs", () => {
 
 mounting("without koffi and without a folder that lets code run, the error says what to do", () => {
   const printed = run({ temporary: tmpDir("temporary"), mounts: [emptied(KOFFI), NO_EXEC] });
-  assert.match(printed, /^RUTILE:Engine:Unavailable .*EROFS.*package koffi.*no code run from .*let TMPDIR name/);
+  assert.match(printed, /^RUTILE:Engine:Unavailable .*EROFS.*package koffi.*executing code from .*set TMPDIR to/);
 });
 
 test.run();

@@ -52,13 +52,13 @@ scenario("a join that cannot work says why, and changes nothing on either side",
   const squatter = createServer().listen(2380, first.address);
   await join2(/cannot listen on .*\.1:2380.*the system's etcd service/).finally(() => squatter.close());
   await join2(/key mode V2, but storage\.api-version is 1/, "--api-version 1");
-  await join2(/in memory cannot be one of several/, "--memory");
+  await join2(/in memory cannot be a member/, "--memory");
   await refused(second, "rutile start --data-dir data --host 10.0.0.2 --join 10.0.0.2", /join self is forbidden/);
   assert.equal([first, second].map(hostFilesOf), [[], []]);
 
   const third = machines.at(3);
   await (await open(join(third.dir, "data"))).close();
-  await refused(third, startLine(3), /has a cluster of its own, and cannot join another/);
+  await refused(third, startLine(3), /already holds a cluster and cannot join another/);
   // A file that has always had the key must not stop an upgrade.
   third.env = { RUTILE_JOIN: first.address };
   await third.start("rutile start --data-dir data --host 10.0.0.3");

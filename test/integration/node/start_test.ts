@@ -103,7 +103,7 @@ test("a second start finds the data, on other ports PD reports the new address",
   assert.is((await second.stop()).code, 0);
 });
 
-test("on the npm binding, and only there, a line says how to install librocksdb", async () => {
+test("on the bundled engine, and only there, a line says how to install librocksdb", async () => {
   const hints: string[][] = [];
   for (const binding of ["rocksdb", "memory"]) {
     const env = { RUTILE_ENGINE_BINDING: binding };

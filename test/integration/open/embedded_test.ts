@@ -81,7 +81,7 @@ test("what cannot be opened is refused with the reason, and creates nothing", as
     [dir, { config: { "gc.lifetime": "1h" } }, /did you mean gc\.life-time/],
     [dir, { config: { "gc.life-time": "long" } }, /InvalidArgument: config: .*gc\.life-time/],
     [dir, { config: { "gc.life-time": null } }, /InvalidArgument: config: .*gc\.life-time/],
-    [dir, { config: { "server.addr": "127.0.0.1:0" } }, /server\.addr is for a server/],
+    [dir, { config: { "server.addr": "127.0.0.1:0" } }, /server\.addr applies only to a server/],
     [":memory:", { config: { "storage.enable-ttl": true } }, /open\(\) needs transactions/],
     [file, {}, /Engine:Io: cannot use the data directory .*another path/],
     [store, {}, /holds the data of one store/],
@@ -149,7 +149,7 @@ test("a start that waits in vain ends after 120 s, and frees the directory", asy
   );
   const start = () => startEmbedded(dir, embeddedConfig({}), NULL_LOGGER);
   const refusal = await rejection(start()).finally(() => mock.restoreAll());
-  assert.match(refusal, /^RUTILE:Client:Timeout.*not started within 120 s/);
+  assert.match(refusal, /^RUTILE:Client:Timeout.*did not start within 120 s/);
   await (await start()).stop();
 });
 

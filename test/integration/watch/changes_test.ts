@@ -247,7 +247,7 @@ const suites = KINDS.map(({ reach, title, version }) => {
       [{ since: 5 }, /since/],
       [{ since: "" }, /since/],
       [{ since: "0x10" }, /since/],
-      [{ since: 1n << 70n }, /after the cluster's present/],
+      [{ since: 1n << 70n }, /later than the cluster's current timestamp/],
       [{ limit: 1 }, /limit: /],
       [{ reverse: true }, /reverse: /],
       [{ keyOnly: true }, /keyOnly: /],

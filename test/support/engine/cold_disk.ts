@@ -9,7 +9,7 @@ import { answerJob } from "./jobs.js";
 
 export interface ColdDiskOptions {
   readonly prng: Prng;
-  /** The share of point reads that memory answers, drawn anew each time. 0 is the npm binding. */
+  /** The share of point reads that memory answers, drawn anew each time. 0 is the bundled engine. */
   readonly hitPercent: number;
   /** Whether a fetch may bring fewer entries than it was asked for, so that scans miss anywhere. */
   readonly cutsShort: boolean;

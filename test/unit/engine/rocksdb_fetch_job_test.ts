@@ -1,4 +1,4 @@
-/** The work of the npm binding's fetches, on a model of the binding. */
+/** The work of the bundled engine's fetches, on a model of the binding. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -31,13 +31,13 @@ async function findPoint(): Promise<RestorePoint | undefined> {
   const key = keyFile === undefined ? undefined : readBackupKey(keyFile, "backup.key-path");
   const place = backupLocation(from, { key });
   if (!(await place.exists()))
-    throw new ToolError(`${place.pathOf()} is missing; mount it, or make the folder for a new backup`);
+    throw new ToolError(`${place.pathOf()} is missing; mount it, or create the folder for a new backup`);
   const point = await newestPoint(place, { note, sleep });
-  if (point === undefined && hasMark(dirs.base)) throw new ToolError(`${place.pathOf()} holds no backup any more`);
+  if (point === undefined && hasMark(dirs.base)) throw new ToolError(`${place.pathOf()} no longer holds a backup`);
   const mode = point?.manifest.mode;
   const wrong = mode && contradictedModeKey(mode, values, given);
   if (wrong === undefined) return point;
-  throw new ToolError(`its key mode is ${mode}, but ${wrong} is ${values[wrong]}; leave that out`);
+  throw new ToolError(`the backup's key mode is ${mode}, but ${wrong} is ${values[wrong]}; remove that setting`);
 }
 
 async function fill(point: RestorePoint, { keys }: Filling): Promise<void> {
@@ -70,7 +70,7 @@ async function restoreIfThereIsBackup(): Promise<void> {
   const full = restoreCommand({ from, keyFile, flags }, point);
   const isForCtl = join(dirs.pd) === join(dirs.base, "pd");
   const command = isForCtl ? full : { ...full, words: "" };
-  note(`the directory is empty, so the store restores the state at ${full.at} of ${full.source}`);
+  note(`the directory is empty, so the store is restored from ${full.source} as of ${full.at}`);
   for (const text of point.notes) note(text);
   const job = { dirs, engine, manifest, command, isAutomatic: true, force: false, note };
   await restoreDirectory(job, (filling) => fill(point, filling));
@@ -80,7 +80,7 @@ async function restoreIfThereIsBackup(): Promise<void> {
 function failureOf(error: unknown): string {
   const why = withoutSecrets(errorMessage(error));
   if (hasMark(dirs.base)) return `the restore of ${dirs.base} has not finished: ${why}; the next start resumes it`;
-  const onPurpose = `to begin empty on purpose, start once without ${RESTORE_IF_EMPTY}`;
+  const onPurpose = `to begin with an empty store, start once without ${RESTORE_IF_EMPTY}`;
   return `${dirs.base} is empty, and its backup cannot be restored: ${why}; ${onPurpose}`;
 }
 

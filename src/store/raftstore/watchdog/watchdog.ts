@@ -229,7 +229,7 @@ export class DiskWatchdog implements DiskHealth {
     const isLeftOut = this.isStalled && this.deps.isLeftOut();
     if (isLeftOut === this.isLeftOut) return;
     this.isLeftOut = isLeftOut;
-    if (isLeftOut) logger.warn("the other stores go on without this one until its disk works");
+    if (isLeftOut) logger.warn("the other stores continue without this one until its disk works");
     this.notify();
   }
 

@@ -192,7 +192,7 @@ export class SegmentReader {
     const format = start[MAGIC.length];
     if (format === undefined || !start.subarray(0, -1).equals(MAGIC)) throw this.damaged();
     if (format !== FORMAT_NUMBER) {
-      throw new ToolError(`${this.path} has format ${format}; use the Rutile that wrote it`);
+      throw new ToolError(`${this.path} has format ${format}; use the version of Rutile that wrote it`);
     }
     const read = (content: Buffer) => parseWithTimestamps(content.toString()) as SegmentHead & { blocks: number };
     const head = await this.parsed(read);

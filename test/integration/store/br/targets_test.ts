@@ -24,7 +24,7 @@ test("--config-check refuses the targets and keys that a start refuses", async (
   const cases = [
     ["gs://bucket/shop", "", /gs:\/\/ is not supported/],
     ["~/no-such-backups", "", /only a shell expands/],
-    ["s3://bucket?endpoint=127.0.0.1:1", "", /the endpoint of S3 must look like/],
+    ["s3://bucket?endpoint=127.0.0.1:1", "", /the S3 endpoint must look like/],
     [dir, key, /backup.key-path: .* does not contain a key/],
   ] as const;
   for (const [target, keyPath, message] of cases) {

@@ -36,7 +36,7 @@ test("after each lost disk the same setting goes on, and all earlier moments sta
 
   assert.equal(await generationsOf(shop), ["1", "2", "3"]);
   assert.equal(
-    shop.warnings().filter((text) => !/restores the state at|this is generation/.test(text)),
+    shop.warnings().filter((text) => !/so the store is restored from|this is generation/.test(text)),
     [],
   );
   assert.match(await done("backup", "verify", shop.target), `generation 2 continues from the state at ${good}`);

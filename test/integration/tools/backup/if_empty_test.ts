@@ -110,7 +110,7 @@ test("a target that cannot be read refuses the start; one without a backup lets 
     ] as const) {
       const said = await failureOf(open(dir, { config: ifEmpty(target) }));
       assert.match(said, why);
-      assert.match(said, "to begin empty on purpose");
+      assert.match(said, "to begin with an empty store");
       assert.not.match(said, "SECRET");
       assert.equal(readdirSync(dir), []);
     }
@@ -141,7 +141,7 @@ test("programs that share the directory wait beyond their time limit, and go on 
       assert.match(await failureOf(open(dir)), "a start with backup.restore-if-empty resumes");
       const objects = new Map(bucket.objects);
       bucket.objects.clear();
-      assert.match(await failureOf(open(dir, { config: ifEmpty(url) })), "no backup any more");
+      assert.match(await failureOf(open(dir, { config: ifEmpty(url) })), "no longer holds a backup");
       for (const [name, bytes] of objects) bucket.objects.set(name, bytes);
 
       held = trap(bucket, "hold", LAST_FILE, () => existsSync(join(dir, "OWNER")));
@@ -181,7 +181,7 @@ test("rutile start restores itself, also with PD and the store in two places", a
     assert.equal(await withDb(`rutile://${address}`, pairsOf, { config: {} }), MOMENT);
     const id = await withDb(`rutile://${address}`, clusterIdOf, { config: {} });
     assert.ok(isRestoredAfter([id], [await withDb(original.dir, clusterIdOf)]));
-    assert.match(server.stderr, "restores the state at");
+    assert.match(server.stderr, "so the store is restored from");
   } finally {
     await server.stop();
   }
@@ -202,7 +202,7 @@ test("where the key cannot apply, it is refused or ignored with a warning", asyn
   try {
     for (const member of [pd, host])
       await eventually("the warning", () => member.stderr.includes("restore-if-empty is ignored"));
-    assert.not.match(pd.stderr + host.stderr, "restores the state at");
+    assert.not.match(pd.stderr + host.stderr, "so the store is restored from");
   } finally {
     await Promise.all([pd.kill(), host.kill()]);
   }

@@ -53,7 +53,7 @@ const IDLE_FLOW_MAX = 64 * 1024;
 const SETTLE_INTERVALS = 5;
 const NEW_DEAD_BYTES_MIN = MIB;
 const FLUSH_BYTES_MIN = 8 * MIB;
-/** A flush involves the first file of each level, with the npm binding. */
+/** A flush involves the first file of each level, with the bundled engine. */
 const FLUSH_SPAN = { first: Uint8Array.of(0), last: Uint8Array.of(1) };
 
 export interface ReclaimerDeps {

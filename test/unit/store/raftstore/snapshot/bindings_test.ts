@@ -167,7 +167,7 @@ if (harness === undefined) {
     const limit = REPLICATION_DEFAULTS.concurrentSendSnapLimit;
     for (let peer = 1; peer <= limit; peer++) {
       announce(from, peer);
-      // Without a write in between, the npm binding's snapshots share a handle.
+      // Without a write in between, the bundled engine's snapshots share a handle.
       await fill(from.engine, "d", 3, `${peer}`);
     }
     assert.is(handles(from.engine), limit);
