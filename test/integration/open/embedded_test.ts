@@ -34,7 +34,7 @@ test("all names of a directory share one store, until the last client is closed"
   symlinkSync(dir, link);
   const [third, fourth] = [await open(link), await open(pathToFileURL(dir))];
   await first.put("k", "1");
-  assert.match(await rejection(open(dir, { apiVersion: "V2" })), "open in this process with another");
+  assert.match(await rejection(open(dir, { apiVersion: "V2" })), "open in this process with a different");
   await Promise.all([first.close(), first.close(), second.close(), fourth.close()]);
   assert.match(await rejection(first.get("k")), /^RUTILE:Client:Closed/);
   assert.match(await rejection(first.increment("k")), /^RUTILE:Client:Closed/);

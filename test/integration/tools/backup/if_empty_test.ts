@@ -102,7 +102,7 @@ test("a target that cannot be read refuses the start; one without a backup lets 
     const damaged = without();
     for (const name of readdirSync(join(damaged, "log"))) writeFileSync(join(damaged, "log", name), "damaged");
     for (const [target, why] of [
-      [missing, /is missing; mount it, or make the folder/],
+      [missing, /is missing; mount it, or create the folder/],
       [url, /403|SignatureDoesNotMatch/],
       [damaged, /is damaged/],
       [without("bases"), /no complete base/],

@@ -101,7 +101,7 @@ test("an endpoint is allowed by its scheme, host and port", () => {
   const location = parseLocation("s3://bucket?endpoint=&region=eu-1") as S3Location;
   assert.is(endpointOf(location).origin, "https://s3.eu-1.amazonaws.com");
   for (const field of ["bucket", "region", "endpoint"]) {
-    assert.throws(() => endpointOf({ ...location, [field]: "example.test/#" }), /no name|must look/);
+    assert.throws(() => endpointOf({ ...location, [field]: "example.test/#" }), /not a valid bucket name|must look/);
   }
 });
 

@@ -138,7 +138,7 @@ test("a host's file of format 1 reads whole, and a damaged or newer one is named
   assert.equal(JSON.parse(readFileSync(path, "utf8")), JSON.parse(text));
   for (const [wrong, said] of [
     [text.slice(0, 100), /JSON/],
-    ["[]", /no object/],
+    ["[]", /not an object/],
     [text.replace('"format": 1', '"format": 2'), /format 2/],
     [text.replace('"up"', '"upp"'), /"upp"/],
     [text.replace(/"clusterId": "\d+"/, '"clusterId": "x"'), /not a number/],

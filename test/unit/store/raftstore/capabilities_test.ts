@@ -177,7 +177,7 @@ test("a store that a rebuilt PD has not heard from delays a first use, and nothi
   consent.rebuild(2);
   consent.rebuild(3, true);
   assert.equal(await capabilities.acquire("merge"), {
-    message: "merge waits for store 2 to register with the rebuilt PD: start or remove it",
+    message: "merge is waiting for store 2 to register with the rebuilt PD: start or remove it",
     isPassing: true,
   });
   assert.equal([capabilities.allows("txn-expiry"), capabilities.allows("hibernate")], [true, false]);
