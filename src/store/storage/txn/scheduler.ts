@@ -254,7 +254,7 @@ export class TxnScheduler {
     const { holds, reservedAs } = this.deps;
     const { ctx, keys, lockDeadlineMs } = task;
     const request: TxnRequest = task.request;
-    // It has locks, and the holder would wait for them.
+    // A reservation may have locks, and the holder would wait for them.
     if (request.kind === "prewrite" && reservedAs(request.startTs) !== undefined) return true;
     const hold = holds.obstacle(task, keys);
     if (hold === undefined) return true;
