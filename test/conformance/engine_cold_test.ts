@@ -217,6 +217,19 @@ check("a snapshot that is read in slices frees what it has passed", async () => 
   await engine.close();
 });
 
+check("a bounded fetch brings at least one value, so a read that needs more still ends", async () => {
+  const engine = await filled(20, 1000);
+  const keys = Array.from({ length: 21 }, (_, n) => utf8(keyOf(n)));
+  for (const bytes of [0, 1, 5000]) {
+    const snapshot = engine.snapshot();
+    snapshot.cold?.boundFetches({ bytes, atOnce: 3 });
+    const sizes = await readThrough(snapshot, () => keys.map((key) => snapshot.get("default", key)?.length));
+    snapshot.close();
+    assert.equal(sizes, [...Array(20).fill(1000), undefined], `a bound of ${bytes}`);
+  }
+  await engine.close();
+});
+
 check("snapshots and the engine can close while a fetch is running", async () => {
   const engine = await filled(10, 0);
   // More than the bundled engine allows of snapshots that do not wait.

@@ -83,6 +83,8 @@ const BUFFERS = {
   /** Entries whose changes wait for the disk, and the subscriptions of all watches. */
   feedEntries: [128 * MIB, 1 / 32],
   subscriptions: [256 * MIB, 1 / 16],
+  /** The values that one scan of a change feed fetches at a time, if each has the largest size. */
+  feedValues: [512 * MIB, 1 / 8],
   /** What lets new watches skip keys. A million keys take about 0.5 MiB, and up to 5 MiB under writes. */
   feedSummaries: [64 * MIB, 1 / 64],
   /** Changes that a continuous backup has not written yet. */

@@ -23,6 +23,16 @@ export interface ColdReads {
    * needs that: the first would free what the second has waited for, each time.
    */
   keepFetched(): void;
+  /** Bounds the next fetches, for a read that ends by itself when it has seen so many bytes. */
+  boundFetches(bound: FetchBound): void;
+}
+
+/** The size of a value is unknown until it has come, so a count alone bounds nothing. */
+export interface FetchBound {
+  /** A fetch reads values in the order of their misses, and leaves the rest out when it has brought these bytes. */
+  readonly bytes: number;
+  /** The most values that are read at a time. A fetch can exceed `bytes` by so many. */
+  readonly atOnce: number;
 }
 
 /** A snapshot, or a view of one. */

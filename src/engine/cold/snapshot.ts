@@ -25,11 +25,12 @@ import type {
   PointReads,
   Snapshot,
 } from "../types.js";
-import { type ColdReads, Miss } from "./attempt.js";
+import { type ColdReads, type FetchBound, Miss } from "./attempt.js";
 import { type FetchedSpan, finderOf } from "./fetched.js";
 import type { DiskSnapshot, Fetcher, Order } from "./fetcher.js";
 import { ColdIter, type SpanSource, type Wanted } from "./iter.js";
 import { Misses } from "./misses.js";
+import type { Need } from "./need.js";
 
 /** A seek for one entry also reads the next, because taking an entry moves past it. */
 const AHEAD_DEFAULT = 2;
@@ -67,6 +68,9 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
   private order: Order<S> | undefined;
   private attempts = 0;
   private ahead = AHEAD_DEFAULT;
+  private bound: FetchBound | undefined;
+  /** The average size of the values that were last fetched under `bound`. */
+  private valueBytes = Number.POSITIVE_INFINITY;
   private iterators = 0;
   private closed = false;
 
@@ -110,6 +114,10 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
 
   keepFetched(): void {
     this.misses.fetched.keepAll();
+  }
+
+  boundFetches(bound: FetchBound): void {
+    this.bound = bound;
   }
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
@@ -299,6 +307,27 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
   private fetch(): Promise<void> {
     assert(!this.closed, "the snapshot is open");
     this.order ??= this.fetcher.orderFor(this.source, this.state, this.misses.fetched);
-    return this.fetcher.fetch(this.order, this.misses.take());
+    const needs = this.misses.take();
+    const { bound, order } = this;
+    return bound === undefined ? this.fetcher.fetch(order, needs) : this.fetchWithin(bound, order, needs);
+  }
+
+  /**
+   * Asks for as many values at a time as would fill the bound if they were like the last ones. Spans have their own
+   * bounds, and none is left out: Misses takes a span that is missed twice for one that was freed too early.
+   */
+  private async fetchWithin(bound: FetchBound, order: Order<S>, needs: Map<string, Need>): Promise<void> {
+    const points = [...needs].filter(([, { kind }]) => kind === "point");
+    for (const [name] of points) needs.delete(name);
+    if (needs.size > 0) await this.fetcher.fetch(order, needs);
+    const { fetched } = order;
+    // At least one value comes, whatever the bound, so each run gets further than the one before.
+    for (let room = Math.max(1, bound.bytes); room > 0 && points.length > 0 && !this.closed; ) {
+      const count = Math.max(1, Math.min(bound.atOnce, Math.ceil(room / this.valueBytes)));
+      const [part, bytesBefore] = [new Map(points.splice(0, count)), fetched.bytes];
+      await this.fetcher.fetch(order, part);
+      room -= fetched.bytes - bytesBefore;
+      this.valueBytes = (fetched.bytes - bytesBefore) / part.size;
+    }
   }
 }

@@ -66,6 +66,24 @@ onLinux("a program with a continuous backup, its restore, and a full backup", as
   await assertProgramFits("full backup beside a base", anew, backUp + caughtUp, dir);
 });
 
+onLinux("a continuous backup that is behind by large values", async () => {
+  const [dir, config] = [tmpDir("behind"), { "backup.continuous": tmpDir("backup") }];
+  const reach = (ms: number): string => `while (!((await db.backupStatus()).time >= ${ms})) await sleep(200);`;
+  await runInline(`const db = await open(dir, { config }); ${reach(1)} await db.close();`, { dir, config });
+  const beforeWritesMs = Date.now();
+  const write = `const [db, value] = [await open(dir), Buffer.alloc(5_000_000, "large")];
+    for (let i = 0; i < 70; i++) await db.put(String(i), value, { timeoutMs: 120_000 });
+    await db.close();`;
+  await runInline(write, { dir });
+  // The first scan meets all values, and the later ones only a part. A close would wait for those.
+  const read = `const db = await open(dir, { config });
+    ${reach(beforeWritesMs)}
+    fs.writeSync(1, String(process.resourceUsage().maxRSS));
+    process.exit();`;
+  const printed = await runInline(read, { dir, config }, { env: containerEnv(LIMIT_BYTES, 1) });
+  assertFits("backup that is behind", 1024 * Number(printed));
+});
+
 onLinux("a program with a watch that reads and one that falls behind", async () => {
   const code = `const watches = [db.watch({}), db.watch({})];
     await Promise.all(watches.map((watch) => watch.ready));

@@ -22,6 +22,7 @@ export function withFeed(options: SimOptions): SimOptions {
     scansMax: prng.pick([4, 10_000]),
     scanBytesPerSecond: prng.pick([MIB, 128 * MIB]),
     fetchBytesPerSecond: prng.pick([MIB, 512 * MIB]),
+    valuesAtOnce: prng.pick([1, 8, 64]),
   };
   return { ...options, feed };
 }

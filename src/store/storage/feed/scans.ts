@@ -38,7 +38,7 @@ import { Surveys } from "./surveys.js";
 
 /** A scan waits while its stream has this many bytes queued, or its share of the quota. */
 const QUEUED_BYTES_MAX = 4 * MIB;
-/** A step that misses memory fetches the values of all its entries, whose sizes it does not know yet. */
+/** A step that misses memory runs again, so it stays short. */
 const STEP_ENTRIES_MAX = 128;
 /** A scan that has waited so long for its client gives its place to others that need one, ms. */
 const BLOCKED_MAX_MS = 5000;
@@ -343,8 +343,12 @@ export class FeedScans {
   private step(region: WatchedRegion, reading: OpenScan, onComplete: () => void): void {
     const { fail, metrics, relieve, scheduler } = this.deps;
     const { scan, snapshot } = reading;
-    const read = ({ bytes, items }: Portion): ScanStep =>
-      scan.read(Math.min(items, STEP_ENTRIES_MAX), Math.min(bytes, this.queuedBytesMax));
+    const read = (portion: Portion): ScanStep => {
+      const bytes = Math.min(portion.bytes, this.queuedBytesMax);
+      // A value that is on the disk looks empty, so the first run of a step asks for the values of all its entries.
+      snapshot.cold?.boundFetches({ bytes, atOnce: this.options.valuesAtOnce });
+      return scan.read(Math.min(portion.items, STEP_ENTRIES_MAX), bytes);
+    };
     const use = ({ apply, isComplete, readBytes, sentBytes }: ScanStep): void => {
       reading.cancel = undefined;
       metrics.scanReadBytes.value += readBytes;

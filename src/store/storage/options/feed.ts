@@ -10,6 +10,8 @@ export interface FeedOptions {
   readonly waitingMaxBytes: number;
   /** Bytes of all subscriptions; beyond that the answer is ServerIsBusy. */
   readonly subscriptionsMaxBytes: number;
+  /** The most values that a scan fetches from the disk at a time, before it knows their sizes. */
+  readonly valuesAtOnce: number;
   /** cdc.incremental-scan-concurrency: scans that hold a snapshot at a time. */
   readonly scanConcurrency: number;
   /** cdc.incremental-scan-concurrency-limit: scans that run or wait. */
@@ -26,6 +28,7 @@ export const FEED_DEFAULTS: FeedOptions = {
   memoryQuotaBytes: 512 * MIB,
   waitingMaxBytes: 128 * MIB,
   subscriptionsMaxBytes: 256 * MIB,
+  valuesAtOnce: 64,
   scanConcurrency: 6,
   scansMax: 10_000,
   scanBytesPerSecond: 128 * MIB,

@@ -1,7 +1,8 @@
-/** Feeds whose old values are on a slow disk. */
+/** Feeds whose values are on a slow disk. */
 import { setTimeout as delay } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { MIB } from "../../../../../src/base/index.js";
 import { CF_PREFIX, rangeCacheLimits } from "../../../../../src/engine/index.js";
 import { coldEngine } from "../../../../support/engine/cached_engine.js";
 import type { ColdDisk } from "../../../../support/engine/cold_disk.js";
@@ -76,5 +77,37 @@ test("if the disk fails, the subscription ends without a later row or timestamp"
   }));
 
 test("a store stops while a row waits", () => withWaitingRow(async () => {}));
+
+/** Scans values of these sizes from the disk. Returns the most bytes that its snapshot has held. */
+async function mostFetchedFor(sizes: readonly number[], valuesAtOnce: number): Promise<number> {
+  const engine = coldEngine({ hitPercent: 0 }, rangeCacheLimits(0));
+  const { fetcher } = engine.disk as ColdDisk;
+  let mostBytes = 0;
+  await withRig({ engine, feed: { valuesAtOnce } }, async (rig) => {
+    const sinceTs = rig.ts();
+    const expected: string[] = [];
+    for (const [i, size] of sizes.entries()) {
+      const { commitTs } = await rig.put({ [`k${100 + i}`]: "L".repeat(size) });
+      expected.push(`put k${100 + i}=L*${size} ${commitTs}`);
+    }
+    const fetch = fetcher.fetch.bind(fetcher);
+    fetcher.fetch = async (order, needs) => {
+      await fetch(order, needs);
+      mostBytes = Math.max(mostBytes, order.fetched.bytes);
+    };
+    assert.equal(await rig.watch(sinceTs).scanned(), [...expected, "INITIALIZED"]);
+  });
+  return mostBytes;
+}
+
+test("a scan fetches only the large values that its step can send, and sends each once", async () => {
+  const bytes = await mostFetchedFor(Array(16).fill(MIB), 64);
+  assert.ok(bytes < 6 * MIB, `${bytes}`);
+});
+
+test("large values after small ones exceed the bytes of a step by at most valuesAtOnce", async () => {
+  const bytes = await mostFetchedFor([...Array(5).fill(1000), ...Array(16).fill(MIB), 1000], 2);
+  assert.ok(bytes < 7 * MIB, `${bytes}`);
+});
 
 test.run();
