@@ -94,6 +94,8 @@ const BUFFERS = {
   /** Segments ahead of a replay, and the first parts of objects ahead of any reader of a target. */
   replayAhead: [32 * MIB, 1 / 64],
   objectsAhead: [256 * MIB, 1 / 16],
+  /** The writes in flight of a restore or an import. More would exceed what a client and a store let wait. */
+  importWrites: [16 * MIB, 1 / 64],
   /** The keys that an undo has read from a log. */
   undoKeys: [256 * MIB, 1 / 16],
 } as const;

@@ -1,16 +1,16 @@
 /**
- * Writes batches side by side, with a bound, and knows up to which pair everything is written. Two
- * pairs with the same key are never under way together: the later one wins, as in the file.
+ * Writes batches side by side, and knows up to which pair everything is written. Their number and their bytes are
+ * bounded: the next batch waits for room, and one that is larger than the bound is written alone. Two pairs with the
+ * same key are never under way together: the later one wins, as in the file.
  */
-import { assert, latin1, MIB } from "../../base/index.js";
+import { bufferBytes } from "../../base/config/index.js";
+import { assert, latin1 } from "../../base/index.js";
 import type { DataPair } from "./format/index.js";
 import type { KeyChange, Writer } from "./sides.js";
 
-/** A larger batch, which is one pair, is written alone: several would exceed what a client and a store let wait. */
-const SHARED_BYTES_MAX = 16 * MIB;
-
 interface Write {
   readonly pairs: number;
+  readonly bytes: number;
   readonly done: Promise<void>;
   isDone: boolean;
 }
@@ -26,7 +26,10 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
   private failure: { readonly error: unknown } | undefined;
   private _written = 0;
 
-  constructor(private readonly writer: Writer<P>) {}
+  constructor(
+    private readonly writer: Writer<P>,
+    private readonly inFlightBytesMax = bufferBytes("importWrites"),
+  ) {}
 
   /** Number of pairs, from the start of the file, that are written. */
   get written(): number {
@@ -57,12 +60,11 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
 
   /** Sends the pairs that wait for a full batch. */
   async flush(): Promise<void> {
-    const { batch, taken } = this;
+    const { batch, bytes, taken } = this;
     if (taken === 0) return;
     const names = [...batch.keys()];
     const overlaps = names.some((name) => this.keys.has(name));
-    const isAlone = this.bytes > SHARED_BYTES_MAX;
-    await this.room(overlaps || isAlone ? 0 : this.writer.most.writes - 1);
+    await this.room(overlaps ? 0 : this.writer.most.writes - 1, bytes);
     assert(!overlaps || this.keys.size === 0, "two writes of a key are never under way together");
     this.batch = new Map();
     this.taken = 0;
@@ -79,17 +81,19 @@ export class ImportQueue<P extends Pick<KeyChange, "key" | "value"> = DataPair> 
         this.failure ??= { error };
       },
     );
-    const write: Write = { pairs: taken, done, isDone: false };
+    const write: Write = { pairs: taken, bytes, done, isDone: false };
     this.writes.push(write);
-    if (isAlone) await this.room(0);
+    // Otherwise the caller would read the next pair of that size meanwhile.
+    if (bytes > this.inFlightBytesMax) await this.room(0);
   }
 
-  /** Waits until at most `most` batches are under way. */
-  private async room(most: number): Promise<void> {
+  /** Waits until at most `most` batches are under way, and until `bytes` fit beside them or they have all ended. */
+  private async room(most: number, bytes = 0): Promise<void> {
     for (;;) {
       if (this.failure !== undefined) throw this.failure.error;
       const open = this.writes.filter(({ isDone }) => !isDone);
-      if (open.length <= most) return;
+      const fits = open.reduce((sum, write) => sum + write.bytes, bytes) <= this.inFlightBytesMax;
+      if (open.length === 0 || (open.length <= most && fits)) return;
       await Promise.race(open.map(({ done }) => done));
     }
   }

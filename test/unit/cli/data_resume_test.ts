@@ -232,6 +232,21 @@ test("no other write is under way beside that of a very large pair", async () =>
   assert.is(events.join(" "), "+0 -0 +1 -1 +2 +3 -2 -3");
 });
 
+test("the writes in flight keep to their bytes, and use them", async () => {
+  let [bytes, mostBytes] = [0, 0];
+  const write = async ([pair]: readonly DataPair[]): Promise<void> => {
+    const size = 1 + (pair?.value.length ?? 0);
+    bytes += size;
+    mostBytes = Math.max(mostBytes, bytes);
+    await new Promise((resolve) => setImmediate(resolve));
+    bytes -= size;
+  };
+  const queue = new ImportQueue({ most: { pairs: 1, bytes: 100, writes: 8 }, expired: 0, write }, 1000);
+  for (let i = 0; i < 20; i++) await queue.put({ key: Uint8Array.of(i), value: new Uint8Array(299), expires: 0 });
+  await queue.end();
+  assert.equal([mostBytes, queue.written], [900, 20]);
+});
+
 test("bytes are synced before progress counts them, and before the file gets its name", async () => {
   const path = join(tmpDir("export"), "a.bin");
   const output = await openOutput<number>(path, "same", 0);
