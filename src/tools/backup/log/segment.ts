@@ -65,13 +65,14 @@ export interface ChangeBlock {
   readonly changes: readonly LoggedChange[];
 }
 
-async function frameOf(content: Uint8Array): Promise<Buffer> {
+/** Returns the head of a frame and its stored bytes. */
+async function frameOf(content: Uint8Array): Promise<Buffer[]> {
   const pack = content.length <= SMALL_BYTES ? deflateRawSync : packAside;
   const stored = await pack(content, { level: 1, chunkSize: chunkSizeFor(content.length) });
   const head = Buffer.allocUnsafe(FRAME_HEAD_BYTES);
   head.writeUInt32LE(stored.length, 0);
   head.writeUInt32LE(crc32(stored), 4);
-  return Buffer.concat([head, stored]);
+  return [head, stored];
 }
 
 /** Returns changes as a block holds them. Hot path. */
@@ -105,7 +106,7 @@ export class SegmentBuilder {
   /** Of their keys and values. */
   bytes = 0;
   private readonly open = new Map<Part, OpenBlock>();
-  private readonly frames: Promise<Buffer>[] = [];
+  private readonly frames: Promise<Buffer[]>[] = [];
 
   get isEmpty(): boolean {
     return this.open.size === 0;
@@ -123,12 +124,15 @@ export class SegmentBuilder {
     }
   }
 
-  /** Returns the file. Nothing may be added afterwards. */
+  /** Returns the file. The builder is of no use afterwards. */
   async finish(head: SegmentHead): Promise<Uint8Array> {
     assert(head.fromTs <= head.toTs, "a segment ends after it begins");
     for (const block of this.open.values()) this.close(block);
     const first = frameOf(jsonWithTimestamps({ ...head, blocks: this.frames.length }));
-    return Buffer.concat([MAGIC, Uint8Array.of(FORMAT_NUMBER), ...(await Promise.all([first, ...this.frames]))]);
+    // The writer keeps the builder until the upload has succeeded, which may take as long as an outage.
+    this.open.clear();
+    const frames = await Promise.all([first, ...this.frames.splice(0)]);
+    return Buffer.concat([MAGIC, Uint8Array.of(FORMAT_NUMBER), ...frames.flat()]);
   }
 
   private blockFor(part: Part, size: number): OpenBlock {
