@@ -12,8 +12,8 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import { transformSync } from "esbuild";
 import { buildIfChanged } from "../src/packaging/stamp.mjs";
+import { withLazyTypes } from "./lazy_types.mjs";
 import { messageTypings, serviceModule, serviceTypings } from "./typings.mjs";
 
 const require = createRequire(import.meta.url);
@@ -83,19 +83,6 @@ function removeUnreached(root) {
   }
 }
 
-const LAZY_TYPE = `
-function $lazy(space, name, make) {
-  const get = () => Object.defineProperty(space, name, { value: make(), writable: true })[name];
-  Object.defineProperty(space, name, { get, enumerable: true, configurable: true });
-}`;
-
-/** Lets each type of a package be built at its first use. A process uses few, and building all takes 50 ms. */
-function withLazyTypes(code) {
-  const type = /^ {4}(\w+)\.(\w+) = \(function\(\) \{$(.*?)^ {4}\}\)\(\);$/gms;
-  if (code.search(type) < 0) throw new Error("protobufjs-cli has changed the layout of its code");
-  return code.replace(type, (_, space, name, body) => `$lazy(${space}, "${name}", () => {${body}});`) + LAZY_TYPE;
-}
-
 /** Returns static code for everything in `root`. 64-bit fields are always Long. */
 function staticCode(root, rootName) {
   const options = {
@@ -118,8 +105,7 @@ function staticCode(root, rootName) {
     if (error) throw error;
     output = text;
   });
-  // Every process parses all of it, and nobody reads it.
-  return transformSync(withLazyTypes(output), { minify: true, target: "node20", lineLimit: 1000 }).code;
+  return withLazyTypes(output);
 }
 
 function generate(files) {
@@ -145,7 +131,7 @@ function generate(files) {
 
 const files = protoFiles(PROTO);
 const inputs = [
-  ...["build.mjs", "typings.mjs", ...files].map((name) => join(PROTO, name)),
+  ...["build.mjs", "lazy_types.mjs", "typings.mjs", ...files].map((name) => join(PROTO, name)),
   ...["protobufjs", "protobufjs-cli"].map((tool) => require.resolve(`${tool}/package.json`)),
 ];
 const outputs = ["wire.js", "tipb.js", "services.js", "tipb_services.js"];

@@ -112,21 +112,45 @@ function servicesOf(namespace) {
   return found;
 }
 
+/** A class, because two getters for each of hundreds of methods would take long to compile. */
+const METHODS = `
+class Method {
+  #types;
+  #request;
+  #response;
+  constructor(service, [method, request, response, requestStream = false, responseStream = false]) {
+    this.service = service;
+    this.method = method;
+    this.path = "/" + service + "/" + method;
+    this.requestStream = requestStream;
+    this.responseStream = responseStream;
+    this.#types = [request, response];
+  }
+  get request() { return (this.#request ??= typeOf(this.#types[0])); }
+  get response() { return (this.#response ??= typeOf(this.#types[1])); }
+}
+const typeOf = (name) => name.split(".").reduce((space, part) => space[part], wire);
+const methodsOf = (service, rows) => Object.fromEntries(rows.map((row) => [row[0], new Method(service, row)]));
+`;
+
 /** Returns the module that lists every method of every service in `root`. */
 export function serviceModule(root, wirePath) {
-  const lines = [`${HEAD}import * as wire from "${wirePath}";\n`, "export const SERVICES = {"];
+  const lines = [`${HEAD}import * as wire from "${wirePath}";`, METHODS, "export const SERVICES = {"];
   for (const service of servicesOf(root)) {
-    lines.push(`  "${nameOf(service)}": {`);
-    for (const method of service.methodsArray) {
-      const path = `/${nameOf(service)}/${method.name}`;
+    lines.push(`  "${nameOf(service)}": methodsOf("${nameOf(service)}", [`);
+    for (const {
+      name,
+      requestStream,
+      resolvedRequestType,
+      resolvedResponseType,
+      responseStream,
+    } of service.methodsArray) {
+      const streams = requestStream || responseStream ? [Boolean(requestStream), Boolean(responseStream)] : [];
       lines.push(
-        `    ${method.name}: { service: "${nameOf(service)}", method: "${method.name}", path: "${path}", ` +
-          `requestStream: ${Boolean(method.requestStream)}, responseStream: ${Boolean(method.responseStream)}, ` +
-          `get request() { return wire.${nameOf(method.resolvedRequestType)}; }, ` +
-          `get response() { return wire.${nameOf(method.resolvedResponseType)}; } },`,
+        `    ${JSON.stringify([name, nameOf(resolvedRequestType), nameOf(resolvedResponseType), ...streams])},`,
       );
     }
-    lines.push("  },");
+    lines.push("  ]),");
   }
   lines.push("};", "");
   return lines.join("\n");
