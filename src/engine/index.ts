@@ -26,7 +26,7 @@ export { loadLibrary } from "./koffi.js";
 export { librocksdbPresent } from "./librocksdb/api.js";
 export { openLentSnapshot } from "./librocksdb/snapshot.js";
 export { MemoryDisk, openMemoryEngine } from "./memory/engine.js";
-export { openEngine } from "./open.js";
+export { openEngine, prepareEngine } from "./open.js";
 export { ENGINE_SUPPORTS, type EngineSupports } from "./supports.js";
 export { type EnginePressure, NO_PRESSURE } from "./tables/pressure.js";
 export { isStillStored } from "./tables/sample.js";

@@ -4,7 +4,7 @@
  */
 
 import { resolve } from "node:path";
-import { assert, errorMessage, TikvError } from "../base/index.js";
+import { assert, errorMessage, rethrowAssertion, TikvError } from "../base/index.js";
 import { lockedError, lockHolder } from "./directory/holder.js";
 import { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 import { lastOpeningOf } from "./directory/openings.js";
@@ -15,7 +15,8 @@ import { librocksdbPresent, loadLibrocksdb } from "./librocksdb/api.js";
 import { openLibrocksdbEngine } from "./librocksdb/engine.js";
 import { openMemoryEngine } from "./memory/engine.js";
 import { OverlayEngine } from "./read_only/engine.js";
-import { openRocksdbEngine } from "./rocksdb/engine.js";
+import { openRocksdbEngine, ROCKSDB_TUNING } from "./rocksdb/engine.js";
+import { sharedWorker } from "./rocksdb/thread.js";
 import type { Engine, EngineBinding, EngineOptions, ReadOnlyOptions } from "./types.js";
 
 /** The binding whose RocksDB this process has loaded; closing an engine does not unload it. */
@@ -59,6 +60,20 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
   }
 }
 
+type BindingChoice = Pick<EngineOptions, "binding" | "library">;
+
+/** Loads the binding and starts its thread, for an `openEngine` that follows after other work. */
+export function prepareEngine(choice: BindingChoice): void {
+  try {
+    const binding = chooseBinding(choice);
+    if (binding !== "memory") claimProcess(binding, choice.library);
+    if (binding === "rocksdb") sharedWorker(ROCKSDB_TUNING.workerUrl);
+  } catch (error) {
+    rethrowAssertion(error);
+    // `openEngine` meets it again.
+  }
+}
+
 function lockForReading(path: string, outlivesThread: boolean, { onWanted }: ReadOnlyOptions): DirectoryLock {
   const lock = lockDirectory(path, outlivesThread, true);
   const watch = onWanted && watchForWriter(lock.pinnedPath, onWanted);
@@ -76,7 +91,7 @@ function typed(path: string, error: unknown): TikvError {
 }
 
 /** Returns the binding that "auto" stands for on this machine. */
-function chooseBinding({ binding, library }: EngineOptions): EngineBinding {
+function chooseBinding({ binding, library }: BindingChoice): EngineBinding {
   if (binding !== "auto") return binding;
   if (library) return "librocksdb";
   return loadedBinding ?? (librocksdbPresent() ? "librocksdb" : "rocksdb");

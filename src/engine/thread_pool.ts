@@ -48,6 +48,7 @@ interface Thread {
 export class ThreadPool {
   private readonly threads = new Set<Thread>();
   private brokenUntilMs = 0;
+  private sharers = 0;
 
   /** `stop[0]` becomes 1 when the thread must end its task. */
   constructor(private readonly startWorker: (stop: Int32Array) => Worker) {}
@@ -92,6 +93,14 @@ export class ThreadPool {
         endHelp();
         this.release(thread);
       },
+    };
+  }
+
+  /** For a pool that several databases share. Returns a function to call once, which closes the pool for the last. */
+  share(): () => Promise<void> {
+    this.sharers++;
+    return async () => {
+      if (--this.sharers === 0) await this.close();
     };
   }
 

@@ -1,4 +1,5 @@
 export { isClutter } from "./clutter.js";
+export { noteUse, onUse } from "./code_use.js";
 export { hasSpareFiles, lacksFiles, onceWithFiles } from "./descriptors.js";
 export { guardExit, throughExitGate } from "./exit_gate.js";
 export { syncDirectory, syncFileData, syncParents, syncPath, syncPathLater } from "./file_sync.js";
@@ -6,5 +7,6 @@ export { makeDirectory } from "./make_dir.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
 export { IS_NODE } from "./runtime.js";
 export { onStopSignals } from "./signals.js";
+export { checkPrivate, userCacheFolder } from "./user_cache.js";
 export { finishFile, NEW_SUFFIX, replaceFile, replaceFileSync } from "./whole_file.js";
 export { startWorker } from "./worker.js";

@@ -15,6 +15,7 @@ const REST_PER_WORK = 20;
 export class DamageWatch {
   private failures = 0;
   private nextLookMs = 0;
+  private isStopped = false;
   private damage: TikvError | undefined;
 
   constructor(
@@ -33,10 +34,16 @@ export class DamageWatch {
     this.failures = failures;
   }
 
+  /** Ends a verification in progress, because the database closes. */
+  stop(): void {
+    this.isStopped = true;
+  }
+
   private async verify(startedMs: number): Promise<void> {
     this.nextLookMs = Number.POSITIVE_INFINITY;
     for (const { number } of parseTableList(this.property("rocksdb.sstables"))) {
       await nextTurn();
+      if (this.isStopped) return;
       try {
         checkTable(tablePath(this.directory, number));
       } catch (error) {

@@ -6,6 +6,7 @@
 
 import { existsSync, readdirSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { TikvError } from "../../base/index.js";
 import { syncPath } from "../../base/os/index.js";
 import { damaged } from "../../format/sst/index.js";
@@ -18,11 +19,6 @@ import { checkTable } from "./table_check.js";
 import { checkWals, logPath, type WalState } from "./wal_check.js";
 
 const LOG_FILE = /^(\d+)\.log$/;
-
-export interface DirectoryCheckOptions {
-  /** Whether to read and verify all blocks of all table files. */
-  readonly tables: boolean;
-}
 
 export interface DirectoryState {
   readonly manifest: Manifest;
@@ -41,8 +37,8 @@ export function holdsDatabase(directory: string): boolean {
  * librocksdb would refuse that, and the bundled engine would replay the batches after a gap. A refused
  * directory stays as it is. Throws as `checkDirectory` does, or what the file system throws.
  */
-export function recoverDirectory(directory: string, options: DirectoryCheckOptions): void {
-  const state = checkDirectory(directory, options);
+export function recoverDirectory(directory: string): void {
+  const state = checkDirectory(directory);
   if (state === undefined) return;
   const { failedBytes, name, nextFileNumber, sizeBytes } = state.manifest;
   // RocksDB 6 writes its new MANIFEST before its new log. After a crash between the two, nothing would show
@@ -65,8 +61,8 @@ export function tornEndsOf({ manifest, wal }: DirectoryState): TornEnd[] {
 }
 
 /** As `checkDirectory`, for a reader, which cannot create a database. Throws RUTILE:Engine:Io if there is none. */
-export function checkExisting(directory: string, options: DirectoryCheckOptions): DirectoryState {
-  const state = checkDirectory(directory, options);
+export function checkExisting(directory: string): DirectoryState {
+  const state = checkDirectory(directory);
   if (state !== undefined) return state;
   throw new TikvError("RUTILE:Engine:Io", `${directory} holds no database to read`);
 }
@@ -75,7 +71,7 @@ export function checkExisting(directory: string, options: DirectoryCheckOptions)
  * Checks a RocksDB directory; returns undefined if it holds no database yet. Throws
  * RUTILE:Engine:Corruption, which names the file, the offset and the problem.
  */
-export function checkDirectory(directory: string, options: DirectoryCheckOptions): DirectoryState | undefined {
+export function checkDirectory(directory: string): DirectoryState | undefined {
   if (!existsSync(directory)) return undefined;
   const names = readdirSync(directory);
   if (!names.includes("CURRENT")) {
@@ -86,7 +82,7 @@ export function checkDirectory(directory: string, options: DirectoryCheckOptions
   const manifest = readManifest(directory, name);
   // Older versions record the length of the file, with what has failed.
   const seen = checkSeen(directory, name, manifest.sizeBytes + manifest.failedBytes);
-  checkTables(directory, manifest, options);
+  checkTables(directory, manifest);
   const live = numbersIn(names, LOG_FILE).filter((number) => number >= manifest.logNumber);
   // A clean stop has noted that its log was empty, and each later opening has voided that note.
   if (live.length === 0 && hasLostLog(names, manifest, seen) && !isNotedUnlocked(directory)) {
@@ -95,6 +91,17 @@ export function checkDirectory(directory: string, options: DirectoryCheckOptions
     throw damaged(join(directory, "*.log"), undefined, `${what}; ${advice}`);
   }
   return { manifest, wal: checkWals(directory, live, manifest.lastSequence), hasLiveLog: live.length > 0 };
+}
+
+/**
+ * As `checkDirectory`, and reads and verifies all blocks of all table files. It yields after each file, because its
+ * thread serves other databases meanwhile.
+ */
+export async function checkAllTables(directory: string): Promise<void> {
+  for (const number of checkDirectory(directory)?.manifest.tables.keys() ?? []) {
+    checkTable(tablePath(directory, number));
+    await nextTurn();
+  }
 }
 
 /** Returns the numbers that `pattern` captures in `names`, ascending. */
@@ -134,7 +141,7 @@ function refuseWithoutCurrent(directory: string, names: readonly string[]): void
   throw damaged(join(directory, "CURRENT"), undefined, `it is missing, but ${left} is there`);
 }
 
-function checkTables(directory: string, manifest: Manifest, options: DirectoryCheckOptions): void {
+function checkTables(directory: string, manifest: Manifest): void {
   for (const [number, sizeBytes] of manifest.tables) {
     const file = tablePath(directory, number);
     if (!existsSync(file)) throw damaged(file, undefined, "the MANIFEST lists it, it is missing");
@@ -142,6 +149,5 @@ function checkTables(directory: string, manifest: Manifest, options: DirectoryCh
     if (found !== sizeBytes) {
       throw damaged(file, undefined, `it has ${found} bytes, the MANIFEST says ${sizeBytes}`);
     }
-    if (options.tables) checkTable(file);
   }
 }

@@ -67,10 +67,6 @@ export class NativeDatabase {
   readonly api: Librocksdb;
   readonly path: string;
   readonly db: number;
-  /**
-   * The scratch block. Reachable from every pending callback, so it outlives asynchronous calls.
-   */
-  readonly block: FixedBlock = allocateFixed(BLOCK_BYTES);
   /** Keeps the bytes of the last oversize key reachable while RocksDB reads them. */
   private readonly spilled: Uint8Array[] = [];
   /** The linear memory used last. */
@@ -81,6 +77,8 @@ export class NativeDatabase {
     path: string,
     db: number,
     private readonly isReadOnly = false,
+    /** The scratch block. Reachable from every pending callback, so it outlives asynchronous calls. */
+    readonly block: FixedBlock = allocateFixed(BLOCK_BYTES),
   ) {
     this.api = api;
     this.path = path;

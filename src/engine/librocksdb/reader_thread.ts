@@ -3,19 +3,20 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "../../base/index.js";
 import { LOADED } from "../thread_pool.js";
-import type { LentSnapshot } from "../types.js";
-import { loadLibrocksdb } from "./api.js";
+import { allocateFixed, loadLibrocksdb } from "./api.js";
 import { answerJob } from "./fetch_job.js";
-import { NativeDatabase } from "./native.js";
+import { BLOCK_BYTES, NativeDatabase } from "./native.js";
 
-const { db, library, path } = workerData as Omit<LentSnapshot, "snapshot">;
+export type ReaderJob = readonly [db: number, path: string, needs: Uint8Array];
+
 const port = parentPort;
 assert(port !== null, "this program is a thread");
 // Before the first job, whose time is taken for that of the disk.
-const database = new NativeDatabase(loadLibrocksdb(library), path, db);
+const api = loadLibrocksdb(workerData as string);
+const block = allocateFixed(BLOCK_BYTES);
 
-port.on("message", (job: Uint8Array) => {
-  const frames = answerJob(database, job);
+port.on("message", ([db, path, needs]: ReaderJob) => {
+  const frames = answerJob(new NativeDatabase(api, path, db, false, block), needs);
   port.postMessage(
     frames,
     frames.map(({ buffer }) => buffer as ArrayBuffer),

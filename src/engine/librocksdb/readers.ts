@@ -1,38 +1,48 @@
 /**
  * The threads that wait for the disk in place of the event loop (../cold). They start when a job finds
  * none free, and end after a while without one. While none can start, the event loop reads by itself.
+ * The engines of one event loop share these threads.
  */
+import { setImmediate } from "node:timers/promises";
+import { isMainThread } from "node:worker_threads";
 import { threadsInMemory, usableCores } from "../../base/config/index.js";
 import { startWorker } from "../../base/os/index.js";
 import type { Asked, DiskPort } from "../cold/fetcher.js";
 import { answersOf } from "../cold/job.js";
 import { encodeNeeds, type Frames, type JobAnswers } from "../cold/need.js";
 import { ThreadPool } from "../thread_pool.js";
-import type { LentSnapshot } from "../types.js";
 import { answerJob } from "./fetch_job.js";
 import type { NativeDatabase } from "./native.js";
+import type { ReaderJob } from "./reader_thread.js";
 import type { LibrocksdbSnapshot } from "./snapshot.js";
-
-/** The start data of a thread. */
-type ReaderStart = Omit<LentSnapshot, "snapshot">;
 
 const THREADS_MAX = 8;
 /** They wait for the disk most of the time. */
 const THREADS_PER_CORE = 4;
+/**
+ * In a program, the store's event loop runs so many jobs by itself unless a thread is ready. Opening a store and a few
+ * calls take fewer, and starting a thread would cost many times as much as all of them.
+ */
+const JOBS_BEFORE_THREAD = 16;
 /** A thread holds one job at a time, so a larger heap would only be unused memory. */
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 4 };
 
 export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
+  private static pool: ThreadPool | undefined;
   private readonly pool: ThreadPool;
-
+  private ownJobsLeft = isMainThread ? 0 : JOBS_BEFORE_THREAD;
+  /** No job may be running. */
+  readonly close: () => Promise<void>;
   private readonly threadsMax = Math.min(THREADS_MAX, THREADS_PER_CORE * usableCores(), threadsInMemory());
 
   constructor(private readonly database: NativeDatabase) {
-    const start: ReaderStart = { library: database.api.file, db: database.db, path: database.path };
-    this.pool = new ThreadPool(() => {
+    const { file } = database.api;
+    DiskReaders.pool ??= new ThreadPool(() => {
       const program = new URL("./reader_thread.js", import.meta.url);
-      return startWorker(program, { workerData: start, resourceLimits: RESOURCE_LIMITS });
+      return startWorker(program, { workerData: file, resourceLimits: RESOURCE_LIMITS });
     });
+    this.pool = DiskReaders.pool;
+    this.close = this.pool.share();
   }
 
   /** Beyond two, threads start one by one: each costs a tenth of a second, and the disk may turn out to be fast. */
@@ -46,7 +56,9 @@ export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
 
   async fetch(needs: Uint8Array): Promise<Frames> {
     const { pool } = this;
-    const answers = pool.isBroken && !pool.hasReady ? undefined : await this.inThread(needs);
+    const isOwn = !pool.hasReady && (pool.isBroken || this.ownJobsLeft-- > 0);
+    // The caller may be in the middle of a read, which uses the same scratch block.
+    const answers = await (isOwn ? setImmediate(undefined) : this.inThread(needs));
     return answers ?? answerJob(this.database, needs);
   }
 
@@ -63,12 +75,7 @@ export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
         onMessage: settle,
         onEnd: () => settle(),
       });
-      thread.post(needs);
+      thread.post([this.database.db, this.database.path, needs] satisfies ReaderJob);
     });
-  }
-
-  /** Ends the threads; no job may be running. */
-  close(): Promise<void> {
-    return this.pool.close();
   }
 }

@@ -20,28 +20,24 @@ const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 1 };
 
 export class Writers {
   private static threads: ThreadPool | undefined;
-  private static users = 0;
   private readonly threads: ThreadPool;
   private writes = 0;
+  /** No call may be in flight. */
+  readonly close: () => Promise<void>;
 
   constructor(private readonly api: Librocksdb) {
     Writers.threads ??= new ThreadPool(() => {
       const program = new URL("./writer_thread.js", import.meta.url);
       return startWorker(program, { workerData: api.file, resourceLimits: RESOURCE_LIMITS });
     });
-    Writers.users++;
     this.threads = Writers.threads;
+    this.close = this.threads.share();
   }
 
   /** Resolves when the call has returned. Hot path. */
   run(call: WriteCall): Promise<void> {
     if (isMainThread) return this.inPool(call);
     return this.threads.hasReady ? this.inThread(call) : this.onEventLoop(call);
-  }
-
-  /** No call may be under way. */
-  async close(): Promise<void> {
-    if (--Writers.users === 0) await this.threads.close();
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * The main thread's side of the worker that owns the npm RocksDB handle. Reads are synchronous,
+ * One engine's side of the worker that owns the npm RocksDB handles. Reads are synchronous,
  * through shared memory and Atomics.wait; everything else is messages with promises. The worker
  * never blocks its event loop, so a pending write and a read cannot wait for each other.
  *
@@ -9,19 +9,18 @@
  */
 
 import { randomBytes } from "node:crypto";
-import type { Worker } from "node:worker_threads";
-import { assert, errorMessage, TikvError, utf8, utf8Decode } from "../../base/index.js";
-import { startWorker } from "../../base/os/index.js";
+import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
+import { assert, errorMessage, reportedElsewhere, TikvError, utf8, utf8Decode } from "../../base/index.js";
 import { AwakeTimeouts, raiseAssertion } from "../../base/timers/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import type { Frames } from "../cold/need.js";
 import { knownCode } from "../cold/need.js";
 import { FrameWriter } from "../frame.js";
 import type { ClosingWork } from "../tables/closing.js";
-import { holdBinding } from "./binary.js";
 import {
   CONTROL_BYTES,
   CONTROL_WORDS,
+  type EngineStart,
   type FromWorker,
   OP_PROPERTY,
   OWNER_MAIN,
@@ -37,10 +36,9 @@ import {
   WORD_PIECE,
   WORD_STATUS,
   WORD_TOTAL,
-  type WorkerStart,
   WRITE,
 } from "./protocol.js";
-import { giveBackShared, takeShared } from "./spare_memory.js";
+import { giveBackShared, sharedWorker, takeShared } from "./thread.js";
 import { WriteArea } from "./write_area.js";
 
 export interface BridgeOptions {
@@ -58,9 +56,6 @@ export interface BridgeOptions {
 const LATE_WAIT_MS = 1000;
 const LATE_WAITS_MAX = 900;
 
-/** After one long read, V8 would keep a young generation of 32 MiB for good. */
-const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 12 };
-
 interface Waiter {
   readonly resolve: (answers?: Frames | string | number) => void;
   readonly reject: (error: Error) => void;
@@ -74,6 +69,8 @@ export class RocksdbBridge {
   /** The number before that of the first batch; see markers.ts. */
   readonly firstMarker = randomBytes(4).readUInt32LE();
   private readonly worker: Worker;
+  private readonly port: MessagePort;
+  private readonly shared: SharedArrayBuffer;
   private readonly options: BridgeOptions;
   private readonly control: Int32Array;
   private readonly data: Uint8Array;
@@ -93,35 +90,25 @@ export class RocksdbBridge {
    * binding has no build for this platform.
    */
   constructor(workerUrl: URL, options: BridgeOptions) {
-    const binding = holdBinding();
+    this.worker = sharedWorker(workerUrl);
     this.options = options;
     const shared = takeShared(CONTROL_BYTES + options.areaBytes);
+    this.shared = shared;
     this.control = new Int32Array(shared, 0, CONTROL_WORDS).fill(0);
     this.data = new Uint8Array(shared, CONTROL_BYTES);
     this.lateWrites = new AwakeTimeouts(options.writeDeadlineMs, () => {
       if (this.writeId !== undefined && this.isHealthy()) this.lateWrites.start(this.writeId);
       else this.fail(this.missed("a write", options.writeDeadlineMs));
     });
-    const start: WorkerStart = {
-      shared,
-      writes: this.writeArea.memory,
-      binding,
-      firstMarker: this.firstMarker,
-    };
-    this.worker = startWorker(workerUrl, {
-      workerData: start,
-      resourceLimits: RESOURCE_LIMITS,
-    });
+    const { port1, port2: port } = new MessageChannel();
+    this.port = port1;
+    const start: EngineStart = { port, shared, writes: this.writeArea.memory, firstMarker: this.firstMarker };
+    this.worker.on("error", this.onGone).on("exit", this.onExit).postMessage(start, [port]);
+    port1.on("message", (answer: FromWorker) => this.onAnswer(answer));
+    // The worker closes a port only by ending. The process must stay to hear why.
+    port1.on("close", () => this.closed || this.worker.ref());
     // An idle engine does not keep the process alive; a pending call does.
-    this.worker.unref();
-    this.worker.on("message", (answer: FromWorker) => this.onAnswer(answer));
-    this.worker.on("error", (error: unknown) => this.onGone(errorMessage(error)));
-    this.worker.on("exit", (code: number) => {
-      if (!this.closed) this.onGone(`it exited with code ${code}`);
-      // No later call may touch the memory.
-      this.fatal ??= new TikvError("RUTILE:Engine:Closed", "the engine is closed");
-      for (const memory of [shared, this.writeArea.memory]) giveBackShared(memory);
-    });
+    port1.unref();
   }
 
   /**
@@ -142,7 +129,7 @@ export class RocksdbBridge {
 
   /** Sends a message and resolves with its answer, however long that takes. */
   call(message: Call): Promise<void> {
-    return this.answerTo((id) => this.worker.postMessage({ ...message, id }));
+    return this.answerTo((id) => this.port.postMessage({ ...message, id }));
   }
 
   /** Sends a write and resolves when it is applied, and synced if asked. */
@@ -152,41 +139,50 @@ export class RocksdbBridge {
       this.writeId = id;
       this.lateWrites.start(id);
       if (this.writeArea.put(id, records, sync, pin)) {
-        this.worker.postMessage(WRITE);
+        this.port.postMessage(WRITE);
         return;
       }
       // The copy is transferred to the worker; cloning the view would copy its whole buffer.
       const copy = records.bytes.slice();
       const index = records.index.toWords();
       const message: ToWorker = { kind: "write", id, representation: copy, index, sync, pin };
-      this.worker.postMessage(message, [copy.buffer, index.buffer as ArrayBuffer]);
+      this.port.postMessage(message, [copy.buffer, index.buffer as ArrayBuffer]);
     });
   }
 
   /** Sends a job of fetch_port.ts and resolves with its answers, however long the disk takes. */
   fetch(needs: Uint8Array): Promise<Frames> {
-    return this.answerTo((id) => this.worker.postMessage({ kind: "fetch", id, needs } satisfies ToWorker));
+    return this.answerTo((id) => this.port.postMessage({ kind: "fetch", id, needs } satisfies ToWorker));
   }
 
   /** Sends a message that has no answer. */
   post(message: Extract<ToWorker, { kind: "pin" | "unpin" }>): void {
-    if (this.fatal === undefined && !this.closed) this.worker.postMessage(message);
+    if (this.fatal === undefined && !this.closed) this.port.postMessage(message);
   }
 
-  /** Closes the database and ends the worker. */
+  /**
+   * Resolves when the database is closed, also if it has failed or has never opened. The worker then touches neither
+   * the directory nor the shared memory.
+   */
   async close(work: ClosingWork = "nothing"): Promise<void> {
+    // A deadline would end the wait while the worker still has the directory.
+    this.lateWrites.cancelAll();
     try {
       if (this.fatal === undefined) await this.call({ kind: "close", work });
+      else if (this.isAlive) {
+        const message = (id: number): ToWorker => ({ kind: "close", id, work: "nothing" });
+        await this.ask((id) => this.port.postMessage(message(id))).catch(reportedElsewhere);
+      }
     } finally {
-      await this.abandon();
+      this.closed = true;
+      // The end of a worker closes its databases.
+      if (!this.isAlive) await this.worker.terminate();
+      this.worker.off("error", this.onGone).off("exit", this.onExit);
+      this.port.close();
+      // No later call may touch the memory.
+      this.fatal ??= new TikvError("RUTILE:Engine:Closed", "the engine is closed");
+      for (const memory of [this.shared, this.writeArea.memory]) giveBackShared(memory);
     }
-  }
-
-  /** Ends the worker, whose database is closed or has failed to open. */
-  async abandon(): Promise<void> {
-    this.closed = true;
-    this.lateWrites.cancelAll();
-    await this.worker.terminate();
   }
 
   /** Returns a property of RocksDB. */
@@ -195,11 +191,11 @@ export class RocksdbBridge {
   }
 
   propertyLater(name: string): Promise<string> {
-    return this.answerTo((id) => this.worker.postMessage({ kind: "property", id, name } satisfies ToWorker));
+    return this.answerTo((id) => this.port.postMessage({ kind: "property", id, name } satisfies ToWorker));
   }
 
   sizeLater(start: Uint8Array, end: Uint8Array): Promise<number> {
-    return this.answerTo((id) => this.worker.postMessage({ kind: "size", id, start, end } satisfies ToWorker));
+    return this.answerTo((id) => this.port.postMessage({ kind: "size", id, start, end } satisfies ToWorker));
   }
 
   private get isAlive(): boolean {
@@ -252,7 +248,7 @@ export class RocksdbBridge {
     let graces = 1;
     let lateWaits = 0;
     Atomics.store(control, WORD_OWNER, OWNER_WORKER);
-    this.worker.postMessage(WAKE);
+    this.port.postMessage(WAKE);
     while (Atomics.load(control, WORD_OWNER) === OWNER_WORKER) {
       if (Atomics.wait(control, WORD_OWNER, OWNER_WORKER, Math.max(0, left)) !== "timed-out") continue;
       const mayAnswer = this.isAlive && ++lateWaits < LATE_WAITS_MAX;
@@ -266,12 +262,15 @@ export class RocksdbBridge {
   }
 
   private answerTo<T>(send: (id: number) => void): Promise<T> {
-    if (this.fatal !== undefined) return Promise.reject(this.fatal);
+    return this.fatal === undefined ? this.ask(send) : Promise.reject(this.fatal);
+  }
+
+  private ask<T>(send: (id: number) => void): Promise<T> {
     const id = this.nextId;
     this.nextId = (id + 1) >>> 0;
     return new Promise((resolve, reject) => {
       send(id);
-      if (this.waiters.size === 0) this.worker.ref();
+      if (this.waiters.size === 0) this.port.ref();
       this.waiters.set(id, { resolve: resolve as Waiter["resolve"], reject });
     });
   }
@@ -281,7 +280,7 @@ export class RocksdbBridge {
     const waiter = this.waiters.get(id);
     if (waiter === undefined) return;
     this.waiters.delete(id);
-    if (this.waiters.size === 0) this.worker.unref();
+    if (this.waiters.size === 0) this.port.unref();
     if (id === this.writeId) {
       this.writeId = undefined;
       this.lateWrites.cancel(id);
@@ -291,9 +290,13 @@ export class RocksdbBridge {
     else waiter.reject(new TikvError(knownCode(answer.error.code), answer.error.message));
   }
 
-  private onGone(reason: string): void {
-    this.fail(gone(reason));
-  }
+  /** A worker that V8 has ended could not say so in the shared area. */
+  private readonly onGone = (cause: unknown): void => {
+    Atomics.store(this.control, WORD_ALIVE, 0);
+    this.fail(gone(errorMessage(cause)));
+  };
+
+  private readonly onExit = (code: number): void => this.onGone(`it exited with code ${code}`);
 
   private missed(what: string, limitMs: number): TikvError {
     const text = `the RocksDB worker did not answer ${what} within ${limitMs} ms`;
@@ -302,11 +305,13 @@ export class RocksdbBridge {
 
   /** Stops the bridge; returns the error with which every later call fails. */
   private fail(error: TikvError): TikvError {
+    // The close of a bridge that has failed is a waiter too.
+    for (const waiter of this.waiters.values()) waiter.reject(error);
+    this.waiters.clear();
+    this.port.unref();
     if (this.fatal !== undefined) return this.fatal;
     this.fatal = error;
     this.lateWrites.cancelAll();
-    for (const waiter of this.waiters.values()) waiter.reject(error);
-    this.waiters.clear();
     this.options.onFatal(error);
     return error;
   }

@@ -9,7 +9,6 @@ import {
   constants,
   existsSync,
   fchmodSync,
-  lstatSync,
   mkdirSync,
   readdirSync,
   readlinkSync,
@@ -17,11 +16,11 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { homedir, tmpdir } from "node:os";
-import { basename, isAbsolute, join } from "node:path";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
 import { getSystemErrorName } from "node:util";
 import { errorMessage, rethrowAssertion } from "../../base/index.js";
-import { replaceFileSync } from "../../base/os/index.js";
+import { checkPrivate, replaceFileSync, userCacheFolder } from "../../base/os/index.js";
 import { loadKoffi, loadLibrary } from "../koffi.js";
 import { PACKED_FOLDER } from "./packed.js";
 
@@ -32,7 +31,6 @@ const MEMORY_LINK = /^\/memfd:(.*) \(deleted\)$/;
 const MFD_CLOEXEC = 1;
 /** A file in memory loses its write permission when it is complete. Until then, other threads leave it alone. */
 const COMPLETE_MODE = 0o500;
-const WRITABLE_BY_OTHERS = 0o022;
 
 /** Both methods throw if the place cannot be used. */
 interface Place {
@@ -100,21 +98,8 @@ function writeWhole(path: string, bytes: Uint8Array): void {
   }
 }
 
-function cacheFolder(): string {
-  const cache = process.env.XDG_CACHE_HOME || join(orNothing(homedir) ?? "", ".cache");
-  if (!isAbsolute(cache)) throw new Error("neither HOME nor XDG_CACHE_HOME is an absolute path");
-  return join(cache, "rutile");
-}
-
-const temporaryFolder = (): string => join(tmpdir(), `rutile-native-${process.geteuid?.() ?? "user"}`);
-
 /** Anybody can make a folder of that name, and put code there. On Windows, each user has a temporary folder. */
-function checkPrivate(folder: string): void {
-  if (process.geteuid === undefined) return;
-  const found = lstatSync(folder);
-  if (found.isDirectory() && found.uid === process.geteuid() && (found.mode & WRITABLE_BY_OTHERS) === 0) return;
-  throw new Error(`${folder} is not a folder that only this user can write to`);
-}
+const temporaryFolder = (): string => join(tmpdir(), `rutile-native-${process.geteuid?.() ?? "user"}`);
 
 /** Returns the name that a copy was given. The path of one in memory does not show it. */
 export function nameOfCopy(file: string): string {
@@ -157,7 +142,7 @@ export const IN_MEMORY: Place = {
 /** Memory comes before the temporary folder, because a copy there leaves nothing behind. */
 const PLACES = [
   inFolder(() => NATIVE_DIRECTORY),
-  inFolder(cacheFolder),
+  inFolder(userCacheFolder),
   IN_MEMORY,
   inFolder(temporaryFolder, 0o700, checkPrivate),
 ];

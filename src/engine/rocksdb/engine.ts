@@ -6,7 +6,7 @@
  * path.
  */
 
-import { compareBytes, type KeyRange, MIB, TikvError } from "../../base/index.js";
+import { compareBytes, type KeyRange, MIB, reportedElsewhere, TikvError } from "../../base/index.js";
 import { BatchRecords } from "../batch_records.js";
 import { CF_PREFIX, cfKey, cfUpperBound } from "../cf.js";
 import { Fetcher } from "../cold/fetcher.js";
@@ -34,7 +34,7 @@ import type {
 import { OPEN_TABLES_MAX } from "../types.js";
 import { mergeRepresentations } from "../write_batch.js";
 import type { WriteQueue } from "../write_queue.js";
-import { bindingFile, bindingWarning } from "./binary.js";
+import { bindingWarning, holdBinding } from "./binary.js";
 import { RocksdbBridge } from "./bridge.js";
 import { FetchPort } from "./fetch_port.js";
 import { MARKER_KEY } from "./markers.js";
@@ -92,7 +92,7 @@ export async function openRocksdbEngine(
 class RocksdbEngine extends DiskEngine implements Engine {
   readonly binding = "rocksdb";
   readonly description = DESCRIPTION;
-  readonly warning = bindingWarning(bindingFile());
+  readonly warning = bindingWarning(holdBinding());
   private readonly bridge: RocksdbBridge;
   protected override readonly queue: WriteQueue;
   private readonly properties: RecentProperties;
@@ -146,7 +146,7 @@ class RocksdbEngine extends DiskEngine implements Engine {
     try {
       await this.bridge.call({ kind: "open", path: this.path, pinnedPath, options });
     } catch (error) {
-      await this.bridge.abandon();
+      await this.bridge.close().catch(reportedElsewhere);
       if (error instanceof TikvError && error.code === "RUTILE:Engine:Locked") {
         throw lockedError(this.path, error);
       }

@@ -188,13 +188,18 @@ export class NativeDb {
   /** An empty batch. Only a collection frees one, and V8 does not know how large they are. */
   private spareBatch: NativeHandle | undefined;
 
-  open(path: string, options: NativeOpenOptions): Promise<void> {
+  /** The binding crashes on most calls while this is false. */
+  isOpen = false;
+
+  async open(path: string, options: NativeOpenOptions): Promise<void> {
     this.path = path;
-    return promised((done) => native.db_open(this.handle, path, options, done));
+    await promised((done) => native.db_open(this.handle, path, options, done));
+    this.isOpen = true;
   }
 
   /** Ends the iterators that are still open, then closes the database. */
   close(): Promise<void> {
+    this.isOpen = false;
     return promised((done) => native.db_close(this.handle, done));
   }
 

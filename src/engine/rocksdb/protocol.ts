@@ -1,7 +1,7 @@
 /**
  * The protocol between the main thread and the worker of the npm RocksDB binding: the layout of the
- * shared area, the read requests in it, and the messages of the port. Both sides import this.
- * Hot path.
+ * shared area, the read requests in it, and the messages of the port. Each engine has an area and a port
+ * of its own. Both sides import this. Hot path.
  *
  *   SharedArrayBuffer
  *   ┌ control: 8 × i32 ────────────────────────────────────────────┬ data ────────────────┐
@@ -13,6 +13,7 @@
  * the data area is sent in pieces: the receiver copies a piece and returns the area with status
  * MORE.
  */
+import type { MessagePort } from "node:worker_threads";
 import type { Frames } from "../cold/need.js";
 import type { ClosingWork } from "../tables/closing.js";
 
@@ -22,7 +23,7 @@ export const WORD_OWNER = 0;
 export const WORD_STATUS = 1;
 export const WORD_TOTAL = 2;
 export const WORD_PIECE = 3;
-/** 1 from the start of the worker until its end, whoever owns the area. */
+/** 1 from when the worker serves this engine until the worker ends, whoever owns the area. */
 export const WORD_ALIVE = 4;
 
 export const OWNER_MAIN = 0;
@@ -120,11 +121,17 @@ export type FromWorker =
 
 /** The worker's start data. */
 export interface WorkerStart {
+  /** The native library. */
+  readonly binding: string;
+}
+
+/** The one message on the worker's own port: it serves a further engine, until that closes. */
+export interface EngineStart {
+  /** Carries ToWorker and FromWorker. */
+  readonly port: MessagePort;
   readonly shared: SharedArrayBuffer;
   /** The memory of the WriteArea. */
   readonly writes: SharedArrayBuffer;
-  /** The native library. */
-  readonly binding: string;
   /** A random u32 for the Applier, so that the worker need not load node:crypto. */
   readonly firstMarker: number;
 }

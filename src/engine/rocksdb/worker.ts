@@ -1,15 +1,17 @@
 /**
- * The worker that owns the npm RocksDB handle. It handles messages in order and answers reads in
- * shared memory (protocol.ts). It never blocks: every native call that uses the disk is
- * asynchronous, so a read is served while a write waits for its fsync. Hot path.
+ * The worker that owns the npm RocksDB handles of an event loop's engines. It handles the messages of each engine in
+ * order and answers reads in shared memory (protocol.ts). It never blocks: every native call that uses the disk is
+ * asynchronous, so a read is served while a write waits for its fsync. An error of a database concerns only its engine.
+ * A bug ends the worker, and with it all its engines. Hot path.
  */
 
-import { parentPort, workerData } from "node:worker_threads";
+import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { assert, compareBytes, errorMessage, rethrowAssertion, TikvError, utf8, utf8Decode } from "../../base/index.js";
+import { noteUse } from "../../base/os/index.js";
 import { raiseAssertion, sleep } from "../../base/timers/index.js";
 import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
-import { checkExisting, recoverDirectory } from "../check/directory_check.js";
+import { checkAllTables, checkExisting, recoverDirectory } from "../check/directory_check.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { withPath } from "../directory/lock.js";
 import { FrameReader, FrameWriter } from "../frame.js";
@@ -25,6 +27,7 @@ import { type Cursor, Pins } from "./pins.js";
 import {
   CONTROL_BYTES,
   CONTROL_WORDS,
+  type EngineStart,
   type FromWorker,
   type NativeOpenOptions,
   NOT_FOUND,
@@ -62,216 +65,441 @@ const RECOVERY_POLL_MS = 100;
 /** On a disk that stays full, the binding repeats its work without end. */
 const RECOVERY_POLLS_MAX = 50;
 
-const { binding, firstMarker, shared, writes } = workerData as WorkerStart;
-const CHECKS = { tables: !isCorrected(binding) };
-const writeArea = new WriteArea(writes);
-const control = new Int32Array(shared, 0, CONTROL_WORDS);
-const data = new Uint8Array(shared, CONTROL_BYTES);
-const answer = new FrameWriter();
+const { binding } = workerData as WorkerStart;
+/** The engines that have not closed. */
+const engines = new Set<ServedEngine>();
 
-const db = new NativeDb();
-const applier = new Applier(db, firstMarker);
-const pins = new Pins(db, (key, marker) => applier.mayHaveChanged(key, marker));
-const fetchJobs = new FetchJobs(db, pins, described);
+type Action = Exclude<ToWorker, { kind: "fetch" | "size" | "property" | "pin" | "unpin" | "close" }>;
 
-let directory = "";
-let damageWatch: DamageWatch | undefined;
-let note: ManifestNote | undefined;
-let opened: { readonly pinnedPath: string; readonly options: NativeOpenOptions } | undefined;
-let view: DirectoryView | undefined;
-let isWriting = false;
-/** Pins that are being opened during a write. The next write waits, or they could show it. */
-const opening = new Set<Promise<void>>();
+type Failure = ReturnType<typeof described>;
 
-/** Frames that are being received or sent in pieces. */
-let incoming: { readonly whole: Uint8Array; received: number } | undefined;
-let outgoing: { readonly whole: Uint8Array; sent: number; readonly status: number } | undefined;
+class ServedEngine {
+  private readonly port: MessagePort;
+  private readonly writeArea: WriteArea;
+  private readonly control: Int32Array;
+  private readonly data: Uint8Array;
+  private readonly answer = new FrameWriter();
+  private readonly db = new NativeDb();
+  private readonly applier: Applier;
+  private readonly pins = new Pins(this.db, (key, marker) => this.applier.mayHaveChanged(key, marker));
+  private readonly fetchJobs = new FetchJobs(this.db, this.pins, (error) => described(error, this.directory));
+  private directory = "";
+  private damageWatch: DamageWatch | undefined;
+  private note: ManifestNote | undefined;
+  private opened: { readonly pinnedPath: string; readonly options: NativeOpenOptions } | undefined;
+  private view: DirectoryView | undefined;
+  private isWriting = false;
+  /** Pins that are being opened during a write. The next write waits, or they could show it. */
+  private readonly opening = new Set<Promise<void>>();
+  /** Frames that are being received or sent in pieces. */
+  private incoming: { readonly whole: Uint8Array; received: number } | undefined;
+  private outgoing: { readonly whole: Uint8Array; sent: number; readonly status: number } | undefined;
+  /** The number of requests in flight. */
+  private running = 0;
+  private onIdle: (() => void) | undefined;
 
-/** Returns the shared area to the main thread. */
-function returnArea(): void {
-  Atomics.store(control, WORD_OWNER, OWNER_MAIN);
-  Atomics.notify(control, WORD_OWNER);
-}
-
-function sendPiece(): void {
-  assert(outgoing !== undefined, "a frame is on its way out");
-  const { whole, sent, status } = outgoing;
-  const length = Math.min(whole.length - sent, data.length);
-  data.set(length === whole.length ? whole : whole.subarray(sent, sent + length));
-  control[WORD_TOTAL] = whole.length;
-  control[WORD_PIECE] = length;
-  control[WORD_STATUS] = status;
-  outgoing.sent += length;
-  if (outgoing.sent === whole.length) outgoing = undefined;
-  returnArea();
-  if (outgoing === undefined) answer.trim();
-}
-
-function sendFrame(whole: Uint8Array, status: number): void {
-  outgoing = { whole, sent: 0, status };
-  sendPiece();
-}
-
-/** Handles a wake-up: the main thread has passed the shared area to this worker. */
-function onWake(): void {
-  assert(Atomics.load(control, WORD_OWNER) === OWNER_WORKER, "a wake-up hands the area over");
-  if (control[WORD_STATUS] === STATUS_MORE) {
-    sendPiece();
-    return;
+  constructor({ firstMarker, port, shared, writes }: EngineStart) {
+    this.port = port;
+    this.writeArea = new WriteArea(writes);
+    this.control = new Int32Array(shared, 0, CONTROL_WORDS);
+    this.data = new Uint8Array(shared, CONTROL_BYTES);
+    this.applier = new Applier(this.db, firstMarker);
+    port.on("message", (message: ToWorker | number) => this.onMessage(message));
+    Atomics.store(this.control, WORD_ALIVE, 1);
   }
-  const total = (control[WORD_TOTAL] as number) >>> 0;
-  const length = control[WORD_PIECE] as number;
-  if (length === total) {
-    serve(data.subarray(0, total));
-    return;
-  }
-  incoming ??= { whole: new Uint8Array(total), received: 0 };
-  incoming.whole.set(data.subarray(0, length), incoming.received);
-  incoming.received += length;
-  if (incoming.received < total) {
-    control[WORD_STATUS] = STATUS_MORE;
-    returnArea();
-    return;
-  }
-  const { whole } = incoming;
-  incoming = undefined;
-  serve(whole);
-}
 
-function serve(request: Uint8Array): void {
-  answerTo(new FrameReader(request)).then(
-    () => sendFrame(answer.frame(), STATUS_FRAME),
-    (error: unknown) => {
-      rethrowAssertion(error);
-      const { code, message } = described(error);
-      sendFrame(utf8(`${code}\n${message}`), STATUS_ERROR);
-    },
-  );
-}
+  /** Ends a blocking read of the main thread with an error, because no answer will come. */
+  die(reason: string): void {
+    const { control, data } = this;
+    Atomics.store(control, WORD_ALIVE, 0);
+    const text = utf8(reason).subarray(0, data.length);
+    data.set(text);
+    control[WORD_PIECE] = text.length;
+    control[WORD_STATUS] = STATUS_DEAD;
+    this.returnArea();
+  }
 
-/** Serves a request: writes its result into `answer`. */
-async function answerTo(request: FrameReader): Promise<void> {
-  answer.start();
-  const op = request.u32();
-  switch (op) {
-    case OP_GET_MANY:
-      return onPin(request, getMany);
-    case OP_SCAN:
-      return onPin(request, scan);
-    case OP_SEEK_MANY:
-      return onPin(request, seekMany);
-    case OP_PIN:
-      // The write that the main thread waits for has often ended here.
-      return isWriting ? pins.pinDuringWrite(request.u32()) : openPin(request.u32());
-    case OP_APPROXIMATE_SIZE: {
-      const start = request.slice(request.u32());
-      const size = await db.approximateSize(start, request.slice(request.u32()));
-      answer.raw(new Uint8Array(Float64Array.of(size).buffer));
+  onExit(code: number): void {
+    Atomics.store(this.control, WORD_ALIVE, 0);
+    if (Atomics.load(this.control, WORD_OWNER) === OWNER_WORKER) this.die(`it exited with code ${code}`);
+  }
+
+  private onMessage(message: ToWorker | number): void {
+    if (message === WRITE) this.actAndAnswer(this.writeArea.take());
+    else if (typeof message === "number") this.onWake();
+    else if (message.kind === "fetch") this.fetchAndAnswer(message.id, message.needs);
+    else if (message.kind === "size") this.measureAndAnswer(message);
+    else if (message.kind === "property") this.post({ id: message.id, answers: this.db.property(message.name) });
+    else if (message.kind === "close") this.closeAndAnswer(message.id, message.work);
+    else if ("id" in message) this.actAndAnswer(message);
+    else if (message.kind === "pin") this.openPinSoon(message.pin);
+    else void this.pins.exclusively(message.pin, () => this.pins.unpin(message.pin));
+  }
+
+  private post(answer: FromWorker, transfer?: readonly ArrayBuffer[]): void {
+    this.port.postMessage(answer, transfer);
+  }
+
+  /** Passes on the outcome of a request, for which `close` waits. */
+  private run<T>(work: Promise<T>, onDone: (result: T) => void, onError: (error: Failure) => void): void {
+    this.running++;
+    work.then(
+      (result) => {
+        onDone(result);
+        if (--this.running === 0) this.onIdle?.();
+      },
+      (error: unknown) => {
+        rethrowAssertion(error);
+        onError(described(error, this.directory));
+        if (--this.running === 0) this.onIdle?.();
+      },
+    );
+  }
+
+  private actAndAnswer(message: Action): void {
+    const { id } = message;
+    this.run(
+      this.act(message),
+      () => this.post(id),
+      (error) => this.post({ id, error }),
+    );
+  }
+
+  private fetchAndAnswer(id: number, needs: Uint8Array): void {
+    this.run(
+      this.fetchJobs.answer(needs),
+      (answers) =>
+        this.post(
+          { id, answers },
+          answers.map(({ buffer }) => buffer as ArrayBuffer),
+        ),
+      (error) => this.post({ id, error }),
+    );
+  }
+
+  private measureAndAnswer({ end, id, start }: Extract<ToWorker, { kind: "size" }>): void {
+    this.run(
+      this.db.approximateSize(start, end),
+      (answers) => this.post({ id, answers }),
+      (error) => this.post({ id, error }),
+    );
+  }
+
+  private closeAndAnswer(id: number, work: ClosingWork): void {
+    // The engine's side has given up the database, and a late request would find it closed.
+    this.port.removeAllListeners("message");
+    const end = (answer: FromWorker): void => {
+      // Before the answer, after which another engine may get the shared memory.
+      engines.delete(this);
+      noteUse("closed");
+      this.post(answer);
+    };
+    this.close(work).then(
+      () => end(id),
+      (error: unknown) => {
+        rethrowAssertion(error);
+        end({ id, error: described(error, this.directory) });
+      },
+    );
+  }
+
+  private readonly sendAnswer = (): void => this.sendFrame(this.answer.frame(), STATUS_FRAME);
+  private readonly sendError = ({ code, message }: Failure): void =>
+    this.sendFrame(utf8(`${code}\n${message}`), STATUS_ERROR);
+
+  /** Returns the shared area to the main thread. */
+  private returnArea(): void {
+    Atomics.store(this.control, WORD_OWNER, OWNER_MAIN);
+    Atomics.notify(this.control, WORD_OWNER);
+  }
+
+  private sendPiece(): void {
+    assert(this.outgoing !== undefined, "a frame is on its way out");
+    const { whole, sent, status } = this.outgoing;
+    const length = Math.min(whole.length - sent, this.data.length);
+    this.data.set(length === whole.length ? whole : whole.subarray(sent, sent + length));
+    this.control[WORD_TOTAL] = whole.length;
+    this.control[WORD_PIECE] = length;
+    this.control[WORD_STATUS] = status;
+    this.outgoing.sent += length;
+    if (this.outgoing.sent === whole.length) this.outgoing = undefined;
+    this.returnArea();
+    if (this.outgoing === undefined) this.answer.trim();
+  }
+
+  private sendFrame(whole: Uint8Array, status: number): void {
+    this.outgoing = { whole, sent: 0, status };
+    this.sendPiece();
+  }
+
+  /** Handles a wake-up: the main thread has passed the shared area to this worker. */
+  private onWake(): void {
+    assert(Atomics.load(this.control, WORD_OWNER) === OWNER_WORKER, "a wake-up hands the area over");
+    if (this.control[WORD_STATUS] === STATUS_MORE) {
+      this.sendPiece();
       return;
     }
-    case OP_PROPERTY:
-      answer.raw(utf8(db.property(utf8Decode(request.slice(request.u32())))));
+    const total = (this.control[WORD_TOTAL] as number) >>> 0;
+    const length = this.control[WORD_PIECE] as number;
+    if (length === total) {
+      this.serve(this.data.subarray(0, total));
       return;
-    default:
-      assert(false, `known op ${op}`);
-  }
-}
-
-function onPin(request: FrameReader, read: (pin: number, request: FrameReader) => Promise<void>): Promise<void> {
-  const pin = request.u32();
-  return pins.exclusively(pin, () => read(pin, request));
-}
-
-async function getMany(pin: number, request: FrameReader): Promise<void> {
-  const count = request.u32();
-  const keys = new Array<Uint8Array>(count);
-  for (let i = 0; i < count; i++) keys[i] = request.viewOf(request.u32());
-  const values = await (pin === PIN_NONE ? db.getMany(keys) : pins.getMany(pin, keys));
-  for (const value of values) {
-    if (value === undefined) answer.u32(NOT_FOUND);
-    else answer.sized(value);
-  }
-}
-
-/** Opens a pin while no native write is running. */
-function openPin(id: number): void {
-  pins.pin(id, applier.lastMarker);
-}
-
-/**
- * Request: u32 pin, u32 flags, u32 maxItems, u32 maxBytes, sized start, sized bound. Answer: u32
- * flags, u32 count, count × (sized key, sized value); keys with their CF prefix byte. Returns the
- * entries from `start` on in the direction of the flags, up to the bound, which is exclusive
- * forward and inclusive in reverse.
- */
-async function scan(pinId: number, request: FrameReader): Promise<void> {
-  const flags = request.u32();
-  if ((flags & SCAN_OPEN_PIN) !== 0) openPin(pinId);
-  const pin = pins.get(pinId);
-  const maxItems = request.u32();
-  const maxBytes = request.u32();
-  const start = request.viewOf(request.u32());
-  const bound = request.viewOf(request.u32());
-  const cursor: Cursor = (flags & SCAN_REVERSE) !== 0 ? pin.reverse : pin.forward;
-  await cursor.seek(start, (flags & SCAN_INCLUSIVE) !== 0);
-  answer.u32(0).u32(0);
-  let left = maxItems;
-  let bytes = 0;
-  let ahead = (flags & SCAN_LOOKAHEAD) !== 0 ? 1 : 0;
-  let count = 0;
-  for (;;) {
-    if (left <= 0 || bytes >= maxBytes) {
-      if (ahead-- === 0) break;
-      left = 1;
-      bytes = 0;
     }
-    const key = cursor.peekNow() ?? (await cursor.peek());
-    if (key === undefined || isOutside(key, bound, cursor.reverse)) {
-      answer.patch(0, SCAN_AT_END);
-      break;
+    this.incoming ??= { whole: new Uint8Array(total), received: 0 };
+    this.incoming.whole.set(this.data.subarray(0, length), this.incoming.received);
+    this.incoming.received += length;
+    if (this.incoming.received < total) {
+      this.control[WORD_STATUS] = STATUS_MORE;
+      this.returnArea();
+      return;
     }
-    const value = cursor.take();
-    answer.sized(key);
-    if ((flags & SCAN_KEYS_ONLY) !== 0) answer.u32(0);
-    else answer.sized(value);
-    left--;
-    // The limit counts keys without their prefix byte.
-    bytes += key.length - 1 + ((flags & SCAN_KEYS_ONLY) !== 0 ? 0 : value.length);
-    count++;
+    const { whole } = this.incoming;
+    this.incoming = undefined;
+    this.serve(whole);
   }
-  answer.patch(4, count);
-}
 
-/**
- * Request: u32 pin, u32 flags, u32 maxBytes, sized bound, u32 count, count × sized key. Answer: u32
- * count, count × (sized key, sized value): for each key the first entry at or after it and below
- * the bound, or an empty key if there is none; fewer if the next entry would exceed `maxBytes`.
- */
-async function seekMany(pinId: number, request: FrameReader): Promise<void> {
-  const flags = request.u32();
-  if ((flags & SCAN_OPEN_PIN) !== 0) openPin(pinId);
-  const { forward } = pins.get(pinId);
-  let room = request.u32();
-  const bound = request.viewOf(request.u32());
-  const count = request.u32();
-  answer.u32(0);
-  let done = 0;
-  for (; done < count; done++) {
-    await forward.seek(request.viewOf(request.u32()), true);
-    const key = await forward.peek();
-    if (key === undefined || isOutside(key, bound, false)) {
-      answer.u32(0).u32(0);
-      continue;
-    }
-    const value = forward.take();
-    const hasValue = (flags & SCAN_KEYS_ONLY) === 0;
-    room -= key.length + (hasValue ? value.length : 0);
-    if (room < 0) break;
-    answer.sized(key);
-    if (hasValue) answer.sized(value);
-    else answer.u32(0);
+  private serve(request: Uint8Array): void {
+    this.run(this.answerTo(new FrameReader(request)), this.sendAnswer, this.sendError);
   }
-  answer.patch(0, done);
+
+  /** Serves a request: writes its result into `answer`. */
+  private async answerTo(request: FrameReader): Promise<void> {
+    this.answer.start();
+    const op = request.u32();
+    switch (op) {
+      case OP_GET_MANY:
+        return this.onPin(request, this.getMany);
+      case OP_SCAN:
+        return this.onPin(request, this.scan);
+      case OP_SEEK_MANY:
+        return this.onPin(request, this.seekMany);
+      case OP_PIN:
+        // The write that the main thread waits for has often ended here.
+        return this.isWriting ? this.pins.pinDuringWrite(request.u32()) : this.openPin(request.u32());
+      case OP_APPROXIMATE_SIZE: {
+        const start = request.slice(request.u32());
+        const size = await this.db.approximateSize(start, request.slice(request.u32()));
+        this.answer.raw(new Uint8Array(Float64Array.of(size).buffer));
+        return;
+      }
+      case OP_PROPERTY:
+        this.answer.raw(utf8(this.db.property(utf8Decode(request.slice(request.u32())))));
+        return;
+      default:
+        assert(false, `known op ${op}`);
+    }
+  }
+
+  private onPin(request: FrameReader, read: (pin: number, request: FrameReader) => Promise<void>): Promise<void> {
+    const pin = request.u32();
+    return this.pins.exclusively(pin, () => read.call(this, pin, request));
+  }
+
+  private async getMany(pin: number, request: FrameReader): Promise<void> {
+    const count = request.u32();
+    const keys = new Array<Uint8Array>(count);
+    for (let i = 0; i < count; i++) keys[i] = request.viewOf(request.u32());
+    const values = await (pin === PIN_NONE ? this.db.getMany(keys) : this.pins.getMany(pin, keys));
+    for (const value of values) {
+      if (value === undefined) this.answer.u32(NOT_FOUND);
+      else this.answer.sized(value);
+    }
+  }
+
+  /** Opens a pin while no native write is running. */
+  private openPin(id: number): void {
+    this.pins.pin(id, this.applier.lastMarker);
+  }
+
+  /**
+   * Request: u32 pin, u32 flags, u32 maxItems, u32 maxBytes, sized start, sized bound. Answer: u32
+   * flags, u32 count, count × (sized key, sized value); keys with their CF prefix byte. Returns the
+   * entries from `start` on in the direction of the flags, up to the bound, which is exclusive
+   * forward and inclusive in reverse.
+   */
+  private async scan(pinId: number, request: FrameReader): Promise<void> {
+    const flags = request.u32();
+    if ((flags & SCAN_OPEN_PIN) !== 0) this.openPin(pinId);
+    const pin = this.pins.get(pinId);
+    const maxItems = request.u32();
+    const maxBytes = request.u32();
+    const start = request.viewOf(request.u32());
+    const bound = request.viewOf(request.u32());
+    const cursor: Cursor = (flags & SCAN_REVERSE) !== 0 ? pin.reverse : pin.forward;
+    await cursor.seek(start, (flags & SCAN_INCLUSIVE) !== 0);
+    this.answer.u32(0).u32(0);
+    let left = maxItems;
+    let bytes = 0;
+    let ahead = (flags & SCAN_LOOKAHEAD) !== 0 ? 1 : 0;
+    let count = 0;
+    for (;;) {
+      if (left <= 0 || bytes >= maxBytes) {
+        if (ahead-- === 0) break;
+        left = 1;
+        bytes = 0;
+      }
+      const key = cursor.peekNow() ?? (await cursor.peek());
+      if (key === undefined || isOutside(key, bound, cursor.reverse)) {
+        this.answer.patch(0, SCAN_AT_END);
+        break;
+      }
+      const value = cursor.take();
+      this.answer.sized(key);
+      if ((flags & SCAN_KEYS_ONLY) !== 0) this.answer.u32(0);
+      else this.answer.sized(value);
+      left--;
+      // The limit counts keys without their prefix byte.
+      bytes += key.length - 1 + ((flags & SCAN_KEYS_ONLY) !== 0 ? 0 : value.length);
+      count++;
+    }
+    this.answer.patch(4, count);
+  }
+
+  /**
+   * Request: u32 pin, u32 flags, u32 maxBytes, sized bound, u32 count, count × sized key. Answer: u32
+   * count, count × (sized key, sized value): for each key the first entry at or after it and below
+   * the bound, or an empty key if there is none; fewer if the next entry would exceed `maxBytes`.
+   */
+  private async seekMany(pinId: number, request: FrameReader): Promise<void> {
+    const flags = request.u32();
+    if ((flags & SCAN_OPEN_PIN) !== 0) this.openPin(pinId);
+    const { forward } = this.pins.get(pinId);
+    let room = request.u32();
+    const bound = request.viewOf(request.u32());
+    const count = request.u32();
+    this.answer.u32(0);
+    let done = 0;
+    for (; done < count; done++) {
+      await forward.seek(request.viewOf(request.u32()), true);
+      const key = await forward.peek();
+      if (key === undefined || isOutside(key, bound, false)) {
+        this.answer.u32(0).u32(0);
+        continue;
+      }
+      const value = forward.take();
+      const hasValue = (flags & SCAN_KEYS_ONLY) === 0;
+      room -= key.length + (hasValue ? value.length : 0);
+      if (room < 0) break;
+      this.answer.sized(key);
+      if (hasValue) this.answer.sized(value);
+      else this.answer.u32(0);
+    }
+    this.answer.patch(0, done);
+  }
+
+  /** Opens a pin at any time. If that fails, its reads report it. */
+  private openPinSoon(id: number): void {
+    if (!this.isWriting) {
+      this.openPin(id);
+      return;
+    }
+    const forget = (): void => void this.opening.delete(pinned);
+    const pinned: Promise<void> = this.pins
+      .exclusively(id, () => this.pins.pinDuringWrite(id))
+      .catch(raiseAssertion)
+      .then(forget);
+    this.opening.add(pinned);
+  }
+
+  private async act(message: Action): Promise<void> {
+    switch (message.kind) {
+      case "open":
+        return this.open(message.path, message.pinnedPath, message.options);
+      case "write": {
+        if (message.pin !== PIN_NONE) this.openPin(message.pin);
+        this.damageWatch?.check();
+        const index = BatchIndex.fromWords(message.index);
+        if (index.count === 0) return this.applier.syncLog();
+        this.isWriting = true;
+        if (this.opening.size > 0) await Promise.all(this.opening);
+        await this.applier.apply(message.representation, index, message.sync);
+        this.isWriting = false;
+        if (this.note?.isDueAfter(message.representation.length)) await this.note.update();
+        return;
+      }
+      case "compact":
+        await this.db.compact(message.first, message.last);
+        await this.note?.update();
+        return;
+    }
+  }
+
+  /** After a failure, work may still be in flight, and its next native call would crash on a closed database. */
+  private async close(work: ClosingWork): Promise<void> {
+    if (this.running > 0) await new Promise<void>((resolve) => (this.onIdle = resolve));
+    await Promise.all(this.opening);
+    this.damageWatch?.stop();
+    if (!this.db.isOpen) return;
+    try {
+      if (work === "compact") await this.db.compact(ALL_KEYS.first, ALL_KEYS.last);
+      await this.awaitRecovery();
+    } finally {
+      await this.db.close();
+      this.view?.remove();
+    }
+    // The log still has everything if this fails, and the next start replays it or reports why it cannot.
+    if (work === "flush") await this.flushByOpening().catch(rethrowAssertion);
+    await this.note?.update();
+  }
+
+  /**
+   * After a flush or a compaction has found the disk full, RocksDB recovers in a thread of its own. A close that
+   * meets this thread at work may wait for it for ever, so it waits here until no such work has run for a moment.
+   */
+  private async awaitRecovery(): Promise<void> {
+    const count = (name: string): number => Number(this.db.property(`rocksdb.${name}`));
+    if (count("background-errors") === 0) return;
+    for (let polls = 0, idle = 0; idle < 2 && polls < RECOVERY_POLLS_MAX; polls++) {
+      await sleep(RECOVERY_POLL_MS);
+      idle = count("num-running-flushes") + count("num-running-compactions") > 0 ? 0 : idle + 1;
+    }
+  }
+
+  /**
+   * The binding flushes on request only as a part of a compaction, which would rewrite all of levels 0 and 1. But
+   * RocksDB also flushes the log that it finds when it opens.
+   */
+  private async flushByOpening(): Promise<void> {
+    assert(this.opened !== undefined, "a database that closes was opened");
+    recoverDirectory(this.directory);
+    const again = new NativeDb();
+    await again.open(this.opened.pinnedPath, this.opened.options);
+    await again.close();
+  }
+
+  private async open(path: string, pinnedPath: string, options: NativeOpenOptions): Promise<void> {
+    this.directory = path;
+    this.opened = { pinnedPath, options };
+    if (!isCorrected(binding)) await checkAllTables(path);
+    if (options.readOnly) await this.openForReading(pinnedPath, options);
+    else {
+      recoverDirectory(path);
+      await this.db.open(pinnedPath, options);
+    }
+    await this.applier.mark();
+    await this.db.tryStrings(END_MARKER_KEY);
+    this.damageWatch = new DamageWatch(path, (name) => this.db.property(name));
+    this.note = options.readOnly ? undefined : new ManifestNote(pinnedPath);
+    await this.note?.update();
+    noteUse("opened");
+  }
+
+  private async openForReading(pinnedPath: string, options: NativeOpenOptions): Promise<void> {
+    const state = checkExisting(this.directory);
+    try {
+      this.view = viewOf(pinnedPath, state);
+      await this.db.open(this.view.path, options);
+      if (!(await this.db.getMany(ALL_MARKER_KEYS)).includes(undefined)) return;
+      // Only librocksdb has written this directory.
+      await this.db.close();
+      this.view.remove();
+      this.view = viewOf(pinnedPath, state, markersBatch());
+      await this.db.open(this.view.path, options);
+    } catch (error) {
+      this.view?.remove();
+      throw error;
+    }
+  }
 }
 
 function isOutside(key: Uint8Array, bound: Uint8Array, reverse: boolean): boolean {
@@ -279,117 +507,7 @@ function isOutside(key: Uint8Array, bound: Uint8Array, reverse: boolean): boolea
   return reverse ? order < 0 : order >= 0;
 }
 
-/** Opens a pin at any time. If that fails, its reads report it. */
-function openPinSoon(id: number): void {
-  if (!isWriting) {
-    openPin(id);
-    return;
-  }
-  const forget = (): void => void opening.delete(opened);
-  const opened: Promise<void> = pins
-    .exclusively(id, () => pins.pinDuringWrite(id))
-    .catch(raiseAssertion)
-    .then(forget);
-  opening.add(opened);
-}
-
-type Action = Exclude<ToWorker, { kind: "fetch" | "size" | "property" | "pin" | "unpin" }>;
-
-async function act(message: Action): Promise<void> {
-  switch (message.kind) {
-    case "open":
-      return open(message.path, message.pinnedPath, message.options);
-    case "write": {
-      if (message.pin !== PIN_NONE) openPin(message.pin);
-      damageWatch?.check();
-      const index = BatchIndex.fromWords(message.index);
-      if (index.count === 0) return applier.syncLog();
-      isWriting = true;
-      if (opening.size > 0) await Promise.all(opening);
-      await applier.apply(message.representation, index, message.sync);
-      isWriting = false;
-      if (note?.isDueAfter(message.representation.length)) await note.update();
-      return;
-    }
-    case "compact":
-      await db.compact(message.first, message.last);
-      await note?.update();
-      return;
-    case "close":
-      return close(message.work);
-  }
-}
-
-async function close(work: ClosingWork): Promise<void> {
-  if (work === "compact") await db.compact(ALL_KEYS.first, ALL_KEYS.last);
-  await awaitRecovery();
-  await db.close();
-  view?.remove();
-  // The log still has everything if this fails, and the next start replays it or reports why it cannot.
-  if (work === "flush") await flushByOpening().catch(rethrowAssertion);
-  await note?.update();
-}
-
-/**
- * After a flush or a compaction has found the disk full, RocksDB recovers in a thread of its own. A close that
- * meets this thread at work may wait for it for ever, so it waits here until no such work has run for a moment.
- */
-async function awaitRecovery(): Promise<void> {
-  const count = (name: string): number => Number(db.property(`rocksdb.${name}`));
-  if (count("background-errors") === 0) return;
-  for (let polls = 0, idle = 0; idle < 2 && polls < RECOVERY_POLLS_MAX; polls++) {
-    await sleep(RECOVERY_POLL_MS);
-    idle = count("num-running-flushes") + count("num-running-compactions") > 0 ? 0 : idle + 1;
-  }
-}
-
-/**
- * The binding flushes on request only as a part of a compaction, which would rewrite all of levels 0 and 1. But
- * RocksDB also flushes the log that it finds when it opens.
- */
-async function flushByOpening(): Promise<void> {
-  assert(opened !== undefined, "a database that closes was opened");
-  recoverDirectory(directory, { tables: false });
-  const again = new NativeDb();
-  await again.open(opened.pinnedPath, opened.options);
-  await again.close();
-}
-
-async function open(path: string, pinnedPath: string, options: NativeOpenOptions): Promise<void> {
-  directory = path;
-  opened = { pinnedPath, options };
-  if (options.readOnly) await openForReading(pinnedPath, options);
-  else {
-    recoverDirectory(path, CHECKS);
-    await db.open(pinnedPath, options);
-  }
-  await applier.mark();
-  await db.tryStrings(END_MARKER_KEY);
-  damageWatch = new DamageWatch(path, (name) => db.property(name));
-  note = options.readOnly ? undefined : new ManifestNote(pinnedPath);
-  await note?.update();
-  // For node/thread/cached_script.ts.
-  (process as NodeJS.EventEmitter).emit("rutile:started");
-}
-
-async function openForReading(pinnedPath: string, options: NativeOpenOptions): Promise<void> {
-  const state = checkExisting(directory, CHECKS);
-  try {
-    view = viewOf(pinnedPath, state);
-    await db.open(view.path, options);
-    if (!(await db.getMany(ALL_MARKER_KEYS)).includes(undefined)) return;
-    // Only librocksdb has written this directory.
-    await db.close();
-    view.remove();
-    view = viewOf(pinnedPath, state, markersBatch());
-    await db.open(view.path, options);
-  } catch (error) {
-    view?.remove();
-    throw error;
-  }
-}
-
-function described(error: unknown): { code: string; message: string } {
+function described(error: unknown, directory: string): { code: string; message: string } {
   const message = withPath(errorMessage(error), directory);
   if (error instanceof TikvError) return { code: error.code, message };
   if (message.startsWith("Corruption")) return { code: "RUTILE:Engine:Corruption", message };
@@ -399,67 +517,10 @@ function described(error: unknown): { code: string; message: string } {
 }
 
 assert(parentPort !== null, "this program runs in a worker thread");
-const port = parentPort;
-
-function actAndAnswer(message: Action): void {
-  const { id } = message;
-  act(message).then(
-    () => port.postMessage(id satisfies FromWorker),
-    (error: unknown) => {
-      rethrowAssertion(error);
-      port.postMessage({ id, error: described(error) } satisfies FromWorker);
-    },
-  );
-}
-
-function fetchAndAnswer(id: number, needs: Uint8Array): void {
-  fetchJobs.answer(needs).then(
-    (answers) =>
-      port.postMessage(
-        { id, answers } satisfies FromWorker,
-        answers.map(({ buffer }) => buffer as ArrayBuffer),
-      ),
-    (error: unknown) => {
-      rethrowAssertion(error);
-      port.postMessage({ id, error: described(error) } satisfies FromWorker);
-    },
-  );
-}
-
-function measureAndAnswer({ end, id, start }: Extract<ToWorker, { kind: "size" }>): void {
-  db.approximateSize(start, end).then(
-    (answers) => port.postMessage({ id, answers } satisfies FromWorker),
-    (error: unknown) => {
-      rethrowAssertion(error);
-      port.postMessage({ id, error: described(error) } satisfies FromWorker);
-    },
-  );
-}
-
-port.on("message", (message: ToWorker | number) => {
-  if (message === WRITE) actAndAnswer(writeArea.take());
-  else if (typeof message === "number") onWake();
-  else if (message.kind === "fetch") fetchAndAnswer(message.id, message.needs);
-  else if (message.kind === "size") measureAndAnswer(message);
-  else if (message.kind === "property")
-    port.postMessage({ id: message.id, answers: db.property(message.name) } satisfies FromWorker);
-  else if ("id" in message) actAndAnswer(message);
-  else if (message.kind === "pin") openPinSoon(message.pin);
-  else void pins.exclusively(message.pin, () => pins.unpin(message.pin));
+parentPort.on("message", (start: EngineStart) => engines.add(new ServedEngine(start)));
+process.on("uncaughtExceptionMonitor", (error) => {
+  for (const engine of engines) engine.die(errorMessage(error));
 });
-
-/** Ends a blocking read of the main thread with an error, because no answer will come. */
-function die(reason: string): void {
-  Atomics.store(control, WORD_ALIVE, 0);
-  data.set(utf8(reason).subarray(0, data.length));
-  control[WORD_PIECE] = Math.min(utf8(reason).length, data.length);
-  control[WORD_STATUS] = STATUS_DEAD;
-  returnArea();
-}
-
-Atomics.store(control, WORD_ALIVE, 1);
-process.on("uncaughtExceptionMonitor", (error) => die(errorMessage(error)));
 process.on("exit", (code) => {
-  Atomics.store(control, WORD_ALIVE, 0);
-  if (Atomics.load(control, WORD_OWNER) === OWNER_WORKER) die(`it exited with code ${code}`);
+  for (const engine of engines) engine.onExit(code);
 });

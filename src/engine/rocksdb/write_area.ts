@@ -7,7 +7,7 @@
 import { MIB } from "../../base/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import type { ToWorker } from "./protocol.js";
-import { takeShared } from "./spare_memory.js";
+import { takeShared } from "./thread.js";
 
 /** A larger write travels in a message. Pages that no write has reached take no memory. */
 const BYTES_MAX = 8 * MIB;

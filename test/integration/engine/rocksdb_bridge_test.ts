@@ -4,6 +4,8 @@
  */
 
 import { pbkdf2 } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,23 +15,29 @@ import type { Engine } from "../../../src/engine/index.js";
 import { BatchRecords, mergeRepresentations } from "../../../src/engine/index.js";
 import { RocksdbBridge } from "../../../src/engine/rocksdb/bridge.js";
 import { openRocksdbEngine, ROCKSDB_TUNING, type RocksdbTuning } from "../../../src/engine/rocksdb/engine.js";
+import { sharedWorker } from "../../../src/engine/rocksdb/thread.js";
 import { codeOf, NO_BOUNDS } from "../../conformance/engine_case.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const NO_RECORDS = new BatchRecords(mergeRepresentations([]));
 const SILENT = new URL("../../support/engine/silent_worker.js", import.meta.url);
 
-function open(tuning: Partial<RocksdbTuning> = {}): Promise<Engine> {
-  const path = tmpDir("bridge");
+function rethrow(error: Error): never {
+  throw error;
+}
+
+function open(
+  tuning: Partial<RocksdbTuning> = {},
+  path = tmpDir("bridge"),
+  onFatal: (error: Error) => void = rethrow,
+): Promise<Engine> {
   return openRocksdbEngine(
     {
       path,
       binding: "rocksdb",
       blockCacheBytes: MIB,
       writeBufferBytes: 8 * MIB,
-      onFatal: (error) => {
-        throw error;
-      },
+      onFatal,
     },
     lockDirectory(path, false),
     { ...ROCKSDB_TUNING, ...tuning },
@@ -54,6 +62,9 @@ function codeThrown(work: () => unknown): string {
   }
 }
 
+/** As a slow disk would, it occupies all threads of libuv's pool. */
+const clog = () => Promise.all(Array.from({ length: 4 }, () => promisify(pbkdf2)("", "", 50_000, 32, "sha256")));
+
 const key = (i: number): Uint8Array => utf8(`key${String(i).padStart(6, "0")}`);
 
 test("a read of a worker that gives no sign of life is fatal, once, for every later call", async () => {
@@ -69,7 +80,7 @@ test("a read of a worker that gives no sign of life is fatal, once, for every la
   );
   assert.is(await codeOf(() => bridge.write(NO_RECORDS, true, 0)), "RUTILE:Engine:Deadline");
   assert.is(fatal.length, 1);
-  await bridge.abandon();
+  await bridge.close();
 });
 
 test("a write to a worker that gives no sign of life is fatal", async () => {
@@ -77,13 +88,11 @@ test("a write to a worker that gives no sign of life is fatal", async () => {
   const bridge = silentBridge(fatal);
   assert.is(await codeOf(() => bridge.write(NO_RECORDS, true, 0)), "RUTILE:Engine:Deadline");
   assert.match(fatal[0]?.message ?? "", "did not answer a write within 50 ms");
-  await bridge.abandon();
+  await bridge.close();
 });
 
 test("a worker that lives may take longer than both deadlines", async () => {
   const engine = await open({ readDeadlineMs: 1, writeDeadlineMs: 1 });
-  // As a slow disk would, these occupy all threads of libuv's pool.
-  const clog = () => Promise.all(Array.from({ length: 4 }, () => promisify(pbkdf2)("", "", 50_000, 32, "sha256")));
   const batch = engine.newWriteBatch();
   batch.put("default", key(1), key(2));
   await Promise.all([clog(), engine.write(batch, { sync: true })]);
@@ -130,7 +139,65 @@ test("a failed assertion in the worker is fatal, and reaches a read that waits f
     "KV:Engine:Engine",
   );
   assert.is(fatal.length, 1);
-  await bridge.abandon();
+  await bridge.close();
+});
+
+function put(engine: Engine, i: number): Promise<void> {
+  const batch = engine.newWriteBatch();
+  batch.put("default", key(i), key(i));
+  return engine.write(batch, { sync: true });
+}
+
+test("engines that share the worker keep their own data while others open, are refused and close", async () => {
+  const damaged = tmpDir("bridge");
+  writeFileSync(join(damaged, "CURRENT"), "MANIFEST-000009\n");
+  const staying = await open();
+  const snapshot = staying.snapshot();
+  for (let i = 0; i < 3; i++) {
+    // Each gets the shared memory of the one before.
+    const [passing] = await Promise.all([open(), put(staying, i)]);
+    await Promise.all([put(passing, 100 + i), put(staying, 10 + i)]);
+    assert.equal([passing.get("default", key(i)), passing.get("default", key(100 + i))], [undefined, key(100 + i)]);
+    await passing.close();
+  }
+  const [code] = await Promise.all([codeOf(() => open({}, damaged)), put(staying, 3)]);
+  assert.is(code, "RUTILE:Engine:Corruption");
+  assert.equal(staying.multiGet("default", [key(3), key(12), key(100)]), [key(3), key(12), undefined]);
+  assert.is(snapshot.get("default", key(0)), undefined);
+  snapshot.close();
+  await staying.close();
+});
+
+test("a bridge that has missed a deadline closes its database, and leaves the worker to the others", async () => {
+  const [other, path, fatal] = [await open(), tmpDir("bridge"), [] as Error[]];
+  const deadlines = { readDeadlineMs: 60_000, writeDeadlineMs: 1 };
+  const onFatal = (error: Error): void => void fatal.push(error);
+  const bridge = new RocksdbBridge(ROCKSDB_TUNING.workerUrl, { areaBytes: 4096, ...deadlines, onFatal });
+  const options = { createIfMissing: true, readOnly: false, cacheSize: MIB, writeBufferSize: MIB, maxOpenFiles: 100 };
+  await bridge.call({ kind: "open", path, pinnedPath: path, options });
+  // As after a failed flush, and with a write that is still in flight at the close.
+  bridge.property = () => "1";
+  const clogged = clog();
+  assert.is(await codeOf(() => bridge.write(NO_RECORDS, true, 0)), "RUTILE:Engine:Deadline");
+  await Promise.all([bridge.close(), clogged, put(other, 1)]);
+  assert.equal([fatal.length, other.get("default", key(1))], [1, key(1)]);
+  await other.close();
+  await (await open({}, path)).close();
+});
+
+test("the end of the worker fails all its engines, and their directories open again with all writes", async () => {
+  const paths = [tmpDir("bridge"), tmpDir("bridge")];
+  const failed = new Set<string>();
+  const engines = await Promise.all(paths.map((path) => open({}, path, () => failed.add(path))));
+  await Promise.all(engines.map(put));
+  await sharedWorker(ROCKSDB_TUNING.workerUrl).terminate();
+  assert.is(failed.size, 2);
+  for (const [i, engine] of engines.entries()) {
+    await engine.close();
+    const again = await open({}, paths[i]);
+    assert.equal(again.get("default", key(i)), key(i));
+    await again.close();
+  }
 });
 
 test("requests and answers larger than the shared area cross in pieces", async () => {

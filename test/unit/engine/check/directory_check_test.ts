@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../../src/base/index.js";
-import { checkDirectory, recoverDirectory } from "../../../../src/engine/check/directory_check.js";
+import { checkAllTables, checkDirectory, recoverDirectory } from "../../../../src/engine/check/directory_check.js";
 import { ManifestNote, recordSeen, SEEN_FILE } from "../../../../src/engine/check/manifest_seen.js";
 import { noteUnlocked } from "../../../../src/engine/locks/unlocked_note.js";
 import { batchOf, logOf } from "../../../support/engine/log_writer.js";
@@ -45,7 +45,7 @@ function make({ logs = { "000004.log": EMPTY }, logNumber = 4, lastSequence = 10
 /** Returns what the check says: the sequence of the end, or the message of the refusal. */
 function checked(path: string): number | string {
   try {
-    return checkDirectory(path, { tables: false })?.wal.lastSequence ?? "nothing there";
+    return checkDirectory(path)?.wal.lastSequence ?? "nothing there";
   } catch (error) {
     assert.instance(error, TikvError);
     assert.is((error as TikvError).code, "RUTILE:Engine:Corruption");
@@ -97,7 +97,7 @@ test("the empty log of a clean stop may be missing, also after a crash in the ne
   noteUnlocked(path);
   rmSync(join(path, "000004.log"));
   assert.is(checked(path), 10);
-  recoverDirectory(path, { tables: false });
+  recoverDirectory(path);
   writeFileSync(join(path, "MANIFEST-000008"), readFileSync(join(path, "MANIFEST-000003")));
   writeFileSync(join(path, "CURRENT"), "MANIFEST-000008\n");
   assert.is(checked(path), 10);
@@ -139,7 +139,7 @@ function after(unsynced: number, sequence: number): Buffer {
 /** Returns how many bytes each log has after the recovery; each batch of `after` takes 1,024. */
 function recovered(made: Made): number[] {
   const path = make(made);
-  recoverDirectory(path, { tables: false });
+  recoverDirectory(path);
   return Object.keys(made.logs ?? {}).map((name) => readFileSync(join(path, name)).length);
 }
 
@@ -156,7 +156,7 @@ test("zeros before whole batches are cut off only if no sync is known to have co
     logs(0x55, after(1, 13)),
   ]) {
     const path = make(made);
-    assert.throws(() => recoverDirectory(path, { tables: false }), /whole records follow/);
+    assert.throws(() => recoverDirectory(path), /whole records follow/);
     assert.equal(readFileSync(join(path, "000004.log")), made.logs?.["000004.log"]);
   }
 });
@@ -177,7 +177,7 @@ test("zeros in a MANIFEST are cut off after its noted length, and refused before
   const good = readFileSync(file);
   await new ManifestNote(path).update();
   writeFileSync(file, Buffer.concat([good, Buffer.alloc(90)]));
-  recoverDirectory(path, { tables: false });
+  recoverDirectory(path);
   assert.equal(readFileSync(file), good);
   writeFileSync(file, good.fill(0, 12));
   assert.match(String(checked(path)), `it had ${good.length} bytes before`);
@@ -229,7 +229,7 @@ test("an edit of the MANIFEST that failed at any byte is cut off, also if its le
     if (kept < 4 || kept > edit - 4) continue;
     writeFileSync(file, failedWrites(whole, good.length, kept)[1] as Buffer);
     recordSeen(path, { name: "MANIFEST-000003", sizeBytes: whole.length });
-    recoverDirectory(path, { tables: false });
+    recoverDirectory(path);
     assert.equal(readFileSync(file), good);
     assert.is(checked(path), 10, "the note fits what is left");
   }
@@ -305,6 +305,15 @@ test("an older MANIFEST in CURRENT and a damaged note are refused, a newer MANIF
     writeFileSync(join(path, SEEN_FILE), bytes);
     assert.match(String(checked(path)), "its checksum does not match", `${at}`);
   }
+});
+
+test("only the check of all tables reads them, and it refuses a damaged one", async () => {
+  const path = make({ table: 100 });
+  writeFileSync(join(path, "000007.sst"), Buffer.alloc(100));
+  assert.is(checked(path), 10);
+  const error: unknown = await checkAllTables(path).catch((thrown: unknown) => thrown);
+  assert.is(error instanceof TikvError && error.code, "RUTILE:Engine:Corruption");
+  assert.match(String(error), "000007.sst");
 });
 
 test.run();
