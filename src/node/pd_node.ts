@@ -25,6 +25,7 @@ import { openTls } from "./tls.js";
 function dashboardListener(
   config: PdConfig,
   view: PdView,
+  startedMs: number,
   endpoint: () => string,
   tls: ClientTls | undefined,
   { clock, logger }: Environment,
@@ -35,7 +36,7 @@ function dashboardListener(
     http,
     keys: config["dashboard.enable-key-browser"] ? new ClientKeyReader({ endpoint, tls }) : undefined,
     nowMs: () => clock.nowMs(),
-    startedMs: clock.nowMs(),
+    startedMs,
     logger: logger.child({ component: "page" }),
   });
 }
@@ -126,7 +127,7 @@ export async function startPdNode(
       return round?.kind === "failed" ? round.reason : undefined;
     },
     diagnostics: diagnosticsHandlers(dataDir, env),
-    page: (view) => dashboardListener(config, view, () => endpoint, tls?.client, env),
+    page: (view, startedMs) => dashboardListener(config, view, startedMs, () => endpoint, tls?.client, env),
     backup,
     onFatal: fatal,
     randomU32: () => randomBytes(4).readUInt32LE(),

@@ -50,7 +50,7 @@ export interface PdDeps {
    * Returns the listener of the paths that are not PD's API: a page for people. Without it they are
    * 404.
    */
-  readonly page?: (view: PdView) => RequestListener;
+  readonly page?: (view: PdView, startedMs: number) => RequestListener;
   /** Runs a round of PD's own GC leader now. Resolves to the reason if it has failed. */
   readonly runGc?: () => Promise<string | undefined>;
   /** Changes the level of this PD's log; without it the level cannot change. */

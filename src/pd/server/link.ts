@@ -38,10 +38,8 @@ export function timestampSource(tso: TsoService): TimestampSource {
   };
 }
 
-/** Leaves out the services of etcd and of SQL nodes, which a PdClient does not call. */
 export function pdRoutes(grpc: ClientPortServices["grpc"], tso: TsoService): Routes {
-  const own = grpc.filter(([service]) => /^(pdpb|keyspacepb|rutilepb)\./.test(service));
-  const routes = own.flatMap(([service, handlers]) => routesOf(service, handlers));
+  const routes = grpc.flatMap(([service, handlers]) => routesOf(service, handlers));
   return [...routes, [TIMESTAMPS_PATH, timestampRoute(timestampSource(tso))]];
 }
 

@@ -108,21 +108,22 @@ async function startOn(
   const clusterId = await ownClusterId(kv, deps);
   const urls = new OwnUrls(options, deps.tls !== undefined);
   const term = await startTerm(kv, clusterId, soleMember(clusterId, urls, options), options, deps);
-  const health = new PdHealth();
+  let health: PdHealth | undefined;
   let port: Promise<ClientPort> | undefined;
   const listen = async (): Promise<void> => {
+    health ??= new PdHealth();
     port ??= openPort(term, health, options, deps);
     // No request has been read yet: connections are read in a later turn of the event loop.
     urls.port = (await port).port;
   };
   try {
-    const withdraw = links?.add(pdRoutes(term.grpc, term.parts.tso));
+    const withdraw = links?.add(pdRoutes(term.ownServices, term.parts.tso));
     if (links === undefined) await listen();
     else urls.port = options.port;
     const { address, clients: clientUrls } = urls;
     deps.logger.info("pd serves", { address, cluster_id: clusterId });
     const stop = async (): Promise<void> => {
-      health.drain();
+      health?.drain();
       term.rest();
       withdraw?.();
       await (await port?.catch(reportedElsewhere))?.stop();
@@ -145,7 +146,8 @@ async function startOn(
 }
 
 function openPort(term: Term, health: PdHealth, options: PdOptions, deps: PdDeps): Promise<ClientPort> {
-  const grpc = [...term.grpc, health.service({ ...deps, metrics: pdMetrics(deps.metrics) })];
+  const services = term.portServices();
+  const grpc = [...services.grpc, health.service({ ...deps, metrics: pdMetrics(deps.metrics) })];
   const frontDeps = { ...deps, tls: deps.tls?.server };
   // The port is open only while this PD has its data, and it leads for all that time.
   const condition = {
@@ -153,6 +155,6 @@ function openPort(term: Term, health: PdHealth, options: PdOptions, deps: PdDeps
     whyUnfitToLead: () => undefined,
     isBootstrapped: async () => term.gc.isBootstrapped,
   };
-  const http = withProbes(condition, term.http);
-  return openClientPort(options, options.limits, { ...term, grpc, http }, frontDeps);
+  const http = withProbes(condition, services.http);
+  return openClientPort(options, options.limits, { ...services, grpc, http }, frontDeps);
 }

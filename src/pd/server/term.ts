@@ -15,6 +15,7 @@ import { RestoringMark } from "./backup/restoring.js";
 import { backupHandlers } from "./backup/status.js";
 import { RaftCluster } from "./cluster.js";
 import type { PdDeps } from "./deps.js";
+import { EtcdChanges } from "./etcd/changes.js";
 import { Lessor } from "./etcd/lessor.js";
 import { etcdServices } from "./etcd/services.js";
 import type { ClientPortServices } from "./front.js";
@@ -52,7 +53,11 @@ import { StoreSurvey } from "./tolerance/store_survey.js";
 import { TsoService } from "./tso.js";
 import { type PdView, pdView, storeViews } from "./view.js";
 
-export interface Term extends ClientPortServices {
+export interface Term {
+  /** The services that a PdClient calls. */
+  readonly ownServices: ClientPortServices["grpc"];
+  /** Returns all that the port serves, which is built at the first call: a PD in a program seldom has a port. */
+  portServices(): ClientPortServices;
   readonly gc: PdGc;
   /** What the services share; a simulator calls these in place of the services. */
   readonly parts: TermParts;
@@ -128,17 +133,19 @@ export interface TermParts extends SharedState {
   readonly deps: PdDeps;
 }
 
-function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
-  const { cluster, keyspaces, resources, metrics, deps } = parts;
+function unaryOf({ deps: { clock, logger }, metrics }: TermParts) {
+  return <S extends ServiceName>(name: S, handlers: Handlers<S>) =>
+    [name, unaryService(name, handlers, { clock, logger, metrics })] as const;
+}
+
+function ownServicesOf(parts: TermParts): ClientPortServices["grpc"] {
+  const { cluster, keyspaces, deps } = parts;
   const { clock, logger } = deps;
   const times = { nowMs: () => clock.nowMs(), monotonicMs: () => clock.monotonicMs() };
   const streams = pdStreams({ ...parts, ...times, logger });
-  const unary = <S extends ServiceName>(name: S, handlers: Handlers<S>) =>
-    [name, unaryService(name, handlers, { clock, logger, metrics })] as const;
+  const unary = unaryOf(parts);
   const [pdName, pdUnary] = unary("pdpb.PD", pdHandlers(parts, deps.hosts?.timeline));
   const [keyspace, lookUps] = unary("keyspacepb.Keyspace", keyspaceHandlers(cluster, keyspaces));
-  const groupHandlers = resourceGroupHandlers(resources);
-  const [group, groupMethods] = unary("resource_manager.ResourceManager", groupHandlers);
   return [
     [pdName, { ...pdUnary, ...streams }],
     unary("rutilepb.Backups", backupHandlers(cluster, parts.backupLedger)),
@@ -146,8 +153,17 @@ function grpcServices(parts: TermParts): ClientPortServices["grpc"] {
     unary("rutilepb.PdMarks", marksHandlers(cluster, parts.messenger)),
     unary("rutilepb.Recovery", recoveryHandlers(cluster)),
     [keyspace, { ...lookUps, ...keyspaceStreams(cluster, keyspaces) }],
+  ];
+}
+
+/** Returns the services of SQL nodes and of etcd's clients. */
+function otherServicesOf(parts: TermParts, changes: EtcdChanges): ClientPortServices["grpc"] {
+  const { cluster, metrics, resources } = parts;
+  const unary = unaryOf(parts);
+  const [group, groupMethods] = unary("resource_manager.ResourceManager", resourceGroupHandlers(resources));
+  return [
     [group, { ...groupMethods, ...resourceGroupStreams(resources, { metrics }) }],
-    ...etcdServices({ ...parts, clusterId: cluster.id }, unary),
+    ...etcdServices({ ...parts, changes, clusterId: cluster.id }, unary),
   ];
 }
 
@@ -156,6 +172,7 @@ function httpListener(
   inspector: Inspector,
   survey: PdView["survey"],
   stores: StoreSurvey,
+  startedMs: number,
 ): RequestListener {
   const { deps } = parts;
   const { clock, metricsText } = deps;
@@ -165,7 +182,7 @@ function httpListener(
   return httpApi({
     ...parts,
     nowMs,
-    startedSeconds: Math.floor(nowMs() / 1000),
+    startedSeconds: Math.floor(startedMs / 1000),
     monotonicMs: () => deps.clock.monotonicMs(),
     config: () => configJson(parts, quotedSection),
     verdict,
@@ -173,7 +190,10 @@ function httpListener(
     metricsText: metricsText && (() => inspector.refresh().then(metricsText)),
     runGc: deps.runGc,
     setLogLevel: deps.setLogLevel,
-    page: deps.page?.(pdView({ ...parts, member: () => parts.membership.self(), config, clock, survey, verdict })),
+    page: deps.page?.(
+      pdView({ ...parts, member: () => parts.membership.self(), config, clock, survey, verdict }),
+      startedMs,
+    ),
     logger: deps.logger,
   });
 }
@@ -255,14 +275,20 @@ export async function startTerm(
   const stores = new StoreSurvey(() => clock.monotonicMs(), deps.tls?.client, deps.patience);
   const survey: PdView["survey"] = () => stores.run(storeViews({ clock, cluster, store }));
   const inspector = new Inspector(parts, survey, deps);
-  const services = {
-    grpc: grpcServices(parts),
-    interceptors: [
-      tsoInterceptor({ clusterId, metrics, tso, pendingMax: limits.streamPendingMax }),
-      linkInterceptor(tso, clusterId, limits.streamPendingMax),
-    ],
-    http: httpListener(parts, inspector, survey, stores),
-  };
+  const ownServices = ownServicesOf(parts);
+  // Only at the start is the newest revision certain to be on disk.
+  const changes = new EtcdChanges(store, kvWriter);
+  const startedMs = clock.nowMs();
+  let services: ClientPortServices | undefined;
+  const portServices = (): ClientPortServices =>
+    (services ??= {
+      grpc: [...ownServices, ...otherServicesOf(parts, changes)],
+      interceptors: [
+        tsoInterceptor({ clusterId, metrics, tso, pendingMax: limits.streamPendingMax }),
+        linkInterceptor(tso, clusterId, limits.streamPendingMax),
+      ],
+      http: httpListener(parts, inspector, survey, stores, startedMs),
+    });
   cluster.marks.cover(markedState(parts));
   await messenger.askAll();
   // These may have failed together with the last PD, which alone knew what they led.
@@ -291,5 +317,5 @@ export async function startTerm(
     return tso.stop();
   };
   const readers = new GcReaders(cluster, deps);
-  return { ...services, parts, gc: pdGc(cluster, tso, gc, readers, kept), rest, stop };
+  return { ownServices, portServices, parts, gc: pdGc(cluster, tso, gc, readers, kept), rest, stop };
 }

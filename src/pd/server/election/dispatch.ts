@@ -71,7 +71,7 @@ function leaseGuard(candidate: Dispatcher): ServerInterceptor {
 /** Lets the leader take calls over. On a follower they reach `dispatched`. */
 function ofLeader(candidate: Dispatcher): ServerInterceptor {
   return (method, call) => {
-    const interceptors = candidate.term?.interceptors ?? [];
+    const interceptors = candidate.term?.portServices().interceptors ?? [];
     return interceptors.reduce((inner, intercept) => intercept(method, inner), call) as never;
   };
 }
@@ -80,7 +80,7 @@ function dispatched(service: ServiceName, candidate: Dispatcher): UntypedService
   const methods = Object.entries(methodsOf(service)).map(([name, method]): [string, Handle] => [
     name,
     (call, reply) => {
-      const own = candidate.term?.grpc.find(([served]) => served === service)?.[1];
+      const own = candidate.term?.portServices().grpc.find(([served]) => served === service)?.[1];
       const handle = own?.[name] as Handle | undefined;
       if (handle !== undefined) handle(call, reply);
       else if (own !== undefined)
@@ -99,7 +99,7 @@ function httpListener(candidate: Dispatcher, { metricsText }: PdDeps): RequestLi
   return (request, response) => {
     const { term } = candidate;
     const [path] = (request.url ?? "").split("?", 1);
-    if (term !== undefined) term.http(request, response);
+    if (term !== undefined) term.portServices().http(request, response);
     else if (path === "/pd/api/v1/ping") sendJson(response, 200, "");
     else if (path === "/metrics" && metricsText !== undefined) {
       sendMetrics(response, metricsText).catch((error: unknown) => {

@@ -7,7 +7,7 @@ import { metaStorageHandlers, metaStorageWatch } from "../grpc/meta_storage.js";
 import type { Handlers } from "../grpc/unary.js";
 import type { KvWriter } from "../kv_writer.js";
 import type { Membership } from "../member.js";
-import { EtcdChanges } from "./changes.js";
+import type { EtcdChanges } from "./changes.js";
 import { etcdKvHandlers } from "./kv_service.js";
 import { etcdLeaseHandlers } from "./lease_service.js";
 import type { Lessor } from "./lessor.js";
@@ -21,6 +21,7 @@ export interface EtcdServicesDeps {
   readonly clusterId: bigint;
   readonly membership: Membership;
   readonly store: EtcdStore;
+  readonly changes: EtcdChanges;
   readonly lessor: Lessor;
   readonly kvWriter: KvWriter;
   readonly gc: GcManager;
@@ -30,10 +31,9 @@ export type NamedService = readonly [ServiceName, UntypedServiceImplementation];
 
 /** Returns the services of etcd and MetaStorage; `unary` serves the unary methods of one. */
 export function etcdServices(
-  { clusterId, gc, lessor, membership, kvWriter, store }: EtcdServicesDeps,
+  { changes, clusterId, gc, lessor, membership, kvWriter, store }: EtcdServicesDeps,
   unary: <S extends ServiceName>(name: S, handlers: Handlers<S>) => readonly [S, UntypedServiceImplementation],
 ): readonly NamedService[] {
-  const changes = new EtcdChanges(store, kvWriter);
   const headerAt = (revision: bigint) => ({
     clusterId: fromBigInt(clusterId),
     memberId: fromBigInt(membership.self().id),
