@@ -5,15 +5,13 @@
  */
 
 import { once, setMaxListeners } from "node:events";
-import { realpathSync } from "node:fs";
 import { join } from "node:path";
-import { type Loaded, loadProgramKeys, startDirs } from "../base/config/index.js";
-import { assert, errorMessage, FOR_READING, type Logger, TikvError } from "../base/index.js";
+import { type Loaded, startDirs } from "../base/config/index.js";
+import { assert, type Logger, TikvError } from "../base/index.js";
 import { startAwakeTimer } from "../base/timers/index.js";
 import { DirectoryPathGuard, type ReadOnlyOptions } from "../engine/index.js";
 import { type LinkedPd, onlyStoreAt, startLinkedPd } from "../pd/index.js";
 import { PdClient } from "../pd_client/index.js";
-import { holderIn, SINCE_THE_WAIT } from "../rpc/ipc/index.js";
 import { LINK_ENDPOINTS, LinkServer, type Pipe } from "../rpc/link/index.js";
 import { newPortlessAddresses } from "../rpc/tls/index.js";
 import { storeRoutes } from "../store/server/index.js";
@@ -27,13 +25,14 @@ import { startPdNode } from "./pd_node.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
 import { giveBackNearLimit } from "./process/free_memory.js";
 import { type Duties, OverdueDuties } from "./process/overdue_duties.js";
-import { checkDataDir } from "./process/startup_checks.js";
 import { refuseUnfinished } from "./restore/mark.js";
+import { forProgram, invalid } from "./thread/program.js";
 import { ENGINE_DIR, startTikvNode, type TikvNode } from "./tikv_node.js";
 
 export interface EmbeddedNode extends NodeIpc {
   /** It has no port, and works in this thread and behind the IPC server. */
   readonly pdAddress: string;
+  readonly engine: TikvNode["engine"];
   readonly keyMode: TikvNode["keyMode"];
   readonly engineWarning: TikvNode["engineWarning"];
   /** Fires with the cause when the node has failed, as after an error of the disk. It stops then. */
@@ -64,43 +63,6 @@ export interface EmbeddedHooks {
   readonly dirs?: NodeDirs;
   /** Runs before anything is opened, and outside the time limit of the start. Resolves with whether it has waited. */
   readonly beforeStart?: ((dirs: NodeDirs, env: Environment) => Promise<boolean>) | undefined;
-}
-
-/** Settings of the config file, as a program gives them. */
-export type ProgramKeys = Parameters<typeof loadProgramKeys>[0];
-
-/** Keys for ports, for other processes and for other directories. */
-const NOT_EMBEDDED = [
-  /^(advertise-)?client-urls$/,
-  /^server\.(advertise-)?(status-)?addr$/,
-  /^security\.(ca|cert|key)-path$/,
-  /^(etcd\.|pd\.endpoints$)/,
-  /^(storage\.)?data-dir$/,
-];
-
-function invalid(text: string): TikvError {
-  return new TikvError("RUTILE:Client:InvalidArgument", text);
-}
-
-/** Returns the configuration with these keys of the file. Throws InvalidArgument. */
-export function embeddedConfig(keys: ProgramKeys): Loaded<"start"> {
-  const foreign = Object.keys(keys).find((key) => NOT_EMBEDDED.some((pattern) => pattern.test(key)));
-  if (foreign !== undefined) {
-    throw invalid(`config: ${foreign} applies only to a server; remove it, or use rutile start`);
-  }
-  const loaded = loadProgramKeys(keys);
-  if (loaded.ok) return loaded.value;
-  throw invalid(`config: ${loaded.error}`);
-}
-
-/** Creates a directory if it is missing and to be written, and returns the one path that all its names lead to. */
-export function embeddedDir(path: string, isReadOnly = false): string {
-  try {
-    if (!isReadOnly) checkDataDir(path);
-  } catch (error) {
-    throw forProgram(error, path);
-  }
-  return realpathSync(path);
 }
 
 /**
@@ -224,8 +186,8 @@ async function startRoles(
     const loss = places.map((place) => place.loss()).find((error) => error !== undefined);
     if (loss !== undefined) env.fatal(loss);
   };
-  const { engineWarning, keyMode } = store;
-  const node = { engineWarning, keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
+  const { engine, engineWarning, keyMode } = store;
+  const node = { engine, engineWarning, keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
   const listen = async (): Promise<void> => {
     // A continuous backup visits too, and reads no metrics.
     if (backup === undefined) env.metrics.audience.isPresent = true;
@@ -302,25 +264,6 @@ async function checkStores({ base, store }: NodeDirs, links: LinkServer, isReadO
   // A first start that was killed may have left a PD without a store.
   const text = `${base} holds PD's data but no store to read; open it once without readOnly`;
   if (isReadOnly) throw new TikvError("RUTILE:Client:NoStore", text);
-}
-
-/** Replaces advice about the flags of a server by what a program can do. */
-function forProgram(error: unknown, dir: string, hasWaited = false): unknown {
-  if (!(error instanceof TikvError)) return error;
-  const message = errorMessage(error);
-  if (error.code === "RUTILE:Start:Directory") {
-    return invalid(`${message}. To reach a server, open its URL, such as "rutile://127.0.0.1:2379"`);
-  }
-  if (error.code === "RUTILE:Engine:Locked") {
-    const what = `${dir} is open in ${holderIn(error)}${hasWaited ? SINCE_THE_WAIT : ""}`;
-    const text = message.includes(FOR_READING)
-      ? `${what}${FOR_READING}. Close that client, or open it with { shared: true } so that it releases the directory`
-      : `${what}. To share it, pass { shared: true } to this open(); the owner does not need the option`;
-    return new TikvError(error.code, text, { cause: error });
-  }
-  if (!message.includes("another --data-dir")) return error;
-  const text = message.replace("another --data-dir", "another path");
-  return new TikvError(error.code, text, { cause: error });
 }
 
 /** The level and the file of the log belong to the program. */

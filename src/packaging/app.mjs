@@ -4,13 +4,15 @@
  * start does.
  *
  * Programs, exports and threads keep their paths (build/js/src/cli/main.js is
- * build/app/src/cli/main.js); what they share is in chunks beside them. Dependencies stay outside.
+ * build/app/src/cli/main.js); what they share is in chunks beside them. Most dependencies stay outside
+ * (joined.mjs).
  * The threads that open() waits for are scripts of their own (threads.mjs).
  * The files of the page are copied as they are. Other steps write pb, wasm, native, types and commonjs there.
  */
 import { copyFile, mkdir, readdir, readFile, rm, utimes, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
 import { build } from "esbuild";
+import { joinedPackages, licensesOf } from "./joined.mjs";
 import { LAZY_FILES, LAZY_IMPORTS } from "./lazy.mjs";
 import { THREAD_SCRIPTS, threadFiles } from "./threads.mjs";
 
@@ -56,14 +58,17 @@ export function appUrl() {
 
 const isScript = (stem) => THREAD_SCRIPTS.some((name) => join(MODULES, "src", name) === stem);
 
-/** A module finds files by its own URL, which is then that of a chunk: says where it would be. */
-const OWN_URL = {
+/**
+ * A module finds files by its own URL, which is then that of a chunk: says where it would be. Only one plugin can load
+ * a module, so this one also applies `rewrite`.
+ */
+const ownUrl = (rewrite = (_path, text) => text) => ({
   name: "own-url",
   setup({ onLoad, onResolve }) {
     onResolve({ filter: /^app-url$/ }, ({ path }) => ({ path, namespace: "own-url" }));
     onLoad({ filter: /^/, namespace: "own-url" }, () => ({ contents: APP_URL, resolveDir: MODULES }));
     onLoad({ filter: /[\\/]build[\\/]js[\\/]src[\\/].*\.js$/ }, async ({ path }) => {
-      const contents = await readFile(path, "utf8");
+      const contents = rewrite(path, await readFile(path, "utf8"));
       if (!contents.includes("import.meta.url")) return { contents };
       const own = JSON.stringify(relative(MODULES, path).replaceAll("\\", "/"));
       const moved = contents
@@ -74,7 +79,7 @@ const OWN_URL = {
       return { contents: `${moved}\nimport { appUrl } from "app-url";` };
     });
   },
-};
+});
 
 /** Returns the files of `folder` whose names match `names`, as files of build/app/page. */
 async function pageFiles(folder, names) {
@@ -95,16 +100,15 @@ const joined = await build({
   format: "esm",
   platform: "node",
   target: "node20",
-  packages: "external",
-  // Modules of build/app/pb, which package.json names so.
-  external: ["#pb/*"],
-  plugins: [LAZY_IMPORTS, OWN_URL],
+  metafile: true,
+  plugins: [LAZY_IMPORTS, ownUrl(), joinedPackages()],
   logLevel: "warning",
 });
 
 const outputFiles = [
   ...joined.outputFiles,
-  ...(await threadFiles({ root: ROOT, modules: MODULES, out: OUT, plugins: [OWN_URL] })),
+  { path: join(OUT, "chunks/LICENSES"), contents: Buffer.from(licensesOf(ROOT, joined.metafile)) },
+  ...(await threadFiles({ root: ROOT, modules: MODULES, out: OUT, ownUrl })),
   { path: join(OUT, PRELOAD), contents: await readFile(join(MODULES, PRELOAD)) },
   ...Object.entries(LAZY_FILES).map(([name, text]) => ({ path: join(OUT, name), contents: Buffer.from(text) })),
   ...(await pageFiles(join(MODULES, "src/pd/dashboard/web"), /\.js$/)),

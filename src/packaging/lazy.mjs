@@ -33,10 +33,9 @@ const PARTS = { "prom-client": ["Counter", "Gauge", "Histogram", "Registry"] };
 const CONVERTED = "cborg";
 
 const STAND_IN = `
-import { loaders } from "#lazy";
-export function standIn(from, name) {
+export function standIn(load, name) {
   let value;
-  const real = () => (value ??= loaders[from]()[name]);
+  const real = () => (value ??= load()[name]);
   const proxy = new Proxy(function () {}, {
     get: (_, key) => real()[key],
     apply: (_, self, args) => Reflect.apply(real(), self, args),
@@ -48,8 +47,11 @@ export function standIn(from, name) {
 function moduleOf(from) {
   const copy = (name) => JSON.stringify(createRequire(import.meta.url)(from)[name]);
   return [
+    'import { loaders } from "#lazy";',
     'import { standIn } from "stand-in";',
-    ...LAZY[from].map((name) => `export const ${name} = /* @__PURE__ */ standIn("${from}", "${name}");`),
+    ...LAZY[from].map(
+      (name) => `export const ${name} = /* @__PURE__ */ standIn(() => loaders["${from}"](), "${name}");`,
+    ),
     ...(COPIED[from] ?? []).map((name) => `export const ${name} = ${copy(name)};`),
     ...(PARTS[from] ?? []).map((name) => `export { default as ${name} } from "${from}/lib/${name.toLowerCase()}.js";`),
   ].join("\n");

@@ -3,27 +3,23 @@
  * that V8 can cache its code (node/thread/cached_script.ts), which Node 20 cannot do for ES modules.
  *
  *   NAME.cjs         what the thread starts with
- *   NAME.script.cjs  its code as one function, and the licenses of those packages
+ *   NAME.script.cjs  its code as one function for each part (parts.mjs), the licenses of those packages, and its hash
  */
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
 import { basename, join, relative } from "node:path";
-import { build } from "esbuild";
+import { build, transform } from "esbuild";
+import { joinedPackages, licensesOf } from "./joined.mjs";
 import { LAZY_IMPORTS } from "./lazy.mjs";
+import { AT_ONCE, standInsOf, withStandIns } from "./parts.mjs";
 
 export const THREAD_SCRIPTS = ["engine/rocksdb/worker", "node/thread/main"];
 
-const JOINED = /^(#pb|fdb-tuple|hysnappy|long|prom-client|protobufjs)(\/|$)/;
-
-const CONTENTS = {
-  name: "contents",
+const NO_QUERIES = {
+  name: "no-queries",
   setup({ onLoad, onResolve }) {
-    onResolve({ filter: /^[^.]/ }, ({ kind, path }) =>
-      kind === "entry-point" || JOINED.test(path) ? undefined : { path, external: true },
-    );
     // Queries are the only modules that a store loads on demand, and no SQL node can reach this one.
-    onResolve({ filter: /^\./ }, ({ importer, kind, path }) =>
-      kind === "dynamic-import" && /server.copr/.test(importer) ? { path, namespace: "query" } : undefined,
+    onResolve({ filter: /^\./ }, ({ importer, kind }) =>
+      kind === "dynamic-import" && /server.copr/.test(importer) ? { path: "query", namespace: "query" } : undefined,
     );
     onLoad({ filter: /^/, namespace: "query" }, () => ({
       contents: 'throw new Error("a store inside a program runs no SQL queries; use rutile start");',
@@ -42,14 +38,35 @@ const ONLY_USED = {
   },
 };
 
-function licensesOf(root, inputs) {
-  const folders = new Set(inputs.flatMap((path) => /^.*node_modules\/[^/]+/.exec(path) ?? []));
-  return [...folders].sort().flatMap((folder) => {
-    const { author, license, name } = JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8"));
-    const file = readdirSync(join(root, folder)).find((it) => /^licen[cs]e/i.test(it));
-    const text = file ? readFileSync(join(root, folder, file), "utf8") : `${license}, by ${author}`;
-    return `\n${name}\n${text}`.split(/\r?\n/).map((line) => `// ${line}\n`);
-  });
+/**
+ * Returns a chunk of esbuild as a function that takes `require` and returns the exports, because cached code cannot
+ * import. Imports become constants, which cost a hot path less than the getters of esbuild's own CommonJS. That
+ * is sound because no module assigns to an export after it has loaded.
+ */
+async function asFunction(chunk) {
+  const pairs = (names) => names.replace(/([\w$]+) as ([\w$]+)/g, "$1: $2");
+  const body = chunk
+    .replace(/^import (\{[^}]*\}) from (".+");$/gm, (_, names, from) => `const ${pairs(names)} = require(${from});`)
+    .replace(/^import (?:\* as )?([\w$]+) from (".+");$/gm, "const $1 = require($2);")
+    .replace(/^import (".+");$/gm, "require($1);")
+    .replace(new RegExp(`import\\(("[^"]+")\\)\\${AT_ONCE}`, "g"), "require($1)")
+    .replace(/^export (\{[^}]*\});$/m, (_, names) => `return ${names.replace(/([\w$]+) as ([\w$]+)/g, "$2: $1")};`);
+  if (/^(import|export) /m.test(body)) throw new Error("esbuild has changed the layout of its code");
+  const options = { target: "node20", supported: { "dynamic-import": false }, minifyWhitespace: true, lineLimit: 200 };
+  const { code } = await transform(body, options);
+  return inAscii(`(function(require,__fileUrl){"use strict";${code}});\n`);
+}
+
+/** Returns the text of a script, and where its parts lie. */
+async function scriptOf(chunks) {
+  let code = "";
+  const parts = [];
+  for (const { path, text } of chunks) {
+    const [start, lineOffset] = [code.length, code.split("\n").length - 1];
+    code += await asFunction(text);
+    parts.push({ id: `./${basename(path)}`, start, end: code.length, lineOffset });
+  }
+  return { code, parts };
 }
 
 /** esbuild leaves other letters in patterns. Without them, reading the script needs no decoding. */
@@ -57,31 +74,37 @@ function inAscii(code) {
   return code.replace(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/** Returns the files of all threads. */
-export async function threadFiles({ modules, out, plugins, root }) {
+/** Returns the files of all threads. `ownUrl` is that of app.mjs. */
+export async function threadFiles({ modules, out, ownUrl, root }) {
   const common = { write: false, absWorkingDir: root, bundle: true, format: "cjs", platform: "node", target: "node20" };
+  const source = join(modules, "src");
   const filesOf = async (name) => {
     const { metafile, outputFiles } = await build({
       ...common,
-      entryPoints: [join(modules, "src", `${name}.js`)],
-      // Cached code cannot import.
-      supported: { "dynamic-import": false },
+      entryPoints: [join(source, `${name}.js`)],
+      format: "esm",
+      splitting: true,
+      outdir: out,
       define: { "import.meta.url": "__fileUrl" },
-      banner: {
-        js: '(function(require,__filename){"use strict";const __fileUrl=require("node:url").pathToFileURL(__filename).href;',
-      },
-      footer: { js: "})" },
-      minifyWhitespace: true,
-      lineLimit: 200,
       metafile: true,
-      plugins: [LAZY_IMPORTS, ...plugins, CONTENTS, ONLY_USED],
+      plugins: [
+        ...[LAZY_IMPORTS, standInsOf(source), ownUrl((path, text) => withStandIns(source, path, text))],
+        ...[joinedPackages("hysnappy", "prom-client"), NO_QUERIES, ONLY_USED],
+      ],
     });
-    const code = inAscii(outputFiles[0].text + licensesOf(root, Object.keys(metafile.inputs)).join(""));
+    const isEntry = ({ path }) => basename(path) === `${basename(name)}.js`;
+    const { code, parts } = await scriptOf([
+      ...outputFiles.filter(isEntry),
+      ...outputFiles.filter((it) => !isEntry(it)),
+    ]);
+    const licenses = inAscii(licensesOf(root, metafile)).replace(/^.*$/gm, (line) => `// ${line}`);
     const stem = join(out, "src", name);
+    const hash = createHash("sha256").update(code).digest("hex").slice(0, 16);
     const script = {
       name: `${basename(name)}.script.cjs`,
-      hash: createHash("sha256").update(code).digest("hex").slice(0, 16),
+      hash,
       cacheFolder: relative(join(stem, ".."), join(out, "../native")).replaceAll("\\", "/"),
+      parts,
     };
     const contents = `import { runCached } from "./src/node/thread/cached_script.js";
       runCached(__dirname, ${JSON.stringify(script)});`;
@@ -93,7 +116,7 @@ export async function threadFiles({ modules, out, plugins, root }) {
       logOverride: { "empty-import-meta": "silent" },
     });
     return [
-      { path: `${stem}.script.cjs`, contents: Buffer.from(code) },
+      { path: `${stem}.script.cjs`, contents: Buffer.from(`${code}${licenses}\n// ${hash}`) },
       { path: `${stem}.cjs`, contents: starter.outputFiles[0].contents },
     ];
   };

@@ -1,5 +1,6 @@
 /** The program of the thread in which open() runs its stores. src/open/thread.ts is the other side. */
 import { parentPort } from "node:worker_threads";
+import { noteUse } from "../../base/os/index.js";
 import { sleep } from "../../base/timers/index.js";
 import { PortPipe } from "../../rpc/link/index.js";
 import { failNodes, joinNode } from "./nodes.js";
@@ -45,13 +46,14 @@ async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest
     node.serve(pipe);
     const { engineWarning, keyMode } = node;
     post({ kind: "opened", keyMode, engineWarning, hasBackup: node.catchUp !== undefined });
-    // For cached_script.ts.
-    (process as NodeJS.EventEmitter).emit("rutile:started");
+    noteUse(`opened ${node.engine}`);
     await left;
     for (; lingers > 0 && (await node.hasIpcClients()); lingers--) await sleep(POLL_MS);
     node.failed.removeEventListener("abort", onFailure);
   }
   await lease?.release();
+  // Before the answer, after which the process may end.
+  if (node) noteUse(`closed ${node.engine}`);
   post({ kind: "released" });
 }
 

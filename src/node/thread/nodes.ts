@@ -5,15 +5,11 @@
 import { sep } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { NULL_LOGGER, reportedElsewhere, TikvError } from "../../base/index.js";
-import {
-  type EmbeddedHooks,
-  type EmbeddedNode,
-  embeddedConfig,
-  embeddedDir,
-  type ProgramKeys,
-  startEmbedded,
-} from "../embedded.js";
+import { prepareEngine } from "../../engine/index.js";
+import { readOwnerFile } from "../../rpc/ipc/index.js";
+import { type EmbeddedHooks, type EmbeddedNode, startEmbedded } from "../embedded.js";
 import { awaitRestore, restoreBeforeStart } from "../restore/before_start.js";
+import { embeddedConfig, embeddedDir, type ProgramKeys } from "./program.js";
 import type { LeaseRequest, SentLine } from "./protocol.js";
 import { type LineSink, sendingLogger } from "./sent_log.js";
 
@@ -102,6 +98,9 @@ export async function joinNode(client: NodeClient): Promise<NodeLease> {
   const { isReadOnly, keys, path } = client;
   const config = embeddedConfig(keys);
   const dir = path === "" ? "" : embeddedDir(path, isReadOnly);
+  // The engine's thread starts while this one loads the code of a node. A guest of another process needs none.
+  if (dir !== "" && readOwnerFile(dir) === undefined)
+    prepareEngine({ binding: config.values["engine.binding"], library: config.values["engine.library"] });
   if (dir !== "") await Promise.all([...nodes].map((node) => node.stopIfDisplaced()));
   // A node that starts looks for a restore by itself.
   if (client.makeWay === undefined && nodeOn(dir)?.started !== undefined)

@@ -5,7 +5,8 @@
 import type { MessagePort } from "node:worker_threads";
 import type { ErrorCode, LogFields } from "../../base/index.js";
 import type { Pass } from "../../rpc/ipc/index.js";
-import type { EmbeddedNode, ProgramKeys } from "../embedded.js";
+import type { EmbeddedNode } from "../embedded.js";
+import type { ProgramKeys } from "./program.js";
 
 export interface LeaseRequest {
   readonly port: MessagePort;

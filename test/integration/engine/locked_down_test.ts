@@ -69,7 +69,11 @@ mounting("the library leaves nothing in the temporary folder", () => {
 mounting("it loads, and loads again, if the cache and the temporary folder let no code run", () => {
   const temporary = tmpDir("temporary");
   assert.is(run({ temporary, cache: temporary, mounts: [NO_EXEC], rounds: 2 }), "v\nv\n");
-  assert.equal(filesIn(temporary), ["rutile"]);
+  // V8's caches need no right to execute.
+  assert.equal(
+    filesIn(temporary).filter((name) => !name.startsWith("rutile/code-")),
+    ["rutile"],
+  );
 });
 
 for (const binding of ["rocksdb", "librocksdb"] as const) {

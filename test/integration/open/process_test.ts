@@ -102,10 +102,9 @@ each("a directory goes from open() to rutile start and back, again and again", a
 once("a program that opens a directory loads no gRPC", async () => {
   const program = `import { createRequire } from "node:module";
     ${OPEN} await db.put("k", "v"); await db.close();
-    await import(new URL("../node/thread/main.cjs", import.meta.resolve("rutile")));
     console.log(Object.keys(createRequire(import.meta.url).cache).join());`;
   const loaded = await new UserProgram(program, tmpDir("open")).output();
-  assert.match(loaded, "protobufjs");
+  assert.match(loaded, /app.lazy.index/);
   assert.not.match(loaded, /node_modules.(@grpc|pino|re2js)/);
 });
 
@@ -129,9 +128,10 @@ once("a program that opens only URLs loads no server code", async () => {
     );
     const urls = (await program.output()).split("\n").filter((url) => url.startsWith("file:"));
     // The joined files name each module that they hold in a comment.
+    const ownModule = /^\/\/ \S*build\/js\/src\/((?:(?:format|rpc)\/)?\w+)/gm;
     const folders = urls
       .filter((url) => url.includes("/app/"))
-      .flatMap((url) => [...readFileSync(new URL(url), "utf8").matchAll(/^\/\/ \S*src\/((?:(?:format|rpc)\/)?\w+)/gm)])
+      .flatMap((url) => [...readFileSync(new URL(url), "utf8").matchAll(ownModule)])
       .map(([, folder]) => folder);
     assert.equal([...new Set(folders)].sort(), [
       "base",

@@ -9,8 +9,9 @@ import { errorMessage, NULL_LOGGER, ToolError, withoutSecrets } from "../../../b
 import { sleep } from "../../../base/timers/index.js";
 import { backupLocation, readBackupKey } from "../../../engine/external_storage/index.js";
 import { newestPoint, type RestorePoint, restoreAt } from "../../../tools/backup/index.js";
-import { embeddedConfig, startEmbedded } from "../../embedded.js";
+import { startEmbedded } from "../../embedded.js";
 import { contradictedModeKey } from "../../key_mode.js";
+import { embeddedConfig } from "../../thread/program.js";
 import { engineFlags, restoreCommand } from "../command.js";
 import { type Filling, restoreDirectory } from "../directory.js";
 import { RESTORE_IF_EMPTY } from "../keys.js";
