@@ -11,6 +11,7 @@ const LINES = [
   "scale/growth --hosts",
   "scale/reads",
   "embedded --binding npm",
+  "open/fixed_costs",
   "client --quick --seconds 2 --binding npm --rows raw_get,txn_get,raw_insert,txn_insert,raw_replicated,txn_replicated",
   "steady --quick --rounds 1 --binding npm --rows far_put,new_replica,beyond_caches,large_store",
   "sql --quick --records 20000 --binding npm",
