@@ -26,8 +26,11 @@ export interface Timers {
   /**
    * Calls back once, after at least `delayMs` of monotonic time, never from inside `after`.
    * Returns what cancels it; cancelling twice or too late has no effect.
+   *
+   * With "poll", `delayMs` is the period of something that runs even while the process is idle. The call may then
+   * come earlier, so that all polls of a thread share one wake-up.
    */
-  after(delayMs: number, callback: () => void): () => void;
+  after(delayMs: number, callback: () => void, kind?: "poll"): () => void;
 }
 
 /** The wall clock has whole ms, and the two clocks are not read at once. Smaller leads add up until they count. */

@@ -12,7 +12,7 @@ import type { OpenWatch } from "./watch/open_watch.js";
 import type { FeedChange, PackRun } from "./watch/types.js";
 import { Watches } from "./watch/watches.js";
 
-export type LogWatch = Pick<OpenWatch, "hurry" | "liveRun" | "ready" | "resolvedTs" | "take">;
+export type LogWatch = Pick<OpenWatch, "hurry" | "liveRun" | "onQueued" | "ready" | "resolvedTs" | "take">;
 
 export interface LoggedChange extends Pick<FeedChange, "expiresTs" | "value"> {
   /** The user's key. */

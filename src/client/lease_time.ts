@@ -4,6 +4,9 @@ import type { ClientTime } from "./ports.js";
 /** Timers stand still with a suspended machine, so whoever holds a lease looks at the time this often. */
 export const LEASE_LOOK_MS = 1000;
 
+/** As often for work that is merely due at some time. */
+export const DUE_LOOK_MS = 10_000;
+
 export function leaseTimeOf(time: ClientTime): number {
   return time.nowMs() + (time.suspendedMs?.() ?? 0);
 }

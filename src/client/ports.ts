@@ -3,7 +3,6 @@
  * simulator supplies its own and runs the client unchanged.
  */
 
-import type { Timers } from "../base/index.js";
 import type { PdReply } from "../format/region/index.js";
 import type { CallOptions, LocatedRegion, PdClient, StoreRecord, WithIds } from "../pd_client/index.js";
 import type { HasMoved, SendReply } from "./rpc/batch_conn.js";
@@ -67,7 +66,7 @@ export interface BackoffDeps {
 }
 
 /** Monotonic time, timers and random numbers. */
-export interface ClientTime extends BackoffDeps, Timers {
+export interface ClientTime extends BackoffDeps {
   /** Starts a timer. If `isUpkeep` is true, the timer does not keep the process alive. */
   after(delayMs: number, callback: () => void, isUpkeep?: boolean): () => void;
   /** See Clock.suspendedMs. Without this method, locks and jobs do not detect a suspension. */

@@ -21,7 +21,7 @@ import { type NodeIpc, openNodeIpc } from "./ipc_server.js";
 import { dataState, IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs, refuseHost } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
-import { startPdNode } from "./pd_node.js";
+import { type PdNodeOptions, startPdNode } from "./pd_node.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
 import { giveBackNearLimit } from "./process/free_memory.js";
 import { type Duties, OverdueDuties } from "./process/overdue_duties.js";
@@ -146,6 +146,8 @@ async function startRoles(
     "server.grpc-keepalive-time": Number.POSITIVE_INFINITY,
     // Only our own client reaches this store, and that sets barriers.
     "gc.max-wait-time": 0,
+    // Only followers and SQL nodes need these promises.
+    "resolved-ts.enable": false,
   };
   env.metrics.audience.isPresent = false;
   env.metrics.onCollect(() => {
@@ -153,11 +155,13 @@ async function startRoles(
   });
   const links = new LinkServer();
   env.shutdown.add("links", async () => links.close());
+  let gcDueTs: TikvNode["gcDueTs"] | undefined;
   const { pd, runDueGc } = await startOwnPd(values, dirs.pd, links, env, {
     backup,
     readOnly,
     given: config.given,
     isTool: makeWay !== undefined,
+    storeDueTs: () => gcDueTs?.(),
   });
   if (makeWay === undefined || readOnly) refuseUnfinished(dir);
   if (dir !== "") await checkStores(dirs, links, readOnly !== undefined);
@@ -179,6 +183,7 @@ async function startRoles(
     },
     env,
   ).finally(() => limit?.stop());
+  gcDueTs = store.gcDueTs;
   if (store.warning !== undefined && !readOnly) env.logger.warn(store.warning);
   const engineDirs = dir === "" ? [] : [dirs.pd, join(dirs.store, ENGINE_DIR)];
   const places = engineDirs.map((path) => new DirectoryPathGuard(path));
@@ -200,6 +205,7 @@ async function startRoles(
   const ipcServer = await openNodeIpc({ ...node, dir: readOnly ? "" : dir, addresses, makeWay, listen, serve }, env);
   backup?.start({
     leads: () => !env.signal.aborted,
+    isAlone: () => true,
     source: async () => ({ ipcTarget: await ipcServer.pass() }),
   });
   const duties = { advanceSafePoint: runDueGc, runPasses: store.runDuePasses };
@@ -215,20 +221,17 @@ function limitStart({ fatal }: Environment): { stop(): void } {
   return startAwakeTimer(() => fatal(new TikvError("RUTILE:Client:Timeout", text)), START_MAX_SECONDS * 1000);
 }
 
-/** Each time that the thread wakes is a noticeable part of what an idle program costs. */
-const PD_REST_MS = 3000;
-
 async function startOwnPd(
   values: Loaded<"start">["values"],
   dir: string,
   links: LinkServer,
   env: Environment,
-  roles: Omit<Roles, "makeWay"> & { readonly given: ReadonlySet<string>; readonly isTool: boolean },
+  roles: Omit<Roles, "makeWay"> & Required<Pick<PdNodeOptions, "given" | "isTool" | "storeDueTs">>,
 ): Promise<{ readonly pd: LinkedPd; runDueGc(): Promise<void> }> {
   const toStore = onlyStoreAt(values["server.addr"], links.connect());
   let pd: Promise<LinkedPd> | undefined;
   const { runDueGc } = await startPdNode(values, dir, "the path", env, {
-    start: (options, deps) => (pd = startLinkedPd(options, { ...deps, ...toStore, tickAtRestMs: PD_REST_MS }, links)),
+    start: (options, deps) => (pd = startLinkedPd(options, { ...deps, ...toStore }, links)),
     connect: () => links.connect(),
     ...roles,
   });

@@ -12,6 +12,8 @@
  * version hides it. A lock of a committed transaction that is still there could then not be told
  * from a lock of a rolled-back one.
  *
+ * A round writes to PD and to each store. So it is skipped while the only store says that it would find nothing.
+ *
  * Source of the order: tidb pkg/store/gcworker/gc_worker.go.
  */
 import { setMaxListeners } from "node:events";
@@ -36,6 +38,8 @@ export interface GcLeaderDeps {
   readonly resolveLocks: (
     safePoint: bigint,
   ) => Promise<{ readonly resolvedLocks: number; readonly oldestAlive: bigint | undefined }>;
+  /** Returns GcWorker.dueTs of the store in this process, if there is one. */
+  readonly storeDueTs?: (() => bigint | undefined) | undefined;
   readonly logger: Logger;
 }
 
@@ -81,7 +85,7 @@ export class GcLeader {
     return this.enqueue(async () => {
       const waitMs = Math.min(await this.dueInMs(), waitMaxMs);
       if (waitMs <= 0) return this.roundAndWait();
-      this.after(waitMs, () => this.runNow());
+      this.after(waitMs, () => this.runUnlessIdle());
       return { kind: "nothing" };
     });
   }
@@ -91,10 +95,21 @@ export class GcLeader {
     return this.enqueue(() => this.roundAndWait());
   }
 
-  private async roundAndWait(): Promise<GcRound> {
+  private runUnlessIdle(): Promise<GcRound> {
+    return this.enqueue(() => this.roundAndWait(this.isIdle()));
+  }
+
+  private isIdle(): boolean {
+    const { pd, storeDueTs } = this.deps;
+    const dueTs = pd.hasOneStore === true ? storeDueTs?.() : undefined;
+    if (dueTs === undefined || pd.nowMs === undefined) return false;
+    return pd.nowMs - this.lifeTimeMs < Number(tsPhysical(dueTs));
+  }
+
+  private async roundAndWait(skips = false): Promise<GcRound> {
     this.timer?.stop();
-    const round = await this.round();
-    this.after(this.options.runIntervalMs, () => this.runNow());
+    const round: GcRound = skips ? { kind: "nothing" } : await this.round();
+    this.after(this.options.runIntervalMs, () => this.runUnlessIdle());
     return round;
   }
 

@@ -6,7 +6,7 @@ import { connectTxnAdmin, type GcLocksResult, type TxnAdmin, tlsOptionOf } from 
 import type { PdGc } from "../pd/index.js";
 import type { Link } from "../rpc/link/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
-import { GcLeader } from "./gc_leader.js";
+import { GcLeader, type GcLeaderDeps } from "./gc_leader.js";
 import type { Environment } from "./process/environment.js";
 
 /**
@@ -28,6 +28,7 @@ interface OwnPd {
   readonly isTool?: boolean;
   /** Returns a new link to a PD that has no port. */
   readonly connect?: (() => Link) | undefined;
+  readonly storeDueTs?: GcLeaderDeps["storeDueTs"];
 }
 
 class GcLockResolver {
@@ -106,6 +107,7 @@ export function startGcLeader(
     },
     {
       pd: pd.gc,
+      storeDueTs: pd.storeDueTs,
       resolveLocks: (safePoint) => resolver.resolve(safePoint),
       logger: env.logger.child({ component: "gc leader" }),
     },

@@ -50,7 +50,7 @@ class NodeFronts implements PdFronts {
     private readonly role: HostRole,
     private readonly env: Environment,
     private readonly hooks: () => HostHooks,
-    private readonly common: Pick<PdNodeOptions, "backup" | "given" | "isBesideStore">,
+    private readonly common: Pick<PdNodeOptions, "backup" | "given" | "isBesideStore" | "storeDueTs">,
   ) {}
 
   sole: PdFronts["sole"] = () => this.open(this.config, startPd);
@@ -106,6 +106,7 @@ function backupStarter(
     if (backup === undefined) return;
     backup.start({
       leads: () => current().leads(),
+      isAlone: () => current().isAlone(),
       source: async () => ({
         pdEndpoints: [current().advertisedAddress],
         tls: tlsOptionOf(current().clientTls),
@@ -124,7 +125,7 @@ function backupStarter(
 export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: Environment): Promise<HostNode> {
   const { given, values } = config;
   const backup = continuousBackupOf(values, env);
-  const common = { backup, given, isBesideStore: role.hasStore };
+  const common = { backup, given, isBesideStore: role.hasStore, storeDueTs: role.storeDueTs };
   if (values["etcd.endpoints"].length > 0) {
     const pd = await startPdNode(values, role.dir, role.flag, env, common);
     const startBackup = backupStarter(backup, () => pd, env);

@@ -29,6 +29,8 @@ export interface HostRole {
   readonly whyNotKeyMode?: HostSettings["whyNotKeyMode"];
   /** It turns false when the store is removed. */
   readonly hasStore?: () => boolean;
+  /** See GcLeaderDeps. */
+  readonly storeDueTs?: () => bigint | undefined;
 }
 
 function hostOf(urls: readonly string[]): Host | undefined {

@@ -11,7 +11,7 @@ import type { Link } from "../rpc/link/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { pdConfigJson } from "./effective_config.js";
-import type { GcLeader } from "./gc_leader.js";
+import type { GcLeader, GcLeaderDeps } from "./gc_leader.js";
 import { startGcLeader } from "./gc_leader_node.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
 import { etcdOptions, pdOptions } from "./pd_options.js";
@@ -54,6 +54,8 @@ export interface PdNode {
   runDueGc(): Promise<void>;
   /** Whether this PD leads a cluster that has a store. */
   leads(): boolean;
+  /** Whether it is the only PD, and has only one store. */
+  isAlone(): boolean;
   /** See Pd.timestampsAtOnce(). Returns undefined for another cluster's id. */
   readonly timestampsAtOnce: (count: number, clusterId: bigint) => bigint | undefined;
 }
@@ -67,6 +69,7 @@ export interface PdNodeOptions {
   readonly given?: ReadonlySet<string>;
   readonly isTool?: boolean;
   readonly isBesideStore?: (() => boolean) | undefined;
+  readonly storeDueTs?: GcLeaderDeps["storeDueTs"];
   readonly readOnly?: ReadOnlyOptions | undefined;
 }
 
@@ -79,8 +82,9 @@ export async function startPdNode(
   dataDir: string,
   flag: string,
   env: Environment,
-  { backup, connect, given = new Set(), isBesideStore, isTool = false, readOnly, start = startPd }: PdNodeOptions = {},
+  { backup, connect, given = new Set(), isTool = false, readOnly, start = startPd, ...beside }: PdNodeOptions = {},
 ): Promise<PdNode> {
+  const { isBesideStore, storeDueTs } = beside;
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
   const etcd = etcdOptions(config, logger);
@@ -151,7 +155,8 @@ export async function startPdNode(
   // Not earlier: with --port-retry, earlier attempts opened engines that are closed again.
   if (engine !== undefined) bindEngineMetrics(metrics, engine, "pd");
   if (dataDir !== "" && !readOnly) await ifReadersLeft(dataDir, async () => pd.gc.holdForReaders?.());
-  if (!readOnly) gcLeader = startGcLeader(config, { address: endpoint, gc: pd.gc, connect, isTool }, tls?.client, env);
+  const own = { address: endpoint, gc: pd.gc, connect, isTool, storeDueTs };
+  if (!readOnly) gcLeader = startGcLeader(config, own, tls?.client, env);
   return {
     address: pd.address,
     advertisedAddress: endpoint,
@@ -159,6 +164,7 @@ export async function startPdNode(
     clientTls: tls?.client,
     runDueGc: async () => void (await gcLeader?.runDue()),
     leads: () => pd.gc.isBootstrapped,
+    isAlone: () => pd.gc.hasOneStore === true,
     timestampsAtOnce: (count, clusterId) => (clusterId === pd.clusterId ? pd.timestampsAtOnce?.(count) : undefined),
   };
 }

@@ -21,7 +21,7 @@ import { announce, noStoreInfo, openRun, pdInfo, startAndAnnounce, storeInfo } f
 import { awaitRestore, restoreBeforeStart, warnOfNoRestore } from "./restore/before_start.js";
 import { RESTORE_IF_EMPTY } from "./restore/keys.js";
 import { hasMark, refuseUnfinished } from "./restore/mark.js";
-import { startTikvNode } from "./tikv_node.js";
+import { startTikvNode, type TikvNode } from "./tikv_node.js";
 import { shownTls, warnOfOpenPorts } from "./tls.js";
 
 const MAJORITY_POLL_MS = 1000;
@@ -44,6 +44,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
   const graceMs = values["server.graceful-shutdown-timeout"];
   const env = openRun(config, log, graceMs, run);
   let hasStore = false;
+  let store: TikvNode | undefined;
   // Prometheus scrapes both ports, so each series is on one of them. Those of the process are on
   // the store's port while there is one.
   const hasTwoPorts = values["server.status-addr"] !== "";
@@ -68,6 +69,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
       ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },
       whyNotKeyMode: (mode: string) => whyNotKeyMode(mode, values, given),
       hasStore: () => hasStore,
+      storeDueTs: () => (hasStore ? store?.gcDueTs() : undefined),
     };
     const { agent, ownTimestamps, pd, startBackup } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
     refuseUnfinished(dirs.base);
@@ -87,7 +89,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
       ownTimestamps,
     };
     hasStore = true;
-    const store = await startBesidePd(
+    store = await startBesidePd(
       roleEnv("store"),
       graceMs,
       (own) => startTikvNode(options, own),

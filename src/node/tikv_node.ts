@@ -105,6 +105,8 @@ export interface TikvNode {
   readonly engineWarning: string | undefined;
   /** See Storage. */
   runDuePasses(): Promise<void>;
+  /** See Storage. */
+  gcDueTs(): bigint;
   /** Opens the ports, unless they are open. */
   listen(): Promise<void>;
 }
@@ -218,6 +220,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
     warning,
     engineWarning: engine.warning,
     runDuePasses: () => storage.runDuePasses(),
+    gcDueTs: () => storage.gcDueTs,
     listen: () => (listening ??= openStatus().then(bind).then(serveOn)),
   };
 }

@@ -5,7 +5,7 @@
  */
 
 import { err, ok, withPortHint } from "../base/index.js";
-import { monotonicMs, sleep, startTimer, type Timer } from "../base/timers/index.js";
+import { monotonicMs, pollDelayMs, sleep, startTimer, type Timer } from "../base/timers/index.js";
 import { type pdpb, toBigInt } from "../format/pb/index.js";
 import { type HostsTimeline, type PdFailure, type PdReply, whyOtherTimeline } from "../format/region/index.js";
 import { callUnary } from "./channel.js";
@@ -132,10 +132,8 @@ export class PdMembers {
     if (this.closed) return;
     const { link, memberRefreshMs } = this.options;
     const mayGrow = link === undefined && this.addresses.length < TOLERANT_MEMBERS;
-    this.timer = startTimer(
-      () => void this.discover(),
-      mayGrow ? Math.min(GROWING_REFRESH_MS, memberRefreshMs) : memberRefreshMs,
-    );
+    const periodMs = mayGrow ? Math.min(GROWING_REFRESH_MS, memberRefreshMs) : memberRefreshMs;
+    this.timer = startTimer(() => void this.discover(), pollDelayMs(periodMs));
     this.timer.unref();
   }
 

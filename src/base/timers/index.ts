@@ -4,7 +4,7 @@ export { AWAKE_STEPS, AwakeTimeouts, startAwakeTimer } from "./awake.js";
 export { firstWithin, graceMs, startDeadline, withDeadline } from "./deadline.js";
 export { monotonicMs, setImmediate, suspendedMs } from "./real.js";
 export { REAL_CLOCK } from "./real_clock.js";
-export { callAfter, realTimers } from "./real_timers.js";
+export { callAfter, pollDelayMs, realTimers } from "./real_timers.js";
 export { poll, retry } from "./repeat.js";
 export { Serial } from "./serial.js";
 export {

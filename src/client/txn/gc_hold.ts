@@ -50,7 +50,7 @@ export class GcHold {
   readonly #maxMs: number;
   readonly #readers = new Set<Reader>();
   /** Removes readers whose owner was garbage-collected without ending them. */
-  readonly #forgotten = new FinalizationRegistry<Reader>((reader) => this.#readers.delete(reader));
+  readonly #forgotten = new FinalizationRegistry<Reader>((reader) => this.#remove(reader));
   #held: { readonly ts: bigint; readonly renewAtMs: number } | undefined;
   /** GC may have deleted versions below this timestamp, as far as the client knows. */
   #passed = 0n;
@@ -58,6 +58,8 @@ export class GcHold {
   #newest: { readonly physicalMs: bigint; readonly atMs: number } | undefined;
   #firstTs: bigint | undefined;
   #cancel: (() => void) | undefined;
+  /** Whether the next check is further away than HOLD_AFTER_MS. A reader that begins or ends brings it forward. */
+  #isResting = false;
   /** The end of the pending calls to PD, which run one at a time. */
   #lastHold: Promise<void> = Promise.resolve();
   #isClosed = false;
@@ -129,20 +131,40 @@ export class GcHold {
     this.#readers.add(reader);
     this.#schedule();
     return () => {
-      this.#readers.delete(reader);
       if (reader.owner === undefined) this.#forgotten.unregister(reader);
+      this.#remove(reader);
     };
   }
 
-  #schedule(): void {
-    if (this.#cancel !== undefined || this.#isClosed) return;
+  #remove(reader: Reader): void {
+    this.#readers.delete(reader);
+    if (this.#isResting) this.#schedule();
+  }
+
+  #schedule(delayMs = HOLD_AFTER_MS): void {
+    if ((this.#cancel !== undefined && !this.#isResting) || this.#isClosed) return;
     const check = (): void => {
+      this.#isResting = false;
       void this.#ask().then(() => {
         this.#cancel = undefined;
-        if (this.#readers.size > 0 || this.#held !== undefined) this.#schedule();
+        if (this.#readers.size > 0 || this.#held !== undefined) this.#schedule(this.#restMs());
       });
     };
-    this.#cancel = this.#deps.time.after(HOLD_AFTER_MS, check, true);
+    this.#cancel?.();
+    this.#isResting = delayMs > HOLD_AFTER_MS;
+    this.#cancel = this.#deps.time.after(delayMs, check, true);
+  }
+
+  /** Returns the time until the next check. While the barrier covers all readers, only its renewal is due. */
+  #restMs(): number {
+    const held = this.#held;
+    if (held === undefined || this.#readers.size === 0) return HOLD_AFTER_MS;
+    let dueMs = held.renewAtMs;
+    for (const { owner, ts, untilMs } of this.#readers) {
+      if (owner !== undefined || ts < held.ts) return HOLD_AFTER_MS;
+      dueMs = Math.min(dueMs, untilMs);
+    }
+    return Math.max(HOLD_AFTER_MS, dueMs - this.#deps.time.nowMs());
   }
 
   #ask(): Promise<void> {

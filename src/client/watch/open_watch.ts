@@ -21,10 +21,12 @@ import type { CapabilityState } from "../../format/region/index.js";
 import { isUnimplemented } from "../../pd_client/index.js";
 import { untilAnswered } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
+import { leaseTimeOf } from "../lease_time.js";
 import type { Backoffer } from "../region/backoff.js";
 import { GcTooEarlyError } from "../txn/errors.js";
 import { WatchTooOldError, watchUnsupported } from "./errors.js";
 import { initialPairs } from "./initial.js";
+import { AdvancePace, TICK_MS } from "./pace.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
 import { runsOf } from "./runs.js";
 import { Timeline } from "./timeline.js";
@@ -36,8 +38,14 @@ const RAW_NEEDS_OWN_PD = "Use a current version of Rutile's PD, or open(), whose
 
 const SHARES = 3;
 
-/** The hold on GC follows the position of a watch after so many ticks. */
-const HOLD_TICKS = 10;
+/** The hold on GC follows the position of a watch at most so often. */
+const HOLD_FOLLOW_MS = 10_000;
+
+export interface WatchHooks {
+  /** The watch wants its next tick within TICK_MS. */
+  needsTick(): void;
+  onEnded(): void;
+}
 
 /** Gives a change the form of a view. Throws Undecodable. */
 export type ChangeReader<T> = (change: WireChange) => T;
@@ -61,7 +69,8 @@ export class OpenWatch {
   readonly ready: Promise<bigint>;
   readonly #plan: WatchPlan;
   readonly #deps: FeedDeps;
-  readonly #onEnded: () => void;
+  readonly #hooks: WatchHooks;
+  readonly #pace: AdvancePace;
   readonly #shareBytes: number;
   readonly #witnesses: Witnesses;
   readonly #ended = new AbortController();
@@ -82,13 +91,16 @@ export class OpenWatch {
   /** The checkpoint at the moment when the rest of the queue was dropped. */
   #closedAt: { readonly checkpoint: bigint | undefined } | undefined;
   #hold: { readonly ts: bigint; readonly release: () => void } | undefined;
-  #ticks = 0;
+  #holdFollowedMs: number;
+  #isAsking = false;
   #interruptions = 0;
 
-  constructor(plan: WatchPlan, deps: FeedDeps, onEnded: () => void) {
+  constructor(plan: WatchPlan, deps: FeedDeps, hooks: WatchHooks) {
     this.#plan = plan;
     this.#deps = deps;
-    this.#onEnded = onEnded;
+    this.#hooks = hooks;
+    this.#holdFollowedMs = this.#nowMs();
+    this.#pace = new AdvancePace(this.#nowMs(), plan.packForLog === undefined && plan.keepsNoCheckpoint !== true);
     this.#witnesses = new Witnesses(deps);
     this.#shareBytes = plan.bufferBytes / SHARES;
     this.#hasInitialLeft = plan.initial;
@@ -108,6 +120,13 @@ export class OpenWatch {
     const next = this.#queue[this.#head];
     if (next !== undefined) return next.timestamp - 1n;
     return this.#timeline?.position ?? this.#plan.since;
+  }
+
+  /** Returns the checkpoint to a program, which may be waiting for it to advance. */
+  readCheckpoint(): bigint | undefined {
+    this.#pace.onUsed(this.#nowMs());
+    if (!this.#ended.signal.aborted) this.#hooks.needsTick();
+    return this.checkpoint;
   }
 
   /** Yields the changes until the watch is closed. After a failure it yields what is queued, and throws. */
@@ -153,20 +172,62 @@ export class OpenWatch {
     return taken;
   }
 
+  /** For a reader that uses `take`: calls `listener` whenever changes are queued, and when the watch ends. */
+  onQueued(listener: () => void): void {
+    this.#wakeReader = listener;
+  }
+
   /** Asks the stores to resolve up to `ts` without waiting for their interval. */
   hurry(ts: bigint): void {
     this.#feed?.hurry(ts);
   }
 
-  /** Called about once a second. */
-  tick(): void {
-    this.#feed?.tick();
+  /** Called at most once in TICK_MS. Returns the time until it needs the next call, unless it asks for one earlier. */
+  tick(): number {
+    const [feed, timeline] = [this.#feed, this.#timeline];
+    feed?.tick();
     this.#witnesses.tick();
-    if (++this.#ticks % HOLD_TICKS !== 0 || this.#timeline === undefined) return;
-    const ts = this.#hasInitialLeft ? this.#began.fromTs : this.#timeline.position;
+    if (timeline === undefined) return TICK_MS;
+    const holdMs = this.#followWithHold(timeline);
+    const waitMs = this.#pace.waitMs(this.#nowMs(), timeline.position, timeline.dueTs);
+    // Also while a span is not settled, because the stores of the other spans may rest.
+    if (waitMs === 0 && feed !== undefined) this.#askForPresent();
+    return feed?.isSettled === true ? Math.min(holdMs, waitMs) : TICK_MS;
+  }
+
+  #nowMs(): number {
+    return leaseTimeOf(this.#deps.parts.time);
+  }
+
+  /** A failure does no harm, because the next tick tries again. */
+  #askForPresent(): void {
+    if (this.#isAsking) return;
+    const { context } = this.#deps;
+    this.#isAsking = true;
+    context
+      .timestamp(context.newOp({ signal: this.#ended.signal }))
+      .then((ts) => this.hurry(ts))
+      .catch((error: unknown) => logAssertion(context.options.log, error))
+      .finally(() => (this.#isAsking = false));
+  }
+
+  /** Returns the time until the hold on GC has to follow again. */
+  #followWithHold({ position }: Timeline): number {
+    if (this.#plan.packForLog !== undefined) return Infinity;
+    if (this.#plan.keepsNoCheckpoint === true) {
+      if (this.#hasInitialLeft) return TICK_MS;
+      this.#hold?.release();
+      this.#hold = undefined;
+      return Infinity;
+    }
+    const ts = this.#hasInitialLeft ? this.#began.fromTs : position;
+    if (ts === this.#hold?.ts) return this.#hasInitialLeft ? HOLD_FOLLOW_MS : Infinity;
+    const leftMs = this.#holdFollowedMs + HOLD_FOLLOW_MS - this.#nowMs();
+    if (leftMs > 0) return leftMs;
+    this.#holdFollowedMs = this.#nowMs();
     // If GC has passed, the stores say so when the watch needs what is gone.
-    if (ts !== this.#hold?.ts)
-      this.#holdGc(ts).catch((error: unknown) => logAssertion(this.#deps.context.options.log, error));
+    this.#holdGc(ts).catch((error: unknown) => logAssertion(this.#deps.context.options.log, error));
+    return Infinity;
   }
 
   /** Ends the watch without an error for its reader. `why` is for those who await `ready`. */
@@ -196,7 +257,7 @@ export class OpenWatch {
     this.#settleReady.reject(why);
     this.#pause();
     this.#hold?.release();
-    this.#onEnded();
+    this.#hooks.onEnded();
   }
 
   #newOp(signal: AbortSignal): Backoffer {
@@ -270,6 +331,7 @@ export class OpenWatch {
       onReset: (range) => {
         this.#interruptions++;
         timeline.forget(range);
+        this.#hooks.needsTick();
       },
       onProgress: () => this.#onProgress(feed, timeline),
       onFailed: (error) => this.fail(error),
@@ -285,6 +347,7 @@ export class OpenWatch {
   }
 
   #onProgress(feed: RangeFeed, timeline: Timeline): void {
+    this.#hooks.needsTick();
     if (!this.#isReady && feed.isInitialized) {
       this.#isReady = true;
       this.#settleReady.resolve(this.#began.fromTs);
@@ -299,7 +362,12 @@ export class OpenWatch {
       this.#queue.push(change);
       this.#queuedBytes += changeBytes(change);
     }
-    if (this.#head < this.#queue.length) this.#wakeReader?.();
+    const nowMs = this.#nowMs();
+    this.#pace.onMoved(nowMs);
+    if (this.#head < this.#queue.length) {
+      this.#pace.onUsed(nowMs);
+      this.#wakeReader?.();
+    }
     if (timeline.position < timeline.horizon) return;
     this.#pause();
     this.#resume();

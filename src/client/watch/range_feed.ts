@@ -80,6 +80,11 @@ function watchOf({ isInitialized, subscription }: Span): StoreWatch | undefined 
   return isInitialized ? subscription?.watch : undefined;
 }
 
+/** A later timestamp for the whole watch shows that the lock is gone. */
+function isHeld(span: Span): boolean {
+  return span.isHeldByLock && raisedBy(watchOf(span), span.resolvedTs) === span.resolvedTs;
+}
+
 function raisedBy(watch: StoreWatch | undefined, ts: bigint): bigint {
   return watch !== undefined && watch.resolvedTs > ts ? watch.resolvedTs : ts;
 }
@@ -119,6 +124,12 @@ export class RangeFeed {
   /** Whether every span is subscribed and has sent what was there before. */
   get isInitialized(): boolean {
     return !this.#leastByStore().has(undefined);
+  }
+
+  /** Whether `tick` has nothing to look for until the next message or reset. */
+  get isSettled(): boolean {
+    for (const span of this.#spans) if (!span.isInitialized || isHeld(span)) return false;
+    return true;
   }
 
   /** Looks for a span that a lock has held back since the last tick. */

@@ -195,6 +195,7 @@ export class FeedStreams {
       endKey: range.end,
       isRaw,
       resolvesJointly: true,
+      advancesItself: true,
       ...(standing === "none" && { isForLog: true }),
       standing: { none: Standing.NONE, expiring: Standing.EXPIRING, all: Standing.ALL }[standing],
       untilTs: untilTs === TS_MAX ? null : fromBigInt(untilTs),

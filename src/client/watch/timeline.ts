@@ -74,6 +74,12 @@ export class Timeline {
     return this.#horizon;
   }
 
+  /** The watch has something to do when its position gets here; TS_MAX if nothing is foreseen. */
+  get dueTs(): bigint {
+    const nextTs = this.#entries.peek()?.ts ?? TS_MAX;
+    return nextTs < this.#horizon ? nextTs : this.#horizon;
+  }
+
   get bytes(): number {
     return this.#bytes;
   }

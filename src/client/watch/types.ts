@@ -41,6 +41,8 @@ export interface WatchPlan {
    * Its writer holds GC back by itself. Each of its changes stands for a run of them, which is its value.
    */
   readonly packForLog?: PackRun;
+  /** Its owner begins anew after WatchTooOld. So it need not hold GC back, nor advance while nothing changes. */
+  readonly keepsNoCheckpoint?: boolean;
   readonly since: bigint | undefined;
   readonly bufferBytes: number;
   readonly signal: AbortSignal | undefined;

@@ -3,7 +3,7 @@
 import { reportedElsewhere } from "../../base/index.js";
 import { type Coding, type Form, keyFor, UndecodableError } from "../coding.js";
 import { toWatchCall, type WatchArguments } from "./arguments.js";
-import type { WireChange } from "./types.js";
+import type { WatchPlan, WireChange } from "./types.js";
 import type { Watches } from "./watches.js";
 
 /** A committed change to one key, an expiry, or, with `initial`, a pair that existed when the watch began. */
@@ -33,7 +33,8 @@ export interface Watch<K = Uint8Array, V = Uint8Array> extends AsyncIterableIter
   /**
    * The reader has received all changes up to this timestamp, so another watch can resume by passing it as `since`. The
    * checkpoint stays below a transaction's timestamp until the last change of that transaction is delivered, and it
-   * advances even while nothing changes. It is undefined before the watch has begun, and until `initial` is complete.
+   * advances even while nothing changes: each second while the program reads it, and otherwise at least once a minute.
+   * It is undefined before the watch has begun, and until `initial` is complete.
    */
   readonly checkpoint: bigint | undefined;
   /** The checkpoint as a decimal string, which can be stored in JSON and which `since` also accepts. */
@@ -42,6 +43,8 @@ export interface Watch<K = Uint8Array, V = Uint8Array> extends AsyncIterableIter
   /** Ends the watch, even while a call to next() is pending. */
   return(): Promise<IteratorResult<Change<K, V>, undefined>>;
 }
+
+type Manner = Pick<WatchPlan, "keepsNoCheckpoint">;
 
 interface Source<T> {
   readonly ready: Promise<bigint>;
@@ -54,10 +57,11 @@ function sourceOf<F extends Form>(
   watches: Watches,
   coding: Coding<F>,
   given: WatchArguments,
+  manner: Manner,
 ): Source<Change<unknown, unknown>> {
   const { mode } = watches;
   const { givesArrays, plan } = toWatchCall(mode, given);
-  const watch = watches.begin(plan);
+  const watch = watches.begin({ ...plan, ...manner });
   // The reader may never have met the old value, so that must not keep it from the new one.
   const readPrevious = (bytes: Uint8Array | undefined, key: Uint8Array) => {
     try {
@@ -78,7 +82,7 @@ function sourceOf<F extends Form>(
   return {
     ready: watch.ready,
     changes: watch.changes(read),
-    checkpoint: () => watch.checkpoint,
+    checkpoint: () => watch.readCheckpoint(),
     close: () => watch.close(),
   };
 }
@@ -98,11 +102,12 @@ export function beginWatch<F extends Form>(
   watches: Watches,
   coding: Coding<F>,
   given: WatchArguments,
+  manner: Manner = {},
 ): Watch<unknown, unknown> {
   type Step = Promise<IteratorResult<Change<unknown, unknown>, undefined>>;
   let source: Source<Change<unknown, unknown>>;
   try {
-    source = sourceOf(watches, coding, given);
+    source = sourceOf(watches, coding, given, manner);
   } catch (error) {
     // Assertions: the reader of the watch gets it.
     source = refusedSource(error);

@@ -1,5 +1,6 @@
 /** The watches of one client: begins them, gives them their ticks, and ends them with the client. */
 import { setMaxListeners } from "node:events";
+import { HOUR_MS } from "../../base/index.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
@@ -7,11 +8,13 @@ import type { Gate } from "../region/gate.js";
 import type { Transactions } from "../txn/transactions.js";
 import { watchUnsupported } from "./errors.js";
 import { OpenWatch } from "./open_watch.js";
+import { TICK_MS } from "./pace.js";
 import type { FeedDeps } from "./range_feed.js";
 import { FeedStreams } from "./streams.js";
 import type { WatchPlan } from "./types.js";
 
-const TICK_MS = 1000;
+/** Even a watch that needs no tick has a timer, which keeps the process alive. */
+const REST_MAX_MS = HOUR_MS;
 
 /** For a client that watches raw pairs. */
 export interface RawWatching {
@@ -28,6 +31,7 @@ export class Watches {
   readonly #raw: RawWatching | undefined;
   readonly #open = new Set<OpenWatch>();
   #cancelTick: (() => void) | undefined;
+  #isTickNear = false;
   #closedBy: ClientError | undefined;
 
   /** Without `raw`, it watches the pairs of transactions. */
@@ -49,13 +53,14 @@ export class Watches {
     }
     const { range, signal } = plan;
     const onAbort = (): void => watch.close();
-    const watch = new OpenWatch(plan, this.#deps, () => {
+    const onEnded = (): void => {
       signal?.removeEventListener("abort", onAbort);
       this.#open.delete(watch);
       if (this.#open.size === 0) this.#stopTicks();
-    });
+    };
+    const watch = new OpenWatch(plan, this.#deps, { needsTick: this.#needsTick, onEnded });
     this.#open.add(watch);
-    this.#cancelTick ??= this.#scheduleTick();
+    this.#needsTick();
     // A store stamps raw writes from a supply of timestamps that may be older than the watch. It takes
     // a new supply before it initializes a subscription.
     this.#raw?.gate.shut(watch.ready, range);
@@ -77,15 +82,24 @@ export class Watches {
     for (const watch of [...this.#open]) watch.fail(reason);
   }
 
-  #scheduleTick(): () => void {
-    return this.#deps.parts.time.after(TICK_MS, () => {
-      this.#cancelTick = this.#scheduleTick();
-      for (const watch of this.#open) watch.tick();
+  readonly #needsTick = (): void => {
+    if (!this.#isTickNear) this.#scheduleTick(TICK_MS);
+  };
+
+  #scheduleTick(delayMs: number): void {
+    this.#stopTicks();
+    if (this.#open.size === 0) return;
+    this.#isTickNear = delayMs <= TICK_MS;
+    this.#cancelTick = this.#deps.parts.time.after(Math.max(TICK_MS, delayMs), () => {
+      let waitMs = REST_MAX_MS;
+      for (const watch of this.#open) waitMs = Math.min(waitMs, watch.tick());
+      this.#scheduleTick(waitMs);
     });
   }
 
   #stopTicks(): void {
     this.#cancelTick?.();
     this.#cancelTick = undefined;
+    this.#isTickNear = false;
   }
 }

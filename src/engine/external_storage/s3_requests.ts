@@ -138,7 +138,12 @@ export class S3Requests {
 
   constructor(
     private readonly location: S3Location,
-    { signal, timers = { after: callAfter }, triesMax = TRIES_MAX, usesProvider = false }: S3Deps,
+    {
+      signal,
+      timers = { after: (ms, callback) => callAfter(ms, callback) },
+      triesMax = TRIES_MAX,
+      usesProvider = false,
+    }: S3Deps,
   ) {
     const { bucket, forcePathStyle } = location;
     const { host, hostname, origin, pathname, protocol } = endpointOf(location);

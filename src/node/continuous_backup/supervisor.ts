@@ -37,6 +37,8 @@ export interface SupervisorDeps {
 
 export interface BackupHost {
   leads(): boolean;
+  /** Whether no other PD can take the lead. */
+  isAlone?(): boolean;
   source(): Promise<BackupSource>;
 }
 
@@ -159,8 +161,7 @@ export class ContinuousBackup implements BackupRunner {
   private look(): void {
     const { host } = this;
     const nowMs = this.deps.monotonicMs();
-    this.cancelLook();
-    this.cancelLook = this.deps.timers.after(LOOK_MS, () => this.look());
+    this.scheduleLook();
     if (host?.leads() !== true) {
       this.pausedSinceMs ??= nowMs;
       if (this.order !== "pause") this.send("pause");
@@ -172,6 +173,16 @@ export class ContinuousBackup implements BackupRunner {
     if (this.order === "pause") this.send("run");
     if (this.thread === undefined && nowMs >= this.restart.atMs) void this.startThread(host);
     this.say();
+  }
+
+  /** While a writer runs under a PD that is alone, a look can only find that the backup lags. */
+  private scheduleLook(): void {
+    const { timers } = this.deps;
+    const look = (): void => this.look();
+    const rests = this.thread !== undefined && this.order === "run" && this.host?.isAlone?.() === true;
+    this.cancelLook();
+    if (rests) this.cancelLook = timers.after(Math.max(LOOK_MS, this.plan.intervalMs), look, "poll");
+    else this.cancelLook = timers.after(LOOK_MS, look);
   }
 
   private say(): void {
@@ -211,6 +222,7 @@ export class ContinuousBackup implements BackupRunner {
       void this.endThread();
       const pauseMs = Math.min(RESTART_MS * 2 ** this.restart.failures++, RESTART_MS_MAX);
       this.restart.atMs = monotonicMs() + pauseMs;
+      if (this.host !== undefined) this.scheduleLook();
     }
     if (isInCharge) this.say();
     this.listener?.(news);

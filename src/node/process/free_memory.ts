@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { usableMemoryBytes } from "../../base/config/index.js";
 import { GIB, MIB, rethrowAssertion } from "../../base/index.js";
 import { IS_NODE } from "../../base/os/index.js";
-import { startTimer, type Timer } from "../../base/timers/index.js";
+import { pollDelayMs, startTimer, type Timer } from "../../base/timers/index.js";
 import { loadLibrary } from "../../engine/index.js";
 
 /** A busy store soon needs again what it has given back, and pays a page fault for each 4 KiB. */
@@ -73,7 +73,7 @@ export function giveBackFreeMemory(checkMs = CHECK_MS): void {
       rethrowAssertion(error);
       checkLater();
     });
-  const checkLater = (): void => void startTimer(checkOrWait, checkMs).unref();
+  const checkLater = (): void => void startTimer(checkOrWait, pollDelayMs(checkMs)).unref();
   checkLater();
   giveBackNearLimit();
 }

@@ -114,6 +114,8 @@ export interface ClusterDeps {
   readonly onFatal: (error: Error) => void;
   readonly onLoss?: RecoveryDeps["onLoss"];
   readonly meetHosts?: MeetHosts | undefined;
+  /** Whether the only store of the cluster runs in this process. */
+  readonly isAloneWithStore?: () => boolean;
 }
 
 export type BootstrapOutcome =
@@ -223,11 +225,16 @@ export class RaftCluster {
     return this.meta !== undefined;
   }
 
-  /** Whether ticks have next to nothing to do: a single store with few regions, and no operator. */
+  /** Whether there is at most one store, apart from removed ones. */
+  get hasOneStore(): boolean {
+    return this.basic.getStores().filter(({ meta }) => !isRemoved(meta)).length <= 1;
+  }
+
+  /** Whether ticks have almost nothing to do: one store with few regions, and no operator or temporary setting. */
   get isAtRest(): boolean {
     const { regionCount, storeCount } = this.basic;
     if (!this.bootstrapped || storeCount > 1 || regionCount > AT_REST_REGIONS_MAX) return false;
-    return this.coordinator.operators.all().length === 0;
+    return this.coordinator.operators.all().length === 0 && !this.settings.hasTemporary;
   }
 
   /** metapb.Cluster; before bootstrap, as it will be. */
@@ -404,7 +411,9 @@ export class RaftCluster {
     if (known?.stats !== undefined && isDisconnected(known, monotonicMs)) this.coordinator.probation.begin(id);
     this.basic.putStore(next);
     const savedMs = this.storeSavedMs.get(id);
-    if (savedMs !== undefined && monotonicMs - savedMs < STORE_PERSIST_INTERVAL_MS) return undefined;
+    const isRecent = monotonicMs - (savedMs ?? 0) < STORE_PERSIST_INTERVAL_MS;
+    // The saved time tells the next term how long a store has been silent. A store in this process ends with the term.
+    if (savedMs !== undefined && (isRecent || this.deps.isAloneWithStore?.() === true)) return undefined;
     this.storeSavedMs.set(id, monotonicMs);
     await this.save([storeChange(this.id, next.meta)]);
     return undefined;

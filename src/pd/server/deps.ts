@@ -72,8 +72,6 @@ export interface PdDeps {
   readonly probe?: StoreProbe;
   /** Makes PD's other calls to stores; the default makes them over gRPC. */
   readonly callStore?: typeof callStore;
-  /** Time between ticks while there is nothing to schedule, for a PD whose clients take no leases. */
-  readonly tickAtRestMs?: number;
   /** Takes the orders to the leaders of regions; the default is their heartbeat streams. */
   readonly sendOrder?: OrderSink;
   /** For the client port, and for connections to stores; without it they are not encrypted. */

@@ -17,6 +17,10 @@ export interface PdGc {
   readonly isDisabled?: boolean | undefined;
   /** When the cluster was bootstrapped, in Unix milliseconds. */
   readonly createdMs?: number | undefined;
+  /** Absent where several PDs share their data, and so is `nowMs`. */
+  readonly hasOneStore?: boolean;
+  /** The time that timestamps follow. Reading it writes nothing. */
+  readonly nowMs?: number;
   /** Returns a new timestamp; undefined while PD cannot give one. */
   now(): Promise<bigint | undefined>;
   /** Returns the GC safe point, and the timestamps that barriers protect now. */
@@ -54,6 +58,12 @@ export function pdGc(
     },
     get createdMs() {
       return cluster.raftBootstrapTimeMs;
+    },
+    get hasOneStore() {
+      return cluster.hasOneStore;
+    },
+    get nowMs() {
+      return tso.nowMs;
     },
     isDisabled: kept?.["gc.enable"] === false,
     now: () => tso.next(),

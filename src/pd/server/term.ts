@@ -5,10 +5,8 @@
 
 import type { RequestListener } from "node:http";
 import { type Clock, Prng } from "../../base/index.js";
-import { startTimer } from "../../base/timers/index.js";
 import type { ServiceName } from "../../format/pb/index.js";
 import { newClusterId } from "../../format/region/index.js";
-import { isRemoved } from "../core/index.js";
 import { EtcdStore, type KeptSettings, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
 import { BackupLedger } from "./backup/ledger.js";
 import { RestoringMark } from "./backup/restoring.js";
@@ -47,6 +45,7 @@ import { bindStateMetrics, type PdMetrics, pdMetrics } from "./metrics.js";
 import { PD_VERSION, type PdOptions } from "./options.js";
 import { configSection, quotedSection } from "./scheduling/config.js";
 import { keepSettings } from "./scheduling/kept_settings.js";
+import { TermTicks } from "./scheduling/ticks.js";
 import { loadSharedState, type SharedState } from "./shared_state.js";
 import { Inspector } from "./tolerance/inspector.js";
 import { StoreSurvey } from "./tolerance/store_survey.js";
@@ -65,11 +64,6 @@ export interface Term {
   rest(): void;
   stop(): Promise<void>;
 }
-
-/** Milliseconds between ticks of the cluster, which knows itself what is due. */
-const TICK_MS = 50;
-/** The same while there is nothing to schedule and no lease to end; below the shortest lease. */
-const TICK_AT_REST_MS = 500;
 
 /** Returns the id of the cluster; a new id has the time in its high half, as in PD. */
 export async function ownClusterId(kv: Kv, deps: PdDeps): Promise<bigint> {
@@ -127,15 +121,16 @@ export interface TermParts extends SharedState {
   readonly kvWriter: KvWriter;
   readonly heartbeats: HeartbeatStreams;
   readonly messenger: MarkMessenger;
+  readonly ticks: TermTicks;
   readonly metrics: PdMetrics;
   readonly membership: Membership;
   readonly options: PdOptions;
   readonly deps: PdDeps;
 }
 
-function unaryOf({ deps: { clock, logger }, metrics }: TermParts) {
+function unaryOf({ deps: { clock, logger }, metrics, ticks }: TermParts) {
   return <S extends ServiceName>(name: S, handlers: Handlers<S>) =>
-    [name, unaryService(name, handlers, { clock, logger, metrics })] as const;
+    [name, unaryService(name, handlers, { clock, logger, metrics, onHandled: ticks.review })] as const;
 }
 
 function ownServicesOf(parts: TermParts): ClientPortServices["grpc"] {
@@ -179,7 +174,7 @@ function httpListener(
   const verdict: PdView["verdict"] = () => inspector.verdict();
   const config = (): Json => configJson(parts, configSection);
   const nowMs = (): number => deps.clock.nowMs();
-  return httpApi({
+  const api = httpApi({
     ...parts,
     nowMs,
     startedSeconds: Math.floor(startedMs / 1000),
@@ -196,6 +191,10 @@ function httpListener(
     ),
     logger: deps.logger,
   });
+  return (request, response) => {
+    response.once("close", parts.ticks.review);
+    api(request, response);
+  };
 }
 
 /**
@@ -209,7 +208,7 @@ export async function startTerm(
   options: PdOptions,
   deps: PdDeps,
 ): Promise<Term> {
-  const { clock, logger, onFatal, tickAtRestMs = TICK_AT_REST_MS } = deps;
+  const { clock, logger, onFatal } = deps;
   const { limits } = options;
   const ids = new IdService(kv, clusterId);
   const metrics = pdMetrics(deps.metrics);
@@ -217,7 +216,9 @@ export async function startTerm(
     metrics.orders.inc(1, { type: "push", status: event });
   });
   const seed = (BigInt(deps.randomU32()) << 32n) | BigInt(deps.randomU32());
-  const cluster = new RaftCluster(
+  const isAloneWithStore = (): boolean =>
+    (options.tsoIsExact === true || options.isBesideStore?.() === true) && cluster.hasOneStore;
+  const cluster: RaftCluster = new RaftCluster(
     clusterId,
     { schedule: options.schedule, probeTimeoutMs: limits.probeTimeoutMs },
     {
@@ -230,6 +231,7 @@ export async function startTerm(
       prng: new Prng(seed),
       sendOrder: deps.sendOrder ?? ((order) => heartbeats.send(order)),
       meetHosts: deps.hosts?.meetAll,
+      isAloneWithStore,
       onLoss: (id): Promise<void> => backupLedger.noteRecovery(id),
     },
   );
@@ -240,9 +242,7 @@ export async function startTerm(
       updateIntervalMs: options.tsoUpdateIntervalMs,
       isReadOnly: options.isReadOnly,
       isExact: options.tsoIsExact,
-      followsClock: () =>
-        options.isBesideStore?.() === true &&
-        cluster.basic.getStores().filter(({ meta }) => !isRemoved(meta)).length <= 1,
+      followsClock: isAloneWithStore,
     },
     { kv, clusterId, clock: agreedClock(deps), logger, onFatal },
   );
@@ -257,8 +257,17 @@ export async function startTerm(
   const messenger = new MarkMessenger(cluster, deps.tls?.client, deps.callStore);
   const backupLedger = new BackupLedger(deps.backup, { ...own, kv, clock, logger });
   const restoring = new RestoringMark(clusterId, kv, kvWriter);
+  const tick = (): void => {
+    cluster.tick();
+    lessor.tick();
+    if (!cluster.bootstrapped) return;
+    shared.resources.tick();
+    shared.flowHistory.tick(clock.nowMs(), () => allRegions(cluster));
+  };
+  const ticks = new TermTicks(clock, tick, () => cluster.isAtRest && lessor.isEmpty);
   const parts: TermParts = {
     ...own,
+    ticks,
     backupLedger,
     restoring,
     messenger,
@@ -300,15 +309,7 @@ export async function startTerm(
   for (const source of [ids, tso, keyspaces]) source.watch(() => messenger.tell());
   // Nobody could renew a lease while this PD loaded its data and waited for the stores.
   lessor.renewAll();
-  const tick = (): void => {
-    ticks = startTimer(tick, cluster.isAtRest && lessor.isEmpty ? tickAtRestMs : TICK_MS);
-    cluster.tick();
-    lessor.tick();
-    if (!cluster.bootstrapped) return;
-    shared.resources.tick();
-    shared.flowHistory.tick(clock.nowMs(), () => allRegions(cluster));
-  };
-  let ticks = startTimer(tick, TICK_MS);
+  ticks.start();
   const rest = (): void => ticks.stop();
   const stop = (): Promise<void> => {
     rest();

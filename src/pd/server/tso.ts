@@ -51,10 +51,11 @@ export class TsoService {
   private isAhead = false;
   private readonly updateIntervalMs: number;
   private readonly onFatal: (error: Error) => void;
+  /** Undefined while the ticks rest. */
   private timer: Timer | undefined;
+  private isRunning = false;
   /** Whether a request came since the last tick. */
   private isUsed = false;
-  private isResting = false;
   private readonly isExact: boolean;
   private readonly followsClock: () => boolean;
   private isFollowing = false;
@@ -170,25 +171,26 @@ export class TsoService {
   async start(): Promise<void> {
     this.perform(this.allocator.start(this.now(), this.clock.nowMs(), this.usedMs));
     await this.saving;
-    this.isFollowing = this.followsClock();
-    this.timer = startTimer(this.tick, this.updateIntervalMs);
+    this.isRunning = true;
+    this.scheduleTick();
+    this.watchClock();
   }
 
   /** Requests `count` timestamps; `reply` may be called before this returns. Replies keep order. */
   request(count: number, reply: Reply): void {
-    this.isUsed = true;
-    // After a rest, the time of the last tick is too old to serve while the next window is saved.
-    const isExact = this.isExact || this.isResting;
-    if (this.isResting) this.tick();
     const nowMs = this.now();
+    // After a rest, the time of the last tick is too old, and the window may have ended.
+    const isExact = this.isExact || this.timer === undefined;
     const savedMs = this.isFollowing ? Math.min(nowMs, this.windowEndMs - 1) : 0;
+    this.isUsed = !this.isExact;
     this.perform(this.allocator.request(reply, count, nowMs, isExact ? nowMs : savedMs));
+    if (this.timer === undefined) this.scheduleTick();
   }
 
   /** Stops the tick and waits for a save in flight. Requests that wait are not answered. */
   async stop(): Promise<void> {
     this.timer?.stop();
-    this.isResting = false;
+    this.isRunning = false;
     for (const end of this.waiting ?? []) end(undefined);
     this.waiting = undefined;
     await this.saving;
@@ -203,18 +205,21 @@ export class TsoService {
     await saveTimestampUsed(this.kv, this.clusterId, usedMs, this.windowEndMs).catch(rethrowAssertion);
   }
 
-  /** While nobody asks, ticks rest until the window is nearly used up. A request starts them again. */
+  /**
+   * Ticks run only while requests use their time or wait. An idle PD therefore lets its window end and writes nothing,
+   * and the next request waits for one save.
+   */
+  private scheduleTick(): void {
+    const isNeeded = this.isRunning && (this.isUsed || this.allocator.hasWaiting);
+    this.timer = isNeeded ? startTimer(this.tick, this.updateIntervalMs) : undefined;
+    if (isNeeded) this.isFollowing = this.followsClock();
+  }
+
   private readonly tick = (): void => {
-    const { allocator, updateIntervalMs } = this;
-    const nowMs = this.now();
-    this.isFollowing = this.followsClock();
-    // Otherwise the time would stand still during each save of an idle PD.
-    const effects = allocator.tick(nowMs, this.isFollowing);
-    const restMs = this.isUsed ? 0 : allocator.restMs(nowMs) - updateIntervalMs;
+    // A PD that follows the clock renews early, or its time would stand still during each save.
+    const effects = this.allocator.tick(this.now(), this.isFollowing);
+    this.scheduleTick();
     this.isUsed = false;
-    this.isResting = restMs > updateIntervalMs;
-    this.timer?.stop();
-    this.timer = startTimer(this.tick, Math.max(restMs, updateIntervalMs));
     this.perform(effects);
     this.watchClock();
   };
@@ -243,6 +248,7 @@ export class TsoService {
       this.onWindowUsed();
     }
     if (effects.save === undefined) return;
+    if (this.isRunning) this.watchClock();
     const untilMs = effects.save;
     this.saving = saveTimestamp(this.kv, this.clusterId, untilMs).then(
       () => this.perform(this.allocator.saved(untilMs, this.now())),

@@ -83,12 +83,6 @@ export class TsoAllocator<T> {
     this.oracle.skipTo(ms);
   }
 
-  /** Returns for how long ticks may pause, unless a request comes. */
-  restMs(nowMs: number): number {
-    if (this.saving || this.waiting.length > 0) return 0;
-    return Math.max(0, this.oracle.windowEndMs - nowMs);
-  }
-
   /** Asks for the first window. Requests wait until it is saved. See `TimestampOracle.sync`. */
   start(nowMs: number, wallMs = nowMs, usedMs = this.windowEndMs): TsoEffects<T> {
     const effects = noEffects<T>();

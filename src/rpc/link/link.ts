@@ -37,6 +37,12 @@ interface Pending extends LinkStreamEvents {
   readonly deadlineMs: number;
 }
 
+/**
+ * One timer serves all calls. On a busy link it runs on after their answers, which is cheaper than one for each. On a
+ * quiet link it would wake the thread for nothing. So each time that it has fired, the next few pauses stop it.
+ */
+const DISARMS_MAX = 64;
+
 export class Link {
   /** By id. Callers bound their number. */
   private readonly pending = new Map<number, Pending>();
@@ -46,7 +52,9 @@ export class Link {
   private isClosed = false;
   private isHeld = true;
   private lastId = 0;
-  /** One timer serves all calls. It runs on after their answers, which is cheaper than one for each. */
+  /** The pending entries that are not streams. */
+  private callsCount = 0;
+  private disarmsLeft = DISARMS_MAX;
   private timer: Timer | undefined;
   private timerAtMs = Infinity;
 
@@ -129,8 +137,7 @@ export class Link {
     this.out = undefined;
     this.pipe = undefined;
     this.whyDown = why;
-    this.timer?.stop();
-    this.timerAtMs = Infinity;
+    this.disarm();
     for (const id of [...this.pending.keys()]) this.take(id)?.onEnd(this.down(true));
   }
 
@@ -139,6 +146,7 @@ export class Link {
     do this.lastId = (this.lastId + 1) & 0x3fff_ffff;
     while (this.pending.has(this.lastId));
     this.pending.set(this.lastId, pending);
+    if (!pending.isStream) this.callsCount++;
     if (!this.isHeld) this.hold(false);
     this.arm(pending.deadlineMs);
     return this.lastId;
@@ -148,7 +156,16 @@ export class Link {
     const pending = this.pending.get(id);
     this.pending.delete(id);
     if (!this.isHeld) this.hold(false);
+    if (pending?.isStream === false && --this.callsCount === 0 && this.disarmsLeft > 0) {
+      this.disarmsLeft--;
+      this.disarm();
+    }
     return pending;
+  }
+
+  private disarm(): void {
+    this.timer?.stop();
+    this.timerAtMs = Infinity;
   }
 
   private giveUp(id: number, code: status, message: string): void {
@@ -189,6 +206,7 @@ export class Link {
       else earliestMs = Math.min(earliestMs, deadlineMs);
     }
     this.timerAtMs = Infinity;
+    this.disarmsLeft = DISARMS_MAX;
     this.arm(earliestMs);
   }
 }

@@ -73,16 +73,18 @@ export function http1Injector(listener: RequestListener, options: Http1Options, 
       else forbid(response, refusal);
     },
   );
-  // Node starts to check the two timeouts on "listening", which this server never emits: it has no
-  // port.
-  server.emit("listening");
+  // Node checks the two timeouts from "listening" until close(). This server has no port, so it does both itself, and
+  // an idle process has no checks. close() reports that it was not listening.
+  const stopChecks = (): void => void server.close(() => {});
+  let socketsCount = 0;
   return {
     inject: (socket) => {
+      if (socketsCount++ === 0) server.emit("listening");
+      socket.once("close", () => --socketsCount === 0 && stopChecks());
       server.emit("connection", socket);
     },
     shutdown: () => {
-      // close() reports that it was not listening; it is called to stop the checks.
-      server.close(() => {});
+      stopChecks();
       server.closeIdleConnections();
     },
   };

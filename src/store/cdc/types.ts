@@ -32,6 +32,8 @@ export interface FeedRequest {
   readonly resolvesJointly?: boolean;
   /** A watch that wants no old values, and is in no hurry. */
   readonly isForLog?: boolean;
+  /** A watch that asks for a resolved timestamp when it needs one although nothing is written. */
+  readonly advancesItself?: boolean;
   /** The scan leaves out the commits and the expiries above this timestamp. */
   readonly untilTs?: bigint | undefined;
 }

@@ -140,7 +140,7 @@ class Starter {
    */
   async register(info: StoreInfo, marks: StoreMarks): Promise<void> {
     const { pd } = this.deps;
-    const reports = new MarkReports(info, { ...this.deps, marks, regions: () => [] });
+    const reports = new MarkReports(info, { ...this.deps, marks, regions: () => [], writesCount: () => 0 });
     const { generation } = marks.memory;
     const known = await this.retry.must("exchange marks", () => reports.exchange());
     if (known.generation > generation) {

@@ -163,7 +163,8 @@ export class Store implements RegionRouter {
     this.raftMetrics = new RaftMetrics(metrics);
     this.txnOnly = new TxnOnly(port);
     this.router = new RaftRouter(this.raftMetrics, this.txnOnly);
-    this.peers = new StorePeers(this.router, this.storage, new CacheReserve(options.entryReserveBytes));
+    const reserve = new CacheReserve(options.entryReserveBytes);
+    this.peers = new StorePeers(this.router, this.storage, reserve, () => this.resumeTicks());
     const { notify } = this.router;
     this.disk = new DiskMonitor(
       {
@@ -184,11 +185,7 @@ export class Store implements RegionRouter {
       { pd, timers, marks, register: () => this.register(), onInUse: deps.onCapabilityInUse },
     );
     this.capabilities = capabilities;
-    this.ticker = new Ticker(replication.raftBaseTickIntervalMs, { clock, timers }, () => {
-      this.watchdog.tick();
-      this.peers.tick();
-      this.ctx.hibernated.tick();
-    });
+    this.ticker = new Ticker(replication.raftBaseTickIntervalMs, { clock, timers }, () => this.tick());
     this.notices = new NeighbourNotices(timers, notify);
     this.beats = new Ticker(replication.storeLivenessTimeoutMs / BEATS_PER_TIMEOUT, deps, () => {
       this.ctx.grantedLease.update();
@@ -203,7 +200,12 @@ export class Store implements RegionRouter {
     this.logGc = new RaftLogGc(port, scheduler);
     this.splitCheck = new SplitCheckWorker(replication, { engine: port.engine, scheduler, notify });
     const rightDerive = replication.rightDeriveWhenSplit;
-    this.markReports = new MarkReports(info, { ...deps, marks, regions: () => this.regions() });
+    this.markReports = new MarkReports(info, {
+      ...deps,
+      marks,
+      regions: () => this.regions(),
+      writesCount: () => this.watchdog.submittedCount,
+    });
     const newIds = this.markReports;
     this.pdTasks = new PdTasks({ rightDerive }, { pd, logger, notify, capabilities, newIds });
     this.heartbeats = this.newHeartbeats();
@@ -373,6 +375,21 @@ export class Store implements RegionRouter {
     if (error.kind === "notLeader") this.notices.send(error.regionId);
   }
 
+  /**
+   * A store without neighbours stops its ticks while all its peers hibernate. Their alarms only check on other stores,
+   * and a write keeps its peer awake until it has ended, so the watchdog sees it.
+   */
+  private tick(): void {
+    this.watchdog.tick();
+    this.peers.tick();
+    this.ctx.hibernated.tick();
+    if (this.peers.areAllAsleep && !this.liveness.hasNeighbours) this.ticker.stop();
+  }
+
+  private resumeTicks(): void {
+    if (this.state === "running") this.ticker.start();
+  }
+
   private regions(): readonly Region[] {
     return this.peers.sorted().map(({ region }) => region);
   }
@@ -442,7 +459,7 @@ export class Store implements RegionRouter {
     });
     return new StoreReports(
       { capacityBytes, maxPeerDownDurationMs },
-      { info, engine, disk, sizes, peers, snapshots, ticker, watchdog },
+      { info, engine, disk, sizes, peers, snapshots, ticker, watchdog, writesCount: () => watchdog.submittedCount },
     );
   }
 

@@ -7,6 +7,7 @@ export class RoundInterval {
   constructor(
     private ms_: number,
     private readonly timers: Timers,
+    private readonly kind?: "poll",
   ) {}
 
   get ms(): number {
@@ -16,10 +17,11 @@ export class RoundInterval {
   /** Calls `go` after the interval or `delayMs`, in place of what waited before. */
   wait(go: () => void, delayMs = this.ms_): void {
     this.cancel();
-    const cancel = this.timers.after(delayMs, () => {
+    const onTime = (): void => {
       this.waiting = undefined;
       go();
-    });
+    };
+    const cancel = this.timers.after(delayMs, onTime, this.kind);
     this.waiting = { go, cancel };
   }
 

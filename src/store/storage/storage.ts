@@ -136,7 +136,7 @@ function rawStorage(reads: RawReads, writes: RawWrites, unlogged: UnloggedWrites
 function gcWorker(
   { gcPollIntervalMs }: StorageOptions,
   kv: RaftKv,
-  maxTs: { readonly limit: bigint | undefined },
+  maxTs: RaftTxnStorage["maxTs"],
   deps: StorageDeps,
 ): GcWorker | undefined {
   const { pd } = deps;
@@ -145,6 +145,7 @@ function gcWorker(
     ...deps,
     metrics: new GcMetrics(deps.metrics),
     newestTs: () => maxTs.limit,
+    readPdClock: () => maxTs.confirm(),
     getGcSafePoint: async () => (await pd.getGcSafePoint?.()) ?? ok(0n),
     view: (peer) => {
       const region = kv.snapshot(peer);
@@ -519,6 +520,11 @@ export class RaftStorage implements Storage, BatchPath {
     this.txn.start();
     this.advance.start();
     this.consistency.start(this.options.consistencyCheckIntervalMs);
+  }
+
+  get gcDueTs(): bigint {
+    // The TTL pass removes the history of raw keys only up to the safe point, and GC does not look at raw keys.
+    return this.kv.rawHistory.keptAboveTs === undefined ? (this.gcWorker?.dueTs ?? 0n) : 0n;
   }
 
   async runDuePasses(): Promise<void> {

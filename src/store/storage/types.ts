@@ -126,6 +126,8 @@ export interface Storage {
   readonly batch: BatchPath;
   readonly clusterId: bigint;
   readonly storeId: number;
+  /** See GcWorker.dueTs. */
+  readonly gcDueTs: bigint;
   /** Runs GC and the TTL pass without waiting for their timers, if they are due. Failures are logged. */
   runDuePasses(): Promise<void>;
   /** Deletes what GC and the TTL pass may delete, at least in a range of data keys. Failures are logged. */

@@ -54,6 +54,7 @@ async function serve<T>(pd: SimPd, work: PdWork<T>): Promise<Answer<T>> {
   const cluster = pd.running;
   try {
     const reply = cluster === undefined ? undefined : await work(pd);
+    pd.term?.parts.ticks.review();
     if (reply !== undefined && pd.running === cluster) return reply;
   } catch (error) {
     // A save fails when its PD has lost the lease. Any other error is a bug.

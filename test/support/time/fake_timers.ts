@@ -14,7 +14,7 @@ export class FakeTimers implements Timers {
   private waiting: Waiting[] = [];
 
   /** `clock` is moved along. */
-  constructor(private readonly clock?: FakeClock) {}
+  constructor(private readonly clock?: Pick<FakeClock, "advance">) {}
 
   after(delayMs: number, callback: () => void): () => void {
     const waiting = { at: this.now + delayMs, callback };
@@ -34,6 +34,11 @@ export class FakeTimers implements Timers {
       next.callback();
     }
     this.move(until);
+  }
+
+  /** The time until the next callback. */
+  get nextInMs(): number {
+    return (this.next(Infinity)?.at ?? Infinity) - this.now;
   }
 
   /** Fires everything that waits with no delay, until nothing does. */

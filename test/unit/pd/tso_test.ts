@@ -70,10 +70,6 @@ class Driver {
     this.absorb(this.allocator.tick(this.nowMs, renewsEarly));
   }
 
-  get restMs(): number {
-    return this.allocator.restMs(this.nowMs);
-  }
-
   save(): void {
     if (this.pendingSave === undefined) return;
     this.persistedMs = this.pendingSave;
@@ -200,9 +196,7 @@ test("property: unique and increasing over crashes, clock jumps and slow saves",
 
 test("after a rest the first timestamp is that of the clock", () => {
   const driver = new Driver();
-  assert.is(driver.restMs, 0, "no rest while a window is saved");
   driver.save();
-  assert.is(driver.restMs, TSO_SAVE_INTERVAL_MS);
   driver.pass(3000);
   driver.request(1);
   assert.is(Number(driver.largest >> 18n), START_MS + 3000);

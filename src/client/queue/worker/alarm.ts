@@ -1,4 +1,5 @@
 /** An interruptible sleep for a loop. */
+import { DUE_LOOK_MS, leaseTimeOf } from "../../lease_time.js";
 import type { ClientTime } from "../../ports.js";
 
 export class Alarm {
@@ -12,8 +13,15 @@ export class Alarm {
   /** Has no effect while the loop is awake, so the loop must check its state just before it sleeps. */
   readonly ring = (): void => this.#wake?.();
 
+  /** The time for which the machine is suspended counts too. */
   async sleep(ms: number): Promise<void> {
-    const cancel = ms < Infinity ? this.#time.after(ms, this.ring) : undefined;
+    const time = this.#time;
+    const endMs = leaseTimeOf(time) + ms;
+    const wait = (leftMs: number): (() => void) => {
+      if (leftMs <= DUE_LOOK_MS) return time.after(Math.max(0, leftMs), this.ring);
+      return time.after(DUE_LOOK_MS, () => (cancel = wait(endMs - leaseTimeOf(time))));
+    };
+    let cancel = ms < Infinity ? wait(ms) : undefined;
     await new Promise<void>((resolve) => (this.#wake = resolve));
     this.#wake = undefined;
     cancel?.();

@@ -24,7 +24,7 @@ export async function listen(
 ): Promise<void> {
   for (let failures = 0; !signal.aborted; failures++) {
     try {
-      const changes = beginWatch(watches, BYTES, [{ start, end, initial, signal }]);
+      const changes = beginWatch(watches, BYTES, [{ start, end, initial, signal }], { keepsNoCheckpoint: true });
       await changes.ready;
       onBegin();
       for await (const change of changes) onChange(change as Change);

@@ -14,8 +14,8 @@ import { Alarm } from "./alarm.js";
 import { listen } from "./listener.js";
 import { SideTasks } from "./side_tasks.js";
 
-/** PD's clock decides. The local one drifts from it, and stops while the machine is suspended. */
-const SLEEP_MAX_MS = 60_000;
+/** PD's clock decides, and the local one drifts from it. */
+const SLEEP_MAX_MS = 600_000;
 
 export class Timetable {
   readonly #jobs: Jobs;

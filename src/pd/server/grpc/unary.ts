@@ -37,6 +37,8 @@ export interface UnaryDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: PdMetrics;
+  /** Called when a handler has ended. */
+  readonly onHandled?: () => void;
 }
 
 function isServiceError(error: unknown): error is ServiceError {
@@ -85,6 +87,7 @@ function unary(
     const done = (code: status): void => {
       metrics.grpcHandled.inc(1, { ...labels, grpc_code: status[code] });
       metrics.grpcSeconds.observe((clock.monotonicMs() - startMs) / 1000, labels);
+      deps.onHandled?.();
     };
     const fail = (error: unknown): void => {
       const answer = failureOf(error);

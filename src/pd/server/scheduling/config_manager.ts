@@ -69,6 +69,10 @@ export class ConfigManager {
     return wrong === undefined ? ok(this.temporaryChange()) : err(wrong);
   }
 
+  get hasTemporary(): boolean {
+    return this.temporary.keys.length > 0;
+  }
+
   /** Ends temporary changes whose time is over; returns what to save, if there were any. */
   expire(): KvChange | undefined {
     const keys = this.temporary.expire(this.deps.clock.monotonicMs());

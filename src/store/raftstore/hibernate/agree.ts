@@ -7,6 +7,7 @@
  * Source: tikv raftstore/store/hibernate_state.rs, fsm/peer.rs on_raft_base_tick.
  */
 
+import { MIB } from "../../../base/index.js";
 import type { PeerInfo } from "../../../format/region/index.js";
 import { Role } from "../../raft/index.js";
 import type { PeerContext } from "../peer/context.js";
@@ -19,6 +20,8 @@ import { COMPACTED_ENTRIES_MIN } from "../workers/raftlog_gc.js";
 
 /** In place of a log index: the follower does not sleep. */
 const AWAKE = 0;
+/** The only replica of a region sleeps on a log below this size, because a compaction would cost a synced write. */
+const SOLE_LOG_BYTES_MAX = MIB;
 
 /** Returns the peers that this one exchanges heartbeats with. */
 function partnersOf({ isLeader, leader, peerId, region }: Peer): readonly PeerInfo[] {
@@ -30,9 +33,16 @@ function silenceTicks(options: ReplicationOptions): number {
   return Math.max(options.raftHeartbeatTicks + 1, Math.ceil(options.raftElectionTimeoutTicks / 2));
 }
 
-/** Returns how long a leader is idle before it asks. */
-function idleTicksMin(options: ReplicationOptions): number {
-  return 2 * options.raftElectionTimeoutTicks;
+/** Returns how long a leader is idle before it asks. Without followers, waking is cheap. */
+function idleTicksMin({ region }: Peer, options: ReplicationOptions): number {
+  return (region.peers.length === 1 ? 1 : 2) * options.raftElectionTimeoutTicks;
+}
+
+function needsCompaction({ logBytes, region }: Peer, entries: number, options: ReplicationOptions): boolean {
+  if (options.raftLogGcTickIntervalMs === 0 || entries < COMPACTED_ENTRIES_MIN) return false;
+  const entriesMax = Math.min(options.raftLogGcThreshold, options.raftLogGcCountLimit);
+  const bytesMax = Math.min(SOLE_LOG_BYTES_MAX, options.raftLogGcSizeLimitBytes);
+  return region.peers.length > 1 || entries >= entriesMax || logBytes >= bytesMax;
 }
 
 /**
@@ -73,7 +83,7 @@ function leadsAtRest(peer: Peer, ctx: PeerContext): boolean {
     leadTransferee === 0 &&
     readsWaiting === 0 &&
     progress.every(({ id, match }) => match === lastIndex && peer.silentMs(id) < silenceMs) &&
-    (options.raftLogGcTickIntervalMs === 0 || lastIndex - firstIndex < COMPACTED_ENTRIES_MIN) &&
+    !needsCompaction(peer, lastIndex - firstIndex, options) &&
     (options.splitRegionCheckTickIntervalMs === 0 || peer.split.isChecked)
   );
 }
@@ -94,7 +104,7 @@ export function maybeHibernate(peer: Peer, ctx: PeerContext): void {
   const { hibernation: state } = peer;
   if (state.askedIndex !== undefined) answerLeader(peer, ctx, state.askedIndex);
   if (!peer.isLeader || peer.isHibernating) return;
-  const mayAsk = state.idleTicks >= idleTicksMin(options) && ctx.capabilities.allows("hibernate");
+  const mayAsk = state.idleTicks >= idleTicksMin(peer, options) && ctx.capabilities.allows("hibernate");
   if (mayAsk && leadsAtRest(peer, ctx)) {
     // Without all answers, it asks again after an election timeout.
     state.idleTicks = options.raftElectionTimeoutTicks;
@@ -137,7 +147,7 @@ export function wakeFor(peer: Peer, ctx: PeerContext, message: PeerMsg): void {
   ctx.peers.onAwake(peer);
   if (peer.isLeader) {
     peer.followers.forgetSilence(peer.time.pollMs);
-    peer.hibernation.idleTicks = message.kind === "alarm" ? idleTicksMin(ctx.options) : 0;
+    peer.hibernation.idleTicks = message.kind === "alarm" ? idleTicksMin(peer, ctx.options) : 0;
     return;
   }
   if (message.kind === "raftMessage" && message.message.fromPeer.id === peer.leader?.id) return;

@@ -5,7 +5,7 @@
  * Invariant: `memory.generation` is on disk. So after a crash the directory never has a lower one than
  * PD has heard of, and only an old copy does.
  */
-import { assert, errorMessage, TikvError } from "../../../base/index.js";
+import { assert, EMPTY_BYTES, equalBytes, errorMessage, TikvError } from "../../../base/index.js";
 import type { Engine, Snapshot } from "../../../engine/index.js";
 import { STORE_MEMORY_KEY } from "../../../format/codec/index.js";
 import { rutilepb } from "../../../format/pb/index.js";
@@ -44,6 +44,8 @@ export class StoreMarks {
   /** The generation of the newest write, which may be under way. */
   private written: number;
   private isDisowned = false;
+  /** The record of the newest write. */
+  private lastRecord: Uint8Array = EMPTY_BYTES;
 
   constructor(private readonly port: EnginePort) {
     this.current = readStoreMemory(port.engine);
@@ -59,10 +61,16 @@ export class StoreMarks {
     if (id > this.current.highestId) this.current = { ...this.current, highestId: id };
   }
 
-  /** Keeps PD's marks; calls `done` when they are written. */
-  keep(told: Marks, isSynced: boolean, done: () => void): void {
-    this.current = { ...this.current, marks: mergeMarks(this.current.marks, told) };
-    this.write(isSynced, done);
+  /** Keeps PD's marks. It writes nothing if the record stays the same. */
+  keep(told: Marks): void {
+    this.merge(told);
+    if (!equalBytes(this.record(), this.lastRecord)) this.write(false, () => {});
+  }
+
+  /** Keeps PD's marks; calls `done` when they are durable. */
+  keepDurably(told: Marks, done: () => void): void {
+    this.merge(told);
+    this.write(true, done);
   }
 
   hasUsed(capability: string): boolean {
@@ -128,11 +136,19 @@ export class StoreMarks {
     this.noteId(highestIdOf(region));
   }
 
-  private write(isSynced: boolean, done: () => void): void {
+  private merge(told: Marks): void {
+    this.current = { ...this.current, marks: mergeMarks(this.current.marks, told) };
+  }
+
+  private record(): Uint8Array {
     const generation = this.isDisowned ? 0 : this.written;
-    const record = storeMemoryToPb({ ...this.current, generation });
+    return rutilepb.StoreMemory.encode(storeMemoryToPb({ ...this.current, generation })).finish();
+  }
+
+  private write(isSynced: boolean, done: () => void): void {
+    this.lastRecord = this.record();
     const batch = this.port.engine.newWriteBatch();
-    batch.put("raft", STORE_MEMORY_KEY, rutilepb.StoreMemory.encode(record).finish());
+    batch.put("raft", STORE_MEMORY_KEY, this.lastRecord);
     this.port.write(batch.bytes(), isSynced, done);
   }
 }

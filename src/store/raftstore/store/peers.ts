@@ -49,6 +49,7 @@ export class StorePeers implements PeerTable {
     router: Pick<RaftRouter, "mailboxes" | "notify">,
     storage: Pick<StorageHooks, "onViewChanged">,
     private readonly reserve: CacheReserve,
+    private readonly needsTicks: () => void,
   ) {
     this.router = router;
     this.storage = storage;
@@ -223,6 +224,12 @@ export class StorePeers implements PeerTable {
 
   onAwake(peer: Peer): void {
     this.ticking.set(peer.regionId, peer);
+    this.needsTicks();
+  }
+
+  /** Whether all peers were hibernating at the last tick, and none has woken since. */
+  get areAllAsleep(): boolean {
+    return this.ticking.size === 0;
   }
 
   /** Sends a tick to each peer that is awake and has handled its last one. */

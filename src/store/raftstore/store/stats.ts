@@ -23,11 +23,21 @@ import type { Ticker } from "./ticker.js";
  */
 const BUSY_AFTER_MS = 10_000;
 
+/** While the replicas write nothing, the size is measured at every so many heartbeats. It wakes the engine's thread. */
+const IDLE_HEARTBEATS = 6;
+
+interface Sizes {
+  readonly inFiles: number;
+  readonly used: number;
+}
+
 export interface StatsSources {
   readonly info: StoreInfo;
   readonly engine: Engine;
   readonly disk: DiskMonitor;
   readonly watchdog: DiskHealth;
+  /** Returns how many writes the replicas have submitted. */
+  readonly writesCount: () => number;
   readonly sizes: ReportedSizes;
   readonly peers: StorePeers;
   readonly snapshots: Pick<RegionSnapshots, "stats">;
@@ -46,6 +56,8 @@ function isLed(peer: Peer): boolean {
 }
 
 export class StoreReports implements HeartbeatReports {
+  private reported: { readonly sizes: Sizes; readonly writes: number; repeats: number } | undefined;
+
   constructor(
     private readonly options: StatsOptions,
     private readonly sources: StatsSources,
@@ -62,13 +74,13 @@ export class StoreReports implements HeartbeatReports {
       if (peer.isLeader) leaderCount++;
       if (peer.isHibernating) hibernatedCount++;
     }
-    return { regionCount, leaderCount, hibernatedCount, ...this.space() };
+    return { regionCount, leaderCount, hibernatedCount, ...this.space(this.measure()) };
   }
 
   /** Returns the data of a store heartbeat; resets the peers' flow counters. */
   storeStats(interval: TimeInterval): StoreStats {
     const { info, peers, snapshots, ticker, watchdog } = this.sources;
-    const { capacity, available, used } = this.space();
+    const { capacity, available, used } = this.space(this.sizesToReport());
     const flow = { bytesWritten: 0, keysWritten: 0, bytesRead: 0, keysRead: 0 };
     let regionCount = 0;
     for (const peer of peers.all()) {
@@ -136,18 +148,29 @@ export class StoreReports implements HeartbeatReports {
     };
   }
 
+  private measure(): Sizes {
+    const { engine } = this.sources;
+    const inFiles = engine.stats().sizeBytes;
+    // As in TiKV, what has not reached a table file yet counts as used too.
+    return { inFiles, used: inFiles + (engine.tables?.memtableBytes() ?? engine.bytesInMemory?.() ?? 0) };
+  }
+
+  private sizesToReport(): Sizes {
+    const writes = this.sources.writesCount();
+    if (this.reported?.writes !== writes || ++this.reported.repeats >= IDLE_HEARTBEATS) {
+      this.reported = { sizes: this.measure(), writes, repeats: 0 };
+    }
+    return this.reported.sizes;
+  }
+
   /** Returns the space of the store, limited by its configured capacity. */
-  private space(): {
+  private space({ inFiles, used }: Sizes): {
     readonly capacity: number;
     readonly available: number;
     readonly used: number;
   } {
-    const { disk, engine } = this.sources;
     const { capacityBytes } = this.options;
-    const { capacity, available } = disk.current();
-    const inFiles = engine.stats().sizeBytes;
-    // As in TiKV, what has not reached a table file yet counts as used too.
-    const used = inFiles + (engine.tables?.memtableBytes() ?? engine.bytesInMemory?.() ?? 0);
+    const { capacity, available } = this.sources.disk.current();
     if (capacityBytes === 0 || capacityBytes >= capacity) return { capacity, available, used };
     const left = Math.max(0, Math.min(available, capacityBytes - inFiles));
     return { capacity: capacityBytes, available: left, used };

@@ -18,7 +18,9 @@ export class Ticker {
     this.onTick = onTick;
   }
 
+  /** Has no effect while the ticks run. */
   start(): void {
+    if (this.cancel !== undefined) return;
     this.lastMs = this.deps.clock.monotonicMs();
     this.arm(this.intervalMs);
   }

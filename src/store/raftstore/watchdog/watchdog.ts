@@ -70,6 +70,8 @@ export class DiskWatchdog implements DiskHealth {
   readonly port: EnginePort;
   isStalled = false;
   isLeftOut = false;
+  /** How many writes have been submitted through `port`. */
+  submittedCount = 0;
   private readonly score = new SlowScore();
   private readonly listeners: (() => void)[] = [];
   /** Synced writes under way. The others end even on a disk that hangs. */
@@ -100,7 +102,10 @@ export class DiskWatchdog implements DiskHealth {
     const { port } = deps;
     this.port = {
       engine: port.engine,
-      write: (bytes, sync, onDone, index) => port.write(bytes, sync, sync ? this.follow(onDone) : onDone, index),
+      write: (bytes, sync, onDone, index) => {
+        this.submittedCount++;
+        port.write(bytes, sync, sync ? this.follow(onDone) : onDone, index);
+      },
     };
   }
 

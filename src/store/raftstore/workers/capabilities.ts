@@ -60,7 +60,7 @@ export class StoreCapabilities {
     if (this.deps.pd.agreeOnCapabilities === undefined) return;
     void this.ask([]).then(() => {
       if (this.isStopped) return;
-      this.cancelPause = this.deps.timers.after(this.options.intervalMs, () => this.start());
+      this.cancelPause = this.deps.timers.after(this.options.intervalMs, () => this.start(), "poll");
     });
   }
 

@@ -139,7 +139,7 @@ export class Heartbeats {
   }
 
   /** Pauses for `ms`; `onStart` receives a function that ends the pause early. */
-  private pause(ms: number, onStart = (_end: () => void): void => {}): Promise<void> {
+  private pause(ms: number, onStart = (_end: () => void): void => {}, kind?: "poll"): Promise<void> {
     if (this.isStopped) return Promise.resolve();
     return new Promise((resolve) => {
       const end = (): void => {
@@ -147,7 +147,7 @@ export class Heartbeats {
         this.pauses.delete(end);
         resolve();
       };
-      const cancel = this.deps.timers.after(ms, end);
+      const cancel = this.deps.timers.after(ms, end, kind);
       this.pauses.add(end);
       onStart(end);
     });
@@ -170,9 +170,10 @@ export class Heartbeats {
       this.hasStoreChanged = false;
       await this.storeHeartbeat();
       if (this.hasStoreChanged) continue;
-      await this.pause(this.options.storeIntervalMs, (end) => {
+      const keepEnd = (end: () => void): void => {
         this.endStorePause = end;
-      });
+      };
+      await this.pause(this.options.storeIntervalMs, keepEnd, "poll");
     }
   }
 
@@ -206,7 +207,7 @@ export class Heartbeats {
         if (!led.has(regionId)) this.lastRegionSeconds.delete(regionId);
       }
       this.report();
-      await this.pause(this.options.regionIntervalMs);
+      await this.pause(this.options.regionIntervalMs, undefined, "poll");
     }
   }
 

@@ -1,7 +1,9 @@
 /**
- * Reports to PD what this store remembers (shared/marks.ts) and keeps PD's marks: with a new generation
- * once per store heartbeat, soon after a region has changed, and when the store stops. A lost report is not
- * repeated, as the next one follows.
+ * Reports to PD what this store remembers (shared/marks.ts) and keeps PD's marks: once per store heartbeat, soon after
+ * a region has changed, and when the store stops. A lost report is not repeated, as the next one follows.
+ *
+ * A report has a new generation unless the replicas have written nothing since the last one. In that case a copy of the
+ * directory lacks no write and no vote, so PD need not tell it from the original.
  */
 import { type Logger, ok, type Timers } from "../../../base/index.js";
 import {
@@ -26,6 +28,8 @@ export interface MarkReportDeps {
   readonly marks: StoreMarks;
   /** The regions of this store. */
   readonly regions: () => readonly Region[];
+  /** Returns how many writes the replicas have submitted. */
+  readonly writesCount: () => number;
 }
 
 /** The changes within this time share one generation. */
@@ -40,6 +44,8 @@ export class MarkReports {
   private isHurried = false;
   private isReporting = false;
   private isStopped = false;
+  /** The count of writes when the last report began. */
+  private coveredWrites = 0;
 
   constructor(
     private readonly info: Pick<StoreInfo, "id" | "address">,
@@ -97,7 +103,7 @@ export class MarkReports {
     }
     const { address, id: storeId } = this.info;
     const reply = await pd.exchangeMarks({ storeId, address, memory: this.memory() });
-    if (reply.ok && !this.isStopped) marks.keep(reply.value.marks, false, () => {});
+    if (reply.ok && !this.isStopped) marks.keep(reply.value.marks);
     return reply;
   }
 
@@ -105,7 +111,7 @@ export class MarkReports {
   async recall(told: Marks | undefined): Promise<StoreMemory> {
     const memory = this.memory();
     if (told !== undefined && !this.isStopped) {
-      await new Promise<void>((resolve) => this.deps.marks.keep(told, true, resolve));
+      await new Promise<void>((resolve) => this.deps.marks.keepDurably(told, resolve));
     }
     return memory;
   }
@@ -140,14 +146,19 @@ export class MarkReports {
     const { intervalMs } = this;
     if (intervalMs === undefined || this.isStopped) return;
     this.cancel();
-    const delayMs = this.isHurried ? Math.min(HURRIED_MS, intervalMs) : intervalMs;
-    this.cancel = this.deps.timers.after(delayMs, () => void this.report());
+    const { timers } = this.deps;
+    const report = (): void => void this.report();
+    if (this.isHurried) this.cancel = timers.after(Math.min(HURRIED_MS, intervalMs), report);
+    else this.cancel = timers.after(intervalMs, report, "poll");
   }
 
   private async report(): Promise<void> {
+    const writes = this.deps.writesCount();
+    const hasChanged = this.isHurried || writes !== this.coveredWrites;
+    this.coveredWrites = writes;
     this.isHurried = false;
     this.isReporting = true;
-    await this.advance();
+    if (hasChanged) await this.advance();
     await this.exchange();
     this.isReporting = false;
     this.schedule();

@@ -97,6 +97,7 @@ export class WatchProtocol implements FeedProtocol<rutilepb.WatchRequest, rutile
         isWatch: true,
         resolvesJointly: subscribe.resolvesJointly,
         isForLog: subscribe.isForLog,
+        advancesItself: subscribe.advancesItself,
         standing: STANDING[subscribe.standing],
         untilTs: toBigInt(subscribe.untilTs) || undefined,
       });

@@ -1,8 +1,9 @@
 /**
  * The change feed of a store: admits subscriptions, passes the writes of watched regions to their
  * delegates, and ends subscriptions when their region changes or memory runs short. Without a stream it
- * runs no timer and taps no region. Not here: rows (src/store/cdc), scans (scans.ts), resolved timestamps
- * (advance.ts). Source: tikv components/cdc/src/endpoint.rs.
+ * runs no timer and taps no region, and with idle watches it runs no timer either.
+ * Not here: rows (src/store/cdc), scans (scans.ts), resolved timestamps (advance.ts).
+ * Source: tikv components/cdc/src/endpoint.rs.
  */
 
 import { bufferBytes } from "../../../base/config/index.js";
@@ -85,6 +86,8 @@ export class ChangeFeed {
   private readonly owner: StreamOwner;
   private subscriptionsBytes = 0;
   private cancelTick: (() => void) | undefined;
+  /** Whether a watched region was written, or a subscription has begun, since the last tick. */
+  private hasNews = false;
   private isStopped = false;
 
   constructor(
@@ -115,7 +118,7 @@ export class ChangeFeed {
     const stream = new FeedStream(sink, this.owner);
     this.streams.add(stream);
     if (this.isStopped) stream.abort("stopping");
-    else this.cancelTick ??= this.scheduleTick();
+    else this.resumeTicks();
     return stream;
   }
 
@@ -185,7 +188,10 @@ export class ChangeFeed {
       nextTurn: this.deps.nextTurn,
       subscribe: (stream, request) => this.subscribe(stream, request),
       finish: (feed, end) => this.finish(feed, end),
-      hurry: (group, ts) => this.advance.hurry(group, ts),
+      hurry: (group, ts) => {
+        this.resumeTicks();
+        this.advance.hurry(group, ts);
+      },
       onTaken: () => this.scans.wake(),
       onClosed: (stream, why) => {
         if (why === "notRead") this.metrics.abortedStreams.value++;
@@ -228,6 +234,7 @@ export class ChangeFeed {
     this.feeds.set(subscription, feed);
     this.subscriptionsBytes += subscriptionBytes(request);
     this.scans.add(feed);
+    this.onNews();
   }
 
   /** Returns why a subscription may not begin; the checks are in TiKV's order. */
@@ -262,11 +269,14 @@ export class ChangeFeed {
     const isSame = this.deps.router.delegate(regionId) === peer && peer.term === term;
     const error = this.regionError(regionId, version) ?? (isSame ? undefined : notLeader(peer));
     if (error !== undefined) this.endRegion(region, { type: "region", error });
+    // It may have gained a replica.
+    else this.resumeTicks();
   }
 
   private onWrite(region: WatchedRegion, index: number, batch: BatchRecords): void {
     // A write that comes before the delegate exists is in the snapshot that the delegate starts from.
     if (region.delegate === undefined) return;
+    this.onNews();
     // A watch that was there before a restore must meet its refusal, like any request.
     if (region.restoreTs !== this.deps.router.restore?.beganTs) {
       this.endRegion(region, { type: "region", error: restoreUnfinished(region.peer.regionId) });
@@ -342,18 +352,46 @@ export class ChangeFeed {
     if (region.stage !== "untapped") this.deps.router.tapWrites?.(regionId, undefined, () => {});
   }
 
-  private scheduleTick(): () => void {
-    return this.deps.timers.after(this.options.minTsIntervalMs, () => {
-      this.cancelTick = this.scheduleTick();
-      for (const stream of [...this.streams]) {
-        if (stream.stalledMs >= STALLED_MAX_MS) stream.abort("notRead");
-      }
-      this.relieve();
-      this.scans.evictBlocked();
-      const groups = [...this.streams].flatMap((stream) => [...stream.groups.values()]);
-      this.advance.advanceAll(this.regions.values(), groups);
-    });
+  private onNews(): void {
+    this.hasNews = true;
+    this.resumeTicks();
   }
+
+  private resumeTicks(): void {
+    this.cancelTick ??= this.deps.timers.after(this.options.minTsIntervalMs, this.tick);
+  }
+
+  private readonly tick = (): void => {
+    this.cancelTick = undefined;
+    if (this.isIdle()) return;
+    this.hasNews = false;
+    this.resumeTicks();
+    for (const stream of [...this.streams]) {
+      if (stream.stalledMs >= STALLED_MAX_MS) stream.abort("notRead");
+    }
+    this.relieve();
+    this.scans.evictBlocked();
+    const groups = [...this.streams].flatMap((stream) => [...stream.groups.values()]);
+    this.advance.advanceAll(this.regions.values(), groups);
+  };
+
+  /** Whether the ticks can stop until the next write or request. The clock of a test moves without either. */
+  private isIdle(): boolean {
+    if (this.hasNews || this.deps.clock.isOfTest === true) return false;
+    return [...this.streams].every(({ isSending }) => !isSending) && [...this.feeds.values()].every(needsNoTicks);
+  }
+}
+
+/**
+ * Ticks tell a client of locks whose writer may have died, and tell a leader with followers that it is cut off.
+ * They also serve what a client has asked for in vain.
+ */
+function needsNoTicks({ group, region: { delegate, peer }, subscription }: Feed): boolean {
+  const { request, resolution, state } = subscription;
+  const isServed = state === "live" && !resolution.lags(group.wantedTs);
+  return (
+    request.advancesItself === true && isServed && delegate?.locks.sizeBytes === 0 && peer.region.peers.length === 1
+  );
 }
 
 function newGroup(requestId: bigint, { channel }: FeedStream): FeedGroup {

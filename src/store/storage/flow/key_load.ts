@@ -86,7 +86,7 @@ export class KeyLoad {
 
   constructor(private readonly deps: KeyLoadDeps) {
     this.startedMs = deps.clock.monotonicMs();
-    this.cancel = deps.timers.after(WINDOW_MS, () => this.openWindow());
+    this.cancel = deps.timers.after(WINDOW_MS, () => this.openWindow(), "poll");
   }
 
   stop(): void {
@@ -154,6 +154,6 @@ export class KeyLoad {
       windows.push(new Window());
       if (windows.length > WINDOWS_MAX) windows.shift();
     }
-    this.cancel = this.deps.timers.after(WINDOW_MS, () => this.openWindow());
+    this.cancel = this.deps.timers.after(WINDOW_MS, () => this.openWindow(), "poll");
   }
 }

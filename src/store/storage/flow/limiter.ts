@@ -8,7 +8,7 @@
  * the limit has ended, unless both have places (../region/write_order.ts).
  */
 import type { Clock, Timers } from "../../../base/index.js";
-import { type EnginePressure, NO_PRESSURE } from "../../../engine/index.js";
+import type { EnginePressure } from "../../../engine/index.js";
 import { busyFailure, closingFailure, type Failure } from "../errors.js";
 import { type FlowAction, FlowController, type FlowControlOptions } from "./controller.js";
 
@@ -23,7 +23,7 @@ export interface FlowLimiterDeps {
   readonly onHeld: (waitedMs: number) => void;
 }
 
-/** The state at the last tick, for metrics. */
+/** The state for metrics. */
 export interface FlowState {
   readonly pressure: EnginePressure;
   /** Bytes a second; undefined = no limit. */
@@ -33,16 +33,12 @@ export interface FlowState {
   readonly actions: Readonly<Record<FlowAction, number>>;
 }
 
-/** Time between ticks while nothing is written or held back. The next write ends that rest. */
-const REST_MS = 10 * TICK_MS;
-
 export class FlowLimiter {
   private readonly controller: FlowController;
   /** Cancels the timer of each write that waits, and refuses the write. */
   private readonly held = new Set<() => void>();
-  private last = NO_PRESSURE;
+  /** Undefined while nothing is written or held back. The next write starts the ticks again. */
   private cancelTick: (() => void) | undefined;
-  private isResting = false;
   private closed = false;
 
   constructor(
@@ -64,7 +60,7 @@ export class FlowLimiter {
 
   state(): FlowState {
     const { actions, flow, rateLimit, refusedShare } = this.controller;
-    return { pressure: this.last, actions, flow, rateLimit, refusedShare };
+    return { pressure: this.deps.pressure(), actions, flow, rateLimit, refusedShare };
   }
 
   /**
@@ -101,10 +97,7 @@ export class FlowLimiter {
 
   private waitOf(bytes: number, frees: boolean): number | undefined {
     if (frees || !this.options.enabled) return 0;
-    if (this.isResting) {
-      this.cancelTick?.();
-      this.tick(false);
-    }
+    if (this.cancelTick === undefined) this.tick(false);
     const { controller, deps } = this;
     if (controller.refuses()) return undefined;
     if (controller.rateLimit === undefined) {
@@ -123,10 +116,9 @@ export class FlowLimiter {
       return;
     }
     const { clock, pressure, timers } = this.deps;
-    this.last = pressure();
-    this.controller.tick(this.last, clock.monotonicMs());
+    this.controller.tick(pressure(), clock.monotonicMs());
     const { flow, rateLimit, refusedShare } = this.controller;
-    this.isResting = mayRest && flow === 0 && rateLimit === undefined && refusedShare === 0;
-    this.cancelTick = timers.after(this.isResting ? REST_MS : TICK_MS, () => this.tick());
+    if (mayRest && flow === 0 && rateLimit === undefined && refusedShare === 0) return;
+    this.cancelTick = timers.after(TICK_MS, () => this.tick());
   }
 }

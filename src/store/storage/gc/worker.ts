@@ -61,6 +61,8 @@ export interface GcWorkerDeps {
   readonly view: (peer: ReadDelegate) => GcView;
   /** The largest timestamp that a request may have; undefined while PD's clock is not known. */
   readonly newestTs: () => bigint | undefined;
+  /** Brings `newestTs` up to date. It lags on an idle store whose machine was suspended. */
+  readonly readPdClock?: () => Promise<unknown>;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly scheduler: JobScheduler;
@@ -73,6 +75,8 @@ interface Settled {
   readonly version: number;
   readonly applied: number;
   readonly dueTs: bigint;
+  /** All locks of that state are older. */
+  readonly seenTs: bigint;
 }
 
 interface Pass {
@@ -120,7 +124,7 @@ export class GcWorker {
     pollIntervalMs: number,
     private readonly deps: GcWorkerDeps,
   ) {
-    this.interval = new RoundInterval(pollIntervalMs, deps.timers);
+    this.interval = new RoundInterval(pollIntervalMs, deps.timers, "poll");
     this.progress = new DutyRecord(deps.engine, GC_DUTY_KEY);
     const record = deps.engine.get("raft", GC_DONE_KEY);
     this.done = record === undefined ? 0n : decodeU64(record);
@@ -130,6 +134,20 @@ export class GcWorker {
   /** The safe point of the last pass that is complete; 0n before the first. */
   get safePoint(): bigint {
     return this.done;
+  }
+
+  /**
+   * A GC round below this safe point would find no version to delete and no lock to resolve on this store. It is 0n
+   * after a write, until a pass has had a safe point beyond that write.
+   */
+  get dueTs(): bigint {
+    let leastTs = TS_MAX;
+    for (const peer of this.deps.router.delegates()) {
+      const settled = this.settledOf(peer);
+      if (settled === undefined || settled.seenTs > this.done) return 0n;
+      if (settled.dueTs < leastTs) leastTs = settled.dueTs;
+    }
+    return leastTs;
   }
 
   /** Asks PD after each interval, and runs a pass when the safe point has moved. */
@@ -167,7 +185,9 @@ export class GcWorker {
       return;
     }
     const { value: safePoint } = reply;
-    if (safePoint <= this.done || this.stopped || this.isAhead(safePoint)) return;
+    if (safePoint <= this.done) return;
+    if (safePoint > (this.deps.newestTs() ?? 0n)) await this.deps.readPdClock?.();
+    if (this.stopped || this.isAhead(safePoint)) return;
     const { done } = this;
     await this.collect(safePoint);
     // That has ended an interrupted pass, whose first part had an earlier safe point.
@@ -251,7 +271,7 @@ export class GcWorker {
         metrics.onRegion("skipped", clock.monotonicMs() - started);
         return;
       }
-      if (first === undefined && this.isSettled(peer, safePoint)) break;
+      if (first === undefined && (this.settledOf(peer)?.dueTs ?? 0n) > safePoint) break;
       if (first === undefined) {
         first = { peer, version: peer.region.version, applied: peer.applied };
         sweep.from = positionIn(peer, pass.start);
@@ -266,6 +286,7 @@ export class GcWorker {
           version: first.version,
           applied: first.applied,
           dueTs: sweep.dueTs,
+          seenTs: this.deps.newestTs() ?? TS_MAX,
         });
         break;
       }
@@ -325,10 +346,10 @@ export class GcWorker {
     return { skim, slice, statistics, startedMs };
   }
 
-  private isSettled(peer: ReadDelegate, safePoint: bigint): boolean {
+  /** Returns undefined if the region has changed since it was last read. */
+  private settledOf(peer: ReadDelegate): Settled | undefined {
     const settled = this.settled.get(peer);
-    if (settled === undefined || settled.dueTs <= safePoint) return false;
-    return settled.applied === peer.applied && settled.version === peer.region.version;
+    return settled?.applied === peer.applied && settled.version === peer.region.version ? settled : undefined;
   }
 
   /** Must be called in the step that has checked the peer: nothing can be submitted between the two. */

@@ -82,6 +82,8 @@ export class AdvanceTsWorker {
   private sleepers: Sleepers | undefined;
   /** The peers of the last round. */
   private known: readonly ReadDelegate[] = [];
+  /** The timestamp of the last round. */
+  private roundTs = 0n;
   private scanning: Promise<void> = Promise.resolve();
   private isStopped = false;
 
@@ -89,13 +91,14 @@ export class AdvanceTsWorker {
     intervalMs: number,
     private readonly deps: AdvanceDeps,
   ) {
-    this.interval = new RoundInterval(intervalMs, deps.timers);
+    this.interval = new RoundInterval(intervalMs, deps.timers, "poll");
   }
 
   /** Runs a round after each interval; none for 0. */
   start(): void {
     if (this.interval.ms === 0 || this.isStopped) return;
     this.interval.wait(() => {
+      if (this.isIdle()) return this.start();
       this.runOnce()
         .catch((error: unknown) => {
           rethrowAssertion(error);
@@ -103,6 +106,20 @@ export class AdvanceTsWorker {
         })
         .finally(() => this.start());
     });
+  }
+
+  /**
+   * Whether a round can wait, because its timestamp would make an idle PD write. That is so if no region has a replica
+   * elsewhere, the last round has promised its whole timestamp everywhere, and nothing was read or written since.
+   * A leader serves stale reads beyond its promise too.
+   */
+  private isIdle(): boolean {
+    const { peers, progress, resolver } = this.deps;
+    const isPromised = (peer: ReadDelegate): boolean =>
+      peer.region.peers.length === 1 &&
+      this.unlockedAt.get(peer) === peer.applied &&
+      progress.safeTs(peer) >= this.roundTs;
+    return this.roundTs > 0n && resolver.deps.concurrencyManager.maxTs <= resolver.ts && peers().every(isPromised);
   }
 
   /** Resolves when no snapshot is held, and none will be taken. */
@@ -122,6 +139,7 @@ export class AdvanceTsWorker {
     // Read once, before leadership is confirmed. Change feeds renew the same resolver, and a confirmation says nothing
     // about a timestamp that was issued after it.
     const { ts } = resolver;
+    this.roundTs = ts;
     if (peers() !== this.known) {
       this.known = peers();
       const here = new Set(this.known.map(({ regionId }) => regionId));

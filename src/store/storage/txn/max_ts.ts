@@ -65,7 +65,8 @@ export class MaxTs {
   /** PD's clock, ms, and when it was read by the monotonic clock. */
   private pdClock: { readonly physicalMs: bigint; readonly atMs: number } | undefined;
   private confirming: Promise<boolean> | undefined;
-  private cancel: (() => void) | undefined;
+  /** When PD was last asked, by the monotonic clock. */
+  private askedMs = Number.NEGATIVE_INFINITY;
   private cancelRetry: (() => void) | undefined;
   /** Requests that PD has failed since its last answer. */
   private failures = 0;
@@ -76,14 +77,13 @@ export class MaxTs {
     private readonly deps: MaxTsDeps,
   ) {}
 
-  /** Starts to read PD's clock, now and in intervals. */
+  /** Reads PD's clock for the first time. */
   start(): void {
-    void this.readClock();
+    void this.timestamp();
   }
 
   stop(): void {
     this.stopped = true;
-    this.cancel?.();
     this.cancelRetry?.();
   }
 
@@ -98,7 +98,7 @@ export class MaxTs {
   /** As `raise`, but returns false, and raises nothing, if PD must be asked first. */
   tryRaise(ts: bigint): boolean {
     const isRaising = ts > this.deps.concurrencyManager.maxTs && ts !== TS_MAX;
-    if (isRaising && tsPhysical(ts) > (this.pdClock?.physicalMs ?? 0n)) this.readOwnClock();
+    if (isRaising && tsPhysical(ts) > (this.pdClock?.physicalMs ?? 0n)) this.refreshClock();
     if (isRaising && ts > this.estimate(ESTIMATE_SLACK_MS)) return false;
     this.deps.concurrencyManager.updateMaxTs(ts);
     return true;
@@ -107,10 +107,14 @@ export class MaxTs {
   /**
    * A PD whose only store is in its process steps every millisecond. If commits had to ask it, readers would have
    * brought a later millisecond by the time of its answer. So the reads themselves are confirmed, by a function call.
+   *
+   * Any other PD is asked once per interval, and no read waits for that. Without reads, the estimate is not needed.
    */
-  private readOwnClock(): void {
-    const ts = this.deps.ownTimestamp?.();
-    if (ts !== undefined) this.noteIssued(ts, this.deps.clock.monotonicMs());
+  private refreshClock(): void {
+    const { clock, ownTimestamp } = this.deps;
+    const ts = ownTimestamp?.();
+    if (ts !== undefined) this.noteIssued(ts, clock.monotonicMs());
+    else if (clock.turnMs() - this.askedMs >= this.options.maxTsSyncIntervalMs) void this.timestamp();
   }
 
   private noteIssued(ts: bigint, atMs: number): void {
@@ -234,19 +238,11 @@ export class MaxTs {
     });
   }
 
-  /** Reads PD's clock at intervals, for `estimate`. */
-  private async readClock(): Promise<void> {
-    await this.timestamp();
-    if (this.stopped) return;
-    this.cancel = this.deps.timers.after(this.options.maxTsSyncIntervalMs, () => {
-      void this.readClock();
-    });
-  }
-
   /** Returns a new timestamp from PD; undefined if PD does not answer. */
   async timestamp(): Promise<bigint | undefined> {
     const { clock, logger, pd } = this.deps;
     const askedMs = clock.monotonicMs();
+    this.askedMs = askedMs;
     const reply = await pd.getTimestamps(1);
     if (!reply.ok) {
       if (this.failures++ === 0) logger.warn("max_ts cannot be refreshed", { err: reply.error.message });

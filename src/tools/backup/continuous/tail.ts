@@ -65,6 +65,10 @@ export class FeedTail {
     return least;
   }
 
+  onChanges(listener: () => void): void {
+    for (const { watch } of this.followed) watch.onQueued(listener);
+  }
+
   hurry(ts: bigint): void {
     for (const { watch } of this.followed) watch.hurry(ts);
   }

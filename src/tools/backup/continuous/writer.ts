@@ -124,6 +124,12 @@ export class LogWriter {
     // A segment is forced as soon as the feed reaches `wantedTs`. The first is wanted at once, even if it is empty:
     // only a successful append shows that no other writer has continued the log.
     let wantedTs = log.fromTs + 1n;
+    // Without changes, the writer sleeps until its next step.
+    let hasChanges = true;
+    tail.onChanges?.(() => {
+      if (!hasChanges) this.waits.wake();
+      hasChanges = true;
+    });
     for (;;) {
       const { catchUp } = this;
       // The timestamp is taken after the order, so it covers every commit that was acknowledged before the order.
@@ -133,15 +139,28 @@ export class LogWriter {
       const isAwaited = wantedTs > log.head.toTs;
       if (isAwaited) tail.hurry(wantedTs);
       const isHurried = isAwaited || (catchUp !== undefined && catchUp.phase !== "over");
-      await this.waits.nap(Math.min(isHurried ? HURRIED_MS : COLLECT_MS, plan.intervalMs));
+      const mayRest = !hasChanges && tail.onChanges !== undefined && bases.isIdle;
+      const restMs = mayRest ? Math.ceil(log.stepDueInMs(monotonicMs())) : COLLECT_MS;
+      await this.waits.nap(Math.min(isHurried ? HURRIED_MS : restMs, plan.intervalMs));
       await this.waits.unpaused();
       const isTime = log.isStepDue(monotonicMs());
+      if (isTime && !isHurried) await this.advanceIdleFeed(following);
+      if (isTime) hasChanges = !this.builder.isEmpty;
       const toTs = tail.collect(this.builder) ?? (isTime || isHurried ? await this.now() : log.fromTs);
       const isForced =
         (isAwaited && toTs >= wantedTs) || log.becomesWhole(toTs) || this.builder.bytes >= bufferBytes("backupSegment");
       if (isTime || isForced) await this.step(following, toTs, isForced);
       if (catchUp !== undefined) await this.advance(following, catchUp);
     }
+  }
+
+  /** A store without writes resolves timestamps only on request, and the step would take its feed for stalled. */
+  private async advanceIdleFeed({ log, tail }: Following): Promise<void> {
+    const toTs = tail.collect(this.builder);
+    if (toTs === undefined || log.hasMoved(toTs)) return;
+    tail.hurry(await this.now());
+    await this.waits.nap(Math.min(COLLECT_MS, this.deps.plan.intervalMs));
+    await this.waits.unpaused();
   }
 
   /** Appends a segment up to `toTs` if there is a reason. */

@@ -26,7 +26,7 @@ test("the record of a store's memory keeps its bytes", async () => {
   };
   marks.noteId(5);
   await new Promise<void>((resolve) => marks.advance(resolve));
-  await new Promise<void>((resolve) => marks.keep(told, true, resolve));
+  await new Promise<void>((resolve) => marks.keepDurably(told, resolve));
   assert.is(toHex(engine.get("raft", STORE_MEMORY_KEY) as Uint8Array), RECORD);
   assert.equal(readStoreMemory(engine), { generation: 1, highestId: 5, marks: told });
   const batch = engine.newWriteBatch();

@@ -5,6 +5,9 @@ export class GarbageWatch implements WriteObserver {
   private isRunning = false;
   private hasEnded = false;
 
+  /** `onEnded` is called when `take` gets something to return. */
+  constructor(private readonly onEnded = (): void => {}) {}
+
   beforeWrite(records: BatchRecords): void {
     // A busy store does not pay for reading each write.
     this.isRunning = this.hasEnded;
@@ -20,7 +23,13 @@ export class GarbageWatch implements WriteObserver {
   }
 
   afterWrite(): void {
-    this.hasEnded ||= this.isRunning;
+    if (this.hasEnded || !this.isRunning) return;
+    this.hasEnded = true;
+    this.onEnded();
+  }
+
+  get isClear(): boolean {
+    return !this.hasEnded;
   }
 
   /** Returns whether such a write may have ended since the last call. */

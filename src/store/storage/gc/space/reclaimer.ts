@@ -7,7 +7,7 @@
  * It waits until writes and deletes have ended for some rounds, so that it does not rewrite a file of
  * which more is about to die. On a busy store RocksDB rewrites the young files by itself. So there a
  * round looks only at files that have stayed, asks more of a compaction, and is followed by a longer
- * rest.
+ * rest. A settled store with nothing to do has only rare rounds, until data is written again.
  * Source of the config key: tikv raftstore/store/worker/compact.rs, which counts tombstones instead.
  */
 import {
@@ -51,6 +51,8 @@ const BUSY: Pace = {
 const IDLE_FLOW_MAX = 64 * 1024;
 /** Intervals without many writes, and without new dead data, after which a store counts as settled. */
 const SETTLE_INTERVALS = 5;
+/** Intervals between the rounds of a settled store. They notice expired raw entries, and room on the disk. */
+const REST_INTERVALS = 12;
 const NEW_DEAD_BYTES_MIN = MIB;
 const FLUSH_BYTES_MIN = 8 * MIB;
 /** A flush involves the first file of each level, with the bundled engine. */
@@ -78,13 +80,14 @@ export class SpaceReclaimer {
   private pass: Promise<unknown> = Promise.resolve();
   /** The engine's written bytes at the end of the last round, and that time. */
   private lastRound: { readonly written: number; readonly atMs: number };
-  private readonly garbage = new GarbageWatch();
+  private readonly garbage = new GarbageWatch(() => this.endRest());
   private readonly stopObserving: () => void;
   private surveyDueMs = 0;
   private settledAtMs = 0;
   /** After a pass over raw leftovers, the survey is out of date until it is refreshed. */
   private passAwaitsSurvey = false;
   private passDueMs = 0;
+  private isResting = false;
 
   constructor(
     /** The time between two rounds that find nothing to do, ms. */
@@ -145,6 +148,7 @@ export class SpaceReclaimer {
     const pace = startMs >= this.settledAtMs && snapshotsOpen === 0 ? IDLE : BUSY;
     const acted = !this.stopped && (await this.act(pace));
     const { restPerWork } = isQuiet ? IDLE : BUSY;
+    this.isResting = !acted && pace === IDLE && this.garbage.isClear && !this.passAwaitsSurvey;
     const restMs = (clock.monotonicMs() - startMs - refreshMs) * restPerWork;
     return acted && pace === IDLE ? restMs : Math.max(this.intervalMs, restMs);
   }
@@ -155,17 +159,31 @@ export class SpaceReclaimer {
 
   private schedule(delayMs: number): void {
     if (this.stopped) return;
-    this.cancelTimer = this.deps.timers.after(delayMs, () => {
-      this.round().then(
-        (restMs) => this.schedule(restMs),
-        (error: unknown) => {
-          rethrowAssertion(error);
-          if (!this.stopped) this.deps.logger.error("space was not reclaimed", {}, error);
-          this.schedule(Math.max(this.intervalMs, BUSY.patienceMs));
-        },
-      );
-    });
+    const { timers } = this.deps;
+    this.cancelTimer();
+    if (this.isResting) this.cancelTimer = timers.after(REST_INTERVALS * this.intervalMs, this.run, "poll");
+    else this.cancelTimer = timers.after(delayMs, this.run);
   }
+
+  private endRest(): void {
+    if (!this.isResting) return;
+    this.isResting = false;
+    // The rest must not dilute the flow that the next round measures.
+    this.lastRound = { ...this.lastRound, atMs: this.deps.clock.monotonicMs() };
+    this.schedule(this.intervalMs);
+  }
+
+  private readonly run = (): void => {
+    this.isResting = false;
+    this.round().then(
+      (restMs) => this.schedule(restMs),
+      (error: unknown) => {
+        rethrowAssertion(error);
+        if (!this.stopped) this.deps.logger.error("space was not reclaimed", {}, error);
+        this.schedule(Math.max(this.intervalMs, BUSY.patienceMs));
+      },
+    );
+  };
 
   /** Resolves to the time spent on files that were known already, which has a rest of its own. */
   private async updateSurvey(pace: Pace): Promise<number> {

@@ -80,7 +80,16 @@ export class LogState {
   }
 
   isStepDue(nowMs: number): boolean {
-    return nowMs - this.stepMs >= this.intervalMs;
+    return this.stepDueInMs(nowMs) === 0;
+  }
+
+  stepDueInMs(nowMs: number): number {
+    return Math.max(0, this.stepMs + this.intervalMs - nowMs);
+  }
+
+  /** Whether the change feed has moved since the last step. */
+  hasMoved(toTs: bigint): boolean {
+    return toTs > this.fromTs && toTs > this.settings.untilTs;
   }
 
   /** Returns whether a base could begin after a segment up to `toTs`, and after no earlier one. */
@@ -92,7 +101,7 @@ export class LogState {
   /** Returns false if the change feed has not moved since the last step. */
   beginStep(nowMs: number, toTs: bigint): boolean {
     this.stepMs = nowMs;
-    return toTs > this.fromTs && toTs > this.settings.untilTs;
+    return this.hasMoved(toTs);
   }
 
   /**

@@ -159,8 +159,10 @@ test("the limiter rests while nothing is written, and the next write asks the en
   const setup = newLimiter();
   setup.timers.advance(1000);
   setup.pressure = FILES;
-  setup.timers.advance(5000);
-  assert.is(setup.limiter.state().pressure, NO_PRESSURE);
+  const { fired } = setup.timers;
+  setup.timers.advance(3_600_000);
+  assert.is(setup.timers.fired, fired);
+  assert.is(setup.limiter.state().pressure, FILES);
   setup.pass("first", 1);
   assert.type(setup.limiter.state().rateLimit, "number");
 });

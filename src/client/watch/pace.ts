@@ -1,0 +1,44 @@
+/**
+ * Decides when a watch asks its stores to advance. A store that has no writes stops sending resolved timestamps, so an
+ * expiry would go unnoticed, and the checkpoint would fall behind GC. Pure; times are lease times (../lease_time.ts).
+ */
+import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
+import { DUE_LOOK_MS } from "../lease_time.js";
+
+export const TICK_MS = 1000;
+/** A position that has moved more recently is left to the stores. Just below a tick, so that each tick can ask. */
+const STILL_MIN_MS = 0.9 * TICK_MS;
+/** For so long after the program has shown interest, the checkpoint advances at each tick. */
+const EAGER_MS = 10_000;
+/** Each advance makes an idle PD write. Well below the default life time of versions. */
+const CHECKPOINT_AGE_MAX_MS = 60_000;
+
+export class AdvancePace {
+  readonly #keepsCheckpoint: boolean;
+  #movedMs: number;
+  #usedMs: number;
+
+  constructor(nowMs: number, keepsCheckpoint: boolean) {
+    this.#keepsCheckpoint = keepsCheckpoint;
+    this.#movedMs = nowMs;
+    this.#usedMs = nowMs;
+  }
+
+  onMoved(nowMs: number): void {
+    this.#movedMs = nowMs;
+  }
+
+  /** Notes that the program has got a change, or has read the checkpoint. */
+  onUsed(nowMs: number): void {
+    this.#usedMs = nowMs;
+  }
+
+  /** Returns the time until the next look; 0 if the watch should ask now. For `dueTs` see Timeline. */
+  waitMs(nowMs: number, position: bigint, dueTs: bigint): number {
+    const ageMaxMs = nowMs - this.#usedMs < EAGER_MS ? 0 : CHECKPOINT_AGE_MAX_MS;
+    const dueMs = dueTs === TS_MAX ? Infinity : Number(tsPhysical(dueTs) - tsPhysical(position)) + 1;
+    const stillMaxMs = Math.max(STILL_MIN_MS, Math.min(dueMs, this.#keepsCheckpoint ? ageMaxMs : Infinity));
+    const leftMs = Math.max(0, this.#movedMs + stillMaxMs - nowMs);
+    return dueMs === Infinity ? leftMs : Math.min(leftMs, DUE_LOOK_MS);
+  }
+}
