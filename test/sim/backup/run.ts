@@ -109,7 +109,8 @@ export class Run {
         bucket.wire(() => timers.sleep(prng.range(1, latencyMs + 1))),
       );
       const source = modelSource({
-        ...{ store, place, targetId, gcHoldMs, basePieces, ledger: () => this.ledger },
+        ...{ store, place, targetId, gcHoldMs, basePieces, timers, ledger: () => this.ledger },
+        feedMs: 100 + 10 * latencyMs,
         copyPiece: () => timers.sleep(PIECE_MS),
         trip: async () => {
           await timers.sleep(1);

@@ -1,6 +1,6 @@
 /** A model store as the writer sees it. A base is written in pieces, and goes on after an interruption. */
 
-import { assert, ToolError, utf8 } from "../../../src/base/index.js";
+import { assert, type Timers, ToolError, utf8 } from "../../../src/base/index.js";
 import { type BackupLocation, textIn } from "../../../src/engine/external_storage/index.js";
 import type { BackupLedger } from "../../../src/pd/server/backup/ledger.js";
 import type { Source, Tail } from "../../../src/tools/backup/continuous/source.js";
@@ -26,6 +26,8 @@ const PD: PdState = {
   barriers: [],
 };
 const JOURNAL = "backup.part.json";
+/** The default of cdc.min-ts-interval. */
+const FEED_TICK_MS = 1000;
 
 export interface Setting {
   readonly store: Store;
@@ -34,6 +36,9 @@ export interface Setting {
   readonly targetId: string;
   readonly gcHoldMs: number;
   readonly basePieces: number;
+  readonly timers: Timers;
+  /** How long a resolved timestamp takes to reach the writer. */
+  readonly feedMs: number;
   /** Waits for the time of one piece. */
   readonly copyPiece: () => Promise<void>;
   /** Waits for a request to PD. Throws SourceAway. */
@@ -41,16 +46,32 @@ export interface Setting {
   readonly onClaim: () => void;
 }
 
-function tailOf(store: Store, since: bigint): Tail {
-  let fromTs = since;
+/** As the feed of a real store, it moves only after a write or a request. */
+function tailOf({ feedMs, store, timers }: Setting, since: bigint): Tail {
+  let [fromTs, toTs, wantedTs] = [since, store.now(), 0n];
+  let onChanges = (): void => {};
+  const resolve = (): void => {
+    const ts = store.now();
+    timers.after(feedMs, () => {
+      toTs = ts;
+      if ((store.versions.findLast((it) => it.ts <= ts)?.ts ?? 0n) > fromTs) onChanges();
+    });
+    if (ts < wantedTs) timers.after(FEED_TICK_MS, resolve);
+  };
+  store.onWrite = () => void timers.after(FEED_TICK_MS, resolve);
   return {
     liveRun: "live",
-    hurry: () => {},
+    onChanges: (listener) => (onChanges = listener),
+    hurry(ts) {
+      if (ts <= wantedTs || ts <= toTs) return;
+      wantedTs = ts;
+      resolve();
+    },
     collect(builder) {
-      const toTs = store.now();
       const first = store.versions.findLastIndex(({ ts }) => ts <= fromTs) + 1;
       const changes = store.versions
         .slice(first)
+        .filter(({ ts }) => ts <= toTs)
         // What came live is in the feed's buffer; a scan of the store misses what has been purged.
         .filter(({ purgedTs }) => purgedTs === undefined || fromTs > since)
         .map(({ key, ts, value }) => ({
@@ -127,7 +148,7 @@ export function modelSource(setting: Setting): Source {
         store.barrier = { ts, expiredAt: BigInt(Math.ceil((store.wallMs + gcHoldMs) / 1000)) };
         return true;
       }),
-    follow: (since) => ask(() => (since < store.safePoint ? undefined : tailOf(store, since))),
+    follow: (since) => ask(() => (since < store.safePoint ? undefined : tailOf(setting, since))),
     state: async () => PD,
     writeBase: (folders, signal) =>
       writeBase(

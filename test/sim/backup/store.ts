@@ -37,6 +37,8 @@ export class Store {
   skewMs = 0;
   /** Of the cluster for which it stands. */
   storeCount = 1;
+  /** For its change feed. */
+  onWrite = (): void => {};
   private records = new Map<string, Uint8Array>();
   private last = { ts: 0n, physicalMs: 0, atMs: 0 };
 
@@ -69,6 +71,7 @@ export class Store {
   write(key: string, value: string | undefined): bigint {
     const ts = this.now();
     this.versions.push({ ts, key, value });
+    this.onWrite();
     return ts;
   }
 

@@ -17,8 +17,9 @@ export interface Tail {
   readonly liveRun: string | undefined;
   /** Adds the changes up to the timestamp that it returns; undefined if the cluster has no change feed. */
   collect(builder: SegmentBuilder): bigint | undefined;
-  /** Calls `listener` when there is something to collect, or `collect` would throw. Without it, the writer polls. */
-  onChanges?(listener: () => void): void;
+  /** Calls `listener` when there is something to collect, or `collect` would throw. */
+  onChanges(listener: () => void): void;
+  /** Asks for the changes up to `ts`. While nothing is written, the feed moves only for this. */
   hurry(ts: bigint): void;
 }
 

@@ -35,6 +35,8 @@ const READ_BACK_BYTES = 256 * KIB;
 /** How often changes are taken from the watches, and how often while something waits for them. */
 const COLLECT_MS = 250;
 const HURRIED_MS = 20;
+/** How often a resting feed is asked to move while the writer depends on that, and how long a step waits for it. */
+const ASK_MS = 1000;
 
 /** The progress of the order "catchUp". */
 interface CatchUp {
@@ -65,6 +67,8 @@ export class LogWriter {
   private catchUp: CatchUp | undefined;
   /** The size of the last segment, if this writer has appended it. */
   private headBytes = Number.POSITIVE_INFINITY;
+  /** When the feed was last asked for the present. */
+  private askedMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: WriterDeps) {
     this.waits = new Waits(deps);
@@ -126,7 +130,7 @@ export class LogWriter {
     let wantedTs = log.fromTs + 1n;
     // Without changes, the writer sleeps until its next step.
     let hasChanges = true;
-    tail.onChanges?.(() => {
+    tail.onChanges(() => {
       if (!hasChanges) this.waits.wake();
       hasChanges = true;
     });
@@ -139,7 +143,11 @@ export class LogWriter {
       const isAwaited = wantedTs > log.head.toTs;
       if (isAwaited) tail.hurry(wantedTs);
       const isHurried = isAwaited || (catchUp !== undefined && catchUp.phase !== "over");
-      const mayRest = !hasChanges && tail.onChanges !== undefined && bases.isIdle;
+      // A store without writes resolves timestamps only on request. Reaching `wantedTs` is not enough: a step needs a
+      // timestamp that no earlier step has had, and a base must begin after the window of an unlogged write.
+      const needsTime = isHurried || !log.isWhole;
+      if (needsTime && monotonicMs() - this.askedMs >= ASK_MS) await this.askForPresent(tail);
+      const mayRest = !hasChanges && !needsTime && bases.isIdle && this.waits.order === "run";
       const restMs = mayRest ? Math.ceil(log.stepDueInMs(monotonicMs())) : COLLECT_MS;
       await this.waits.nap(Math.min(isHurried ? HURRIED_MS : restMs, plan.intervalMs));
       await this.waits.unpaused();
@@ -154,13 +162,23 @@ export class LogWriter {
     }
   }
 
-  /** A store without writes resolves timestamps only on request, and the step would take its feed for stalled. */
+  /** Otherwise the step would take a resting feed for stalled, and would not answer the probe of a restored copy. */
   private async advanceIdleFeed({ log, tail }: Following): Promise<void> {
-    const toTs = tail.collect(this.builder);
-    if (toTs === undefined || log.hasMoved(toTs)) return;
+    const { deps, waits } = this;
+    const isStill = (): boolean => {
+      const toTs = tail.collect(this.builder);
+      return toTs !== undefined && !log.hasMoved(toTs);
+    };
+    if (!isStill()) return;
+    await this.askForPresent(tail);
+    while (waits.order === "run" && deps.monotonicMs() - this.askedMs < ASK_MS && isStill())
+      await waits.nap(Math.min(COLLECT_MS, deps.plan.intervalMs));
+    await waits.unpaused();
+  }
+
+  private async askForPresent(tail: Tail): Promise<void> {
     tail.hurry(await this.now());
-    await this.waits.nap(Math.min(COLLECT_MS, this.deps.plan.intervalMs));
-    await this.waits.unpaused();
+    this.askedMs = this.deps.monotonicMs();
   }
 
   /** Appends a segment up to `toTs` if there is a reason. */

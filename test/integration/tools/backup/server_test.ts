@@ -103,6 +103,21 @@ test("API V2: raw keys and new keyspaces are logged; a raw range delete ends the
   assert.equal(await scanned(newest, "scan", "--no-txn"), ["a=just before", "b=2"]);
 });
 
+test("a stop right after a raw range delete takes a new base, although nothing more is written", async () => {
+  const target = newDir();
+  const work = async ({ ready: { pd } }: RutileProcess): Promise<void> => {
+    const raw = await connect(pd);
+    await raw.put("a", "deleted");
+    await raw.put("z", "kept");
+    // Until the change feed rests.
+    await sleep(2500);
+    await raw.deleteRange({ start: "a", end: "b" });
+    await raw.close();
+  };
+  assert.not.match(await withServer("V2", target, work, "40s"), /lacks the last changes/);
+  assert.equal(await scanned(await restoredAt(target), "scan", "--no-txn"), ["z=kept"]);
+});
+
 test("API V1: no moment has the keys that UnsafeDestroyRange has taken", async () => {
   const target = newDir();
   await withServer("V1", target, async ({ ready: { pd, store } }) => {

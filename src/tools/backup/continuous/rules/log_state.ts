@@ -92,10 +92,14 @@ export class LogState {
     return toTs > this.fromTs && toTs > this.settings.untilTs;
   }
 
+  /** Whether the last segment ends after every gap and unlogged write that is known. */
+  get isWhole(): boolean {
+    return this.head.toTs >= this.head.wholeSinceTs;
+  }
+
   /** Returns whether a base could begin after a segment up to `toTs`, and after no earlier one. */
   becomesWhole(toTs: bigint): boolean {
-    const { head } = this;
-    return head.toTs < head.wholeSinceTs && toTs >= head.wholeSinceTs;
+    return !this.isWhole && toTs >= this.head.wholeSinceTs;
   }
 
   /** Returns false if the change feed has not moved since the last step. */
