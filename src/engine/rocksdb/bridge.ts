@@ -157,30 +157,30 @@ export class RocksdbBridge {
 
   /** Sends a message that has no answer. */
   post(message: Extract<ToWorker, { kind: "pin" | "unpin" }>): void {
-    if (this.fatal === undefined && !this.closed) this.port.postMessage(message);
+    if (this.fatal === undefined) this.port.postMessage(message);
   }
 
   /**
    * Resolves when the database is closed, also if it has failed or has never opened. The worker then touches neither
-   * the directory nor the shared memory.
+   * the directory nor the shared memory. From this call on, all other calls fail.
    */
   async close(work: ClosingWork = "nothing"): Promise<void> {
+    const hasFailed = this.fatal !== undefined;
+    // A later call would find the database closed, or the memory in use by another engine.
+    this.fatal ??= new TikvError("RUTILE:Engine:Closed", "the engine is closed");
     // A deadline would end the wait while the worker still has the directory.
     this.lateWrites.cancelAll();
+    const ask = (work: ClosingWork): Promise<void> =>
+      this.ask((id) => this.port.postMessage({ kind: "close", id, work } satisfies ToWorker));
     try {
-      if (this.fatal === undefined) await this.call({ kind: "close", work });
-      else if (this.isAlive) {
-        const message = (id: number): ToWorker => ({ kind: "close", id, work: "nothing" });
-        await this.ask((id) => this.port.postMessage(message(id))).catch(reportedElsewhere);
-      }
+      if (!hasFailed) await ask(work);
+      else if (this.isAlive) await ask("nothing").catch(reportedElsewhere);
     } finally {
       this.closed = true;
       // The end of a worker closes its databases.
       if (!this.isAlive) await this.worker.terminate();
       this.worker.off("error", this.onGone).off("exit", this.onExit);
       this.port.close();
-      // No later call may touch the memory.
-      this.fatal ??= new TikvError("RUTILE:Engine:Closed", "the engine is closed");
       for (const memory of [this.shared, this.writeArea.memory]) giveBackShared(memory);
     }
   }

@@ -1,8 +1,8 @@
 /**
  * The worker that owns the npm RocksDB handles of an event loop's engines. It handles the messages of each engine in
- * order and answers reads in shared memory (protocol.ts). It never blocks: every native call that uses the disk is
- * asynchronous, so a read is served while a write waits for its fsync. An error of a database concerns only its engine.
- * A bug ends the worker, and with it all its engines. Hot path.
+ * order and answers reads in shared memory (protocol.ts). Writes are asynchronous, so a read is served while a write
+ * waits for its fsync. The checks of files (../check) and the seeks of pins block it, and delay all its engines.
+ * An error of a database concerns only its engine. A bug ends the worker, and with it all its engines. Hot path.
  */
 
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
@@ -185,9 +185,8 @@ class ServedEngine {
     );
   }
 
+  /** No message follows that of a close. */
   private closeAndAnswer(id: number, work: ClosingWork): void {
-    // The engine's side has given up the database, and a late request would find it closed.
-    this.port.removeAllListeners("message");
     const end = (answer: FromWorker): void => {
       // Before the answer, after which another engine may get the shared memory.
       engines.delete(this);

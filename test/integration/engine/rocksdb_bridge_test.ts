@@ -185,6 +185,21 @@ test("a bridge that has missed a deadline closes its database, and leaves the wo
   await (await open({}, path)).close();
 });
 
+test("a bridge that closes refuses calls at once, because nobody would answer them", async () => {
+  const path = tmpDir("bridge");
+  const bridge = new RocksdbBridge(ROCKSDB_TUNING.workerUrl, { ...ROCKSDB_TUNING, onFatal: rethrow });
+  const options = { createIfMissing: true, readOnly: false, cacheSize: MIB, writeBufferSize: MIB, maxOpenFiles: 100 };
+  await bridge.call({ kind: "open", path, pinnedPath: path, options });
+  const closing = bridge.close();
+  const late = codeOf(() => bridge.propertyLater("rocksdb.sstables"));
+  assert.is(await Promise.race([late, closing]), "RUTILE:Engine:Closed");
+  assert.is(
+    codeThrown(() => bridge.property("rocksdb.sstables")),
+    "RUTILE:Engine:Closed",
+  );
+  await closing;
+});
+
 test("the end of the worker fails all its engines, and their directories open again with all writes", async () => {
   const paths = [tmpDir("bridge"), tmpDir("bridge")];
   const failed = new Set<string>();
