@@ -4,7 +4,7 @@
  */
 
 import type { Worker } from "node:worker_threads";
-import { assert, errorMessage } from "../base/index.js";
+import { assert, errorMessage, rethrowAssertion } from "../base/index.js";
 import { beginHelp } from "./thread_exit.js";
 
 /** The first message of every thread: it has loaded its program and its libraries. */
@@ -123,7 +123,8 @@ export class ThreadPool {
     try {
       worker = this.startWorker(stop);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ERR_WORKER_INIT_FAILED") throw error;
+      // The system has no room for a thread, or an upgrade has removed the package's files.
+      rethrowAssertion(error);
       cause = errorMessage(error);
     }
     const thread: Thread = {

@@ -64,6 +64,16 @@ function infoLogDirectory(dataDirectory: string): string {
   return createIn(dataDirectory);
 }
 
+/** A failure must not hide the open database, which would keep its directory locked until the process ends. */
+function removeInfoLog(directory: string): void {
+  try {
+    rmSync(directory, { recursive: true, force: true });
+  } catch (error) {
+    rethrowAssertion(error);
+    // No descriptor is left to list the folder.
+  }
+}
+
 /** Calls `open` with native options built from `options`, and frees them after it has settled. */
 export async function withNativeOptions<T>(
   api: Librocksdb,
@@ -103,7 +113,7 @@ export async function withNativeOptions<T>(
   try {
     return await open(native);
   } finally {
-    if (logDirectory !== undefined) rmSync(logDirectory, { recursive: true, force: true });
+    if (logDirectory !== undefined) removeInfoLog(logDirectory);
     api.rocksdb_options_destroy(native);
     api.rocksdb_block_based_options_destroy(table);
     api.rocksdb_cache_destroy(cache);

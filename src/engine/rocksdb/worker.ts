@@ -7,7 +7,7 @@
 
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { assert, compareBytes, errorMessage, rethrowAssertion, TikvError, utf8, utf8Decode } from "../../base/index.js";
-import { noteUse } from "../../base/os/index.js";
+import { lacksFiles, noteUse } from "../../base/os/index.js";
 import { raiseAssertion, sleep } from "../../base/timers/index.js";
 import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
@@ -510,7 +510,7 @@ function described(error: unknown, directory: string): { code: string; message: 
   const message = withPath(errorMessage(error), directory);
   if (error instanceof TikvError) return { code: error.code, message };
   if (message.startsWith("Corruption")) return { code: "RUTILE:Engine:Corruption", message };
-  if (/lock file|LOCK/.test(message)) return { code: "RUTILE:Engine:Locked", message };
+  if (/lock file|LOCK/.test(message) && !lacksFiles(message)) return { code: "RUTILE:Engine:Locked", message };
   if (/^(IO error|E[A-Z]+:)/.test(message)) return { code: "RUTILE:Engine:Io", message };
   return { code: "KV:Engine:Engine", message };
 }

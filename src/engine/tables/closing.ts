@@ -4,6 +4,7 @@
  */
 import { statfsSync } from "node:fs";
 import { MIB, rethrowAssertion } from "../../base/index.js";
+import { hasSpareFiles } from "../../base/os/index.js";
 import type { WriteQueue } from "../write_queue.js";
 import { pressureOf } from "./pressure.js";
 
@@ -38,7 +39,8 @@ export function chooseClosingWork({ bytesWritten, freeBytes, property }: Closing
 
 /** Returns the work for the engine in `path`, whose queue is closed. One that has failed writes no more. */
 export function closingWork(path: string, queue: WriteQueue, property: ClosingState["property"]): ClosingWork {
-  if (queue.hasFailed) return "nothing";
+  // The bundled engine never returns from a compaction whose flush could not create its file.
+  if (queue.hasFailed || !hasSpareFiles()) return "nothing";
   try {
     const { bavail, bsize } = statfsSync(path);
     const { bytesWritten } = queue.stats();

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { TikvError } from "../../../src/base/index.js";
 import { librocksdbPresent } from "../../../src/engine/librocksdb/api.js";
 import { ThreadPool } from "../../../src/engine/thread_pool.js";
 import { ClientError, open } from "../../../src/open/index.js";
@@ -79,6 +80,55 @@ test("a store outlasts a time without file descriptors, and so do open() and bac
     await db.close();`;
   const values = { config, dir: tmpDir("files"), target: tmpDir("backup") };
   await runInline(program, values, { openFilesMax: 300 });
+});
+
+test("a close() without file descriptors frees its directory, and an open() names the shortage", async () => {
+  const program = `
+    // A process whose close hangs cannot exit either.
+    setTimeout(() => process.kill(process.pid, "SIGKILL"), 30_000).unref();
+    let db = await open(dir, { config });
+    await db.text.put("k", "v");
+    const files = [];
+    const takeAll = () => assert.throws(() => { for (;;) files.push(fs.openSync("/dev/null")); }, /EMFILE/);
+    takeAll();
+    await db.close();
+    takeAll();
+    // RocksDB's LOCK is among the first files of an opening.
+    for (let i = 0; i < 4; i++) {
+      fs.closeSync(files.pop());
+      await assert.rejects(open(dir, { config }), /too many open files|EMFILE/i);
+    }
+    for (const file of files) fs.closeSync(file);
+    db = await open(dir, { config });
+    assert.equal(await db.text.get("k"), "v");
+    await db.close();`;
+  await runInline(program, { config, dir: tmpDir("files") }, { openFilesMax: 300 });
+});
+
+(isNpm ? test.skip : test)("librocksdb hands over a database that has taken the last file descriptor", async () => {
+  const program = `
+    const { loadLibrocksdb } = await import(folder + "api.js");
+    const { withNativeOptions } = await import(folder + "options.js");
+    const [api, files] = [loadLibrocksdb(), []];
+    const { mkdtempSync } = fs;
+    fs.mkdtempSync = () => mkdtempSync(path + "/log-");
+    (await import("node:module")).syncBuiltinESMExports();
+    const opened = await withNativeOptions(api, { path, blockCacheBytes: 1e6, writeBufferBytes: 1e6 }, async () => {
+      fs.writeFileSync(path + "/" + fs.readdirSync(path)[0] + "/LOG", "");
+      assert.throws(() => { for (;;) files.push(fs.openSync("/dev/null")); }, /EMFILE/);
+      return "database";
+    });
+    assert.equal(opened, "database");`;
+  const folder = new URL("../../../src/engine/librocksdb/", import.meta.url).href;
+  await runInline(program, { folder, path: tmpDir("files") }, { openFilesMax: 300 });
+});
+
+test("a thread whose program has left the disk counts as refused", () => {
+  const pool = new ThreadPool(() => {
+    throw new TikvError("RUTILE:Engine:Unavailable", "no files");
+  });
+  assert.not(pool.prepare());
+  assert.ok(pool.isBroken);
 });
 
 test("a thread that the system refuses ends its task, and another is tried later", async () => {
