@@ -203,10 +203,14 @@ export class OpenWatch {
   #askForPresent(): void {
     if (this.#isAsking) return;
     const { context } = this.#deps;
+    const askedMs = this.#nowMs();
     this.#isAsking = true;
     context
       .timestamp(context.newOp({ signal: this.#ended.signal }))
-      .then((ts) => this.hurry(ts))
+      .then((ts) => {
+        this.#pace.onTimestamp(ts, askedMs);
+        this.hurry(ts);
+      })
       .catch((error: unknown) => logAssertion(context.options.log, error))
       .finally(() => (this.#isAsking = false));
   }
@@ -271,7 +275,9 @@ export class OpenWatch {
     const { context, isRaw } = this.#deps;
     const { since } = this.#plan;
     const op = this.#newOp(this.#ended.signal);
+    const askedMs = this.#nowMs();
     const nowTs = await context.leadingTimestamp(op, isRaw ? this.#keepRawHistory(op) : undefined);
+    this.#pace.onTimestamp(nowTs, askedMs);
     if (since !== undefined && since > nowTs) {
       throw invalidArgument(`since is ${since}, which is later than the cluster's current timestamp ${nowTs}`);
     }

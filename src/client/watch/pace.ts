@@ -17,6 +17,8 @@ export class AdvancePace {
   readonly #keepsCheckpoint: boolean;
   #movedMs: number;
   #usedMs: number;
+  /** At most how far PD's time was ahead of lease time, when the watch last took a timestamp. */
+  #pdLeadMs = Number.NEGATIVE_INFINITY;
 
   constructor(nowMs: number, keepsCheckpoint: boolean) {
     this.#keepsCheckpoint = keepsCheckpoint;
@@ -28,6 +30,11 @@ export class AdvancePace {
     this.#movedMs = nowMs;
   }
 
+  /** Notes a timestamp of PD's that was requested at `askedMs`. */
+  onTimestamp(ts: bigint, askedMs: number): void {
+    this.#pdLeadMs = Number(tsPhysical(ts)) - askedMs;
+  }
+
   /** Notes that the program has got a change, or has read the checkpoint. */
   onUsed(nowMs: number): void {
     this.#usedMs = nowMs;
@@ -36,7 +43,9 @@ export class AdvancePace {
   /** Returns the time until the next look; 0 if the watch should ask now. For `dueTs` see Timeline. */
   waitMs(nowMs: number, position: bigint, dueTs: bigint): number {
     const ageMaxMs = nowMs - this.#usedMs < EAGER_MS ? 0 : CHECKPOINT_AGE_MAX_MS;
-    const dueMs = dueTs === TS_MAX ? Infinity : Number(tsPhysical(dueTs) - tsPhysical(position)) + 1;
+    // The position alone would underestimate PD's time if it has arrived late, as in a program that blocks its thread.
+    const movedAtPdMs = Math.max(Number(tsPhysical(position)), this.#movedMs + this.#pdLeadMs);
+    const dueMs = dueTs === TS_MAX ? Infinity : Number(tsPhysical(dueTs)) - movedAtPdMs + 1;
     const stillMaxMs = Math.max(STILL_MIN_MS, Math.min(dueMs, this.#keepsCheckpoint ? ageMaxMs : Infinity));
     const leftMs = Math.max(0, this.#movedMs + stillMaxMs - nowMs);
     return dueMs === Infinity ? leftMs : Math.min(leftMs, DUE_LOOK_MS);
