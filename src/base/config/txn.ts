@@ -33,7 +33,7 @@ export const TXN_FIELDS = {
     "15s",
     "1s",
     "1d",
-    "How often PD's clock is read for storage.max-ts.max-drift.",
+    "How often PD's clock is read for storage.max-ts.max-drift, while reads arrive.",
   ),
   "storage.flow-control.enable": online(
     bool(true, "Whether writes are slowed down and refused when the engine's flushes and compactions lag."),

@@ -29,12 +29,14 @@ export interface TsoServiceOptions extends TsoAllocatorOptions {
   readonly isReadOnly?: boolean | undefined;
   /** See PdOptions.tsoIsExact. */
   readonly isExact?: boolean | undefined;
-  /** As `isExact` while it returns true, but no request waits for a slow save. Asked at each tick. */
+  /** As `isExact` while it returns true, but a request waits for a save only after a rest. Asked at each tick. */
   readonly followsClock?: () => boolean;
 }
 
 /** How far timestamps may be ahead of the clock before it is logged, besides what a start skips. */
 const AHEAD_TOLERATED_MS = 1000;
+/** A longer save is logged if requests wait for it. It is the default of raftstore.disk-stall-timeout. */
+const SAVE_TOLERATED_MS = 3000;
 
 type Reply = (answer: TsoAnswer) => void;
 
@@ -63,6 +65,8 @@ export class TsoService {
   /** End of the newest window from which a timestamp has been given. */
   private usedWindowEndMs = 0;
   private saving: Promise<void> = Promise.resolve();
+  /** When the last save began, by the monotonic clock; infinite once it has been logged. */
+  private saveBeganMs = Number.POSITIVE_INFINITY;
   /** Ends the calls of `next` that wait; undefined after the stop. */
   private waiting: Set<(none: undefined) => void> | undefined = new Set();
 
@@ -179,11 +183,13 @@ export class TsoService {
   /** Requests `count` timestamps; `reply` may be called before this returns. Replies keep order. */
   request(count: number, reply: Reply): void {
     const nowMs = this.now();
-    // After a rest, the time of the last tick is too old, and the window may have ended.
-    const isExact = this.isExact || this.timer === undefined;
-    const savedMs = this.isFollowing ? Math.min(nowMs, this.windowEndMs - 1) : 0;
+    const isResting = this.timer === undefined;
+    // The window may have ended hours ago. The bound must outlast this request: if it is refused, the next one would
+    // be served from the old window. During a save that began earlier, time stands still as usual.
+    if (isResting && !this.allocator.isSaving) this.allocator.skipTo(Math.floor(nowMs));
+    const savedMs = this.isFollowing || isResting ? Math.min(nowMs, this.windowEndMs - 1) : 0;
     this.isUsed = !this.isExact;
-    this.perform(this.allocator.request(reply, count, nowMs, isExact ? nowMs : savedMs));
+    this.perform(this.allocator.request(reply, count, nowMs, this.isExact ? nowMs : savedMs));
     if (this.timer === undefined) this.scheduleTick();
   }
 
@@ -221,8 +227,18 @@ export class TsoService {
     this.scheduleTick();
     this.isUsed = false;
     this.perform(effects);
+    if (this.allocator.isSaving && this.allocator.hasWaiting) this.watchSave();
     this.watchClock();
   };
+
+  /** Logs once for a save that hangs. Without timestamps, no write reaches a store, whose watchdog would report it. */
+  private watchSave(): void {
+    const waitedMs = this.clock.monotonicMs() - this.saveBeganMs;
+    if (waitedMs < SAVE_TOLERATED_MS) return;
+    this.saveBeganMs = Number.POSITIVE_INFINITY;
+    const fields = { waited_ms: Math.round(waitedMs) };
+    this.logger.warn("timestamps are waiting for a slow write of PD; check its disk or etcd", fields);
+  }
 
   private now(): number {
     return this.physical.now(this.clock.nowMs(), this.clock.monotonicMs());
@@ -250,9 +266,13 @@ export class TsoService {
     if (effects.save === undefined) return;
     if (this.isRunning) this.watchClock();
     const untilMs = effects.save;
+    this.saveBeganMs = this.clock.monotonicMs();
     this.saving = saveTimestamp(this.kv, this.clusterId, untilMs).then(
       () => this.perform(this.allocator.saved(untilMs, this.now())),
-      (error: Error) => this.onFatal(error),
+      (error: Error) => {
+        this.allocator.saveFailed();
+        this.onFatal(error);
+      },
     );
   }
 }

@@ -7,7 +7,10 @@ import { type Timestamp, TimestampOracle } from "./oracle.js";
 
 /** Default milliseconds between ticks (tso-update-physical-interval). */
 export const TSO_UPDATE_INTERVAL_MS = 50;
-/** Ticks after which a request that could not be served is refused. Source: pd maxRetryCount. */
+/**
+ * Ticks after which a request that could not be served is refused. Source: pd maxRetryCount. Ticks during a save do
+ * not count: each idle period ends with a save, and clients do not retry a refusal.
+ */
 const RETRY_TICKS_MAX = 10;
 
 export type TsoAnswer =
@@ -61,6 +64,7 @@ export class TsoAllocator<T> {
   private readonly waiting: Waiting<T>[] = [];
   private last: Timestamp = { physical: 0, logical: 0 };
   private saving = false;
+  private hasSaveFailed = false;
   private isClosed = false;
 
   /** `savedMs` is the end of the window persisted last, 0 if none. */
@@ -76,6 +80,11 @@ export class TsoAllocator<T> {
 
   get hasWaiting(): boolean {
     return this.waiting.length > 0;
+  }
+
+  /** Whether a window has been asked for, and is not persisted yet. */
+  get isSaving(): boolean {
+    return this.saving;
   }
 
   /** Gives no timestamp below `ms` from now on; requests wait for a window beyond it. */
@@ -116,7 +125,7 @@ export class TsoAllocator<T> {
   /** Follows the clock; call it every TSO_UPDATE_INTERVAL_MS. `renewsEarly`: as an exact request does. */
   tick(nowMs: number, renewsEarly = false): TsoEffects<T> {
     const effects = noEffects<T>();
-    for (const request of this.waiting) request.ticks++;
+    if (!this.saving || this.hasSaveFailed) for (const request of this.waiting) request.ticks++;
     if (this.oracle.ready) this.perform(this.oracle.update(nowMs), effects);
     if (this.oracle.ready && renewsEarly) this.perform(this.oracle.catchUp(nowMs), effects);
     this.serve(nowMs, effects);
@@ -137,6 +146,11 @@ export class TsoAllocator<T> {
     this.oracle.catchUp(nowMs);
     this.serve(nowMs, effects);
     return effects;
+  }
+
+  /** The window that was asked for last will never be persisted, and no other is asked for. */
+  saveFailed(): void {
+    this.hasSaveFailed = true;
   }
 
   private serve(nowMs: number, effects: TsoEffects<T>): void {

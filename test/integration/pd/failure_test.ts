@@ -68,12 +68,17 @@ test("timestamps end with the window when it cannot be saved", async () => {
   });
   assert.ok((await pd.client.timestamp()) > 0n);
   broken.now = true;
-  await eventually("the save failed", () => fatal === 1);
-  const last = (await pd.client.timestamp()) >> 18n;
+  // PD saves only for requests. If one has come after a pause and after the window, it and all later ones are refused.
+  const physicalMs = (): Promise<bigint | undefined> =>
+    pd.client.timestamp().then(
+      (ts) => ts >> 18n,
+      () => undefined,
+    );
+  await eventually("the save failed", () => physicalMs().then(() => fatal === 1));
+  const last = await physicalMs();
   const failedMs = performance.now();
   await eventually("some ticks", () => performance.now() - failedMs > 200);
-  const again = (await pd.client.timestamp()) >> 18n;
-  assert.is(again, last, "physical time stands still below the saved end");
+  assert.is(await physicalMs(), last, "physical time stands still below the saved end");
   await pd.stop();
 });
 

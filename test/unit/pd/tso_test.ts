@@ -343,13 +343,12 @@ test("a suspended machine: the wall clock goes on alone, and timestamps with it"
   near(driver.runFor(50), before + 8 * HOUR_MS + 50, 2, "after a night");
 });
 
-test("a request that finds no room for 10 ticks is refused, later ones are served", () => {
+test("a request waits for a save, however many ticks that takes", () => {
   const driver = new Driver(1);
   driver.request(1);
-  for (let i = 0; i < 11; i++) driver.tick();
-  assert.equal(driver.refused, ["generate timestamp failed, maximum number of retries exceeded"]);
+  for (let i = 0; i < 100; i++) driver.tick();
   driver.save();
-  driver.request(1);
+  assert.equal(driver.refused, []);
   assert.is(driver.given, 1);
 });
 

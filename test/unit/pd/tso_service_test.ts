@@ -1,0 +1,85 @@
+/** The timestamps of a server's PD when its disk is slow, in virtual time. */
+import "../../support/time/virtual_clocks.js";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { HOUR_MS, MINUTE_MS, NULL_LOGGER } from "../../../src/base/index.js";
+import { REAL_CLOCK, sleep } from "../../../src/base/timers/index.js";
+import { tsPhysical } from "../../../src/format/codec/index.js";
+import { TsoService } from "../../../src/pd/server/tso.js";
+import type { Kv } from "../../../src/pd/storage/index.js";
+import { TSO_SAVE_INTERVAL_MS, TSO_UPDATE_INTERVAL_MS } from "../../../src/pd/tso/index.js";
+import { pass, within } from "../../support/time/virtual_process.js";
+
+async function startService(followsClock: boolean) {
+  const disk = { syncMs: 1, isFull: false };
+  const warnings: string[] = [];
+  const save = (): Promise<void> => (disk.isFull ? Promise.reject(new Error("no space")) : sleep(disk.syncMs));
+  const kv: Kv = { load: () => undefined, loadPrefix: () => {}, save };
+  const logger = { ...NULL_LOGGER, warn: (message: string) => void warnings.push(message) };
+  const intervals = { saveIntervalMs: TSO_SAVE_INTERVAL_MS, updateIntervalMs: TSO_UPDATE_INTERVAL_MS };
+  const service = new TsoService(
+    { ...intervals, pendingMax: 100, followsClock: () => followsClock },
+    { kv, logger, clusterId: 1n, clock: REAL_CLOCK, onFatal: (error) => logger.warn(error.message) },
+  );
+  await within(1, service.start());
+  return { disk, service, warnings };
+}
+
+async function physicalMsOf(service: TsoService): Promise<number> {
+  const ts = await service.next();
+  assert.ok(ts !== undefined, "the request is refused");
+  return Number(tsPhysical(ts));
+}
+
+for (const [name, followsClock] of [
+  ["beside its only store", true],
+  ["of a cluster", false],
+] as const) {
+  test(`a PD ${name} waits for a slow save after an idle period, and gives no timestamp from before`, async () => {
+    const { disk, service, warnings } = await startService(followsClock);
+    await pass(HOUR_MS);
+    disk.syncMs = 4000;
+    const askedMs = Date.now();
+    const first = physicalMsOf(service);
+    await pass(2 * TSO_UPDATE_INTERVAL_MS);
+    const given = await within(disk.syncMs, Promise.all([first, physicalMsOf(service)]));
+    const ageMs = askedMs - Math.min(...given);
+    assert.ok(ageMs <= 0, `the timestamp is ${ageMs} ms old`);
+    assert.equal(warnings, ["timestamps are waiting for a slow write of PD; check its disk or etcd"]);
+    await within(MINUTE_MS, service.stop());
+  });
+
+  test(`a PD ${name} gives no old timestamp if it refuses the first request after an idle period`, async () => {
+    const { service } = await startService(followsClock);
+    await pass(HOUR_MS);
+    const askedMs = Date.now();
+    service.request(0, ({ kind }) => assert.is(kind, "refused"));
+    assert.ok((await within(1, physicalMsOf(service))) >= askedMs);
+    await within(MINUTE_MS, service.stop());
+  });
+
+  test(`a PD ${name} answers at once during a slow save that began in time, even after a pause`, async () => {
+    const { disk, service, warnings } = await startService(followsClock);
+    disk.syncMs = MINUTE_MS;
+    const { windowEndMs } = service;
+    while (Date.now() < windowEndMs + 1000) {
+      await within(1, physicalMsOf(service));
+      await pass(TSO_UPDATE_INTERVAL_MS / 2);
+    }
+    await pass(1000);
+    assert.is(await within(1, physicalMsOf(service)), windowEndMs - 1);
+    assert.equal(warnings, []);
+    await within(MINUTE_MS, service.stop());
+  });
+}
+
+test("a request is refused if the save after an idle period fails", async () => {
+  const { disk, service, warnings } = await startService(true);
+  await pass(HOUR_MS);
+  disk.isFull = true;
+  assert.is(await within(1000, service.next()), undefined);
+  assert.equal(warnings, ["no space"]);
+  await service.stop();
+});
+
+test.run();
