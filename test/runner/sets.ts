@@ -23,15 +23,9 @@ export const NODES = [NEWEST_NODE, 22, OLDEST_NODE];
 const SLOW = [
   "integration/",
   "interop/",
-  ...[
-    "cli/data_",
-    "rpc/ipc/",
-    "engine/lock_values",
-    "engine/range_cache",
-    "engine/external_storage/",
-    "pd/schedule/shrink",
-    "sim/",
-  ].map((name) => `unit/${name}`),
+  ...["cli/data_", "rpc/ipc/", "engine/range_cache", "engine/external_storage/", "pd/schedule/shrink", "sim/"].map(
+    (name) => `unit/${name}`,
+  ),
 ];
 /** Those of them that show that a server, open(), locks, queues and backups work on this machine. */
 const FIRST_STEPS = [
@@ -54,30 +48,12 @@ const OLDEST_UPGRADE = "integration/procedures/upgrade_test [74b8804]";
 
 /** The long runs of the gate, by what they check. */
 export const GATE = {
-  simulator: [
-    "sim/gates/workloads_test",
-    "sim/gates/backup_lives_test",
-    "sim/gates/history_lives_test",
-    "sim/gates/hosts_lives_test",
-  ],
-  kills: [
-    "integration/client/txn/lost_store_test",
-    "integration/cluster/kill_test [librocksdb]",
-    "integration/cluster/txn_test [rocksdb]",
-  ],
+  simulator: ["sim/gates/workloads_test", "sim/gates/backup_lives_test"],
+  kills: ["integration/client/txn/lost_store_test", "integration/cluster/kill_test [librocksdb]"],
   partitions: ["integration/client/silent_test", "integration/cluster/partition_test"],
   "power cuts": ["integration/engine/power_cut_test"],
-  hosts: [
-    "integration/failover/frozen_host_test",
-    "integration/hosts/kills_test [system]",
-    "integration/pd/election/failover_test",
-  ],
-  "backup and restore": [
-    "integration/store/br/faults_test [librocksdb]",
-    "integration/store/br/raw_test [librocksdb]",
-    "integration/store/br/txn_test [rocksdb]",
-    "integration/tools/backup/fixture_test",
-  ],
+  hosts: ["integration/failover/frozen_host_test", "integration/pd/election/failover_test"],
+  "backup and restore": ["integration/store/br/txn_test [rocksdb]", "integration/tools/backup/fixture_test"],
   "change feed": ["integration/cluster/feed_test [rocksdb]", "integration/watch/cluster_test"],
   open: [
     "integration/open/link_test [V1]",
@@ -85,11 +61,7 @@ export const GATE = {
     "integration/open/overlap_test [directory]",
     "integration/open/sequences_test [directory]",
   ],
-  "client-go and porcupine": [
-    "interop/client_go_test [librocksdb]",
-    "interop/porcupine_link_test",
-    "interop/porcupine_test [rocksdb]",
-  ],
+  "client-go and porcupine": ["interop/client_go_test [librocksdb]", "interop/porcupine_link_test"],
   "manual and protocol": ["integration/docs/programs_test", "integration/compatibility/methods_test"],
   TiDB: ["interop/tidb/sql_test [1]"],
   tarball: ["integration/package/install_test [tarball]"],

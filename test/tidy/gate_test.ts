@@ -7,10 +7,10 @@ import { fullNameOf, matches, nameOf, type Run } from "../runner/runs.js";
 import { allRuns, GATE, NODES, PORTABLE, requiredRuns, type SetName, setsUpTo } from "../runner/sets.js";
 import { type Cost, costOf, limitMsOf, recordedCostOf, sumOf } from "../runner/times.js";
 
-/** The recorded seconds with which 2 cores finish within 30 minutes, also at 0.6 of the recorded speed. */
-const GATE_MAX: Cost = { wall: 2700, cpu: 1550 };
+/** The recorded seconds with which 2 cores finish within 30 minutes, also at half the recorded speed. */
+const GATE_MAX: Cost = { wall: 2250, cpu: 1300 };
 /** The same for 75 minutes, at the recorded speed. */
-const FULL_MAX: Cost = { wall: 12500, cpu: 6800 };
+const FULL_MAX: Cost = { wall: 12500, cpu: 7000 };
 
 const upTo = (last: SetName): Run[] => [...setsUpTo(last).values()].flat();
 const [QUICK, GATED, FULL, SOAK] = [upTo("quick"), upTo("gate"), upTo("full"), upTo("matrix")];

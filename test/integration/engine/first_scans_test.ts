@@ -2,6 +2,7 @@
  * Scans that begin together after a start share one pass over the dead keys before their rows.
  * @alone
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
+ * @full
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

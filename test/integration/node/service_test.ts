@@ -1,4 +1,7 @@
-/** `rutile start` under a supervisor: signals to a group, a log that nobody reads, probes and scrapes. */
+/**
+ * `rutile start` under a supervisor: signals to a group, a log that nobody reads, probes and scrapes.
+ * @full
+ */
 import { execFileSync } from "node:child_process";
 import {
   closeSync,

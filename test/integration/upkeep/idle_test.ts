@@ -1,4 +1,7 @@
-/** An idle store at its default settings, over virtual hours: what it costs, and that each duty still happens. */
+/**
+ * An idle store at its default settings, over virtual hours: what it costs, and that each duty still happens.
+ * @full
+ */
 import "../../support/time/virtual_clocks.js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

@@ -1,4 +1,7 @@
-/** The records of locks in memory: they save reads of the engine, and never change an answer. */
+/**
+ * The records of locks in memory: they save reads of the engine, and never change an answer.
+ * @full
+ */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";

@@ -1,6 +1,7 @@
 /**
  * Each key that can change while a store runs has its effect at once. A case starts with a value under
  * which the awaited thing would never happen.
+ * @full
  */
 import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";

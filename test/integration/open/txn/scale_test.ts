@@ -1,4 +1,7 @@
-/** Transactions across Regions and on hot keys, and sums in the stores. These tests count work, not time. */
+/**
+ * Transactions across Regions and on hot keys, and sums in the stores. These tests count work, not time.
+ * @full
+ */
 
 import { mock } from "node:test";
 import { suite } from "uvu";

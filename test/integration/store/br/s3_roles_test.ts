@@ -1,6 +1,7 @@
 /**
  * Roles for S3 in the built package: in the threads of both kinds of backup, from CommonJS, and without AWS's provider.
  * @alone
+ * @full
  */
 import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** Scans with `bytes_max`: small pairs before large ones make no large page or read, and the pages lack no pair. */
+/**
+ * Scans with `bytes_max`: small pairs before large ones make no large page or read, and the pages lack no pair.
+ * @full
+ */
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

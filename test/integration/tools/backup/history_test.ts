@@ -1,4 +1,7 @@
-/** Where the history of a store begins, and whose clock an age goes by. */
+/**
+ * Where the history of a store begins, and whose clock an age goes by.
+ * @full
+ */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,7 @@
-/** Undos and imports beside the holders of locks and open workers, and the way back from an undo. */
+/**
+ * Undos and imports beside the holders of locks and open workers, and the way back from an undo.
+ * @full
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
