@@ -155,13 +155,14 @@ async function startRoles(
   });
   const links = new LinkServer();
   env.shutdown.add("links", async () => links.close());
-  let gcDueTs: TikvNode["gcDueTs"] | undefined;
+  let started: TikvNode | undefined;
   const { pd, runDueGc } = await startOwnPd(values, dirs.pd, links, env, {
     backup,
     readOnly,
     given: config.given,
     isTool: makeWay !== undefined,
-    storeDueTs: () => gcDueTs?.(),
+    storeDueTs: () => started?.gcDueTs(),
+    onSlowSave: () => started?.suspectDisk(),
   });
   if (makeWay === undefined || readOnly) refuseUnfinished(dir);
   if (dir !== "") await checkStores(dirs, links, readOnly !== undefined);
@@ -183,7 +184,7 @@ async function startRoles(
     },
     env,
   ).finally(() => limit?.stop());
-  gcDueTs = store.gcDueTs;
+  started = store;
   if (store.warning !== undefined && !readOnly) env.logger.warn(store.warning);
   const engineDirs = dir === "" ? [] : [dirs.pd, join(dirs.store, ENGINE_DIR)];
   const places = engineDirs.map((path) => new DirectoryPathGuard(path));
@@ -226,7 +227,7 @@ async function startOwnPd(
   dir: string,
   links: LinkServer,
   env: Environment,
-  roles: Omit<Roles, "makeWay"> & Required<Pick<PdNodeOptions, "given" | "isTool" | "storeDueTs">>,
+  roles: Omit<Roles, "makeWay"> & Required<Pick<PdNodeOptions, "given" | "isTool" | "onSlowSave" | "storeDueTs">>,
 ): Promise<{ readonly pd: LinkedPd; runDueGc(): Promise<void> }> {
   const toStore = onlyStoreAt(values["server.addr"], links.connect());
   let pd: Promise<LinkedPd> | undefined;

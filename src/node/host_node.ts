@@ -50,7 +50,7 @@ class NodeFronts implements PdFronts {
     private readonly role: HostRole,
     private readonly env: Environment,
     private readonly hooks: () => HostHooks,
-    private readonly common: Pick<PdNodeOptions, "backup" | "given" | "isBesideStore" | "storeDueTs">,
+    private readonly common: Pick<PdNodeOptions, "backup" | "given" | "isBesideStore" | "onSlowSave" | "storeDueTs">,
   ) {}
 
   sole: PdFronts["sole"] = () => this.open(this.config, startPd);
@@ -125,7 +125,8 @@ function backupStarter(
 export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: Environment): Promise<HostNode> {
   const { given, values } = config;
   const backup = continuousBackupOf(values, env);
-  const common = { backup, given, isBesideStore: role.hasStore, storeDueTs: role.storeDueTs };
+  const { hasStore: isBesideStore, onSlowSave, storeDueTs } = role;
+  const common = { backup, given, isBesideStore, onSlowSave, storeDueTs };
   if (values["etcd.endpoints"].length > 0) {
     const pd = await startPdNode(values, role.dir, role.flag, env, common);
     const startBackup = backupStarter(backup, () => pd, env);

@@ -31,6 +31,8 @@ export interface HostRole {
   readonly hasStore?: () => boolean;
   /** See GcLeaderDeps. */
   readonly storeDueTs?: () => bigint | undefined;
+  /** See PdOptions. */
+  readonly onSlowSave?: () => void;
 }
 
 function hostOf(urls: readonly string[]): Host | undefined {

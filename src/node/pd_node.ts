@@ -70,6 +70,8 @@ export interface PdNodeOptions {
   readonly isTool?: boolean;
   readonly isBesideStore?: (() => boolean) | undefined;
   readonly storeDueTs?: GcLeaderDeps["storeDueTs"];
+  /** See PdOptions. */
+  readonly onSlowSave?: (() => void) | undefined;
   readonly readOnly?: ReadOnlyOptions | undefined;
 }
 
@@ -84,7 +86,7 @@ export async function startPdNode(
   env: Environment,
   { backup, connect, given = new Set(), isTool = false, readOnly, start = startPd, ...beside }: PdNodeOptions = {},
 ): Promise<PdNode> {
-  const { isBesideStore, storeDueTs } = beside;
+  const { isBesideStore, onSlowSave, storeDueTs } = beside;
   const { clock, metrics, shutdown, fatal } = env;
   const logger = env.logger.child({ component: "pd" });
   const etcd = etcdOptions(config, logger);
@@ -144,6 +146,7 @@ export async function startPdNode(
       isReadOnly: readOnly !== undefined,
       tsoIsExact: connect !== undefined,
       isBesideStore,
+      onSlowSave,
       kept: { configured: config, given, isTool },
     };
     return etcd === undefined ? start(options, deps) : startElectedPd(options, etcd, deps, env.signal);

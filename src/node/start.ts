@@ -70,6 +70,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
       whyNotKeyMode: (mode: string) => whyNotKeyMode(mode, values, given),
       hasStore: () => hasStore,
       storeDueTs: () => (hasStore ? store?.gcDueTs() : undefined),
+      onSlowSave: () => store?.suspectDisk(),
     };
     const { agent, ownTimestamps, pd, startBackup } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
     refuseUnfinished(dirs.base);

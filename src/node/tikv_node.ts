@@ -107,6 +107,8 @@ export interface TikvNode {
   runDuePasses(): Promise<void>;
   /** See Storage. */
   gcDueTs(): bigint;
+  /** See DiskWatchdog.suspect. */
+  suspectDisk(): void;
   /** Opens the ports, unless they are open. */
   listen(): Promise<void>;
 }
@@ -221,6 +223,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
     engineWarning: engine.warning,
     runDuePasses: () => storage.runDuePasses(),
     gcDueTs: () => storage.gcDueTs,
+    suspectDisk: () => store.suspectDisk(),
     listen: () => (listening ??= openStatus().then(bind).then(serveOn)),
   };
 }

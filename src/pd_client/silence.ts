@@ -16,7 +16,7 @@ const CHECK = methodInfo("grpc.health.v1.Health", "Check");
 
 const STEP_MS = 250;
 const SILENT_STEP_MS = 50;
-/** Quiet steps before the question. An idle change feed sends once a second, and needs none. */
+/** Quiet steps before the question. A change feed that sends once a second needs none; a resting one does. */
 const QUIET_STEPS = { check: 1, answer: 2, stream: 4 } as const;
 /** Steps for the answer. */
 const ANSWER_STEPS = 3;

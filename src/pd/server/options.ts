@@ -61,9 +61,11 @@ export interface PdOptions {
   readonly tsoIsExact?: boolean;
   /**
    * Returns whether a store runs in this thread. While the cluster has no other store, timestamps are exact too, except
-   * while a save outlasts their window: a server whose disk hangs should still serve reads.
+   * while a save outlasts their window: a busy server whose disk hangs should still serve reads.
    */
   readonly isBesideStore?: (() => boolean) | undefined;
+  /** Called repeatedly while requests for timestamps wait for a slow save. */
+  readonly onSlowSave?: (() => void) | undefined;
   /** Without it, no settings are recorded. */
   readonly kept?: KeptOptions;
   readonly limits: PdLimits;

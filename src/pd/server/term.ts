@@ -243,6 +243,7 @@ export async function startTerm(
       isReadOnly: options.isReadOnly,
       isExact: options.tsoIsExact,
       followsClock: isAloneWithStore,
+      onSlowSave: options.onSlowSave,
     },
     { kv, clusterId, clock: agreedClock(deps), logger, onFatal },
   );

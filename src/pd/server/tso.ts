@@ -31,10 +31,14 @@ export interface TsoServiceOptions extends TsoAllocatorOptions {
   readonly isExact?: boolean | undefined;
   /** As `isExact` while it returns true, but a request waits for a save only after a rest. Asked at each tick. */
   readonly followsClock?: () => boolean;
+  /** See PdOptions. */
+  readonly onSlowSave?: (() => void) | undefined;
 }
 
 /** How far timestamps may be ahead of the clock before it is logged, besides what a start skips. */
 const AHEAD_TOLERATED_MS = 1000;
+/** A longer save is reported to `onSlowSave` if requests wait for it. */
+const SAVE_USUAL_MS = 250;
 /** A longer save is logged if requests wait for it. It is the default of raftstore.disk-stall-timeout. */
 const SAVE_TOLERATED_MS = 3000;
 
@@ -61,12 +65,14 @@ export class TsoService {
   private readonly isExact: boolean;
   private readonly followsClock: () => boolean;
   private isFollowing = false;
+  private readonly onSlowSave: (() => void) | undefined;
   private onWindowUsed = (): void => {};
   /** End of the newest window from which a timestamp has been given. */
   private usedWindowEndMs = 0;
   private saving: Promise<void> = Promise.resolve();
-  /** When the last save began, by the monotonic clock; infinite once it has been logged. */
-  private saveBeganMs = Number.POSITIVE_INFINITY;
+  /** When the last save began, by the monotonic clock. */
+  private saveBeganMs = 0;
+  private isSaveLogged = false;
   /** Ends the calls of `next` that wait; undefined after the stop. */
   private waiting: Set<(none: undefined) => void> | undefined = new Set();
 
@@ -87,6 +93,7 @@ export class TsoService {
     this.updateIntervalMs = options.updateIntervalMs;
     this.isExact = options.isExact === true || deps.clock.isOfTest === true;
     this.followsClock = options.followsClock ?? (() => false);
+    this.onSlowSave = options.onSlowSave;
     this.logger = deps.logger;
     // A start may skip the window that the previous process had saved but not used.
     this.aheadUsualMs = options.saveIntervalMs + AHEAD_TOLERATED_MS;
@@ -231,11 +238,12 @@ export class TsoService {
     this.watchClock();
   };
 
-  /** Logs once for a save that hangs. Without timestamps, no write reaches a store, whose watchdog would report it. */
+  /** Reports a save that hangs. Without timestamps, no write reaches a store, so no watchdog would notice it. */
   private watchSave(): void {
     const waitedMs = this.clock.monotonicMs() - this.saveBeganMs;
-    if (waitedMs < SAVE_TOLERATED_MS) return;
-    this.saveBeganMs = Number.POSITIVE_INFINITY;
+    if (waitedMs >= SAVE_USUAL_MS) this.onSlowSave?.();
+    if (waitedMs < SAVE_TOLERATED_MS || this.isSaveLogged) return;
+    this.isSaveLogged = true;
     const fields = { waited_ms: Math.round(waitedMs) };
     this.logger.warn("timestamps are waiting for a slow write of PD; check its disk or etcd", fields);
   }
@@ -267,6 +275,7 @@ export class TsoService {
     if (this.isRunning) this.watchClock();
     const untilMs = effects.save;
     this.saveBeganMs = this.clock.monotonicMs();
+    this.isSaveLogged = false;
     this.saving = saveTimestamp(this.kv, this.clusterId, untilMs).then(
       () => this.perform(this.allocator.saved(untilMs, this.now())),
       (error: Error) => {

@@ -375,6 +375,11 @@ export class Store implements RegionRouter {
     if (error.kind === "notLeader") this.notices.send(error.regionId);
   }
 
+  /** See DiskWatchdog.suspect. */
+  suspectDisk(): void {
+    if (this.state === "running") this.watchdog.suspect();
+  }
+
   /**
    * A store without neighbours stops its ticks while all its peers hibernate. Their alarms only check on other stores,
    * and a write keeps its peer awake until it has ended, so the watchdog sees it.

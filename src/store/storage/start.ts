@@ -90,6 +90,8 @@ export interface RunningStore {
   readonly clusterId: bigint;
   readonly storage: Storage;
   readonly disk: DiskHealth;
+  /** See DiskWatchdog.suspect. */
+  suspectDisk(): void;
   /** Returns how full the disk is, under TiKV's names. */
   diskUsage(): string;
   /** See SnapshotManager.incomingBytes. */
@@ -192,6 +194,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     clusterId: store.clusterId,
     storage,
     disk: store.watchdog,
+    suspectDisk: () => store.suspectDisk(),
     diskUsage: () => store.disk.usage(),
     incomingBytes: () => store.snapshots.incomingBytes(),
     appliedBytes: () => store.snapshots.appliedBytes(),

@@ -1,7 +1,8 @@
 /**
  * Notices that the disk of a store hangs or is slow. It sees the synced writes of the store end, and sends
  * probes past the engine: one a second if the store has neighbours, more while they are late, and otherwise
- * only when a write waits. Not here: giving up leaders (liveness/) and clients (server/guard/left_out.ts).
+ * only when a write waits, be it the store's or PD's.
+ * Not here: giving up leaders (liveness/) and clients (server/guard/left_out.ts).
  */
 import type { Clock, Logger, MetricsRegistry, Timers } from "../../../base/index.js";
 import type { EnginePort } from "../types/engine_port.js";
@@ -78,6 +79,8 @@ export class DiskWatchdog implements DiskHealth {
   private writes = 0;
   private engineWrites = 0;
   private isProbing = false;
+  /** Whether `suspect` was called since the last probe began. */
+  private isSuspected = false;
   /** The waits for the end of a write, of the probe, and for any sign that the disk works. */
   private readonly forWrite: AwakeWait;
   private readonly forProbe: AwakeWait;
@@ -128,7 +131,13 @@ export class DiskWatchdog implements DiskHealth {
     this.score.recover(restedMs);
     if (this.cancel !== undefined) return;
     this.look();
-    if (this.forWrite.ms >= this.restMs || this.deps.hasNeighbours()) this.probe();
+    if (this.forWrite.ms >= this.restMs || this.isSuspected || this.deps.hasNeighbours()) this.probe();
+  }
+
+  /** To be called repeatedly while a write outside the store is slow. It stands in for a tick, as those may rest. */
+  suspect(): void {
+    this.isSuspected = true;
+    this.tick();
   }
 
   /** No tick may follow. */
@@ -173,6 +182,7 @@ export class DiskWatchdog implements DiskHealth {
     const { clock, port, timers } = this.deps;
     const nowMs = clock.monotonicMs();
     this.isProbing = true;
+    this.isSuspected = false;
     this.forProbe.restart(nowMs);
     if (this.writes === 0) this.forDisk.restart(nowMs);
     const stepsMax = Math.max(STEPS, Math.ceil((STEPS * this.inspectMs) / this.restMs));
