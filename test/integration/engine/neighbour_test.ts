@@ -105,6 +105,33 @@ test("a close() without file descriptors frees its directory, and an open() name
   await runInline(program, { config, dir: tmpDir("files") }, { openFilesMax: 300 });
 });
 
+test("no flush or compaction begins on request while file descriptors are short", async () => {
+  const program = `
+    setTimeout(() => process.kill(process.pid, "SIGKILL"), 30_000).unref();
+    const { openEngine } = await import(index);
+    const sizes = { blockCacheBytes: 1e6, writeBufferBytes: 1e6 };
+    const engine = await openEngine({ path, binding, ...sizes, onFatal: assert.fail });
+    const batch = engine.newWriteBatch();
+    batch.put("default", Uint8Array.of(1), Uint8Array.of(2));
+    await engine.write(batch, { sync: true });
+    const files = [];
+    assert.throws(() => { for (;;) files.push(fs.openSync("/dev/null")); }, /EMFILE/);
+    // Without a descriptor for its next log RocksDB fails. With just that one, the bundled engine never returns.
+    for (let i = 0; i < 2; i++) {
+      await assert.rejects(engine.tables.flush(), /too many open files/i);
+      const span = { first: Uint8Array.of(0), last: Uint8Array.of(255) };
+      await assert.rejects(engine.tables.compact(span, false), /too many open files/i);
+      fs.closeSync(files.pop());
+    }
+    for (const file of files) fs.closeSync(file);
+    await engine.tables.flush();
+    assert.notEqual(engine.tables.list().length, 0);
+    await engine.close();`;
+  const index = new URL("../../../src/engine/index.js", import.meta.url);
+  const values = { index, binding: config["engine.binding"], path: tmpDir("files") };
+  await runInline(program, values, { openFilesMax: 300 });
+});
+
 (isNpm ? test.skip : test)("librocksdb hands over a database that has taken the last file descriptor", async () => {
   const program = `
     const { loadLibrocksdb } = await import(folder + "api.js");
