@@ -82,7 +82,7 @@ test("a leader that loses its lease during a call answers as etcd does, and as P
     ["etcdserverpb.KV", { Txn: handle }],
     ["pdpb.PD", { AllocID: handle }],
   ];
-  await withMember({ leadership, term: { grpc } }, async (client) => {
+  await withMember({ leadership, term: { portServices: () => ({ grpc }) } }, async (client) => {
     assert.is(await txn(client), "INTERNAL a bug");
     leadership.lease.isValid = false;
     const endings: (typeof finish)[] = [
