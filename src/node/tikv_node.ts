@@ -167,6 +167,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
       prng: randomPrng(),
       keyLoad,
       ownTimestamp: () => running.store && options.ownTimestamps?.(1, running.store.storage.clusterId),
+      newestIssued: () => running.store && options.ownTimestamps?.(0, running.store.storage.clusterId),
       snapFiles: openSnapFiles(readOnly ? "" : dataDir),
       onCapabilityInUse: (capability) => {
         const isOnDisk = engine.binding !== "memory" && !readOnly;

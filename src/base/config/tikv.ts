@@ -161,12 +161,7 @@ export const TIKV_FIELDS = {
   "raftstore.pd-store-heartbeat-tick-interval": duration("10s", "10ms", "1d", "Time between store heartbeats."),
   "resolved-ts.enable": bool(true, "Whether replicas track the timestamp up to which they can serve stale reads."),
   "resolved-ts.advance-ts-interval": online(
-    duration(
-      "20s",
-      "10ms",
-      "1d",
-      "How often the timestamp for stale reads advances, unless the store is idle and shares no Region.",
-    ),
+    duration("20s", "10ms", "1d", "How often the timestamp for stale reads advances, unless a single server is idle."),
   ),
   "pd.endpoints": pdAddresses(["127.0.0.1:2379"], "PD's client addresses.", "list"),
   "pd.retry-interval": duration("300ms", "1ms", "1h", "Interval between attempts to reach PD."),

@@ -90,7 +90,7 @@ export interface Pd {
   readonly engine: string;
   /** Safe points for PD's own GC leader. */
   readonly gc: PdGc;
-  /** Returns the largest of `count` new timestamps, if this PD leads and need not wait for them. */
+  /** See TsoService.atOnce. Returns undefined unless this PD leads. */
   timestampsAtOnce?(count: number): bigint | undefined;
   /** Returns the lineage of its cluster (region/history.ts); empty unless this PD leads. */
   lineage?(): readonly bigint[];

@@ -168,9 +168,13 @@ export class TsoService {
     });
   }
 
-  /** Returns the largest of `count` new timestamps; undefined if they would have to wait. Hot path. */
+  /**
+   * Takes `count` timestamps, and returns the largest that this term has given; undefined if they would have to wait.
+   * A count of 0 only looks, and does not end a rest. Hot path.
+   */
   atOnce(count: number): bigint | undefined {
     if (this.waiting === undefined || this.allocator.hasWaiting) return undefined;
+    if (count === 0) return timestampToU64(this.allocator.newest);
     let ts: bigint | undefined;
     this.request(count, (answer) => {
       if (answer.kind === "ok") ts = timestampToU64(answer.timestamp);

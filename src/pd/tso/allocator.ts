@@ -82,6 +82,11 @@ export class TsoAllocator<T> {
     return this.waiting.length > 0;
   }
 
+  /** The largest timestamp that it has given. */
+  get newest(): Timestamp {
+    return this.last;
+  }
+
   /** Whether a window has been asked for, and is not persisted yet. */
   get isSaving(): boolean {
     return this.saving;

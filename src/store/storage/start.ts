@@ -52,6 +52,8 @@ export interface StartDeps {
   readonly pd: PdPort & SchedulePort;
   /** Returns a new timestamp, if a PD in this process can give one at once. */
   readonly ownTimestamp?: () => bigint | undefined;
+  /** See AdvanceDeps. */
+  readonly newestIssued?: () => bigint | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: MetricsRegistry;
@@ -172,6 +174,7 @@ export async function startStore(options: StartOptions, deps: StartDeps): Promis
     kernels,
     keyLoad: deps.keyLoad,
     ownTimestamp: deps.ownTimestamp,
+    newestIssued: deps.newestIssued,
     ...(deadlockTransport && { deadlockTransport }),
     ...(deps.checkLeader && { checkLeader: deps.checkLeader }),
   });

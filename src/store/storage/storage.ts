@@ -64,7 +64,7 @@ import { ResolvedTsMetrics, resolvedTsView } from "./resolved_ts/metrics.js";
 import { ReadProgress } from "./resolved_ts/progress.js";
 import { TsResolver } from "./resolved_ts/resolver.js";
 import { takeSleepers } from "./resolved_ts/sleepers.js";
-import { AdvanceTsWorker } from "./resolved_ts/stale_reads.js";
+import { type AdvanceDeps, AdvanceTsWorker } from "./resolved_ts/stale_reads.js";
 import { SlowCommands } from "./slow_commands.js";
 import { FileMetrics } from "./threads/file_metrics.js";
 import { newThreadPool } from "./threads/pool.js";
@@ -87,6 +87,7 @@ export interface StorageDeps {
   };
   readonly pd: PdPort;
   readonly ownTimestamp?: MaxTsDeps["ownTimestamp"];
+  readonly newestIssued?: AdvanceDeps["newestIssued"];
   readonly clock: Clock;
   readonly timers: Timers;
   /** Runs long reads and background jobs, together with those of raftstore. */

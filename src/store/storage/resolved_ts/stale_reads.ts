@@ -46,6 +46,8 @@ export interface AdvanceDeps {
   readonly port: Pick<CheckLeaderPort, "send" | "sendSleepers" | "takesSleepers">;
   readonly clock: Clock;
   readonly metrics: Pick<ResolvedTsMetrics, "onFail" | "onScan" | "onSent">;
+  /** Returns the largest timestamp that PD has issued, if PD runs in this process and leads. */
+  readonly newestIssued?: (() => bigint | undefined) | undefined;
   peers(): readonly ReadDelegate[];
 }
 
@@ -110,16 +112,16 @@ export class AdvanceTsWorker {
 
   /**
    * Whether a round can wait, because its timestamp would make an idle PD write. That is so if no region has a replica
-   * elsewhere, the last round has promised its whole timestamp everywhere, and nothing was read or written since.
-   * A leader serves stale reads beyond its promise too.
+   * elsewhere, the last round has promised its whole timestamp everywhere, and PD has issued none since.
+   * Whoever takes a timestamp and waits for the promise to pass it therefore gets another round.
    */
   private isIdle(): boolean {
-    const { peers, progress, resolver } = this.deps;
+    const { newestIssued, peers, progress } = this.deps;
     const isPromised = (peer: ReadDelegate): boolean =>
       peer.region.peers.length === 1 &&
       this.unlockedAt.get(peer) === peer.applied &&
       progress.safeTs(peer) >= this.roundTs;
-    return this.roundTs > 0n && resolver.deps.concurrencyManager.maxTs <= resolver.ts && peers().every(isPromised);
+    return this.roundTs > 0n && newestIssued?.() === this.roundTs && peers().every(isPromised);
   }
 
   /** Resolves when no snapshot is held, and none will be taken. */
