@@ -5,6 +5,7 @@
 
 import { resolve } from "node:path";
 import { assert, errorMessage, rethrowAssertion, TikvError } from "../base/index.js";
+import { sleep } from "../base/timers/index.js";
 import { lockedError, lockHolder } from "./directory/holder.js";
 import { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 import { lastOpeningOf } from "./directory/openings.js";
@@ -19,6 +20,13 @@ import { openRocksdbEngine, ROCKSDB_TUNING } from "./rocksdb/engine.js";
 import { sharedWorker } from "./rocksdb/thread.js";
 import type { Engine, EngineBinding, EngineOptions, ReadOnlyOptions } from "./types.js";
 
+/**
+ * RocksDB replaces CURRENT at each start, which Windows refuses while anybody has that file open: a virus scanner, or a
+ * process that only checks whether the directory holds a store. The directory is then as after a crash during a start.
+ */
+const CURRENT_IN_USE = /Failed to rename: .*CURRENT: /;
+const RENAME_DELAYS_MS = [20, 50, 100, 200, 400, 800, 1600];
+
 /** The binding whose RocksDB this process has loaded; closing an engine does not unload it. */
 let loadedBinding: EngineBinding | undefined;
 
@@ -27,6 +35,18 @@ let loadedBinding: EngineBinding | undefined;
  * Errs with TikvError: RUTILE:Engine:Locked, Corruption, Format, Unavailable or Io.
  */
 export async function openEngine(options: EngineOptions): Promise<Engine> {
+  for (const delayMs of RENAME_DELAYS_MS) {
+    try {
+      return await openOnce(options);
+    } catch (error) {
+      if (!CURRENT_IN_USE.test(errorMessage(error))) throw error;
+    }
+    await sleep(delayMs);
+  }
+  return openOnce(options);
+}
+
+async function openOnce(options: EngineOptions): Promise<Engine> {
   const binding = chooseBinding(options);
   if (binding === "memory") return openMemoryEngine(options.onFatal);
   assert(options.path !== "", "an engine on disk has a directory");

@@ -54,6 +54,10 @@ withWine("workers share a directory, which is locked for others, and outlive its
   assert.is(await project().run(WINE, "workers.mjs"), "1 2 3 4 5");
 });
 
+withWine("a directory opens although another program has its CURRENT open for a while", async () => {
+  assert.is(await project().run(WINE, "scanned.mjs"), "kept");
+});
+
 withWine("a guest, a backup and a second open", async () => {
   assert.is(await project().run(WINE, "visits.mjs"), "3 visits");
 });
