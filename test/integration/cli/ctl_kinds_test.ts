@@ -67,7 +67,7 @@ for (const [mode, config] of Object.entries(MODES)) {
       assert.is(succeeded(await ctl("scan", "--keys-only"), /--txn/), "key\nr/1\nu/2");
       assert.is(succeeded(await ctl("scan", "--keys-only", "--reverse"), /--txn/), "key\nu/2\nr/1");
 
-      assert.match((await ctl("get", "--txn", "r/1")).error, /^not found; .* without --txn$/);
+      assert.match((await ctl("get", "--txn", "r/1")).error, /^not found; .* without --txn to use it$/);
       assert.match(JSON.parse((await ctl("--json", "get", "--txn", "r/1")).out).hint, "--txn");
       succeeded(await ctl("delete", "t/short"), /--txn/);
       assert.match((await ctl("mvcc", "r/1")).error, "this is a raw key");
