@@ -156,7 +156,8 @@ async function intoCluster(job: Run): Promise<void> {
   const half = `the ${request.selection === undefined ? "cluster" : "range"} is half restored`;
   let state: string | undefined;
   const begin = async (): Promise<void> => {
-    state = `${half}; keep its clients away, and continue${needs} with \`${variables}rutile ctl ${words} --force\``;
+    const line = `${variables}rutile ctl ${words} --force`;
+    state = `${half}; keep its clients away, and continue${needs} by running \`${line}\``;
   };
   const report = await tellingState(
     context,

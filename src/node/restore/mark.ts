@@ -80,7 +80,7 @@ export function unfinishedText(dir: string, mark: RestoreMark): string {
     `${dir} holds a restore that has not finished`,
     ...(isDisposable ? [] : [asItIs]),
     ...(isAutomatic ? ["a start with backup.restore-if-empty resumes it"] : []),
-    ...(words === "" ? [] : [`unless it is still running, continue${needs} with \`${command}\``]),
+    ...(words === "" ? [] : [`unless it is still running, continue${needs} by running \`${command}\``]),
     ...(words === "" && !isAutomatic ? ["or run the restore again with --force"] : []),
   ].join("; ");
 }

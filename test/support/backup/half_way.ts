@@ -82,7 +82,7 @@ export function trap(bucket: Bucket, how: "refuse" | "hold", ending: string, isA
 
 /** Returns the command that a message names. */
 export function commandIn(message: string): string {
-  const [, command] = / by `(.*)`/.exec(message) ?? [];
+  const [, command] = / by running `(.*)`/.exec(message) ?? [];
   assert.ok(command !== undefined, message);
   assert.not.match(message, /=ACCESS|=SECRET/);
   return command;
