@@ -4,7 +4,7 @@
  *
  * Invariant: a timestamp is taken after its call has arrived, and is given to no other call.
  */
-import type { Clock, Timers } from "../../../base/index.js";
+import { assert, type Clock, type Timers } from "../../../base/index.js";
 import { monotonicMs, startDeadline } from "../../../base/timers/index.js";
 import type { TimestampSource } from "../../../rpc/link/index.js";
 import type { PdPort } from "../../raftstore/index.js";
@@ -15,7 +15,10 @@ export const PD_PATIENCE_MS = 500;
 
 const NO_TIMESTAMP = unavailable("PD has given no timestamp in time");
 
-/** Returns the largest of `count` new timestamps, if a PD in this process can give them at once. */
+/**
+ * Returns the largest of `count` new timestamps, if a PD in this process can give them at once. For a count of 0 it
+ * returns a timestamp that was given to somebody else, so StoreClock never asks for that.
+ */
 export type OwnTimestamps = (count: number) => bigint | undefined;
 
 type ClockTime = Pick<Clock, "monotonicMs"> & Timers;
@@ -49,6 +52,7 @@ export class StoreClock {
   ) {}
 
   readonly take: TimestampSource = (count) => {
+    assert(count > 0, "a call takes at least one timestamp");
     const ts = this.own?.(count);
     if (ts !== undefined) return ts;
     if (this.state === "timely") return this.ask(count);

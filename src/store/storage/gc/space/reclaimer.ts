@@ -213,8 +213,8 @@ export class SpaceReclaimer {
       this.count("compaction");
       const fields = { read_bytes: plan.readBytes, dead_bytes: Math.round(plan.freedBytes) };
       logger.info("compaction of deleted data starts", fields);
-      this.survey.onCompacted(plan.table.file);
       await tables.compact(plan.span, false);
+      this.survey.onCompacted(plan.table.file);
       return true;
     }
     if (await this.removeLeftovers()) return false;

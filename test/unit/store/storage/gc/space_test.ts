@@ -1,4 +1,5 @@
 /** When the reclaimer compacts, and when it does not: table files that the test describes. */
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
@@ -112,6 +113,14 @@ test("an idle store compacts a dead file at once, and then does no more work", a
   assert.equal(rig.compacted, ["dc..dc"]);
   await rig.run(60 * MINUTE_MS);
   assert.equal([rig.compacted.length, rig.sampled, rig.gets], [1, [1, 2, 3], 1]);
+});
+
+test("a compaction that was refused is tried again", async () => {
+  const rig = new Rig(FILES, [2]);
+  mock.method(rig, "compact", () => Promise.reject(new Error("too many open files")), { times: 1 });
+  assert.match(await rig.run(INTERVAL_MS).then(String, String), "too many open files");
+  await rig.run(10 * MINUTE_MS);
+  assert.equal(rig.compacted, ["dc..dc"]);
 });
 
 test("after a burst of writes the store has to settle first", async () => {
