@@ -207,6 +207,8 @@ export class ExpiryWorker {
       if (txn.isPessimistic) time.toTs = await this.client.timestamp();
       this.saw("getForUpdate", key, value, time);
       const exists = await txn.expire(key, ttlSeconds || null);
+      // `expire` reads the present again, so the value may have expired between the two calls.
+      if (txn.isPessimistic && value !== undefined && !exists) time.toTs = await this.client.timestamp();
       this.saw("expire", key, exists ? SOME_VALUE : undefined, time);
       return exists ? [{ key, value, ttlSeconds }] : [];
     });
