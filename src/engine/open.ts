@@ -39,6 +39,7 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
     try {
       return await openOnce(options);
     } catch (error) {
+      rethrowAssertion(error);
       if (!CURRENT_IN_USE.test(errorMessage(error))) throw error;
     }
     await sleep(delayMs);
