@@ -8,7 +8,7 @@ import { startTimer } from "../../../src/base/timers/index.js";
 import { etcdserverpb, type mvccpb, toNumberSaturating } from "../../../src/format/pb/index.js";
 import { DATA_FOLDER } from "../../../src/pd/server/election/etcd_kv.js";
 import { EtcdLink, type EtcdOp } from "../../../src/pd/server/election/etcd_link.js";
-import type { EtcdWire } from "../../../src/pd/server/election/etcd_members.js";
+import type { EtcdWatch, EtcdWire } from "../../../src/pd/server/election/etcd_members.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimNetwork } from "../machine/network.js";
 import { callOver } from "../machine/rpc.js";
@@ -18,6 +18,7 @@ const PREFIX = "/rutile";
 /** The network sends nothing again after a cut. A real connection would, or would break. */
 const SILENCE_MAX_MS = 1_000;
 const SILENCE = err({ status: status.DEADLINE_EXCEEDED, message: "no answer" });
+const { WatchResponse } = etcdserverpb;
 const { CompareResult, CompareTarget } = etcdserverpb.Compare;
 
 interface Entry {
@@ -29,6 +30,7 @@ export class SimEtcd implements PdData {
   /** PD's keys are ASCII, so texts have the order of their bytes. */
   private entries = new Map<string, Entry>();
   private revision = 1;
+  private readonly watches = new Set<EtcdWatch>();
 
   constructor(readonly host: SimHost) {}
 
@@ -52,6 +54,22 @@ export class SimEtcd implements PdData {
     return { succeeded, responses: ops.map((op) => this.apply(op)) };
   }
 
+  /** `watch.onResponse` is called inside the transaction that makes a change. */
+  watch(watch: EtcdWatch): void {
+    this.watches.add(watch);
+    watch.onResponse(WatchResponse.create({ created: true }));
+  }
+
+  private report(key: string, value: Uint8Array | undefined): void {
+    const events = [{ kv: { key: utf8(key), value: value ?? null, modRevision: this.revision } }];
+    for (const watch of this.watches) {
+      const [start, end] = [watch.request.key, watch.request.rangeEnd].map((it) => utf8Decode(it as Uint8Array));
+      if (watch.signal.aborted) this.watches.delete(watch);
+      else if (key >= `${start}` && key < `${end}`)
+        watch.onResponse(WatchResponse.decode(WatchResponse.encode({ events }).finish()));
+    }
+  }
+
   private holds(compare: etcdserverpb.Compare): boolean {
     const entry = this.entries.get(utf8Decode(compare.key));
     if (compare.target === CompareTarget.MOD) {
@@ -69,6 +87,7 @@ export class SimEtcd implements PdData {
     if (requestPut) {
       const entry = { value: requestPut.value as Uint8Array, modRevision: this.revision };
       this.entries.set(utf8Decode(requestPut.key as Uint8Array), entry);
+      this.report(utf8Decode(requestPut.key as Uint8Array), entry.value);
       return { responsePut: {} };
     }
     const range = requestDeleteRange ?? requestRange;
@@ -78,7 +97,10 @@ export class SimEtcd implements PdData {
       .filter((key) => (end === "" ? key === start : key >= `${start}` && key < `${end}`))
       .sort();
     if (requestDeleteRange) {
-      for (const key of keys) this.entries.delete(key);
+      for (const key of keys) {
+        this.entries.delete(key);
+        this.report(key, undefined);
+      }
       return { responseDeleteRange: {} };
     }
     const limit = toNumberSaturating(requestRange?.limit ?? 0) || keys.length;
@@ -103,8 +125,22 @@ export function simEtcdLink(network: SimNetwork, from: SimHost, etcd: SimEtcd, l
       });
     });
   };
+  // Reports are lost, repeated and reordered like any message, which is worse than what a real watch does.
+  const watch: EtcdWire["watch"] = (_member, given) => {
+    const { incarnation } = from;
+    const pass = (sender: SimHost, to: SimHost, deliver: () => void): void => {
+      const envelope = { from: sender.name, to: to.name, kind: "etcd-watch", bytes: "", atUs: sender.localUs };
+      if (from.incarnation === incarnation) network.send(envelope, () => to.turn(deliver));
+    };
+    const onResponse: EtcdWatch["onResponse"] = (response) =>
+      pass(etcd.host, from, () => {
+        if (from.incarnation === incarnation && !given.signal.aborted) given.onResponse(response);
+      });
+    pass(from, etcd.host, () => etcd.watch({ ...given, onResponse }));
+  };
   return new EtcdLink(options, {
     send,
+    watch,
     monotonicMs: () => from.monotonicMs(),
     startDeadline: startTimer,
   });

@@ -140,6 +140,7 @@ export class Candidate implements Membership, MemberCondition {
     this.link.isPatient = false;
     this.leadership?.lease.lose("it stops");
     await this.watching;
+    this.election.unwatch();
     // The last poll may have taken the lease.
     this.leadership?.lease.lose("it stops");
     await this.leading;
@@ -196,7 +197,8 @@ export class Candidate implements Membership, MemberCondition {
 
   private async poll(): Promise<void> {
     const { link, options, election } = this;
-    await this.refresh();
+    if (this.obstacle !== undefined || !election.isCurrent) await this.refresh();
+    election.watch();
     // This PD may have been deleted while nobody could reach it. Clients find only listed members.
     if (!this.all().some(({ name }) => name === options.name)) await this.join();
     if (this.deps.hosts?.mayLead() === false) {

@@ -1,6 +1,7 @@
 /** What a PD knows from etcd about all PDs of its cluster: who they are and who holds the lease. */
+import { setMaxListeners } from "node:events";
 import { type Clock, getU64Be, utf8, utf8Decode } from "../../../base/index.js";
-import { type mvccpb, toBigInt } from "../../../format/pb/index.js";
+import { type etcdserverpb, type mvccpb, toBigInt } from "../../../format/pb/index.js";
 import { CLUSTER_ID_PATH, decodeValue, keyPath } from "../../storage/index.js";
 import { type Member, memberOf } from "../member.js";
 import { DATA_FOLDER } from "./etcd_kv.js";
@@ -15,6 +16,10 @@ const AWAITED_PATH = "/awaited";
 const GRACE_MS = 200;
 /** A shorter silence of the holder may be a pause or a slow link. */
 const LATE_MIN_MS = 1500;
+/** A watch counts as working while it reports renewals at least this often per lease. */
+const REPORTS_PER_LEASE = 3;
+/** The state is read this often even while the watch works, and a watch that is silent for so long is replaced. */
+const RECHECK_MS = 5000;
 
 /** Returns whether a path says who runs or leads, which is worthless in another etcd. */
 export function isElectionKey(path: string): boolean {
@@ -47,6 +52,13 @@ export class ElectionState {
   private changedMs = 0;
   /** When etcd first showed it within GRACE_MS of its end. */
   private endingMs = Number.POSITIVE_INFINITY;
+  private watching: { readonly over: AbortController; heardMs: number } | undefined;
+  /** When the watch has last reported a renewal. */
+  private reportedMs = Number.NEGATIVE_INFINITY;
+  /** How often the watch has reported anything else. */
+  private changes = 0;
+  /** When the last successful read began, and `changes` at that time. */
+  private read = { ms: Number.NEGATIVE_INFINITY, changes: 0 };
 
   constructor(
     private readonly link: EtcdLink,
@@ -69,6 +81,18 @@ export class ElectionState {
     return record?.state !== "held" || this.unchangedMs >= record.leaseMs - 2 * GRACE_MS;
   }
 
+  /**
+   * Whether a read would show nothing new, because the watch reports one renewal after another and nothing else. If
+   * the watch or the holder fails, this turns false long before the lease ends. So no takeover waits for the watch.
+   */
+  get isCurrent(): boolean {
+    const { changes, read, record } = this;
+    if (record?.state !== "held" || this.clusterId === 0n || changes !== read.changes) return false;
+    const nowMs = this.clock.monotonicMs();
+    const silentMs = Math.max(nowMs - this.reportedMs, this.unchangedMs);
+    return silentMs < record.leaseMs / REPORTS_PER_LEASE && nowMs - read.ms < RECHECK_MS;
+  }
+
   /** Whether member `name` may take the lease as it was read last. */
   isFreeFor(name: string): boolean {
     const { record, unchangedMs } = this;
@@ -89,6 +113,7 @@ export class ElectionState {
     const idPath = DATA_FOLDER + CLUSTER_ID_PATH;
     const single = [LEASE_PATH, idPath, AWAITED_PATH].map((path) => link.get(path));
     const success = [...single, link.list(MEMBER_FOLDER)];
+    const read = { ms: this.clock.monotonicMs(), changes: this.changes };
     const { responses } = await link.txn({ success });
     const [leaseKeys, ids, awaited, members = []] = responses.map(({ responseRange }) => responseRange?.kvs);
     this.seeLease(leaseKeys?.[0]);
@@ -98,6 +123,29 @@ export class ElectionState {
       const name = link.pathOf(pair).slice(MEMBER_FOLDER.length + 1);
       return memberOf(this.clusterId, name, utf8Decode(pair.value).split(","));
     });
+    this.read = read;
+  }
+
+  /** Watches the lease and the members, unless a watch has been heard recently. */
+  watch(): void {
+    const nowMs = this.clock.monotonicMs();
+    if (this.watching !== undefined && nowMs - this.watching.heardMs < RECHECK_MS) return;
+    this.unwatch();
+    const watching = { over: new AbortController(), heardMs: nowMs };
+    this.watching = watching;
+    setMaxListeners(0, watching.over.signal);
+    const onResponse = ({ events }: etcdserverpb.WatchResponse): void => {
+      watching.heardMs = this.clock.monotonicMs();
+      // The first response has no events, and what came before it needs a read.
+      if (events.length > 0 && events.every(({ kv }) => this.seeRenewal(kv))) this.reportedMs = watching.heardMs;
+      else this.changes++;
+    };
+    this.link.watch(MEMBER_FOLDER, LEASE_PATH, onResponse, watching.over.signal);
+  }
+
+  unwatch(): void {
+    this.watching?.over.abort();
+    this.watching = undefined;
   }
 
   /** Asks etcd whether the cluster has its first Region. */
@@ -127,6 +175,18 @@ export class ElectionState {
     const value = Buffer.alloc(8);
     value.writeBigUInt64BE(clusterId);
     await link.txn({ success: [link.set(AWAITED_PATH, value)] });
+  }
+
+  /**
+   * Returns whether a reported key is a record of the known holder. One that a read has overtaken is left out. A report
+   * dates a record as a read does, because both come after the holder has sent it.
+   */
+  private seeRenewal(key: mvccpb.KeyValue | null): boolean {
+    const { record } = this;
+    if (key === null || record?.state !== "held" || this.link.pathOf(key) !== LEASE_PATH) return false;
+    if (!utf8Decode(key.value).includes(record.id)) return false;
+    if (toBigInt(key.modRevision) > toBigInt(this.leaseKey?.modRevision ?? 0)) this.seeLease(key);
+    return true;
   }
 
   /**

@@ -1,12 +1,19 @@
 /** Transactions on the etcd that several PDs share, below the prefix of their cluster. */
-import type { Client } from "@grpc/grpc-js";
+import { type Client, Metadata } from "@grpc/grpc-js";
 import { EMPTY_BYTES, nextKey, type Result, TikvError, utf8, utf8Decode } from "../../../base/index.js";
 import { monotonicMs, startDeadline } from "../../../base/timers/index.js";
-import { etcdserverpb, type MethodInfo, methodInfo, type mvccpb } from "../../../format/pb/index.js";
+import {
+  deserializer,
+  etcdserverpb,
+  type MethodInfo,
+  methodInfo,
+  type mvccpb,
+  serializer,
+} from "../../../format/pb/index.js";
 import { type CallFailure, callUnary, openChannel } from "../../../pd_client/index.js";
 import type { ClientTls } from "../../../rpc/tls/index.js";
 import { EtcdLogin, type EtcdUser } from "./etcd_login.js";
-import { EtcdMembers, type EtcdWire } from "./etcd_members.js";
+import { EtcdMembers, type EtcdWatch, type EtcdWire } from "./etcd_members.js";
 import { Slowness } from "./slowness.js";
 import { TOO_MANY_BYTES, TOO_MANY_OPS } from "./txn_limits.js";
 
@@ -46,6 +53,7 @@ const ADVICE: readonly (readonly [refusal: RegExp, advice: string])[] = [
 export type EtcdOp = etcdserverpb.IRequestOp;
 
 const TXN = methodInfo("etcdserverpb.KV", "Txn");
+const WATCH = methodInfo("etcdserverpb.Watch", "Watch");
 export const STATUS = methodInfo("etcdserverpb.Maintenance", "Status");
 const { CompareResult, CompareTarget } = etcdserverpb.Compare;
 /** Keys of one answer while a folder is read. */
@@ -82,6 +90,7 @@ export class EtcdLink {
       { success: [this.get(PROBE_PATH)] },
       wire ?? {
         send: (member, ...rest) => this.call(this.channels[member] as Client, TXN, ...rest),
+        watch: (member, watch) => this.openWatch(this.channels[member] as Client, watch),
         monotonicMs,
         startDeadline,
       },
@@ -111,6 +120,11 @@ export class EtcdLink {
     const advice = ADVICE.find(([refusal]) => refusal.test(message))?.[1];
     const text = `etcd at ${this.options.endpoints[member]}: ${message}`;
     throw new TikvError("RUTILE:Pd:Etcd", advice === undefined ? text : `${text}; ${advice}`);
+  }
+
+  /** Watches the paths from `first` to `last`, both included. Changes may be reported late, twice or never. */
+  watch(first: string, last: string, onResponse: EtcdWatch["onResponse"], signal: AbortSignal): void {
+    this.members.watch({ request: { key: this.key(first), rangeEnd: nextKey(this.key(last)) }, onResponse, signal });
   }
 
   /** Sends the following transactions to the next member, because the last answer came from a wrong etcd. */
@@ -209,6 +223,19 @@ export class EtcdLink {
     const call = (metadata?: Readonly<Record<string, string>>) =>
       callUnary(channel, method, request, timeoutMs, signal, metadata);
     return this.login === undefined ? call() : this.login.call(channel, call);
+  }
+
+  private openWatch(channel: Client, { onResponse, request, signal }: EtcdWatch): void {
+    const headers = Metadata.fromHttp2Headers(this.login?.pass ?? {});
+    const call = channel.makeBidiStreamRequest(
+      WATCH.path,
+      serializer(WATCH.request),
+      deserializer(WATCH.response),
+      headers,
+    );
+    call.on("data", onResponse).on("error", () => {});
+    call.write({ createRequest: request });
+    signal.addEventListener("abort", () => call.cancel());
   }
 
   private key(path: string): Uint8Array {

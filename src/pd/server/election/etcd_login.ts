@@ -21,7 +21,7 @@ const OUTDATED = /user name is empty|revision of auth store is old/;
 
 export class EtcdLogin {
   /** Counts at all members. */
-  private pass: Pass | undefined;
+  pass: Pass | undefined;
   /** The logins under way. Only calls to the same member share one, since a member may be silent. */
   private readonly logins = new Map<Client, Promise<Result<Pass, CallFailure>>>();
 

@@ -12,9 +12,17 @@ import type { CallFailure } from "../../../pd_client/index.js";
 
 type TxnReply = Result<etcdserverpb.TxnResponse, CallFailure>;
 
+/** A watch lasts until `signal` fires, or until it breaks, which is not reported. */
+export interface EtcdWatch {
+  readonly request: etcdserverpb.IWatchCreateRequest;
+  readonly onResponse: (response: etcdserverpb.WatchResponse) => void;
+  readonly signal: AbortSignal;
+}
+
 /** The way to the members, and the time that passes on it. */
 export interface EtcdWire {
   send(member: number, request: etcdserverpb.ITxnRequest, timeoutMs: number, signal: AbortSignal): Promise<TxnReply>;
+  watch(member: number, watch: EtcdWatch): void;
   monotonicMs(): number;
   startDeadline(callback: () => void, delayMs: number): Timer;
 }
@@ -95,6 +103,11 @@ export class EtcdMembers {
       let deadline = this.wire.startDeadline(onTimeout, timeoutMs);
       this.pursue({ request, timeoutMs: PATIENT_TIMEOUTS * timeoutMs, signal, end }).catch(reject);
     });
+  }
+
+  /** Watches on all members, so that a silent one delays nothing. Each reports the same changes. */
+  watch(watch: EtcdWatch): void {
+    for (let member = 0; member < this.count; member++) this.wire.watch(member, watch);
   }
 
   /** Turns away from the etcd that has answered last. */

@@ -50,7 +50,7 @@ test("a member that has founded another etcd gets no copy", async () => {
     await (member === silent ? new Promise(() => {}) : sleep(member));
     return ok(etcdserverpb.TxnResponse.create({ header: { clusterId: member === 1 ? 9 : 7 } }));
   };
-  const members = new EtcdMembers(3, {}, { send, monotonicMs, startDeadline });
+  const members = new EtcdMembers(3, {}, { send, watch: () => {}, monotonicMs, startDeadline });
   silent = (await members.ask({}, FOR_EVER_MS)).member;
   assert.is((await members.ask({}, FOR_EVER_MS)).member, 2);
 });

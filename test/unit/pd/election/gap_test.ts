@@ -6,7 +6,7 @@ import { Hosts } from "./hosts.js";
 /** The fault meets each part of the rounds of renewals and polls. */
 function atAnyMoment(title: string, work: (hosts: Hosts) => Promise<void>): void {
   test(title, async () => {
-    for (const phaseMs of [0, 75, 150, 225]) await Hosts.with(phaseMs, work);
+    for (const phaseMs of [0, 75, 150, 225, 300]) await Hosts.with(phaseMs, work);
   });
 }
 
@@ -62,6 +62,31 @@ atAnyMoment("a leader that stops hands over, although its member of etcd is gone
   hosts.machines[0]?.afterUs(0, () => void hosts.pds[0]?.stop());
   await hosts.run(400);
   assert.is(hosts.terms, 2);
+});
+
+atAnyMoment("PDs hardly read etcd while their watches report the renewals", async (hosts) => {
+  const before = hosts.reads;
+  assert.is(await hosts.run(20_000), 0);
+  assert.ok(hosts.reads - before <= 15, `${hosts.reads - before} reads`);
+});
+
+for (const muteMs of [0, 200, 3000]) {
+  atAnyMoment(`a PD takes over in time although all watches fell silent ${muteMs} ms earlier`, async (hosts) => {
+    hosts.areWatchesMute = true;
+    assert.is(await hosts.run(muteMs), 0);
+    hosts.machines[0]?.crash();
+    await hosts.run(1750);
+    assert.is(hosts.terms, 2);
+  });
+}
+
+atAnyMoment("a PD that was deleted lists itself again at once", async (hosts) => {
+  hosts.machines[0]?.afterUs(0, () => void hosts.pds[0]?.forget("c"));
+  await hosts.run(400);
+  assert.equal(
+    hosts.pds.map((pd) => pd.all().length),
+    [3, 3, 3],
+  );
 });
 
 test("two slow links on the way through etcd, and pauses of 500 ms, cause no election", () =>

@@ -33,6 +33,10 @@ export class Hosts {
   silentMember: number | undefined;
   /** A PD whose requests arrive, and which gets no answer. */
   deafPd: number | undefined;
+  /** Whether watches report nothing, without breaking. */
+  areWatchesMute = false;
+  /** The transactions that only read, from all PDs. */
+  reads = 0;
   private electedUs = 0;
   private keepsWrites = false;
   private readonly log = new LogLines();
@@ -96,6 +100,7 @@ export class Hosts {
           machine.afterUs(this.delayMs * 1000, () => resolve(reply));
         };
         const isWrite = request.success.some((op) => !op.requestRange);
+        if (!isWrite) this.reads++;
         let dueUs = machine.localUs + (this.delayMs + this.diskMs(isWrite)) * 1000;
         if (isWrite) dueUs = this.writtenUs = Math.max(dueUs, this.writtenUs);
         loop.at(dueUs, () => {
@@ -108,12 +113,23 @@ export class Hosts {
       });
   }
 
+  private watcher(pd: number, machine: SimHost): EtcdWire["watch"] {
+    return (member, { onResponse, request, signal }) => {
+      const report: typeof onResponse = (response) => {
+        if (this.areWatchesMute || pd === this.deafPd || member === this.silentMember) return;
+        machine.afterUs(this.delayMs * 1000, () => onResponse(response));
+      };
+      this.etcd.watch({ request, signal, onResponse: report });
+    };
+  }
+
   private startPd(at: number, machine: SimHost): void {
     const leaseMs = defaultsOf(PD_FIELDS).lease * 1000;
     const link = new EtcdLink(
       { endpoints: NAMES, prefix: "/rutile", leaseMs, tls: undefined },
       {
         send: this.sender(at, machine),
+        watch: this.watcher(at, machine),
         monotonicMs: () => machine.monotonicMs(),
         startDeadline: startTimer,
       },
