@@ -41,6 +41,7 @@ import {
 } from "../txn/index.js";
 import { keyFailure } from "./errors.js";
 import type { WriteQuota } from "./flow/write_quota.js";
+import { CommitDelay } from "./lock/commit_delay.js";
 import { CommitWaits, finishingIn } from "./lock/commit_waits.js";
 import { ContendedKeys } from "./lock/contended_keys.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
@@ -129,6 +130,7 @@ export class RaftTxnStorage implements TxnStorage {
   readonly jobs: JobScheduler;
   readonly readers: Readers;
   readonly scheduler: TxnScheduler;
+  readonly commitDelay: CommitDelay;
   readonly commitWaits: CommitWaits;
   readonly reservedAs = new Map<bigint, bigint>();
   private readonly contention: ContendedKeys;
@@ -190,9 +192,11 @@ export class RaftTxnStorage implements TxnStorage {
       resume: (blocked, lockDeadlineMs) => this.scheduler.resume(blocked, lockDeadlineMs),
     });
     this.contention = new ContendedKeys(deps.clock);
-    this.commitWaits = new CommitWaits(deps);
+    this.commitDelay = new CommitDelay(deps);
+    this.commitWaits = new CommitWaits(deps, this.commitDelay);
     this.scheduler = new TxnScheduler({
       ...shared,
+      commitDelay: this.commitDelay,
       commitWaits: this.commitWaits,
       hasWaitingWriter: (key) => manager.hasWaitingWriter(key),
       reservedAs: (startTs) => (this.reservedAs.size > 0 ? this.reservedAs.get(startTs) : undefined),
@@ -459,6 +463,7 @@ export class RaftTxnStorage implements TxnStorage {
 
   /** Ends lock waits and background requests; commands under way end by themselves. */
   close(): void {
+    this.commitDelay.release();
     this.maxTs.stop();
     this.waits.close();
     this.holds.close();

@@ -83,8 +83,12 @@ export class DirectCommits {
     return outcomeOf(reply);
   }
 
-  /** Runs an encoded CommitRequest. It is "written" if all keys are known to be committed. */
-  async commit(bytes: Uint8Array): Promise<WriteOutcome> {
+  /** Runs an encoded CommitRequest, which clients send in the background. "written": all its keys are committed. */
+  commit(bytes: Uint8Array): Promise<WriteOutcome> {
+    return new Promise((resolve) => this.storage.txn.commitDelay.run(() => resolve(this.commitNow(bytes))));
+  }
+
+  private async commitNow(bytes: Uint8Array): Promise<WriteOutcome> {
     const block = TxnBlock.pack(this.kernels, bytes, true);
     if (block === undefined) return WRITE_DECLINED;
     const request = packedCommit(block);

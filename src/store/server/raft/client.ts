@@ -4,8 +4,10 @@
  * connection. When the event loop is busy, a round stays open for a while, so that frames become
  * fewer and larger. Source: tikv src/server/raft_client.rs.
  *
- * A round that only tells followers of commits stays open too, because the next entry would tell them the same.
- * That saves each of them a message, its answer and an engine write. Raft allows for late and lost messages.
+ * Messages that only tell followers of commits stay in the round too, because the next entry would tell them the same.
+ * That saves each of them a message, its answer and an engine write. Raft allows for late, lost and reordered messages.
+ * Such notices leave with any other message, except with the answers to appends. Entries let the follower apply in
+ * its log write, and whoever depends on a follower's commit index (a read, a vote, a transfer) sends other messages.
  */
 import { assert, type Logger, NULL_LOGGER, type Timers, TWO_32 } from "../../../base/index.js";
 import { MessageType } from "../../raft/index.js";
@@ -54,8 +56,8 @@ const BEAT_RECONNECT_MS = 100;
 /** The loss of a beat concerns no peer. */
 const NO_EVENTS: ConnDeps["events"] = { onUnreachable() {}, onStoreUnreachable() {} };
 
-/** How long a notice of a commit waits for a further entry: a near client's next write comes within that time. */
-const NOTICE_WAIT_MS = 3;
+/** How long a notice of a commit waits for a further entry. A follower's data is that much older at most. */
+const NOTICE_WAIT_MS = 50;
 
 /** Whether a message only says that all entries before it are committed. */
 function isCommitNotice({ message }: RaftMessage): boolean {
@@ -77,7 +79,9 @@ export class RaftClient implements RaftClientHandle {
   /** Whether a connection has enough messages in the round for a full frame. */
   private isFrameFull = false;
   private cancelDelay: (() => void) | undefined;
+  /** The commit notices and the answers to appends in the round. */
   private notices = 0;
+  private answers = 0;
   private cancelNoticeWait: (() => void) | undefined;
   private isClosed = false;
 
@@ -110,6 +114,7 @@ export class RaftClient implements RaftClientHandle {
       this.messages.push(message);
       this.targets.push(place);
       if (isCommitNotice(message)) this.notices++;
+      else if (message.message?.type === MessageType.AppendResponse) this.answers++;
       if (conn.inRound >= this.limits.messagesMax) this.isFrameFull = true;
     }
     return "queued";
@@ -119,17 +124,17 @@ export class RaftClient implements RaftClientHandle {
     if (this.messages.length === 0) return;
     const { heavyLoadWaitMs, heavyLoadThreshold } = this.options;
     const { counters, timers, utilization } = this.deps;
-    if (this.notices === this.messages.length && !this.isFrameFull) {
-      this.cancelNoticeWait ??= timers.after(NOTICE_WAIT_MS, this.flushLate);
-      return;
-    }
+    const keepsNotices = this.notices > 0 && this.notices + this.answers === this.messages.length && !this.isFrameFull;
+    if (keepsNotices) this.cancelNoticeWait ??= timers.after(NOTICE_WAIT_MS, this.flushLate);
+    if (keepsNotices && this.answers === 0) return;
     const mayWait = heavyLoadWaitMs > 0 && !this.isFrameFull;
     if (mayWait && (this.cancelDelay !== undefined || utilization() * 100 >= heavyLoadThreshold)) {
       this.cancelDelay ??= timers.after(heavyLoadWaitMs, this.flushLate);
       return;
     }
     counters.flushes++;
-    this.flushNow();
+    if (keepsNotices) this.flushAnswers();
+    else this.flushNow();
   }
 
   reconnect(storeId: number): void {
@@ -174,10 +179,25 @@ export class RaftClient implements RaftClientHandle {
     this.isFrameFull = false;
     if (this.notices > 0) this.dropOutdatedNotices();
     this.notices = 0;
-    const messages = this.messages;
-    const targets = this.targets;
+    this.answers = 0;
+    const { messages, targets } = this;
     this.messages = [];
     this.targets = [];
+    this.deliver(messages, targets);
+  }
+
+  private flushAnswers(): void {
+    const { messages, targets } = this;
+    const isNotice = messages.map(isCommitNotice);
+    const stays = (_: unknown, i: number): boolean => isNotice[i] === true;
+    const leaves = (_: unknown, i: number): boolean => isNotice[i] === false;
+    this.answers = 0;
+    this.messages = messages.filter(stays);
+    this.targets = targets.filter(stays);
+    this.deliver(messages.filter(leaves), targets.filter(leaves));
+  }
+
+  private deliver(messages: RaftMessage[], targets: number[]): void {
     const { codec, observer } = this.deps;
     for (const frame of codec.encodeFrames(messages, targets, this.conns.length, this.limits)) {
       observer.onFrame(frame.messages.length);

@@ -6,8 +6,8 @@
  *                           └──PD has removed the store──> stopped, for good
  *
  * Messages wait in one of three places, oldest first: encoded frames, the backlog, and the client's
- * round. Invariant: while the backlog is not empty, no newer message of this connection is in a
- * round. Not here: rounds (client.ts), gRPC (channel.ts).
+ * round. Invariant: a message enters the backlog only behind those that the client has taken out of
+ * the round. Not here: rounds (client.ts), gRPC (channel.ts).
  */
 import { assert, type Logger, type Timers } from "../../../base/index.js";
 import {

@@ -6,6 +6,7 @@ import { type Clock, COMMIT_WAIT_MS, equalBytes, latin1, type Result, type Timer
 import { keyFromRaw, LOCK_TYPE } from "../../../format/codec/index.js";
 import type { LockInfo, TxnError } from "../../txn/index.js";
 import type { TxnStorageError } from "../request.js";
+import type { CommitDelay } from "./commit_delay.js";
 
 /** Further requests get the lock at once. */
 const WAITERS_MAX = 4096;
@@ -32,7 +33,10 @@ export class CommitWaits {
   private readonly waiters = new Map<string, Set<() => void>>();
   private count = 0;
 
-  constructor(private readonly deps: { readonly clock: Clock; readonly timers: Timers }) {}
+  constructor(
+    private readonly deps: { readonly clock: Clock; readonly timers: Timers },
+    private readonly delay: Pick<CommitDelay, "onContention">,
+  ) {}
 
   /** Returns the reply of `run`. While `lockIn` finds a lock in it, `run` is repeated after each write of that key. */
   around<R>(run: () => R | Promise<R>, lockIn: (reply: R) => LockInfo | undefined): R | Promise<R> {
@@ -58,6 +62,7 @@ export class CommitWaits {
       // The key is watched before the run, because the lock may end while that waits for the disk.
       const { wake, woken } = this.watch(latin1(keyFromRaw(met.key)), leftMs);
       try {
+        this.delay.onContention();
         reply = await run();
         const again = lockIn(reply);
         if (again?.lock.startTs === met.lock.startTs && equalBytes(again.key, met.key)) await woken;

@@ -121,7 +121,8 @@ export class TxnScheduler {
    * group; each of the others continues by itself.
    */
   runGroup<K extends TxnCommandKind>(ctx: TxnContext, commands: readonly GroupedCommand<K>[]): void {
-    const { maxTs, metrics } = this.deps;
+    const { commitDelay, maxTs, metrics } = this.deps;
+    if (commands[0]?.request.kind !== "commit") commitDelay.onCommand();
     const latched: Member<K>[] = [];
     for (const command of commands) {
       const task = this.admission.admit<K>(ctx, command);
@@ -134,6 +135,7 @@ export class TxnScheduler {
       // A group never waits for a latch: the holder could be an earlier member, which cannot finish before the group
       // runs. So members have disjoint keys, and none needs to see the changes of another.
       const release = isReady ? this.latches.tryTake(task.keys) : undefined;
+      if (isReady && release === undefined) commitDelay.onContention();
       if (release === undefined) this.start(task, state);
       else latched.push({ task, state, release });
     }

@@ -16,6 +16,7 @@ import type {
   WriteResult,
 } from "../../txn/index.js";
 import type { WriteQuota } from "../flow/write_quota.js";
+import type { CommitDelay } from "../lock/commit_delay.js";
 import type { CommitWaits } from "../lock/commit_waits.js";
 import type { ContendedKeys } from "../lock/contended_keys.js";
 import type { KeyHolds } from "../lock/key_holds.js";
@@ -33,6 +34,7 @@ export interface SchedulerDeps extends TxnDeps {
   readonly lockWaits: LockWaits;
   readonly reservedAs: (startTs: bigint) => bigint | undefined;
   readonly hasWaitingWriter: (key: Uint8Array) => boolean;
+  readonly commitDelay: CommitDelay;
   readonly commitWaits: CommitWaits;
   readonly contention: ContendedKeys;
   readonly holds: KeyHolds;

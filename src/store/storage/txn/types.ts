@@ -22,6 +22,7 @@ import type {
   TxnError,
   WaitForEntry,
 } from "../../txn/index.js";
+import type { CommitDelay } from "../lock/commit_delay.js";
 import type { CommitWaits } from "../lock/commit_waits.js";
 import type { Query } from "../query_request.js";
 import type { RegionSpan } from "../region/span.js";
@@ -260,6 +261,7 @@ export interface TxnStorage {
   across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext>;
   /** By the start_ts of a transaction: that of the locks which were taken on its behalf (server/link/reserve.ts). */
   readonly reservedAs: Map<bigint, bigint>;
+  readonly commitDelay: Pick<CommitDelay, "run">;
   readonly commitWaits: Pick<CommitWaits, "around">;
   readonly maxTs: { readonly pdClockMs: number };
   readonly readers: Pick<Readers, "oldest" | "watchedMs">;

@@ -2,6 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { loadKernels } from "../../../../src/base/kernel/index.js";
+import { MessageType, newMessage } from "../../../../src/store/raft/index.js";
 import { MessageCodec, type RaftMessage } from "../../../../src/store/raftstore/index.js";
 import { RaftClient } from "../../../../src/store/server/raft/client.js";
 import { CONNECT_TIMEOUT_MS } from "../../../../src/store/server/raft/conn.js";
@@ -408,7 +409,7 @@ test("the notice of a commit leaves late, or with another message, unless the ne
     assert.equal(round(appendTo(1, index + 1, 1, 10)), [[index + 1]]);
   }
   assert.equal(round(notice(1, 16)), []);
-  timers.advance(2);
+  timers.advance(49);
   assert.equal(round(notice(2, 16)), [], "a further notice does not prolong the wait");
   timers.advance(1);
   assert.equal(round(), [[-1, -1]]);
@@ -416,9 +417,15 @@ test("the notice of a commit leaves late, or with another message, unless the ne
   assert.equal(round(notice(1, 16), appendTo(1, 9, 1, 10)), [[-1, 9]], "an earlier entry");
   const between = { ...notice(1, 16), message: undefined, isTombstone: true };
   assert.equal(round(notice(1, 16), between, appendTo(1, 17, 1, 10)), [[-1, -1, 17]]);
-  round(notice(1, 17));
+  const answer = { ...notice(3, 4), message: newMessage(MessageType.AppendResponse, 32) };
+  assert.equal(round(notice(1, 17), answer), [[-1]], "an answer to an append leaves alone");
+  assert.equal(round(appendTo(1, 18, 1, 10)), [[18]], "and the next entry still replaces the notice");
+  assert.equal(round(answer, notice(1, 18)), [[-1]]);
+  timers.advance(50);
+  assert.equal(round(), [[-1]]);
+  round(notice(1, 18));
   client.close();
-  timers.advance(3);
+  timers.advance(50);
   assert.equal(net.last.written, []);
 });
 
