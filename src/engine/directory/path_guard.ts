@@ -12,7 +12,7 @@ export const LOCK_FILE = "LOCK";
 
 /** Returns a text that only the names of one file share. Throws what the file system throws. */
 export function identityOf(path: string): string {
-  // Each synced write asks twice, and bigints cost more than the system call.
+  // Each synced write asks, and bigints cost more than the system call.
   const quick = statSync(path);
   const isExact = Number.isSafeInteger(quick.dev) && Number.isSafeInteger(quick.ino);
   const { dev, ino } = isExact ? quick : statSync(path, { bigint: true });
@@ -55,20 +55,17 @@ export class DirectoryPathGuard {
   }
 }
 
-/** Returns a port whose syncs neither begin nor succeed after a `loss`. */
+/**
+ * Returns a port whose syncs do not begin after a `loss`. One that is already running may succeed, which nobody can
+ * tell from a loss just after it.
+ */
 export function guardedByPath(port: WritePort, loss: DirectoryPathGuard["loss"]): WritePort {
-  const mustBeInPlace = (): void => {
+  const refusal = (): Promise<void> | undefined => {
     const error = loss();
-    if (error !== undefined) throw error;
-  };
-  const checked = async (sync: () => Promise<void>): Promise<void> => {
-    mustBeInPlace();
-    await sync();
-    mustBeInPlace();
+    return error && Promise.reject(error);
   };
   return {
-    apply: (bytes, sync, records) =>
-      sync ? checked(() => port.apply(bytes, true, records)) : port.apply(bytes, false, records),
-    syncLog: () => checked(() => port.syncLog()),
+    apply: (bytes, sync, records) => (sync ? refusal() : undefined) ?? port.apply(bytes, sync, records),
+    syncLog: () => refusal() ?? port.syncLog(),
   };
 }
