@@ -5,6 +5,7 @@ import { loadavg } from "node:os";
 /** The command lines of `npm run bench`, in the order of the page. */
 const LINES = [
   "network",
+  "cluster/light_costs",
   "scale/contention --seconds 2",
   "scale/awaiting",
   "scale/writers",

@@ -109,9 +109,14 @@ export class Cluster {
 
   /** Splits the only Region into `count`. The first store leads them all until `balance`. */
   async split(count: number): Promise<void> {
-    await this.ctl("scheduler", "pause", BALANCER, DAY_SECONDS);
+    await this.holdLeaders();
     await growRegions({ pd: this.endpoints[0] as string }, count - 1, keyFromRaw);
     await until(`${count} Regions`, async () => (await this.regions()).length >= count);
+  }
+
+  /** Keeps PD from balancing leaders until `balance`. */
+  async holdLeaders(): Promise<void> {
+    await this.ctl("scheduler", "pause", BALANCER, DAY_SECONDS);
   }
 
   async balance(): Promise<void> {
