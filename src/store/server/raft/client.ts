@@ -7,7 +7,9 @@
  * Messages that only tell followers of commits stay in the round too, because the next entry would tell them the same.
  * That saves each of them a message, its answer and an engine write. Raft allows for late, lost and reordered messages.
  * Such notices leave with any other message, except with the answers to appends. Entries let the follower apply in
- * its log write, and whoever depends on a follower's commit index (a read, a vote, a transfer) sends other messages.
+ * its log write, and whoever depends on a follower's commit index (a vote, a transfer) sends other messages.
+ * A follower's read is the exception: it may get its read index before the leader has applied that, and so before the
+ * notice exists. The first notice after a read index is therefore sent like any other message.
  */
 import { assert, type Logger, NULL_LOGGER, type Timers, TWO_32 } from "../../../base/index.js";
 import { MessageType } from "../../raft/index.js";
@@ -58,6 +60,8 @@ const NO_EVENTS: ConnDeps["events"] = { onUnreachable() {}, onStoreUnreachable()
 
 /** How long a notice of a commit waits for a further entry. A follower's data is that much older at most. */
 const NOTICE_WAIT_MS = 50;
+/** Bounds what peers leave behind that were removed after a read. To forget another one only delays its read. */
+const READERS_MAX = 16_384;
 
 /** Whether a message only says that all entries before it are committed. */
 function isCommitNotice({ message }: RaftMessage): boolean {
@@ -79,7 +83,9 @@ export class RaftClient implements RaftClientHandle {
   /** Whether a connection has enough messages in the round for a full frame. */
   private isFrameFull = false;
   private cancelDelay: (() => void) | undefined;
-  /** The commit notices and the answers to appends in the round. */
+  /** The ids of the peers that have got a read index since their last notice. */
+  private readonly readers = new Set<number>();
+  /** The commit notices that may wait, and the answers to appends, in the round. */
   private notices = 0;
   private answers = 0;
   private cancelNoticeWait: (() => void) | undefined;
@@ -106,6 +112,10 @@ export class RaftClient implements RaftClientHandle {
       this.snapshots.send(message);
       return "queued";
     }
+    if (message.message?.type === MessageType.ReadIndexResp) {
+      if (this.readers.size >= READERS_MAX) this.readers.clear();
+      this.readers.add(message.toPeer.id);
+    }
     const place = this.placeOf(message);
     const conn = this.conns[place] as RaftConn;
     const taken = conn.take(message);
@@ -113,7 +123,7 @@ export class RaftClient implements RaftClientHandle {
     if (taken === "round") {
       this.messages.push(message);
       this.targets.push(place);
-      if (isCommitNotice(message)) this.notices++;
+      if (isCommitNotice(message) && !this.readers.delete(message.toPeer.id)) this.notices++;
       else if (message.message?.type === MessageType.AppendResponse) this.answers++;
       if (conn.inRound >= this.limits.messagesMax) this.isFrameFull = true;
     }

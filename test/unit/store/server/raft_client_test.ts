@@ -429,6 +429,20 @@ test("the notice of a commit leaves late, or with another message, unless the ne
   assert.equal(net.last.written, []);
 });
 
+test("a follower that was given a read index gets the next notice at once", async () => {
+  const { client, net } = await connected();
+  const framesAfter = (message: RaftMessage): number => {
+    client.send(message);
+    client.flush();
+    return net.last.written.splice(0).length;
+  };
+  const notice = appendTo(1, 7, 0, 0);
+  assert.is(framesAfter({ ...notice, message: newMessage(MessageType.ReadIndexResp, notice.toPeer.id) }), 1);
+  assert.is(framesAfter(appendTo(2, 7, 0, 0)), 0, "another Region's notice");
+  assert.is(framesAfter(notice), 1);
+  assert.is(framesAfter(appendTo(1, 8, 0, 0)), 0, "and later ones wait again");
+});
+
 test("a full frame does not wait, however busy the loop is", async () => {
   const { client, frames } = await connected({ heavyLoadWaitMs: 10, raftMsgMaxBatchSize: 8 }, () => 1);
   for (let i = 0; i < 8; i++) client.send(appendTo(1, i, 1, 10));
