@@ -42,7 +42,7 @@ export class CommitDelay {
     this.release();
   }
 
-  /** Call it when a request has to wait for a latch, or for the lock of a commit. */
+  /** Call it when a request has to wait for a latch or a lock. */
   onContention(): void {
     this.contendedUntilMs = this.deps.clock.turnMs() + CONTENDED_MS;
     this.release();

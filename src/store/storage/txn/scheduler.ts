@@ -604,6 +604,7 @@ export class TxnScheduler {
     this.deps.lockWaits.wait({ ctx, request, wait, lockDeadlineMs, details, answer, fail });
     release();
     this.deps.contention.note(wait.lock.key, "waits");
+    this.deps.commitDelay.onContention();
   }
 
   /** Ends the members for which `failureOf` returns a reason. Returns the others. */

@@ -94,4 +94,19 @@ whileDelayed("a lock request for its key does not wait for the timer", async (_,
   mustOk(await storage.txn.run(ctx, lockOf("b", 200n), newDetails()));
 });
 
+test("a commit is not delayed while a lock request waits", () =>
+  withTxnRegions(async (setup) => {
+    const { ctx, storage, timers } = setup;
+    const writer = new Writer(setup);
+    await writer.write("a");
+    mustOk(await writer.prewrite("b"));
+    const request = { ...lockOf("b", 200n), waitTimeoutMs: 1000, allowLockWithConflict: true };
+    const locked = storage.txn.run(ctx, request, newDetails());
+    await settle();
+    const isDelayed = await writer.commit("b");
+    timers.advance(5);
+    mustOk(await locked);
+    assert.is(isDelayed, false);
+  }));
+
 test.run();
