@@ -1,6 +1,7 @@
 /**
  * Checks a directory before RocksDB opens it, because RocksDB itself would silently continue with a
- * gap, an older state or an empty database. The caller holds the lock of the directory.
+ * gap, an older state or an empty database. The caller holds the lock of the directory. The check yields while it
+ * reads a log, because its thread serves other databases.
  * Not here: the format marker and the lock.
  */
 
@@ -8,7 +9,7 @@ import { existsSync, readdirSync, statSync, truncateSync, writeFileSync } from "
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { TikvError } from "../../base/index.js";
-import { syncPath } from "../../base/os/index.js";
+import { syncPath, syncPathLater } from "../../base/os/index.js";
 import { damaged } from "../../format/sst/index.js";
 import { isNotedUnlocked } from "../locks/unlocked_note.js";
 import { tablePath } from "../tables/files.js";
@@ -37,8 +38,8 @@ export function holdsDatabase(directory: string): boolean {
  * librocksdb would refuse that, and the bundled engine would replay the batches after a gap. A refused
  * directory stays as it is. Throws as `checkDirectory` does, or what the file system throws.
  */
-export function recoverDirectory(directory: string): void {
-  const state = checkDirectory(directory);
+export async function recoverDirectory(directory: string): Promise<void> {
+  const state = await checkDirectory(directory);
   if (state === undefined) return;
   const { failedBytes, name, nextFileNumber, sizeBytes } = state.manifest;
   // RocksDB 6 writes its new MANIFEST before its new log. After a crash between the two, nothing would show
@@ -51,7 +52,8 @@ export function recoverDirectory(directory: string): void {
   // The last log first, so that after another power cut the logs end at the same record.
   for (const { file, offset } of tornEndsOf(state).reverse()) {
     truncateSync(file, offset);
-    syncPath(file);
+    // After a kill, this may write the whole log.
+    await syncPathLater(file);
   }
 }
 
@@ -61,8 +63,8 @@ export function tornEndsOf({ manifest, wal }: DirectoryState): TornEnd[] {
 }
 
 /** As `checkDirectory`, for a reader, which cannot create a database. Throws RUTILE:Engine:Io if there is none. */
-export function checkExisting(directory: string): DirectoryState {
-  const state = checkDirectory(directory);
+export async function checkExisting(directory: string): Promise<DirectoryState> {
+  const state = await checkDirectory(directory);
   if (state !== undefined) return state;
   throw new TikvError("RUTILE:Engine:Io", `${directory} holds no database to read`);
 }
@@ -71,7 +73,7 @@ export function checkExisting(directory: string): DirectoryState {
  * Checks a RocksDB directory; returns undefined if it holds no database yet. Throws
  * RUTILE:Engine:Corruption, which names the file, the offset and the problem.
  */
-export function checkDirectory(directory: string): DirectoryState | undefined {
+export async function checkDirectory(directory: string): Promise<DirectoryState | undefined> {
   if (!existsSync(directory)) return undefined;
   const names = readdirSync(directory);
   if (!names.includes("CURRENT")) {
@@ -79,7 +81,7 @@ export function checkDirectory(directory: string): DirectoryState | undefined {
     return undefined;
   }
   const name = currentManifest(directory);
-  const manifest = readManifest(directory, name);
+  const manifest = await readManifest(directory, name);
   // Older versions record the length of the file, with what has failed.
   const seen = checkSeen(directory, name, manifest.sizeBytes + manifest.failedBytes);
   checkTables(directory, manifest);
@@ -90,15 +92,12 @@ export function checkDirectory(directory: string): DirectoryState | undefined {
     const advice = "copy the directory with its *.log files, which .gitignore and .dockerignore often leave out";
     throw damaged(join(directory, "*.log"), undefined, `${what}; ${advice}`);
   }
-  return { manifest, wal: checkWals(directory, live, manifest.lastSequence), hasLiveLog: live.length > 0 };
+  return { manifest, wal: await checkWals(directory, live, manifest.lastSequence), hasLiveLog: live.length > 0 };
 }
 
-/**
- * As `checkDirectory`, and reads and verifies all blocks of all table files. It yields after each file, because its
- * thread serves other databases meanwhile.
- */
+/** As `checkDirectory`, and reads and verifies all blocks of all table files. It yields after each file. */
 export async function checkAllTables(directory: string): Promise<void> {
-  for (const number of checkDirectory(directory)?.manifest.tables.keys() ?? []) {
+  for (const number of (await checkDirectory(directory))?.manifest.tables.keys() ?? []) {
     checkTable(tablePath(directory, number));
     await nextTurn();
   }

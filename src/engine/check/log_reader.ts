@@ -10,10 +10,13 @@
  * all of that again when it closes the file: the log then ends in several attempts at one record.
  * The callers decide what is damage. Source: RocksDB wiki, "Write Ahead Log File Format".
  */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { assert, equalBytes } from "../../base/index.js";
 import { crc32c, maskedCrc } from "../../format/sst/index.js";
 
 export const LOG_BLOCK = 32 * 1024;
+/** Each pass over a log yields at the multiples of this offset, because its thread serves other databases. */
+const SLICE_BYTES = 4 * LOG_BLOCK;
 /** The least that a disk writes or loses at once. */
 const SECTOR = 512;
 const HEADER = 7;
@@ -68,15 +71,15 @@ interface Physical {
 }
 
 /** Returns all whole records before the first bad byte, with the reason why it is bad. */
-export function readLog(bytes: Uint8Array): LogContents {
-  const first = readRun(bytes, 0);
-  const repeatedBytes = first.badAt === undefined ? 0 : repeatedBytesOf(bytes, first.badAt);
+export async function readLog(bytes: Uint8Array): Promise<LogContents> {
+  const first = await readRun(bytes, 0);
+  const repeatedBytes = first.badAt === undefined ? 0 : await repeatedBytesOf(bytes, first.badAt);
   if (repeatedBytes > 0) return { ...first, repeatedBytes, goodAfter: false, recordsAfter: [] };
   const later: Run[] = [];
   for (let { badAt } = first; badAt !== undefined; ) {
-    const start = startAfter(bytes, badAt);
+    const start = await startAfter(bytes, badAt);
     if (start === undefined) break;
-    const run = readRun(bytes, start);
+    const run = await readRun(bytes, start);
     later.push(run);
     badAt = run.badAt;
   }
@@ -85,19 +88,19 @@ export function readLog(bytes: Uint8Array): LogContents {
 }
 
 /** Returns where the whole records end that begin at `from`. `bytes` begin with a block. */
-export function endOfRecords(bytes: Uint8Array, from: number): number {
-  return readRun(bytes, from).badAt ?? bytes.length;
+export async function endOfRecords(bytes: Uint8Array, from: number): Promise<number> {
+  return (await readRun(bytes, from)).badAt ?? bytes.length;
 }
 
 /** See `LogContents.repeatedBytes`. The checksum in a header tells the record from all others. */
-function repeatedBytesOf(bytes: Uint8Array, badAt: number): number {
+async function repeatedBytesOf(bytes: Uint8Array, badAt: number): Promise<number> {
   const piece = (at: number, length: number): Uint8Array => bytes.subarray(at, at + length);
-  const next = startAfter(bytes, badAt);
+  const next = await startAfter(bytes, badAt);
   if (next !== undefined) {
     // No record fits into less than a header, so that was an attempt too. Each begins with the same padding.
     const paddingMax = badAt % LOG_BLOCK === 0 ? HEADER - 1 : 0;
     const header = piece(next - badAt < HEADER + paddingMax ? next : badAt, HEADER);
-    for (let at: number | undefined = next; at !== undefined; at = startAfter(bytes, at)) {
+    for (let at: number | undefined = next; at !== undefined; at = await startAfter(bytes, at)) {
       if (!equalBytes(piece(at, HEADER), header)) return 0;
     }
     return HEADER;
@@ -105,6 +108,7 @@ function repeatedBytesOf(bytes: Uint8Array, badAt: number): number {
   // The later attempt is cut off or lies across a block. One of the two may be shorter than a header.
   let most = 0;
   for (let at = badAt + 1; at < bytes.length && most < HEADER; at++) {
+    if (at % SLICE_BYTES === 0) await nextTurn();
     if (bytes[at] !== bytes[badAt]) continue;
     const length = Math.min(HEADER, at - badAt, bytes.length - at);
     // Zeros, or another byte that has overwritten the file, repeat too.
@@ -122,7 +126,7 @@ function opensAt(bytes: Uint8Array, at: number): boolean {
   return type === FULL || type === FIRST || type === 5 || type === 6;
 }
 
-function readRun(bytes: Uint8Array, from: number): Run {
+async function readRun(bytes: Uint8Array, from: number): Promise<Run> {
   const records: LogRecord[] = [];
   let parts: Uint8Array[] = [];
   let started = from;
@@ -133,6 +137,8 @@ function readRun(bytes: Uint8Array, from: number): Run {
   for (;;) {
     if (LOG_BLOCK - (at % LOG_BLOCK) < HEADER) at += LOG_BLOCK - (at % LOG_BLOCK);
     if (at >= bytes.length) break;
+    // No physical record crosses the end of a block, so `at` skips no multiple.
+    if (at > from && at % SLICE_BYTES === 0) await nextTurn();
     const physical = physicalAt(bytes, at);
     if (typeof physical === "string") return bad(parts.length > 0 ? started : at, physical);
     const opens = physical.type <= FIRST;
@@ -195,8 +201,9 @@ function physicalAt(bytes: Uint8Array, at: number): Physical | string {
  * Returns where the next logical record with a matching checksum starts after `offset`. MIDDLE
  * and LAST records do not count: they may belong to the torn record.
  */
-function startAfter(bytes: Uint8Array, offset: number): number | undefined {
+async function startAfter(bytes: Uint8Array, offset: number): Promise<number | undefined> {
   for (let at = offset + 1; at + HEADER <= bytes.length; at++) {
+    if (at % SLICE_BYTES === 0) await nextTurn();
     if (opensAt(bytes, at) && typeof physicalAt(bytes, at) !== "string") return at;
   }
   return undefined;

@@ -64,10 +64,10 @@ export function currentManifest(directory: string): string {
  * Reads the MANIFEST `name` up to a torn end, which the caller compares with the length that was synced
  * (manifest_seen.ts). Throws RUTILE:Engine:Corruption.
  */
-export function readManifest(directory: string, name: string): Manifest {
+export async function readManifest(directory: string, name: string): Promise<Manifest> {
   const file = join(directory, name);
   const bytes = read(file);
-  const { records, badAt, badWhy, badKind, goodAfter, repeatedBytes } = readLog(bytes);
+  const { records, badAt, badWhy, badKind, goodAfter, repeatedBytes } = await readLog(bytes);
   if ((badKind === "other" && repeatedBytes === 0) || (badKind === "cut" && goodAfter)) {
     throw damaged(file, badAt, badWhy);
   }

@@ -102,7 +102,7 @@ async function wholeBytes(path: string, from: number, size: number): Promise<num
   try {
     const bytes = new Uint8Array(size - block);
     const { bytesRead } = await file.read(bytes, 0, bytes.length, block);
-    return block + endOfRecords(bytes.subarray(0, bytesRead), from - block);
+    return block + (await endOfRecords(bytes.subarray(0, bytesRead), from - block));
   } finally {
     await file.close();
   }

@@ -10,14 +10,17 @@
  * The logs end at their first bad record or gap. That is a torn end if every whole batch after it says
  * that the missing records were not synced (unsynced.ts). Otherwise it is damage.
  */
-import { readFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { damaged } from "../../format/sst/index.js";
 import { type LogRecord, readLog, type TornEnd } from "./log_reader.js";
 import { unsyncedBefore } from "./unsynced.js";
 
 /** Bytes of a batch before its records: u64 sequence, u32 count. */
 const BATCH_HEADER = 12;
+/** The check yields after this many batches, because its thread serves other databases. */
+const SLICE_BATCHES = 2048;
 
 export interface WalState {
   /** Sequence number of the last record that will be replayed. */
@@ -41,9 +44,9 @@ interface End extends TornEnd {
  * Checks `logs` (numbers of live *.log files, ascending) against `lastSequence` of the MANIFEST.
  * Throws RUTILE:Engine:Corruption.
  */
-export function checkWals(directory: string, logs: readonly number[], lastSequence: number): WalState {
+export async function checkWals(directory: string, logs: readonly number[], lastSequence: number): Promise<WalState> {
   const replay = new Replay(lastSequence);
-  for (const number of logs) replay.read(logPath(directory, number));
+  for (const number of logs) await replay.read(logPath(directory, number));
   return replay.state();
 }
 
@@ -61,9 +64,10 @@ class Replay {
 
   constructor(private readonly lastInManifest: number) {}
 
-  read(file: string): void {
-    const { records, badAt, badWhy, badKind, goodAfter, recordsAfter, repeatedBytes } = readLog(readFileSync(file));
-    for (const record of records) this.take(file, record);
+  async read(file: string): Promise<void> {
+    const bytes = await readFile(file);
+    const { records, badAt, badWhy, badKind, goodAfter, recordsAfter, repeatedBytes } = await readLog(bytes);
+    await this.takeAll(file, records);
     this.isAfterEmptyLog = this.last === undefined;
     if (badAt === undefined) return;
     const inMiddle = (): Error => damaged(file, badAt, `${badWhy}, and whole records follow`);
@@ -72,7 +76,7 @@ class Replay {
     const refusal = (later: string): Error =>
       later === file ? inMiddle() : damaged(file, undefined, `it is torn, and ${later} follows`);
     this.end ??= { file, offset: badAt, refusal };
-    for (const record of recordsAfter) this.take(file, record);
+    await this.takeAll(file, recordsAfter);
   }
 
   state(): WalState {
@@ -84,6 +88,14 @@ class Replay {
         offset: file === end?.file ? end.offset : 0,
       })),
     };
+  }
+
+  private async takeAll(file: string, records: readonly LogRecord[]): Promise<void> {
+    let taken = 0;
+    for (const record of records) {
+      this.take(file, record);
+      if (++taken % SLICE_BATCHES === 0) await nextTurn();
+    }
   }
 
   private take(file: string, record: LogRecord): void {

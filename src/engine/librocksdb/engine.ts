@@ -54,8 +54,8 @@ export async function openLibrocksdbEngine(options: EngineOptions, lock: Directo
   const api = loadLibrocksdb();
   // RocksDB verifies each block that it reads, but it does not detect gaps and lost ends.
   const { path, readOnly } = options;
-  const view = readOnly && viewOf(lock.pinnedPath, checkExisting(path));
-  if (view === undefined) recoverDirectory(path);
+  const view = readOnly && (await viewOf(lock.pinnedPath, await checkExisting(path)));
+  if (view === undefined) await recoverDirectory(path);
   const isUnlocked = isNotedUnlocked(path);
   const db = await withNativeOptions(api, options, (native) =>
     openNative(api, native, options, view?.path ?? lock.pinnedPath),

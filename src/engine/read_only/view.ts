@@ -2,16 +2,8 @@
  * What RocksDB opens in place of a read-only directory that it could not read as it is: a temporary folder with
  * links to the directory's files, and corrected copies of those that a power cut or a full disk has torn.
  */
-import {
-  existsSync,
-  linkSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, linkSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
@@ -34,15 +26,15 @@ export interface DirectoryView {
  * or IDENTITY is missing, which RocksDB 6 would write. RocksDB finds `lastBatch` after all that the logs hold.
  * Throws RUTILE:Engine:Io.
  */
-export function viewOf(directory: string, state: DirectoryState, lastBatch?: Uint8Array): DirectoryView {
+export async function viewOf(directory: string, state: DirectoryState, lastBatch?: Uint8Array): Promise<DirectoryView> {
   const ends = new Map(tornEndsOf(state).map(({ file, offset }) => [basename(file), offset]));
   const isWhole = ends.size === 0 && existsSync(join(directory, "IDENTITY"));
   if (isWhole && lastBatch === undefined) return { path: directory, remove: () => {} };
-  const fill = (path: string): void => {
+  const fill = async (path: string): Promise<void> => {
     const names = readdirSync(directory).filter((name) => ROCKSDB_FILE.test(name));
     for (const name of names) {
       const [source, target, end] = [resolve(directory, name), join(path, name), ends.get(name)];
-      if (end !== undefined) writeFileSync(target, readFileSync(source).subarray(0, end));
+      if (end !== undefined) await writeFile(target, (await readFile(source)).subarray(0, end));
       // Windows lets few users make symbolic links.
       else (process.platform === "win32" ? linkSync : symlinkSync)(source, target);
     }
@@ -56,7 +48,7 @@ export function viewOf(directory: string, state: DirectoryState, lastBatch?: Uin
   const failures: unknown[] = [];
   for (const parent of [tmpdir(), MEMORY_FOLDER]) {
     try {
-      return folderIn(parent, fill);
+      return await folderIn(parent, fill);
     } catch (error) {
       rethrowAssertion(error);
       failures.push(error);
@@ -68,11 +60,11 @@ export function viewOf(directory: string, state: DirectoryState, lastBatch?: Uin
   throw new TikvError("RUTILE:Engine:Io", `${text}; ${advice}`, { cause });
 }
 
-function folderIn(parent: string, fill: (path: string) => void): DirectoryView {
+async function folderIn(parent: string, fill: (path: string) => Promise<void>): Promise<DirectoryView> {
   const path = mkdtempSync(join(parent, "rutile-view-"));
   const remove = (): void => rmSync(path, { recursive: true, force: true });
   try {
-    fill(path);
+    await fill(path);
   } catch (error) {
     remove();
     throw error;

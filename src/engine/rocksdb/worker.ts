@@ -1,7 +1,7 @@
 /**
  * The worker that owns the npm RocksDB handles of an event loop's engines. It handles the messages of each engine in
  * order and answers reads in shared memory (protocol.ts). Writes are asynchronous, so a read is served while a write
- * waits for its fsync. The checks of files (../check) and the seeks of pins block it, and delay all its engines.
+ * waits for its fsync. The check of a table file (../check) and the seeks of pins block it, and delay all its engines.
  * An error of a database concerns only its engine. A bug ends the worker, and with it all its engines. Hot path.
  */
 
@@ -460,7 +460,7 @@ class ServedEngine {
    */
   private async flushByOpening(): Promise<void> {
     assert(this.opened !== undefined, "a database that closes was opened");
-    recoverDirectory(this.directory);
+    await recoverDirectory(this.directory);
     const again = new NativeDb();
     await again.open(this.opened.pinnedPath, this.opened.options);
     await again.close();
@@ -472,7 +472,7 @@ class ServedEngine {
     if (!isCorrected(binding)) await checkAllTables(path);
     if (options.readOnly) await this.openForReading(pinnedPath, options);
     else {
-      recoverDirectory(path);
+      await recoverDirectory(path);
       await this.db.open(pinnedPath, options);
     }
     await this.applier.mark();
@@ -484,15 +484,15 @@ class ServedEngine {
   }
 
   private async openForReading(pinnedPath: string, options: NativeOpenOptions): Promise<void> {
-    const state = checkExisting(this.directory);
+    const state = await checkExisting(this.directory);
     try {
-      this.view = viewOf(pinnedPath, state);
+      this.view = await viewOf(pinnedPath, state);
       await this.db.open(this.view.path, options);
       if (!(await this.db.getMany(ALL_MARKER_KEYS)).includes(undefined)) return;
       // Only librocksdb has written this directory.
       await this.db.close();
       this.view.remove();
-      this.view = viewOf(pinnedPath, state, markersBatch());
+      this.view = await viewOf(pinnedPath, state, markersBatch());
       await this.db.open(this.view.path, options);
     } catch (error) {
       this.view?.remove();

@@ -25,8 +25,8 @@ each("an engine keeps whole batches in their order, up to the last sync at least
 
 each("no step of an opening or of a change of the log leaves a directory that is refused", async () => {
   let checked = 0;
-  const atEachName = (dir: string): void => {
-    if (checkDirectory(dir) !== undefined) checked++;
+  const atEachName = async (dir: string): Promise<void> => {
+    if ((await checkDirectory(dir)) !== undefined) checked++;
   };
   await cutPower("batches", { seed: 1, rounds: 3, cuts: 0, atEachName });
   assert.ok(checked > 30, `${checked}`);

@@ -25,7 +25,7 @@ export interface PowerCuts {
   /** Cuts that are opened in each round. */
   readonly cuts: number;
   /** Gets what a kill would leave after each step that changes a name. */
-  readonly atEachName?: (dir: string) => void;
+  readonly atEachName?: (dir: string) => Promise<void>;
 }
 
 const createsFile = (step: Step): boolean => step.kind === "open" && step.flags.includes("O_CREAT");
@@ -71,7 +71,7 @@ export async function cutPower(name: WorkloadName, { atEachName, cuts, rounds, s
     for (const [at, step] of atEachName === undefined ? [] : steps.entries()) {
       if (!createsFile(step) && step.kind !== "rename" && step.kind !== "unlink") continue;
       writeImage(root, after(steps.slice(0, at + 1)).image);
-      atEachName?.(join(root, DATA));
+      await atEachName?.(join(root, DATA));
     }
     // The most is at stake just before a sync ends, and just after a promise that may rest on a new file.
     const all = [...steps.keys()];
