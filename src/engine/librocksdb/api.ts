@@ -6,6 +6,7 @@
  */
 import { readFileSync } from "node:fs";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
+import { hasSpareFiles, lacksFiles } from "../../base/os/index.js";
 import { installCommand } from "../install_hint.js";
 import { type Koffi, LIBC_NAME, loadKoffi, loadLibrary } from "../koffi.js";
 import { libraryCandidates, tooOldFile, VERSION_MIN } from "./find.js";
@@ -127,7 +128,7 @@ export type Librocksdb = Readonly<Record<keyof typeof LIBROCKSDB | keyof typeof 
   readonly multiGetHeedsTier: boolean;
 };
 
-let loaded: Librocksdb | TikvError | undefined;
+let loaded: Librocksdb | undefined;
 /** A library that lacked a function. It stays in the process, and loading a second RocksDB can end that. */
 let unfit: string | undefined;
 /** An optional package; set by load(), before any function can be called. */
@@ -135,35 +136,32 @@ let koffi: Koffi;
 
 /**
  * Returns the functions; the first call loads `file`, or else the first library that it finds. Err
- * RUTILE:Engine:Unavailable when none loads with all its functions, or another than `file` is loaded.
+ * RUTILE:Engine:Unavailable when none loads with all its functions, or another than `file` is loaded;
+ * RUTILE:Engine:Io while file descriptors are short. After a failure, the next call tries again.
  */
 export function loadLibrocksdb(file?: string): Librocksdb {
-  if (file !== undefined) {
-    if (loaded === undefined || loaded instanceof TikvError) loaded = load(file);
-    if (loaded.file === file) return loaded;
-    const text = `cannot load ${file}: this process has loaded ${loaded.file}; use one engine.library in a process`;
-    throw new TikvError("RUTILE:Engine:Unavailable", text);
+  try {
+    loaded ??= load(file);
+  } catch (cause) {
+    rethrowAssertion(cause);
+    // Without a descriptor, Node reports koffi as missing, and the directories of libraries look empty.
+    if (!lacksFiles(cause) && hasSpareFiles()) throw cause;
+    const text = "cannot load the engine: this process has too many open files; close some, or raise ulimit -n";
+    throw new TikvError("RUTILE:Engine:Io", text, { cause });
   }
-  if (loaded === undefined) {
-    try {
-      loaded = load();
-    } catch (error) {
-      if (!(error instanceof TikvError)) throw error;
-      loaded = error;
-    }
-  }
-  if (loaded instanceof TikvError) throw loaded;
-  return loaded;
+  if (file === undefined || loaded.file === file) return loaded;
+  const text = `cannot load ${file}: this process has loaded ${loaded.file}; use one engine.library in a process`;
+  throw new TikvError("RUTILE:Engine:Unavailable", text);
 }
 
-/** Returns whether `loadLibrocksdb` succeeds. */
+/** Returns whether `loadLibrocksdb` succeeds. Throws RUTILE:Engine:Io if a lack of descriptors leaves that unknown. */
 export function librocksdbPresent(): boolean {
   try {
     loadLibrocksdb();
     return true;
   } catch (error) {
-    rethrowAssertion(error);
-    return false;
+    if (error instanceof TikvError && error.code === "RUTILE:Engine:Unavailable") return false;
+    throw error;
   }
 }
 

@@ -105,6 +105,32 @@ test("a close() without file descriptors frees its directory, and an open() name
   await runInline(program, { config, dir: tmpDir("files") }, { openFilesMax: 300 });
 });
 
+for (const binding of [config["engine.binding"], "auto"]) {
+  test(`a first open() of ${binding} without file descriptors does not decide the engine of later ones`, async () => {
+    const dir = tmpDir("files");
+    const values = { dir, config: { "engine.binding": binding } };
+    const printEngine = `console.log(fs.readFileSync("/proc/self/maps", "utf8").includes("librocksdb.so"));`;
+    const writer = `
+      const db = await open(dir, { config });
+      await db.text.put("k", "v");
+      await db.close();
+      ${printEngine}`;
+    const reader = `
+      // This starts the thread of the stores, but loads no RocksDB.
+      const memory = await open(":memory:");
+      const files = [];
+      assert.throws(() => { for (;;) files.push(fs.openSync("/dev/null")); }, /EMFILE/);
+      await assert.rejects(open(dir, { config, readOnly: true }), /too many open files|EMFILE/i);
+      for (const file of files) fs.closeSync(file);
+      const db = await open(dir, { config, readOnly: true });
+      assert.equal(await db.text.get("k"), "v");
+      await Promise.all([db.close(), memory.close()]);
+      ${printEngine}`;
+    const usesLibrary = await runInline(writer, values);
+    assert.is(await runInline(reader, values, { openFilesMax: 300 }), usesLibrary);
+  });
+}
+
 test("no flush or compaction begins on request while file descriptors are short", async () => {
   const program = `
     setTimeout(() => process.kill(process.pid, "SIGKILL"), 30_000).unref();
