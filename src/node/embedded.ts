@@ -171,7 +171,7 @@ async function startRoles(
     {
       ...{ config: values, given: config.given, dataDir: dirs.store, pdEndpoints: [pd.address] },
       readOnly,
-      ownTimestamps: (count) => pd.timestampsAtOnce?.(count),
+      ownTso: pd,
       openPd: (options) => {
         limit = limitStart(env);
         return new PdClient({ ...options, link: links.connect() });

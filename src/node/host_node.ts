@@ -36,7 +36,7 @@ export interface HostNode {
   /** Undefined beside an external etcd, where PDs find each other without it. */
   readonly agent?: HostAgent;
   /** Follows the PD that serves the port, which is another one after a join. */
-  readonly ownTimestamps: PdNode["timestampsAtOnce"];
+  readonly ownTso: Pick<PdNode, "newestIssued" | "timestampsAtOnce">;
   /** Call it when the process has started all else, so that the backup is the first to stop. */
   startBackup(graceMs: number): void;
 }
@@ -130,7 +130,7 @@ export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: E
   if (values["etcd.endpoints"].length > 0) {
     const pd = await startPdNode(values, role.dir, role.flag, env, common);
     const startBackup = backupStarter(backup, () => pd, env);
-    return { pd, ownTimestamps: pd.timestampsAtOnce, startBackup };
+    return { pd, ownTso: pd, startBackup };
   }
   const logger = env.logger.child({ component: "host" });
   const settings = hostSettings(config, role, logger);
@@ -155,7 +155,10 @@ export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: E
   return {
     pd,
     agent,
-    ownTimestamps: (count, clusterId) => current().timestampsAtOnce(count, clusterId),
+    ownTso: {
+      timestampsAtOnce: (count, clusterId) => current().timestampsAtOnce(count, clusterId),
+      newestIssued: (clusterId) => current().newestIssued(clusterId),
+    },
     startBackup: backupStarter(backup, current, env),
   };
 }

@@ -58,6 +58,8 @@ export interface PdNode {
   isAlone(): boolean;
   /** See Pd.timestampsAtOnce(). Returns undefined for another cluster's id. */
   readonly timestampsAtOnce: (count: number, clusterId: bigint) => bigint | undefined;
+  /** See Pd.newestIssued(). Returns undefined for another cluster's id. */
+  readonly newestIssued: (clusterId: bigint) => bigint | undefined;
 }
 
 /** How a PD without etcd starts, and how its GC leader reaches the cluster if not by its ports. */
@@ -169,5 +171,6 @@ export async function startPdNode(
     leads: () => pd.gc.isBootstrapped,
     isAlone: () => pd.gc.hasOneStore === true,
     timestampsAtOnce: (count, clusterId) => (clusterId === pd.clusterId ? pd.timestampsAtOnce?.(count) : undefined),
+    newestIssued: (clusterId) => (clusterId === pd.clusterId ? pd.newestIssued?.() : undefined),
   };
 }

@@ -72,7 +72,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
       storeDueTs: () => (hasStore ? store?.gcDueTs() : undefined),
       onSlowSave: () => store?.suspectDisk(),
     };
-    const { agent, ownTimestamps, pd, startBackup } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
+    const { agent, ownTso, pd, startBackup } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
     refuseUnfinished(dirs.base);
     // An empty store could get the data from nobody, and PD would still list it once the real one is back.
     const isSingle = states.pd === "existing" && !isMember(dirs, config);
@@ -87,7 +87,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
       given,
       dataDir: dirs.store,
       pdEndpoints,
-      ownTimestamps,
+      ownTso,
     };
     hasStore = true;
     store = await startBesidePd(

@@ -36,7 +36,6 @@ import {
   DeadlockClient,
   type ListenDeps,
   listenTikvServer,
-  type OwnTimestamps,
   type RaftSource,
   type RaftTransport,
   ReadBudget,
@@ -82,7 +81,10 @@ export interface TikvNodeOptions {
   /** Opens PD's client in place of the default; it gets this store's options. */
   readonly openPd?: (config: PdClientConfig) => PdClient;
   /** Gives the timestamps of the cluster with this id, while a PD in this process leads it. */
-  readonly ownTimestamps?: (count: number, clusterId: bigint) => ReturnType<OwnTimestamps>;
+  readonly ownTso?: {
+    timestampsAtOnce?(count: number, clusterId: bigint): bigint | undefined;
+    newestIssued?(clusterId: bigint): bigint | undefined;
+  };
   /** Asked at the stop: whether the store hands its leaders over first. Default: it does. */
   readonly handsOver?: () => boolean;
   /** Serves the store in another way. Then it has no port until listen() is called. */
@@ -166,8 +168,8 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
       timers: realTimers,
       prng: randomPrng(),
       keyLoad,
-      ownTimestamp: () => running.store && options.ownTimestamps?.(1, running.store.storage.clusterId),
-      newestIssued: () => running.store && options.ownTimestamps?.(0, running.store.storage.clusterId),
+      ownTimestamp: () => running.store && options.ownTso?.timestampsAtOnce?.(1, running.store.storage.clusterId),
+      newestIssued: () => running.store && options.ownTso?.newestIssued?.(running.store.storage.clusterId),
       snapFiles: openSnapFiles(readOnly ? "" : dataDir),
       onCapabilityInUse: (capability) => {
         const isOnDisk = engine.binding !== "memory" && !readOnly;
@@ -202,7 +204,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   const stopReports = listener && startResolvedTsReports(store, pd);
   shutdown.add("resolved ts reports", async () => stopReports?.());
   const { disk, recallMarks, storage } = store;
-  const present = new StoreClock(pd, (count) => options.ownTimestamps?.(count, storage.clusterId));
+  const present = new StoreClock(pd, (count) => options.ownTso?.timestampsAtOnce?.(count, storage.clusterId));
   shutdown.add("clock of the store", async () => present.stop());
   const serveOn = (port: TikvListener): void => {
     const server = port.serve(storage, raft.running?.service, recallMarks, disk, present.take);

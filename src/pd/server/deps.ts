@@ -92,6 +92,8 @@ export interface Pd {
   readonly gc: PdGc;
   /** See TsoService.atOnce. Returns undefined unless this PD leads. */
   timestampsAtOnce?(count: number): bigint | undefined;
+  /** See TsoService.newestIssued. Returns undefined unless this PD leads. */
+  newestIssued?(): bigint | undefined;
   /** Returns the lineage of its cluster (region/history.ts); empty unless this PD leads. */
   lineage?(): readonly bigint[];
   /** Finishes running calls for at most `limits.shutdownGraceMs`, then closes the data. */

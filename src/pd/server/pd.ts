@@ -135,9 +135,10 @@ async function startOn(
     const facts = { address, clientUrls, clusterId, engine: engine.description };
     const { tso } = term.parts;
     const timestampsAtOnce = (count: number): bigint | undefined => tso.atOnce(count);
+    const newestIssued = (): bigint | undefined => tso.newestIssued();
     const timestamps = timestampSource(tso);
     const lineage = (): readonly bigint[] => term.parts.restoring.lineage;
-    return { ...facts, gc: term.gc, lineage, timestamps, timestampsAtOnce, listen, stop };
+    return { ...facts, gc: term.gc, lineage, timestamps, timestampsAtOnce, newestIssued, listen, stop };
   } catch (error) {
     await term.stop();
     await term.parts.tso.giveBack();

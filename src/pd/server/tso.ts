@@ -168,13 +168,15 @@ export class TsoService {
     });
   }
 
-  /**
-   * Takes `count` timestamps, and returns the largest that this term has given; undefined if they would have to wait.
-   * A count of 0 only looks, and does not end a rest. Hot path.
-   */
+  /** Returns the largest timestamp of this term; undefined while requests wait or after a stop. Ends no rest. */
+  newestIssued(): bigint | undefined {
+    if (this.waiting === undefined || this.allocator.hasWaiting) return undefined;
+    return timestampToU64(this.allocator.newest);
+  }
+
+  /** Takes `count` new timestamps, and returns the largest; undefined if they would have to wait. Hot path. */
   atOnce(count: number): bigint | undefined {
     if (this.waiting === undefined || this.allocator.hasWaiting) return undefined;
-    if (count === 0) return timestampToU64(this.allocator.newest);
     let ts: bigint | undefined;
     this.request(count, (answer) => {
       if (answer.kind === "ok") ts = timestampToU64(answer.timestamp);

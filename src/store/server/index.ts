@@ -7,7 +7,7 @@ export {
   type TikvListener,
   type TikvServer,
 } from "./grpc_server.js";
-export { type OwnTimestamps, StoreClock } from "./link/clock.js";
+export { StoreClock } from "./link/clock.js";
 export { storeRoutes } from "./link/routes.js";
 export { SERVER_DEFAULTS, type ServerOptions } from "./options.js";
 export type { RaftSource } from "./raft/channel.js";

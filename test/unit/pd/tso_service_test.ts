@@ -82,4 +82,16 @@ test("a request is refused if the save after an idle period fails", async () => 
   await service.stop();
 });
 
+test("newestIssued takes no timestamp, and atOnce never returns one that was given before", async () => {
+  const { service } = await startService(true);
+  const ts = service.atOnce(3);
+  assert.ok(ts !== undefined);
+  assert.is(service.newestIssued(), ts);
+  await pass(HOUR_MS);
+  assert.is(service.newestIssued(), ts);
+  assert.is(service.atOnce(0), undefined);
+  await within(MINUTE_MS, service.stop());
+  assert.is(service.newestIssued(), undefined);
+});
+
 test.run();

@@ -101,15 +101,14 @@ export async function startElectedPd(
   const { address, clients: clientUrls } = urls;
   const { clusterId } = candidate;
   deps.logger.info("pd serves", { address, cluster_id: clusterId });
+  // As on the port, the lease is checked after the answer was made.
+  const ifLeading = (ts: bigint | undefined): bigint | undefined => (candidate.term === undefined ? undefined : ts);
   return {
     ...{ address, clientUrls, clusterId, engine: "etcd", gc: leadersGc(candidate), stop },
     leads: () => candidate.term !== undefined,
     lineage: () => candidate.term?.parts.restoring.lineage ?? [],
-    timestampsAtOnce: (count) => {
-      const ts = candidate.term?.parts.tso.atOnce(count);
-      // As on the port, the lease is checked after the answer was made.
-      return candidate.term === undefined ? undefined : ts;
-    },
+    timestampsAtOnce: (count) => ifLeading(candidate.term?.parts.tso.atOnce(count)),
+    newestIssued: () => ifLeading(candidate.term?.parts.tso.newestIssued()),
     leaderAddress: () => {
       const leader = candidate.leader();
       return leader && addressOfMember(leader);

@@ -15,10 +15,7 @@ export const PD_PATIENCE_MS = 500;
 
 const NO_TIMESTAMP = unavailable("PD has given no timestamp in time");
 
-/**
- * Returns the largest of `count` new timestamps, if a PD in this process can give them at once. For a count of 0 it
- * returns a timestamp that was given to somebody else, so StoreClock never asks for that.
- */
+/** Returns the largest of `count` new timestamps, if a PD in this process can give them at once. */
 export type OwnTimestamps = (count: number) => bigint | undefined;
 
 type ClockTime = Pick<Clock, "monotonicMs"> & Timers;
