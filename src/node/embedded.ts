@@ -137,6 +137,7 @@ async function startRoles(
   if (readOnly) refuseUnfinished(dir);
   refuseLostPd(dirs);
   const addresses = newPortlessAddresses();
+  // These win over the program's config; docs/reference/configuration.md says so.
   const values = {
     ...config.values,
     "client-urls": [addresses.pd],

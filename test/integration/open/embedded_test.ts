@@ -17,6 +17,7 @@ import { embeddedConfig } from "../../../src/node/thread/program.js";
 import { ClientError, type OpenOptions, open } from "../../../src/open/index.js";
 import { LINK_ENDPOINTS, Link } from "../../../src/rpc/link/index.js";
 import { pipePair } from "../../../src/rpc/link/pipe.js";
+import { AdvanceTsWorker } from "../../../src/store/storage/resolved_ts/stale_reads.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -122,6 +123,15 @@ test("old versions and expired values are deleted in the background", async () =
     admin.close();
     await db.close();
   }
+});
+
+test("resolved-ts.enable is accepted, and starts no rounds for stale reads", async () => {
+  const start = mock.method(AdvanceTsWorker.prototype, "start").mock;
+  const config = embeddedConfig({ "resolved-ts.enable": true, "resolved-ts.advance-ts-interval": "10ms" });
+  const node = await startEmbedded("", config, NULL_LOGGER).finally(() => start.restore());
+  const intervalsMs = start.calls.map((call) => (call.this as AdvanceTsWorker).interval.ms);
+  await node.stop();
+  assert.equal(intervalsMs, [0]);
 });
 
 test("when the store fails, calls throw the cause at once", async () => {
