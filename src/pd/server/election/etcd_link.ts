@@ -11,6 +11,7 @@ import {
   serializer,
 } from "../../../format/pb/index.js";
 import { type CallFailure, callUnary, openChannel } from "../../../pd_client/index.js";
+import { onSession } from "../../../rpc/grpc/index.js";
 import type { ClientTls } from "../../../rpc/tls/index.js";
 import { EtcdLogin, type EtcdUser } from "./etcd_login.js";
 import { EtcdMembers, type EtcdWatch, type EtcdWire } from "./etcd_members.js";
@@ -72,6 +73,8 @@ export class EtcdLink {
   private wasLate = false;
   private readonly monotonicMs: () => number;
   private readonly channels: readonly Client[];
+  /** Ends the newest watch on a channel. */
+  private readonly endWatch = new Map<Client, () => void>();
   private readonly members: EtcdMembers;
   private readonly login: EtcdLogin | undefined;
 
@@ -82,6 +85,9 @@ export class EtcdLink {
   ) {
     const { endpoints, tls, user } = options;
     this.channels = wire ? [] : endpoints.map((address) => openChannel(address, tls));
+    // A member that stops refuses new calls, and then waits 7 s for the open ones before it hands over its leadership.
+    for (const channel of this.channels)
+      onSession(channel, (session) => session.once("goaway", () => this.endWatch.get(channel)?.()));
     this.login = user && new EtcdLogin(user);
     this.slowness = new Slowness(options.leaseMs);
     this.monotonicMs = wire === undefined ? monotonicMs : () => wire.monotonicMs();
@@ -235,7 +241,9 @@ export class EtcdLink {
     );
     call.on("data", onResponse).on("error", () => {});
     call.write({ createRequest: request });
-    signal.addEventListener("abort", () => call.cancel());
+    const end = (): void => call.cancel();
+    this.endWatch.set(channel, end);
+    signal.addEventListener("abort", end);
   }
 
   private key(path: string): Uint8Array {

@@ -1,6 +1,7 @@
 /** Peers that accept a connection and then say nothing. */
 import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
+import { createServer as createHttp2Server } from "node:http2";
 import { type AddressInfo, createServer, type Server as NetServer, type Socket } from "node:net";
 import { Server, ServerCredentials, type sendUnaryData } from "@grpc/grpc-js";
 import { test } from "uvu";
@@ -79,6 +80,25 @@ test("a request that is passed on leaves a silent leader, whatever etcd says", a
   const text = await answer.text();
   follower.close().closeAllConnections();
   assert.match(`${answer.status} ${text}`, /^503 .*no leader/);
+});
+
+test("a watch does not keep a member of etcd from stopping", async () => {
+  const member = createHttp2Server();
+  const link = new EtcdLink({ endpoints: [await listen(member)], prefix: "/rutile", leaseMs: 1500, tls: undefined });
+  const over = new AbortController();
+  try {
+    link.watch("/a", "/b", () => {}, over.signal);
+    const [stream] = await once(member, "stream");
+    stream.on("error", () => {}).resume();
+    stream.respond({ ":status": 200, "content-type": "application/grpc" });
+    stream.session.goaway();
+    // etcd waits 7 s, and the connection fails later still.
+    await once(stream, "aborted", { signal: AbortSignal.timeout(6000) });
+  } finally {
+    over.abort();
+    link.close();
+    member.close();
+  }
 });
 
 test.run();
