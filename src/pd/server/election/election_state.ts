@@ -33,6 +33,10 @@ function sentApartMs(before: LeaseRecord | undefined, after: LeaseRecord | undef
   return apartMs > 0 ? apartMs / (1 - DRIFT) : Number.POSITIVE_INFINITY;
 }
 
+function revisionOf(key: mvccpb.KeyValue | undefined): bigint {
+  return toBigInt(key?.modRevision ?? 0);
+}
+
 function idIn(path: string, pair: mvccpb.KeyValue | undefined): bigint {
   return pair === undefined ? 0n : decodeValue(path, pair.value, (bytes) => getU64Be(bytes, 0));
 }
@@ -114,9 +118,12 @@ export class ElectionState {
     const single = [LEASE_PATH, idPath, AWAITED_PATH].map((path) => link.get(path));
     const success = [...single, link.list(MEMBER_FOLDER)];
     const read = { ms: this.clock.monotonicMs(), changes: this.changes };
+    const known = this.leaseKey;
     const { responses } = await link.txn({ success });
     const [leaseKeys, ids, awaited, members = []] = responses.map(({ responseRange }) => responseRange?.kvs);
-    this.seeLease(leaseKeys?.[0]);
+    // An older record than one that the watch has reported meanwhile would begin the lease anew.
+    if (this.leaseKey === known || revisionOf(leaseKeys?.[0]) >= revisionOf(this.leaseKey))
+      this.seeLease(leaseKeys?.[0]);
     this.clusterId = idIn(idPath, ids?.[0]);
     this.awaitedId = idIn(AWAITED_PATH, awaited?.[0]);
     this.members = members.map((pair) => {
@@ -185,7 +192,7 @@ export class ElectionState {
     const { record } = this;
     if (key === null || record?.state !== "held" || this.link.pathOf(key) !== LEASE_PATH) return false;
     if (!utf8Decode(key.value).includes(record.id)) return false;
-    if (toBigInt(key.modRevision) > toBigInt(this.leaseKey?.modRevision ?? 0)) this.seeLease(key);
+    if (revisionOf(key) > revisionOf(this.leaseKey)) this.seeLease(key);
     return true;
   }
 
@@ -196,7 +203,7 @@ export class ElectionState {
   private seeLease(key: mvccpb.KeyValue | undefined): void {
     const nowMs = this.clock.monotonicMs();
     const record = key && decodeValue<LeaseRecord>(LEASE_PATH, key.value, (bytes) => JSON.parse(utf8Decode(bytes)));
-    if (toBigInt(key?.modRevision ?? 0) !== toBigInt(this.leaseKey?.modRevision ?? 0)) {
+    if (revisionOf(key) !== revisionOf(this.leaseKey)) {
       this.changedMs = Math.min(nowMs, this.seenMs + sentApartMs(this.record, record));
       this.seenMs = nowMs;
       this.endingMs = Number.POSITIVE_INFINITY;

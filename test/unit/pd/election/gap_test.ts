@@ -80,6 +80,20 @@ for (const muteMs of [0, 200, 3000]) {
   });
 }
 
+test("a read that a report has overtaken does not delay a takeover", async () => {
+  // The PDs read again 5 s after their start, and the holder is lost at each moment around that.
+  for (let crashMs = 4000; crashMs < 5500; crashMs += 100) {
+    await Hosts.with(0, async (hosts) => {
+      hosts.readLagMs = 370;
+      await hosts.run(crashMs);
+      hosts.readLagMs = 0;
+      hosts.machines[0]?.crash();
+      await hosts.run(1750);
+      assert.is(hosts.terms, 2, `${crashMs} ms`);
+    });
+  }
+});
+
 atAnyMoment("a PD that was deleted lists itself again at once", async (hosts) => {
   hosts.machines[0]?.afterUs(0, () => void hosts.pds[0]?.forget("c"));
   await hosts.run(400);

@@ -35,6 +35,8 @@ export class Hosts {
   deafPd: number | undefined;
   /** Whether watches report nothing, without breaking. */
   areWatchesMute = false;
+  /** How much longer the answer to a read takes than other messages. */
+  readLagMs = 0;
   /** The transactions that only read, from all PDs. */
   reads = 0;
   private electedUs = 0;
@@ -97,7 +99,7 @@ export class Hosts {
         const apply = () => TxnResponse.decode(TxnResponse.encode(etcd.txn(request)).finish());
         const answer: typeof resolve = (reply) => {
           if (pd === this.deafPd || member === this.silentMember) return;
-          machine.afterUs(this.delayMs * 1000, () => resolve(reply));
+          machine.afterUs((this.delayMs + (isWrite ? 0 : this.readLagMs)) * 1000, () => resolve(reply));
         };
         const isWrite = request.success.some((op) => !op.requestRange);
         if (!isWrite) this.reads++;
