@@ -121,8 +121,8 @@ export class HostAgent {
       await this.pause(machine.phase.kind === "joining" ? QUICK_ROUND_MS : START_POLL_MS);
       await roles.prepare();
     }
-    await roles.follow();
     if (this.settings.forcesNewCluster && machine.phase.kind === "running") await this.force();
+    await roles.follow();
     this.rounds = this.run();
     const hasRole = (): boolean => (roles.voter ?? roles.standby) !== undefined;
     while (roles.sole === undefined && !(machine.hasHeardLeader && hasRole())) {
@@ -232,10 +232,9 @@ export class HostAgent {
     };
   }
 
-  /** The member must run: after a crash its newest writes are only in its log, which a recovery does not read. */
   private async force(): Promise<void> {
-    if ((await this.recover(true)).isForced) await this.roles.follow();
-    else this.deps.logger.warn("force-new-cluster has no effect, because a majority of the PDs answers");
+    if (!(await this.recover(true)).isForced)
+      this.deps.logger.warn("force-new-cluster has no effect, because a majority of the PDs answers");
   }
 
   /** Ends early if the roles need reconciling. Without `ms` only that ends it. */

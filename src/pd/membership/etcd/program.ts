@@ -114,9 +114,6 @@ export function etcdFlags(plan: MemberPlan, program: EtcdProgram): string[] {
     `--quota-backend-bytes=${8 * GIB}`,
     // Older releases keep ten times as many entries in memory.
     "--snapshot-count=10000",
-    // etcd acknowledges a write from its log. By default it also syncs its database file twice for each renewal of PD's
-    // lease. A recovery reads that file, after it has waited for longer than this (SILENT_MS).
-    "--backend-batch-interval=2s",
     "--enable-grpc-gateway=false",
     "--logger=zap",
     "--log-outputs=stderr",

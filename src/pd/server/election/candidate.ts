@@ -1,6 +1,6 @@
 /** This PD among several: it watches the lease, takes it when it is free, and leads until it is lost. */
 import { fallbackTo, TikvError } from "../../../base/index.js";
-import { sleep } from "../../../base/timers/index.js";
+import { sleep, startTimer } from "../../../base/timers/index.js";
 import { openChannel } from "../../../pd_client/index.js";
 import type { PdDeps } from "../deps.js";
 import type { MemberCondition } from "../http/probes.js";
@@ -37,6 +37,7 @@ export class Candidate implements Membership, MemberCondition {
   /** Where loading outlasts the lease, PDs would otherwise depose each other for ever. */
   private patience = { extraMs: 0, untilMs: 0 };
   private isStopped = false;
+  private endRest = (): void => {};
   private loggedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -191,14 +192,20 @@ export class Candidate implements Membership, MemberCondition {
   private async rest(ms: number): Promise<void> {
     const { clock } = this.deps;
     const dueMs = clock.monotonicMs() + ms;
-    await sleep(ms);
+    await new Promise<void>((resolve) => {
+      const timer = startTimer(resolve, ms);
+      this.endRest = () => {
+        timer.stop();
+        resolve();
+      };
+    });
     this.link.slowness.note(dueMs, clock.monotonicMs());
   }
 
   private async poll(): Promise<void> {
     const { link, options, election } = this;
     if (this.obstacle !== undefined || !election.isCurrent) await this.refresh();
-    election.watch();
+    election.watch(() => this.endRest());
     // This PD may have been deleted while nobody could reach it. Clients find only listed members.
     if (!this.all().some(({ name }) => name === options.name)) await this.join();
     if (this.deps.hosts?.mayLead() === false) {

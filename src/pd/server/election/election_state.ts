@@ -133,8 +133,8 @@ export class ElectionState {
     this.read = read;
   }
 
-  /** Watches the lease and the members, unless a watch has been heard recently. */
-  watch(): void {
+  /** Watches the lease and the members, unless a watch has been heard recently. `onChange`: a read is due. */
+  watch(onChange: () => void): void {
     const nowMs = this.clock.monotonicMs();
     if (this.watching !== undefined && nowMs - this.watching.heardMs < RECHECK_MS) return;
     this.unwatch();
@@ -145,7 +145,10 @@ export class ElectionState {
       watching.heardMs = this.clock.monotonicMs();
       // The first response has no events, and what came before it needs a read.
       if (events.length > 0 && events.every(({ kv }) => this.seeRenewal(kv))) this.reportedMs = watching.heardMs;
-      else this.changes++;
+      else {
+        this.changes++;
+        onChange();
+      }
     };
     this.link.watch(MEMBER_FOLDER, LEASE_PATH, onResponse, watching.over.signal);
   }

@@ -49,7 +49,7 @@ export type LeaseRecord =
 export const LEASE_PATH = "/seat";
 /** Holds the holder's id and the number of its newest write. */
 const FENCE_PATH = "/fence";
-const RENEWALS_PER_LEASE = 4;
+const RENEWALS_PER_LEASE = 5;
 /**
  * A lease that is stretched beyond the configured time is renewed less often, to spare a slow etcd. The period stays
  * well below half of the lease, after which other PDs stop directing clients to the holder.
