@@ -11,6 +11,17 @@ import { sentError } from "./sent_log.js";
 const LINGER_POLLS = 300;
 const POLL_MS = 10;
 
+/**
+ * V8's cache marks the functions that have become hot, and each later process compiles those to machine code at once.
+ * A cache that is written after twenty openings makes every start a tenth slower, so only the first few count as uses.
+ */
+const OPENINGS_NOTED_MAX = 3;
+let openings = 0;
+
+function noteEarlyUse(use: string): void {
+  if (openings <= OPENINGS_NOTED_MAX) noteUse(use);
+}
+
 /** Serves one client, from its request until it has left. */
 async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest): Promise<void> {
   const post = (message: FromNode): void => void port.postMessage(message);
@@ -46,14 +57,15 @@ async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest
     node.serve(pipe);
     const { engineWarning, keyMode } = node;
     post({ kind: "opened", keyMode, engineWarning, hasBackup: node.catchUp !== undefined });
-    noteUse(`opened ${node.engine}`);
+    openings++;
+    noteEarlyUse(`opened ${node.engine}`);
     await left;
     for (; lingers > 0 && (await node.hasIpcClients()); lingers--) await sleep(POLL_MS);
     node.failed.removeEventListener("abort", onFailure);
   }
   await lease?.release();
   // Before the answer, after which the process may end.
-  if (node) noteUse(`closed ${node.engine}`);
+  if (node) noteEarlyUse(`closed ${node.engine}`);
   post({ kind: "released" });
 }
 
