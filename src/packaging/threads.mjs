@@ -107,7 +107,8 @@ export async function threadFiles({ modules, out, ownUrl, root }) {
       parts,
     };
     const contents = `import { runCached } from "./src/node/thread/cached_script.js";
-      runCached(__dirname, ${JSON.stringify(script)});`;
+      import { awaitClaim } from "./src/base/os/index.js";
+      if (awaitClaim()) runCached(__dirname, ${JSON.stringify(script)});`;
     const starter = await build({
       ...common,
       stdin: { contents, resolveDir: modules },

@@ -4,6 +4,7 @@
  * @full
  */
 import { execFileSync } from "node:child_process";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -112,6 +113,38 @@ ifPresent("a further database starts no thread", async () => {
     tmpDir("light"),
   );
   assert.is(await program.output(), "0");
+});
+
+/** Returns whether open() had to start a thread after `code`. */
+function startsThreadAfter(code: string): Promise<string> {
+  const program = new UserProgram(`${code}
+    // Node announces a thread in the tick after its start.
+    await new Promise(setImmediate);
+    let starts = 0;
+    process.on("worker", () => starts++);
+    const db = await open(":memory:");
+    await db.put("a", "1");
+    await db.close();
+    console.log(starts > 0);`);
+  return program.output();
+}
+
+const ifCores = availableParallelism() > 1 ? test : test.skip;
+
+ifCores("open() takes the thread that the import has started", async () => {
+  assert.is(await startsThreadAfter(""), "false");
+});
+
+test("a variable that is set after the import reaches the stores' thread", async () => {
+  assert.is(await startsThreadAfter('process.env.SET_LATER = "1";'), "true");
+});
+
+ifCores("the thread of the import ends if nothing is opened, and a later open() starts another", async () => {
+  const untilEnded = `
+    const { setTimeout: sleep } = await import("node:timers/promises");
+    await sleep(500);
+    while (process.report.getReport().workers.length > 0) await sleep(50);`;
+  assert.is(await startsThreadAfter(untilEnded), "true");
 });
 
 test("rare types of messages work in a program that forbids code from strings", () => {
