@@ -147,6 +147,14 @@ ifCores("the thread of the import ends if nothing is opened, and a later open() 
   assert.is(await startsThreadAfter(untilEnded), "true");
 });
 
+const onLinux = process.platform === "linux" ? test : test.skip;
+
+onLinux("the import starts no thread under a limit on virtual memory", () => {
+  const code = `process.on("worker", () => console.log("thread")); import("rutile");`;
+  const args = ["-c", 'ulimit -v 100000000 && exec "$0" -e "$1"', process.execPath, code];
+  assert.is(execFileSync("sh", args, { cwd: ROOT, encoding: "utf8" }), "");
+});
+
 test("rare types of messages work in a program that forbids code from strings", () => {
   const code = `import { kvrpcpb } from "#pb/wire.js";
     const { RawGetRequest } = kvrpcpb;
