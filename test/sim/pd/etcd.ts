@@ -63,9 +63,8 @@ export class SimEtcd implements PdData {
   private report(key: string, value: Uint8Array | undefined): void {
     const events = [{ kv: { key: utf8(key), value: value ?? null, modRevision: this.revision } }];
     for (const watch of this.watches) {
-      const [start, end] = [watch.request.key, watch.request.rangeEnd].map((it) => utf8Decode(it as Uint8Array));
       if (watch.signal.aborted) this.watches.delete(watch);
-      else if (key >= `${start}` && key < `${end}`)
+      else if (watch.ranges.some((range) => key >= utf8Decode(range.key) && key < utf8Decode(range.rangeEnd)))
         watch.onResponse(WatchResponse.decode(WatchResponse.encode({ events }).finish()));
     }
   }

@@ -143,7 +143,7 @@ export class ElectionState {
     setMaxListeners(0, watching.over.signal);
     const onResponse = ({ events }: etcdserverpb.WatchResponse): void => {
       watching.heardMs = this.clock.monotonicMs();
-      // The first response has no events, and what came before it needs a read.
+      // The response that begins a range has no events, and what came before it needs a read.
       if (events.length > 0 && events.every(({ kv }) => this.seeRenewal(kv))) this.reportedMs = watching.heardMs;
       else {
         this.changes++;

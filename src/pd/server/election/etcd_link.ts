@@ -128,9 +128,11 @@ export class EtcdLink {
     throw new TikvError("RUTILE:Pd:Etcd", advice === undefined ? text : `${text}; ${advice}`);
   }
 
-  /** Watches the paths from `first` to `last`, both included. Changes may be reported late, twice or never. */
-  watch(first: string, last: string, onResponse: EtcdWatch["onResponse"], signal: AbortSignal): void {
-    this.members.watch({ request: { key: this.key(first), rangeEnd: nextKey(this.key(last)) }, onResponse, signal });
+  /** Watches a folder and one more path. Changes may be reported late, twice or never. */
+  watch(folder: string, path: string, onResponse: EtcdWatch["onResponse"], signal: AbortSignal): void {
+    // One range over both could include another cluster, whose prefix begins with this one's.
+    const ranges = [this.folder(folder), { key: this.key(path), rangeEnd: nextKey(this.key(path)) }];
+    this.members.watch({ ranges, onResponse, signal });
   }
 
   /** Sends the following transactions to the next member, because the last answer came from a wrong etcd. */
@@ -231,7 +233,7 @@ export class EtcdLink {
     return this.login === undefined ? call() : this.login.call(channel, call);
   }
 
-  private openWatch(channel: Client, { onResponse, request, signal }: EtcdWatch): void {
+  private openWatch(channel: Client, { onResponse, ranges, signal }: EtcdWatch): void {
     const headers = Metadata.fromHttp2Headers(this.login?.pass ?? {});
     const call = channel.makeBidiStreamRequest(
       WATCH.path,
@@ -240,7 +242,7 @@ export class EtcdLink {
       headers,
     );
     call.on("data", onResponse).on("error", () => {});
-    call.write({ createRequest: request });
+    for (const createRequest of ranges) call.write({ createRequest });
     const end = (): void => call.cancel();
     this.endWatch.set(channel, end);
     signal.addEventListener("abort", end);

@@ -14,7 +14,7 @@ type TxnReply = Result<etcdserverpb.TxnResponse, CallFailure>;
 
 /** A watch lasts until `signal` fires, or until it breaks, which is not reported. */
 export interface EtcdWatch {
-  readonly request: etcdserverpb.IWatchCreateRequest;
+  readonly ranges: readonly { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }[];
   readonly onResponse: (response: etcdserverpb.WatchResponse) => void;
   readonly signal: AbortSignal;
 }

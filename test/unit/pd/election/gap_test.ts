@@ -70,6 +70,15 @@ atAnyMoment("PDs hardly read etcd while their watches report the renewals", asyn
   assert.ok(hosts.reads - before <= 15, `${hosts.reads - before} reads`);
 });
 
+atAnyMoment("the writes of a cluster whose prefix begins with this one's cause no reads", async (hosts) => {
+  const before = hosts.reads;
+  for (let i = 0; i < 50; i++) {
+    hosts.put("/rutile/prod/fence");
+    await hosts.run(20);
+  }
+  assert.ok(hosts.reads - before <= 3, `${hosts.reads - before} reads`);
+});
+
 for (const muteMs of [0, 200, 3000]) {
   atAnyMoment(`a PD takes over in time although all watches fell silent ${muteMs} ms earlier`, async (hosts) => {
     hosts.areWatchesMute = true;

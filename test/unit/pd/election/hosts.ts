@@ -80,6 +80,12 @@ export class Hosts {
     this.keepsWrites = keepsWrites;
   }
 
+  /** Writes a key as another user of this etcd does. */
+  put(key: string): void {
+    const request = TxnRequest.encode({ success: [{ requestPut: { key: Buffer.from(key), value: Buffer.of(1) } }] });
+    this.etcd.txn(TxnRequest.decode(request.finish()));
+  }
+
   /** Lets time pass; returns for how much of it no PD served. */
   async run(ms: number): Promise<number> {
     const { loop } = this;
@@ -116,12 +122,12 @@ export class Hosts {
   }
 
   private watcher(pd: number, machine: SimHost): EtcdWire["watch"] {
-    return (member, { onResponse, request, signal }) => {
+    return (member, { onResponse, ranges, signal }) => {
       const report: typeof onResponse = (response) => {
         if (this.areWatchesMute || pd === this.deafPd || member === this.silentMember) return;
         machine.afterUs(this.delayMs * 1000, () => onResponse(response));
       };
-      this.etcd.watch({ request, signal, onResponse: report });
+      this.etcd.watch({ ranges, signal, onResponse: report });
     };
   }
 
