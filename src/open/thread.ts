@@ -1,11 +1,12 @@
 /**
- * The program's side of the thread that runs its stores (src/node/thread). The thread loads with the
+ * The program's side of the thread that runs its stores (src/node/thread). The thread starts with the
  * first of them and then stays, so that the next one opens at once. It never keeps the process alive:
  * the port of each client does that.
  */
 import { resolve } from "node:path";
-import { MessageChannel, type Worker } from "node:worker_threads";
-import { errorMessage, type Logger, NULL_LOGGER, rethrowAssertion, TikvError } from "../base/index.js";
+import { MessageChannel, Worker } from "node:worker_threads";
+import { errorMessage, type Logger, NULL_LOGGER, rethrowAssertion, TikvError, VERSION } from "../base/index.js";
+import { guardExit, startWorker } from "../base/os/index.js";
 import { offAbort, onAbort } from "../base/timers/index.js";
 import { invalidArgument } from "../client/internal.js";
 import type { FromNode, LeaseRequest, SentError, ToNode } from "../node/internal.js";
@@ -13,7 +14,6 @@ import type { Pass } from "../rpc/ipc/index.js";
 import { type Pipe, PortPipe } from "../rpc/link/index.js";
 import { catchUpAtExit, warnProgram } from "./last_words.js";
 import { IN_MEMORY } from "./target.js";
-import { storeThread } from "./thread_start.js";
 
 /** One client's share of a node. */
 export interface Lease {
@@ -27,6 +27,24 @@ export interface Lease {
   readonly release: () => Promise<void>;
 }
 
+/**
+ * Copies of this package share the thread, and so their directories. They find it on a class of Node:
+ * Jest gives each test file globals of its own.
+ */
+const THREAD = Symbol.for(`rutile ${VERSION} thread`);
+const shelf = Worker as { [THREAD]?: Worker | undefined };
+
+function startThread(): Worker {
+  guardExit();
+  const worker = startWorker(new URL("../node/thread/main.js", import.meta.url));
+  const forget = (): void => {
+    if (shelf[THREAD] === worker) shelf[THREAD] = undefined;
+  };
+  // Each client listens.
+  worker.setMaxListeners(0).on("error", forget).on("exit", forget).unref();
+  return worker;
+}
+
 function threadFailure(cause: unknown): TikvError {
   const text = `the store's thread is not running: ${errorMessage(cause)}`;
   return new TikvError("RUTILE:Client:StoreUnavailable", text, { cause });
@@ -34,10 +52,11 @@ function threadFailure(cause: unknown): TikvError {
 
 function theThread(): Worker {
   try {
-    return storeThread();
+    shelf[THREAD] ??= startThread();
   } catch (error) {
     throw threadFailure(error);
   }
+  return shelf[THREAD];
 }
 
 function errorOf({ code, message, stack }: SentError): TikvError {

@@ -26,7 +26,6 @@ const ENTRIES = [
   "engine/librocksdb/writer_thread.js",
   "node/diagnostics/thread.js",
   "node/restore/thread/main.js",
-  "open/early.js",
   "open/index.js",
   "open/keyv.js",
   "open/level.js",
@@ -106,14 +105,8 @@ const joined = await build({
   logLevel: "warning",
 });
 
-/** esbuild does not keep the order of imports across chunks, so the import that must run first is added here. */
-function withEarlyStart(file) {
-  if (dirname(file.path) !== join(OUT, "src/open") || file.path.endsWith("early.js")) return file;
-  return { path: file.path, contents: Buffer.from(`import "./early.js";\n${file.text}`) };
-}
-
 const outputFiles = [
-  ...joined.outputFiles.map(withEarlyStart),
+  ...joined.outputFiles,
   { path: join(OUT, "chunks/LICENSES"), contents: Buffer.from(licensesOf(ROOT, joined.metafile)) },
   ...(await threadFiles({ root: ROOT, modules: MODULES, out: OUT, ownUrl })),
   { path: join(OUT, PRELOAD), contents: await readFile(join(MODULES, PRELOAD)) },

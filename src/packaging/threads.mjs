@@ -107,8 +107,7 @@ export async function threadFiles({ modules, out, ownUrl, root }) {
       parts,
     };
     const contents = `import { runCached } from "./src/node/thread/cached_script.js";
-      import { awaitClaim } from "./src/base/os/index.js";
-      if (awaitClaim()) runCached(__dirname, ${JSON.stringify(script)});`;
+      runCached(__dirname, ${JSON.stringify(script)});`;
     const starter = await build({
       ...common,
       stdin: { contents, resolveDir: modules },

@@ -14,7 +14,6 @@ const ENTRY_POINTS = [
   "src/cli/main.ts",
   "src/client/index.ts",
   "src/engine/rocksdb/pack.ts",
-  "src/open/early.ts",
   "src/open/index.ts",
   "src/open/keyv.ts",
   "src/open/level.ts",

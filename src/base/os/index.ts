@@ -7,7 +7,6 @@ export { makeDirectory } from "./make_dir.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
 export { IS_NODE } from "./runtime.js";
 export { onStopSignals } from "./signals.js";
-export { awaitClaim, startSpareThread } from "./spare_thread.js";
 export { checkPrivate, userCacheFolder } from "./user_cache.js";
 export { finishFile, NEW_SUFFIX, replaceFile, replaceFileSync } from "./whole_file.js";
 export { startWorker } from "./worker.js";

@@ -4,7 +4,6 @@
  * @full
  */
 import { execFileSync } from "node:child_process";
-import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -115,44 +114,16 @@ ifPresent("a further database starts no thread", async () => {
   assert.is(await program.output(), "0");
 });
 
-/** Returns whether open() had to start a thread after `code`. */
-function startsThreadAfter(code: string): Promise<string> {
-  const program = new UserProgram(`${code}
-    // Node announces a thread in the tick after its start.
-    await new Promise(setImmediate);
-    let starts = 0;
-    process.on("worker", () => starts++);
-    const db = await open(":memory:");
-    await db.put("a", "1");
-    await db.close();
-    console.log(starts > 0);`);
-  return program.output();
-}
+const onPosix = process.platform === "win32" ? test.skip : test;
 
-const ifCores = availableParallelism() > 1 ? test : test.skip;
-
-ifCores("open() takes the thread that the import has started", async () => {
-  assert.is(await startsThreadAfter(""), "false");
-});
-
-test("a variable that is set after the import reaches the stores' thread", async () => {
-  assert.is(await startsThreadAfter('process.env.SET_LATER = "1";'), "true");
-});
-
-ifCores("the thread of the import ends if nothing is opened, and a later open() starts another", async () => {
-  const untilEnded = `
-    const { setTimeout: sleep } = await import("node:timers/promises");
-    await sleep(500);
-    while (process.report.getReport().workers.length > 0) await sleep(50);`;
-  assert.is(await startsThreadAfter(untilEnded), "true");
-});
-
-const onLinux = process.platform === "linux" ? test : test.skip;
-
-onLinux("the import starts no thread under a limit on virtual memory", () => {
-  const code = `process.on("worker", () => console.log("thread")); import("rutile");`;
-  const args = ["-c", 'ulimit -v 100000000 && exec "$0" -e "$1"', process.execPath, code];
-  assert.is(execFileSync("sh", args, { cwd: ROOT, encoding: "utf8" }), "");
+// Node pipes a thread's output to that of the process. That makes a pipe non-blocking, so that `writeSync` writes only
+// a part, and it makes EPIPE in `console.log` an uncaught error.
+onPosix("the import leaves the program's standard output as it is", () => {
+  const code = `import "rutile";
+    import { writeSync } from "node:fs";
+    writeSync(1, Buffer.alloc(1_000_000));`;
+  const args = ["-c", '"$0" --input-type=module -e "$1" | (sleep 1; wc -c)', process.execPath, code];
+  assert.is(execFileSync("sh", args, { cwd: ROOT, encoding: "utf8" }).trim(), "1000000");
 });
 
 test("rare types of messages work in a program that forbids code from strings", () => {
