@@ -10,7 +10,7 @@
  * The logs end at their first bad record or gap. That is a torn end if every whole batch after it says
  * that the missing records were not synced (unsynced.ts). Otherwise it is damage.
  */
-import { readFile } from "node:fs/promises";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { damaged } from "../../format/sst/index.js";
@@ -21,6 +21,8 @@ import { unsyncedBefore } from "./unsynced.js";
 const BATCH_HEADER = 12;
 /** The check yields after this many batches, because its thread serves other databases. */
 const SLICE_BATCHES = 2048;
+/** Node takes the length of a read as a signed 32-bit number. */
+const READ_BYTES_MAX = 2 ** 30;
 
 export interface WalState {
   /** Sequence number of the last record that will be replayed. */
@@ -65,7 +67,7 @@ class Replay {
   constructor(private readonly lastInManifest: number) {}
 
   async read(file: string): Promise<void> {
-    const bytes = await readFile(file);
+    const bytes = await readAtOnce(file);
     const { records, badAt, badWhy, badKind, goodAfter, recordsAfter, repeatedBytes } = await readLog(bytes);
     await this.takeAll(file, records);
     this.isAfterEmptyLog = this.last === undefined;
@@ -120,4 +122,21 @@ function batchIn(file: string, { offset, payload }: LogRecord): Batch {
   const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
   const sequence = Number(view.getBigUint64(0, true));
   return { sequence, count: view.getUint32(8, true), unsynced: unsyncedBefore(payload) };
+}
+
+/** `readFile` asks libuv's pool for 512 KiB at a time, and each request waits behind all that is queued there. */
+async function readAtOnce(path: string): Promise<Uint8Array> {
+  const file = await open(path, "r");
+  try {
+    const bytes = Buffer.allocUnsafe((await file.stat()).size);
+    let length = 0;
+    while (length < bytes.length) {
+      const { bytesRead } = await file.read(bytes, length, Math.min(bytes.length - length, READ_BYTES_MAX), length);
+      if (bytesRead === 0) break;
+      length += bytesRead;
+    }
+    return bytes.subarray(0, length);
+  } finally {
+    await file.close();
+  }
 }

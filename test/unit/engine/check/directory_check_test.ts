@@ -1,4 +1,5 @@
 /** The start-up checks over hand-made directories: gaps between logs, lost ends, missing files. */
+import { createHook } from "node:async_hooks";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
@@ -67,6 +68,17 @@ test("batches that continue the MANIFEST and each other are accepted, over sever
 test("logs below the MANIFEST's number are not looked at", async () => {
   const logs = { "000003.log": logOf([batchOf(500, 1, 5)]), "000004.log": logOf([first]) };
   assert.is(await checked(make({ logs })), 12);
+});
+
+test("a long log takes as few turns in libuv's pool as a short one", async () => {
+  const requestsFor = async (valueBytes: number): Promise<number> => {
+    const path = make({ logs: { "000004.log": logOf([batchOf(11, 1, valueBytes)]) } });
+    let requests = 0;
+    const hook = createHook({ init: (_id, type) => type.startsWith("FSREQ") && requests++ }).enable();
+    assert.is(await checked(path).finally(() => hook.disable()), 11);
+    return requests;
+  };
+  assert.is(await requestsFor(4_000_000), await requestsFor(30));
 });
 
 const NO_LOG = /^damaged file \*\.log: the write-ahead log is missing/;
