@@ -82,7 +82,7 @@ class NeedsReader {
   }
 
   private readRange(need: NeedAt): void {
-    const { api, db } = this.database;
+    const { api } = this.database;
     const reverse = need.kind === "reverse";
     const start = reverse ? need.bound : need.key;
     const end = reverse ? need.key : need.bound;
@@ -99,13 +99,13 @@ class NeedsReader {
     api.rocksdb_readoptions_set_fill_cache(rangeOptions, fillsCache ? 1 : 0);
     api.rocksdb_readoptions_set_iterate_lower_bound(rangeOptions, keysAt + start.byteOffset, start.length);
     api.rocksdb_readoptions_set_iterate_upper_bound(rangeOptions, keysAt + end.byteOffset, end.length);
-    const iterator = api.rocksdb_create_iterator(db, rangeOptions);
+    const [iterator, destroy] = this.database.newIterator(rangeOptions);
     try {
       if (reverse) api.rocksdb_iter_seek_to_last(iterator);
       else api.rocksdb_iter_seek_to_first(iterator);
       this.answers.end(this.copyEntries(iterator, need));
     } finally {
-      api.rocksdb_iter_destroy(iterator);
+      destroy();
     }
   }
 

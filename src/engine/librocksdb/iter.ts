@@ -24,6 +24,7 @@ export class LibrocksdbIter implements Iter {
   /** Holds both bounds; RocksDB keeps pointers into it until the iterator is destroyed. */
   private readonly bounds: FixedBlock;
   private readonly iterator: number;
+  private readonly destroy: () => void;
   private isValid = false;
   private closed = false;
 
@@ -36,7 +37,7 @@ export class LibrocksdbIter implements Iter {
     handles: OpenHandles,
     onClose: () => void,
   ) {
-    const { api, db } = database;
+    const { api } = database;
     this.database = database;
     this.cf = cf;
     this.keysOnly = options.keysOnly === true;
@@ -59,7 +60,7 @@ export class LibrocksdbIter implements Iter {
     if (options.fillCache === false) api.rocksdb_readoptions_set_fill_cache(this.readOptions, 0);
     api.rocksdb_readoptions_set_iterate_lower_bound(this.readOptions, address, this.lower.length);
     api.rocksdb_readoptions_set_iterate_upper_bound(this.readOptions, address + this.lower.length, this.upper.length);
-    this.iterator = api.rocksdb_create_iterator(db, this.readOptions);
+    [this.iterator, this.destroy] = database.newIterator(this.readOptions);
     handles.iterators++;
   }
 
@@ -229,7 +230,7 @@ export class LibrocksdbIter implements Iter {
     this.closed = true;
     this.isValid = false;
     const { api } = this.database;
-    api.rocksdb_iter_destroy(this.iterator);
+    this.destroy();
     api.rocksdb_readoptions_destroy(this.readOptions);
     this.handles.iterators--;
     this.onClose();

@@ -14,6 +14,7 @@ import { CF_PREFIX } from "../cf.js";
 import { withPath } from "../directory/lock.js";
 import type { CfName } from "../types.js";
 import { addressOf, allocateFixed, type FixedBlock, type Librocksdb } from "./api.js";
+import { nodeHooksOf } from "./thread_end.js";
 import type { WriteCall } from "./writer_thread.js";
 import type { Writers } from "./writers.js";
 
@@ -83,6 +84,22 @@ export class NativeDatabase {
     this.api = api;
     this.path = path;
     this.db = db;
+  }
+
+  /**
+   * Returns a native iterator, and the function that destroys it. The end of this thread destroys it too, before it
+   * closes the database: builds with assertions, such as Debian's, abort the process if an iterator is left.
+   */
+  newIterator(readOptions: number): readonly [iterator: number, destroy: () => void] {
+    const { api } = this;
+    const atThreadEnd = nodeHooksOf(api.file);
+    const iterator = api.rocksdb_create_iterator(this.db, readOptions);
+    const cancel = atThreadEnd("rocksdb_iter_destroy", iterator);
+    const destroy = (): void => {
+      cancel();
+      api.rocksdb_iter_destroy(iterator);
+    };
+    return [iterator, destroy];
   }
 
   /** Address at which a synchronous call stores a pointer to its error text. */

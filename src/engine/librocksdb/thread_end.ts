@@ -21,13 +21,25 @@ const WORD = "uintptr_t";
  * Arranges that `name(argument)` is called at the end of this thread, before the calls that were arranged
  * earlier. Returns a function that cancels the call.
  */
-export type AtThreadEnd = (name: "close" | "rocksdb_close", argument: number) => () => void;
+export type AtThreadEnd = (name: "close" | "rocksdb_close" | "rocksdb_iter_destroy", argument: number) => () => void;
 
 const NEVER: AtThreadEnd = () => () => {};
 
+/** A process loads only one RocksDB. */
+let hooks: AtThreadEnd | undefined;
+
 /** `library` stays loaded from here on. Without effect on the main thread. */
 export function threadEndOf(library: string): AtThreadEnd {
-  if (HAS_THREAD_EXIT) return (name, argument) => atThreadExit(library, name, argument);
+  return HAS_THREAD_EXIT ? (name, argument) => atThreadExit(library, name, argument) : nodeHooksOf(library);
+}
+
+/** As `threadEndOf`, but without effect outside Node, where each call would take one of few keys. Hot path. */
+export function nodeHooksOf(library: string): AtThreadEnd {
+  hooks ??= findHooks(library);
+  return hooks;
+}
+
+function findHooks(library: string): AtThreadEnd {
   if (isMainThread || !IS_NODE) return NEVER;
   try {
     const [libc, node] = [loadLibrary(LIBC_NAME), loadLibrary(null)];
@@ -37,8 +49,10 @@ export function threadEndOf(library: string): AtThreadEnd {
     const add = node.func(ADD_HOOK, "void", [WORD, WORD, WORD]);
     const remove = node.func(REMOVE_HOOK, "void", [WORD, WORD, WORD]);
     if (handle === 0) return NEVER;
+    const addresses: Partial<Record<string, number>> = {};
     return (name, argument) => {
-      const address = addressOf(handle, name);
+      addresses[name] ??= addressOf(handle, name);
+      const address = addresses[name];
       add(isolate, address, argument);
       return () => remove(isolate, address, argument);
     };

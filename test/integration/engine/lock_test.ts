@@ -76,11 +76,13 @@ each("a refused opening neither frees the owner's lock nor keeps one", async () 
   await openAndClose(path);
 });
 
-each("a thread holds the lock until it is terminated", async () => {
+each("a thread holds the lock until it is terminated, even with an open iterator", async () => {
   const path = newPath();
   const code = `const { parentPort, workerData } = require("node:worker_threads");
     parentPort.on("message", () => {});
     import("${SUPPORT}harness.js").then((it) => it.openDiskEngine(...workerData))
+      .then((engine) => engine.snapshotForSamples().iterate("write", { lower: Buffer.of(), upper: Buffer.of() }))
+      .then((iterator) => iterator.seekToFirst())
       .then(() => parentPort.postMessage(0));`;
   const worker = new Worker(code, { eval: true, workerData: [binding, path] });
   await once(worker, "message");
