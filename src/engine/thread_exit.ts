@@ -65,7 +65,7 @@ export function atThreadExit(library: string | null, name: string, argument: num
   };
 }
 
-/** Call it before another thread gets to use a database of this one, and the result once afterwards. */
+/** Call it before another thread or an iterator gets to use a database of this one, and the result once afterwards. */
 export function beginHelp(): () => void {
   if (helpers++ === 0) arrange();
   return endHelp;

@@ -88,6 +88,25 @@ withTools("Deno: many connections close without aborting the process", async () 
   assert.is(await project().run(RUNTIMES.Deno as Host, "backups.mjs"), "50 pairs");
 });
 
+withLibrary("Bun: the process outlives a thread that is terminated with an open iterator", async () => {
+  const harness = new URL("../support/engine/harness.js", import.meta.url).href;
+  const code = `import { isMainThread, parentPort, Worker } from "node:worker_threads";
+    if (isMainThread) {
+      const worker = new Worker(new URL(import.meta.url));
+      await new Promise((resolve) => worker.once("message", resolve));
+      await worker.terminate();
+      // The C library makes its calls after Bun has reported the end.
+      setTimeout(() => console.log("alive"), 500);
+    } else {
+      const engine = await (await import("${harness}")).openDiskEngine("librocksdb", "./iterated");
+      engine.snapshotForSamples().iterate("write", { lower: Buffer.of(), upper: Buffer.of() }).seekToFirst();
+      parentPort.on("message", () => {});
+      setTimeout(() => parentPort.postMessage(0), 300);
+    }`;
+  project().write("iterator.mjs", code);
+  assert.is(await project().run(RUNTIMES.Bun as Host, "iterator.mjs"), "alive");
+});
+
 withTools("Bun: workers share a directory, and outlive its owner", async () => {
   assert.is(await project().run(RUNTIMES.Bun as Host, "workers.mjs"), "1 2 3 4 5");
 });

@@ -12,6 +12,7 @@ import { assert, TikvError, TWO_32, utf8Decode } from "../../base/index.js";
 import { UNKNOWN } from "../arena_get.js";
 import { CF_PREFIX } from "../cf.js";
 import { withPath } from "../directory/lock.js";
+import { beginHelp } from "../thread_exit.js";
 import type { CfName } from "../types.js";
 import { addressOf, allocateFixed, type FixedBlock, type Librocksdb } from "./api.js";
 import { nodeHooksOf } from "./thread_end.js";
@@ -89,15 +90,18 @@ export class NativeDatabase {
   /**
    * Returns a native iterator, and the function that destroys it. The end of this thread destroys it too, before it
    * closes the database: builds with assertions, such as Debian's, abort the process if an iterator is left.
+   * Outside Node, the end of this thread leaves its databases open instead.
    */
   newIterator(readOptions: number): readonly [iterator: number, destroy: () => void] {
     const { api } = this;
     const atThreadEnd = nodeHooksOf(api.file);
+    const endHelp = beginHelp();
     const iterator = api.rocksdb_create_iterator(this.db, readOptions);
     const cancel = atThreadEnd("rocksdb_iter_destroy", iterator);
     const destroy = (): void => {
       cancel();
       api.rocksdb_iter_destroy(iterator);
+      endHelp();
     };
     return [iterator, destroy];
   }
