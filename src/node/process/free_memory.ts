@@ -35,21 +35,23 @@ export function isTrimDue(before: Resident, after: Resident, now: Resident): boo
   return Math.max(before.bytes, now.bytes) - after.bytes >= WORTH_BYTES;
 }
 
-interface Trim {
-  (keptBytes: number): unknown;
-  async(keptBytes: number, done: (error: unknown) => void): void;
+interface AllocatorCall {
+  (...values: number[]): unknown;
+  async(value: number, done: (error: unknown) => void): void;
 }
 
-/** Returns malloc_trim; undefined without glibc or koffi. */
-function loadTrim(): Trim | undefined {
+/** Returns a function of the allocator; undefined without glibc or koffi. */
+function loadCall(name: string, ...parameters: string[]): AllocatorCall | undefined {
   if (process.platform !== "linux" || !IS_NODE) return undefined;
   try {
-    return loadLibrary(null).func("malloc_trim", "int", ["size_t"]);
+    return loadLibrary(null).func(name, "int", parameters);
   } catch (error) {
     rethrowAssertion(error);
     return undefined;
   }
 }
+
+const loadTrim = (): AllocatorCall | undefined => loadCall("malloc_trim", "size_t");
 
 /** Goes on for the life of the process, and does not keep it alive. */
 export function giveBackFreeMemory(checkMs = CHECK_MS): void {
@@ -93,11 +95,15 @@ export function giveBackAfterVisit(): void {
 const SMALL_LIMIT_BYTES = GIB;
 const NEAR_LIMIT_SHARE = 2 / 3;
 const NEAR_LIMIT_CHECK_MS = 200;
+/** A parameter of glibc's mallopt: blocks of this size or more go back to the system as soon as they are freed. */
+const M_MMAP_THRESHOLD = -3;
 
 /** Trims whenever the process has grown near a small limit, until `signal` aborts. It uses no other thread either. */
 export function giveBackNearLimit(signal?: AbortSignal): void {
   const trim = usableMemoryBytes() <= SMALL_LIMIT_BYTES ? loadTrim() : undefined;
   if (trim === undefined) return;
+  // glibc would raise the threshold to 32 MiB, and copies of large values pile up between two checks of a busy thread.
+  loadCall("mallopt", "int", "int")?.(M_MMAP_THRESHOLD, MIB);
   let leastBytes = 0;
   const check = (): void => {
     if (signal?.aborted) return;

@@ -35,7 +35,7 @@ export class Shop {
 
   files(): string[] {
     const names = readdirSync(this.target, { recursive: true }).map((name) => join(this.target, `${name}`));
-    return names.filter((path) => statSync(path).isFile()).sort();
+    return names.filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile()).sort();
   }
 
   warnings(): string[] {
