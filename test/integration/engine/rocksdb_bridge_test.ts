@@ -3,9 +3,11 @@
  * while a write is under way, range deletes in chunks, the bound on snapshots.
  */
 
+import { execFileSync } from "node:child_process";
 import { pbkdf2 } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { closeSync, openSync, read, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -17,6 +19,7 @@ import { RocksdbBridge } from "../../../src/engine/rocksdb/bridge.js";
 import { openRocksdbEngine, ROCKSDB_TUNING, type RocksdbTuning } from "../../../src/engine/rocksdb/engine.js";
 import { sharedWorker } from "../../../src/engine/rocksdb/thread.js";
 import { codeOf, NO_BOUNDS } from "../../conformance/engine_case.js";
+import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const NO_RECORDS = new BatchRecords(mergeRepresentations([]));
@@ -64,6 +67,21 @@ function codeThrown(work: () => unknown): string {
 
 /** As a slow disk would, it occupies all threads of libuv's pool. */
 const clog = () => Promise.all(Array.from({ length: 4 }, () => promisify(pbkdf2)("", "", 50_000, 32, "sha256")));
+
+/** As a disk that hangs would, it occupies all threads of libuv's pool until the returned function is called. */
+function blockPool(): () => Promise<void> {
+  const fifo = join(tmpDir("bridge"), "fifo");
+  execFileSync("mkfifo", [fifo]);
+  const fd = openSync(fifo, "r+");
+  const reads = Array.from({ length: 4 }, () => promisify(read)(fd, Buffer.alloc(1), 0, 1, null));
+  return async () => {
+    writeSync(fd, Buffer.alloc(reads.length));
+    await Promise.all(reads);
+    closeSync(fd);
+  };
+}
+
+const withFifo = requires("mkfifo", () => hasProgram("mkfifo")) ? test : test.skip;
 
 const key = (i: number): Uint8Array => utf8(`key${String(i).padStart(6, "0")}`);
 
@@ -168,7 +186,7 @@ test("engines that share the worker keep their own data while others open, are r
   await staying.close();
 });
 
-test("a bridge that has missed a deadline closes its database, and leaves the worker to the others", async () => {
+withFifo("a bridge that has missed a deadline closes its database, and leaves the worker to the others", async () => {
   const [other, path, fatal] = [await open(), tmpDir("bridge"), [] as Error[]];
   const deadlines = { readDeadlineMs: 60_000, writeDeadlineMs: 1 };
   const onFatal = (error: Error): void => void fatal.push(error);
@@ -177,9 +195,10 @@ test("a bridge that has missed a deadline closes its database, and leaves the wo
   await bridge.call({ kind: "open", path, pinnedPath: path, options });
   // As after a failed flush, and with a write that is still in flight at the close.
   bridge.property = () => "1";
-  const clogged = clog();
-  assert.is(await codeOf(() => bridge.write(NO_RECORDS, true, 0)), "RUTILE:Engine:Deadline");
-  await Promise.all([bridge.close(), clogged, put(other, 1)]);
+  const unblock = blockPool();
+  const code = await codeOf(() => bridge.write(NO_RECORDS, true, 0));
+  await Promise.all([bridge.close(), sleep(20).then(unblock), put(other, 1)]);
+  assert.is(code, "RUTILE:Engine:Deadline");
   assert.equal([fatal.length, other.get("default", key(1))], [1, key(1)]);
   await other.close();
   await (await open({}, path)).close();
