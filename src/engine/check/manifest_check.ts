@@ -62,7 +62,7 @@ export function currentManifest(directory: string): string {
 
 /**
  * Reads the MANIFEST `name` up to a torn end, which the caller compares with the length that was synced
- * (manifest_seen.ts). Throws RUTILE:Engine:Corruption.
+ * (manifest_seen.ts). Throws RUTILE:Engine:Corruption, or what the file system throws.
  */
 export async function readManifest(directory: string, name: string): Promise<Manifest> {
   const file = join(directory, name);
@@ -100,7 +100,9 @@ export async function readManifest(directory: string, name: string): Promise<Man
 function read(file: string): Uint8Array {
   try {
     return readFileSync(file);
-  } catch {
+  } catch (error) {
+    // A lack of permission or of file descriptors says nothing about the data.
+    if (!/^(ENOENT|EISDIR)$/.test((error as NodeJS.ErrnoException).code ?? "")) throw error;
     throw damaged(file, undefined, "CURRENT names it and it cannot be read");
   }
 }

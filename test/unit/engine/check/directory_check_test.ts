@@ -1,6 +1,6 @@
 /** The start-up checks over hand-made directories: gaps between logs, lost ends, missing files. */
 import { createHook } from "node:async_hooks";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -285,6 +285,14 @@ test("a table that is missing or has another size is refused", async () => {
   assert.is(await checked(path), "damaged file 000007.sst: it has 299 bytes, the MANIFEST says 300");
   writeFileSync(join(path, "000007.sst"), Buffer.alloc(300));
   assert.is(await checked(path), 10);
+});
+
+test("a MANIFEST that the system refuses to open is not called damaged", async () => {
+  const path = make({});
+  writeFileSync(join(path, "CURRENT"), "MANIFEST-000004\n");
+  // Permissions would not stop root.
+  symlinkSync("MANIFEST-000004", join(path, "MANIFEST-000004"));
+  assert.is(await checkDirectory(path).catch((error) => error.code), "ELOOP");
 });
 
 test("CURRENT must name a MANIFEST that is there; without it files of a database are refused", async () => {
