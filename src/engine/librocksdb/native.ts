@@ -12,10 +12,9 @@ import { assert, TikvError, TWO_32, utf8Decode } from "../../base/index.js";
 import { UNKNOWN } from "../arena_get.js";
 import { CF_PREFIX } from "../cf.js";
 import { withPath } from "../directory/lock.js";
-import { beginHelp } from "../thread_exit.js";
 import type { CfName } from "../types.js";
 import { addressOf, allocateFixed, type FixedBlock, type Librocksdb } from "./api.js";
-import { nodeHooksOf } from "./thread_end.js";
+import { newIterator } from "./thread_end.js";
 import type { WriteCall } from "./writer_thread.js";
 import type { Writers } from "./writers.js";
 
@@ -87,23 +86,9 @@ export class NativeDatabase {
     this.db = db;
   }
 
-  /**
-   * Returns a native iterator, and the function that destroys it. The end of this thread destroys it too, before it
-   * closes the database: builds with assertions, such as Debian's, abort the process if an iterator is left.
-   * Outside Node, the end of this thread leaves its databases open instead.
-   */
+  /** Returns a native iterator, and the function that destroys it. */
   newIterator(readOptions: number): readonly [iterator: number, destroy: () => void] {
-    const { api } = this;
-    const atThreadEnd = nodeHooksOf(api.file);
-    const endHelp = beginHelp();
-    const iterator = api.rocksdb_create_iterator(this.db, readOptions);
-    const cancel = atThreadEnd("rocksdb_iter_destroy", iterator);
-    const destroy = (): void => {
-      cancel();
-      api.rocksdb_iter_destroy(iterator);
-      endHelp();
-    };
-    return [iterator, destroy];
+    return newIterator(this.api, this.db, readOptions);
   }
 
   /** Address at which a synchronous call stores a pointer to its error text. */

@@ -8,7 +8,8 @@ import { isMainThread } from "node:worker_threads";
 import { rethrowAssertion } from "../../base/index.js";
 import { IS_NODE } from "../../base/os/index.js";
 import { LIBC_NAME, loadLibrary } from "../koffi.js";
-import { atThreadExit, HAS_THREAD_EXIT } from "../thread_exit.js";
+import { atThreadExit, beginHelp, HAS_THREAD_EXIT } from "../thread_exit.js";
+import type { Librocksdb } from "./api.js";
 
 const RTLD_NOW = 2;
 /** v8::Isolate::GetCurrent, node::AddEnvironmentCleanupHook and node::RemoveEnvironmentCleanupHook. */
@@ -21,44 +22,81 @@ const WORD = "uintptr_t";
  * Arranges that `name(argument)` is called at the end of this thread, before the calls that were arranged
  * earlier. Returns a function that cancels the call.
  */
-export type AtThreadEnd = (name: "close" | "rocksdb_close" | "rocksdb_iter_destroy", argument: number) => () => void;
+export type AtThreadEnd = (name: "close" | "rocksdb_close", argument: number) => () => void;
 
-const NEVER: AtThreadEnd = () => () => {};
+type HookCall = (isolate: number, address: number, argument: number) => void;
+
+/** Node's cleanup hooks of this thread. `add` and `remove` are the C functions themselves. */
+interface Hooks {
+  readonly isolate: number;
+  readonly add: HookCall;
+  readonly remove: HookCall;
+  addressOf(name: string): number;
+}
+
+const NO_HOOKS: Hooks = { isolate: 0, add() {}, remove() {}, addressOf: () => 0 };
 
 /** A process loads only one RocksDB. */
-let hooks: AtThreadEnd | undefined;
+let hooks: Hooks | undefined;
 
 /** `library` stays loaded from here on. Without effect on the main thread. */
 export function threadEndOf(library: string): AtThreadEnd {
-  return HAS_THREAD_EXIT ? (name, argument) => atThreadExit(library, name, argument) : nodeHooksOf(library);
+  if (HAS_THREAD_EXIT) return (name, argument) => atThreadExit(library, name, argument);
+  const { isolate, add, remove, addressOf } = hooksOf(library);
+  return (name, argument) => {
+    const address = addressOf(name);
+    add(isolate, address, argument);
+    return () => remove(isolate, address, argument);
+  };
 }
 
-/** As `threadEndOf`, but without effect outside Node, where each call would take one of few keys. Hot path. */
-export function nodeHooksOf(library: string): AtThreadEnd {
+/**
+ * Returns a native iterator, and the function that destroys it. The end of this thread destroys it too, before it
+ * closes the database: builds with assertions, such as Debian's, abort the process if an iterator is left.
+ * Outside Node, the end of this thread leaves its databases open instead. Hot path.
+ */
+export function newIterator(api: Librocksdb, db: number, readOptions: number): readonly [number, () => void] {
+  const { isolate, add, remove, addressOf } = hooksOf(api.file);
+  const address = addressOf("rocksdb_iter_destroy");
+  const endHelp = beginHelp();
+  // The iterator must never exist without its hook. V8 terminates a thread only where JavaScript enters or leaves
+  // a function or repeats a loop, so none of those may come between the two C calls, here and in `destroy`.
+  const iterator = api.rocksdb_create_iterator(db, readOptions);
+  add(isolate, address, iterator);
+  const destroy = (): void => {
+    remove(isolate, address, iterator);
+    api.rocksdb_iter_destroy(iterator);
+    endHelp();
+  };
+  return [iterator, destroy];
+}
+
+function hooksOf(library: string): Hooks {
   hooks ??= findHooks(library);
   return hooks;
 }
 
-function findHooks(library: string): AtThreadEnd {
-  if (isMainThread || !IS_NODE) return NEVER;
+function findHooks(library: string): Hooks {
+  if (isMainThread || !IS_NODE) return NO_HOOKS;
   try {
     const [libc, node] = [loadLibrary(LIBC_NAME), loadLibrary(null)];
     const handle = libc.func("dlopen", WORD, ["const char *", "int"])(library, RTLD_NOW);
-    const addressOf = libc.func("dlsym", WORD, [WORD, "const char *"]);
-    const isolate = node.func(CURRENT_ISOLATE, WORD, [])();
-    const add = node.func(ADD_HOOK, "void", [WORD, WORD, WORD]);
-    const remove = node.func(REMOVE_HOOK, "void", [WORD, WORD, WORD]);
-    if (handle === 0) return NEVER;
+    if (handle === 0) return NO_HOOKS;
+    const dlsym = libc.func("dlsym", WORD, [WORD, "const char *"]);
     const addresses: Partial<Record<string, number>> = {};
-    return (name, argument) => {
-      addresses[name] ??= addressOf(handle, name);
-      const address = addresses[name];
-      add(isolate, address, argument);
-      return () => remove(isolate, address, argument);
+    return {
+      isolate: node.func(CURRENT_ISOLATE, WORD, [])(),
+      add: node.func(ADD_HOOK, "void", [WORD, WORD, WORD]),
+      remove: node.func(REMOVE_HOOK, "void", [WORD, WORD, WORD]),
+      addressOf(name) {
+        const address = addresses[name] ?? dlsym(handle, name);
+        addresses[name] = address;
+        return address;
+      },
     };
   } catch (error) {
     rethrowAssertion(error);
     // This build of Node hides its symbols. The directory stays locked until the process ends.
-    return NEVER;
+    return NO_HOOKS;
   }
 }

@@ -92,6 +92,27 @@ each("a thread holds the lock until it is terminated, even with an open iterator
   await openAndClose(newPath());
 });
 
+const withIterators = binding === "librocksdb" ? each : () => {};
+
+withIterators("a thread can be terminated just as it creates or destroys an iterator", async () => {
+  const path = newPath();
+  // Through the engine's public methods, few terminations would meet those two calls.
+  const code = `const { parentPort, workerData } = require("node:worker_threads");
+    import("${SUPPORT}harness.js").then((it) => it.openDiskEngine(...workerData)).then(({ database, readOptions }) => {
+      for (let i = 0; ; i++) {
+        const [, destroy] = database.newIterator(readOptions);
+        destroy();
+        if (i === 100) parentPort.postMessage(0);
+      }
+    });`;
+  for (let round = 0; round < 12; round++) {
+    const worker = new Worker(code, { eval: true, workerData: [binding, path] });
+    await once(worker, "message");
+    await worker.terminate();
+  }
+  assert.is(await codeOf(() => openAndClose(path)), "resolved");
+});
+
 each("an engine leaves alone the directory that has taken the place of its own", async () => {
   const [path, other] = [newPath(), copyFixture("store")];
   const image = readImage(other);
