@@ -9,6 +9,7 @@ import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { hasSpareFiles, lacksFiles } from "../../base/os/index.js";
 import { installCommand } from "../install_hint.js";
 import { type Koffi, LIBC_NAME, loadKoffi, loadLibrary } from "../koffi.js";
+import { type CleanupHooks, findCleanupHooks } from "./cleanup_hooks.js";
 import { libraryCandidates, tooOldFile, VERSION_MIN } from "./find.js";
 
 const POINTER = "uintptr_t";
@@ -126,6 +127,8 @@ export type Librocksdb = Readonly<Record<keyof typeof LIBROCKSDB | keyof typeof 
   readonly file: string;
   /** Whether rocksdb_multi_get is known to stay off the disk if its options say so. From 9.0 on it does not. */
   readonly multiGetHeedsTier: boolean;
+  /** Found together with the functions, so that a thread that has loaded never declares anything later. */
+  readonly hooks: CleanupHooks;
 };
 
 let loaded: Librocksdb | undefined;
@@ -224,6 +227,7 @@ function bind(name: string): Librocksdb {
     file: name,
     version,
     multiGetHeedsTier: /^[78]\./.test(version),
+    hooks: findCleanupHooks(name),
   } as Librocksdb;
 }
 

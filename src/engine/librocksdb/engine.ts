@@ -43,7 +43,7 @@ import { loadU64, NativeDatabase, statusError, storeU64, takeText } from "./nati
 import { withNativeOptions } from "./options.js";
 import { DiskReaders } from "./readers.js";
 import { LibrocksdbSnapshot } from "./snapshot.js";
-import { threadEndOf } from "./thread_end.js";
+import { atThreadEnd } from "./thread_end.js";
 import { Writers } from "./writers.js";
 
 /**
@@ -167,9 +167,8 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
     super(options, lock);
     const { flushAtClose, readOnly } = options;
     const { api } = database;
-    const atThreadEnd = threadEndOf(api.file);
-    this.keepLocked = lock.lastingFd === undefined ? undefined : atThreadEnd("close", lock.lastingFd);
-    this.keepOpen = atThreadEnd("rocksdb_close", database.db);
+    this.keepLocked = lock.lastingFd === undefined ? undefined : atThreadEnd(api, "close", lock.lastingFd);
+    this.keepOpen = atThreadEnd(api, "rocksdb_close", database.db);
     this.database = database;
     this.note = readOnly ? undefined : new ManifestNote(lock.pinnedPath);
     this.description = `librocksdb ${api.version}`;
