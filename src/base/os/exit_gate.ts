@@ -1,6 +1,7 @@
 /**
  * Keeps the exit of the process apart from threads that load a C library. An exit terminates all threads,
- * and koffi aborts the process if that happens while it loads or declares functions.
+ * and koffi aborts the process if that happens while it loads or declares functions. Only an exit of the first
+ * thread that calls `guardExit` waits: Node tells no thread that it is about to be terminated.
  */
 import { getEnvironmentData, isMainThread, setEnvironmentData } from "node:worker_threads";
 import { IS_NODE } from "./runtime.js";

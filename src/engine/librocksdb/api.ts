@@ -127,7 +127,7 @@ export type Librocksdb = Readonly<Record<keyof typeof LIBROCKSDB | keyof typeof 
   readonly file: string;
   /** Whether rocksdb_multi_get is known to stay off the disk if its options say so. From 9.0 on it does not. */
   readonly multiGetHeedsTier: boolean;
-  /** Found together with the functions, so that a thread that has loaded never declares anything later. */
+  /** Found together with the functions, so that no scan has to declare anything. */
   readonly hooks: CleanupHooks;
 };
 

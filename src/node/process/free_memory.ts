@@ -86,8 +86,10 @@ let afterVisit: Timer | undefined;
 
 /** Trims once, when the calls have ceased. It uses no other thread, because this one may be terminated meanwhile. */
 export function giveBackAfterVisit(): void {
+  // The timer can outlive `close()`, and koffi aborts the process if a thread is terminated in a declaration.
+  const trim = loadTrim();
   afterVisit?.stop();
-  afterVisit = startTimer(() => loadTrim()?.(0), AFTER_VISIT_MS);
+  afterVisit = startTimer(() => trim?.(0), AFTER_VISIT_MS);
   afterVisit.unref();
 }
 
