@@ -51,18 +51,22 @@ function loadCall(name: string, ...parameters: string[]): AllocatorCall | undefi
   }
 }
 
-const loadTrim = (): AllocatorCall | undefined => loadCall("malloc_trim", "size_t");
+let loadedTrim: AllocatorCall | undefined;
+
+function loadTrim(): AllocatorCall | undefined {
+  loadedTrim ??= loadCall("malloc_trim", "size_t");
+  return loadedTrim;
+}
 
 /** Goes on for the life of the process, and does not keep it alive. */
 export function giveBackFreeMemory(checkMs = CHECK_MS): void {
   const resident = (): Resident => ({ bytes: process.memoryUsage.rss(), atMs: performance.now() });
   let before = resident();
   let after = before;
-  let trim: ReturnType<typeof loadTrim>;
   const check = async (): Promise<void> => {
     const now = resident();
     if (isTrimDue(before, after, now)) {
-      trim ??= loadTrim();
+      const trim = loadTrim();
       if (trim === undefined) return;
       await promisify(trim.async)(0);
       [before, after] = [now, resident()];
