@@ -14,7 +14,7 @@ import type { WatchOptions } from "../watch/arguments.js";
 import { type Lease, type LockLayout, placeValue, readLease } from "./layout.js";
 import { WaitingLine } from "./line.js";
 import type { Sightings } from "./sightings.js";
-import { LEAP_MAX_SECONDS, retryMs, TAKE_MS } from "./times.js";
+import { ANSWER_SECONDS, LEAP_MAX_SECONDS, retryMs, TAKE_MS } from "./times.js";
 
 type Txn = Transaction<JsonForm>;
 
@@ -35,6 +35,8 @@ export interface Obstacle {
   readonly endMs: number;
   /** Whether the own place is there, and owes no answer to a roll call. */
   readonly isPlaced: boolean;
+  /** Whether this call has just called the roll, or been called. Either way, all waiters ahead have been called. */
+  readonly isRollCalled: boolean;
   /** Returns whether the holder's process has ended. */
   readonly isDead: () => boolean;
 }
@@ -49,6 +51,11 @@ export class LockClaim {
   #ticket = 0n;
   #mayWait = false;
   #mayHold = false;
+  /**
+   * Until then, the waiters ahead have time to answer a roll call. A further one would reach only those who have
+   * answered, and each answer would set off more, until living waiters miss their time among the conflicts.
+   */
+  #answersDueMs = -Infinity;
 
   constructor(transactions: Transactions, keys: LockLayout, ttlSeconds: number, presence: Presence) {
     this.keys = keys;
@@ -69,8 +76,8 @@ export class LockClaim {
   }
 
   /** Takes the lock, unless another holds it or waits ahead. */
-  take(sightings: Sightings, signal: AbortSignal): Promise<Taken | Obstacle> {
-    return this.#run(signal, async (txn) => {
+  async take(sightings: Sightings, signal: AbortSignal): Promise<Taken | Obstacle> {
+    const found = await this.#run<Taken | Obstacle>(signal, async (txn) => {
       const obstacle = await this.#obstacle(txn, sightings);
       if (obstacle !== undefined) return obstacle;
       this.#mayHold = true;
@@ -80,6 +87,8 @@ export class LockClaim {
       await txn.put(this.keys.token, `${token}`);
       return { kind: "taken", token, sentMs: await this.#putLease(txn) };
     });
+    if (found.kind !== "taken" && found.isRollCalled) this.#answersDueMs = this.time.nowMs() + ANSWER_SECONDS * 1000;
+    return found;
   }
 
   /** Returns the time from which the new lease counts; undefined if the lock is no longer ours. */
@@ -119,31 +128,32 @@ export class LockClaim {
   async #obstacle(txn: Txn, sightings: Sightings): Promise<Obstacle | undefined> {
     const { keys, time } = this;
     const line = new WaitingLine(txn, keys, this.#ticket, this.#presence);
-    const [lease, { ahead, isPlaced }] = await Promise.all([readLease(txn, keys.lease), line.neighbours()]);
+    const [lease, { ahead, isCalled, isPlaced }] = await Promise.all([readLease(txn, keys.lease), line.neighbours()]);
     if (this.#owns(lease)) return undefined;
     const isDead = (): boolean => isGone(this.#presence, lease?.process);
     const freeMs = lease && !isDead() ? sightings.endMs(lease, time.nowMs()) : -Infinity;
     const isFree = time.nowMs() >= freeMs;
-    const seen = { seenTs: txn.startTs, isPlaced, isDead };
+    const seen = { seenTs: txn.startTs, isPlaced, isRollCalled: isCalled, isDead };
     if (ahead === undefined)
       return isFree ? undefined : { kind: "holder", keys: { key: keys.lease }, endMs: freeMs, ...seen };
-    const endMs = isFree ? await this.#hurry(line, sightings) : Infinity;
+    const hurried = isFree && !isCalled ? await this.#hurry(line, sightings) : { endMs: Infinity };
     return {
       kind: "waiter",
       keys: { start: ahead, end: keys.place(this.#ticket + 1n) },
-      endMs,
       ...seen,
+      ...hurried,
     };
   }
 
-  /** Calls the roll if the first in line is late to take the free lock. Returns when it will be, if it is not yet. */
-  async #hurry(line: WaitingLine, sightings: Sightings): Promise<number> {
+  /** Calls the roll if the first in line is late to take the free lock. If that is not due yet, `endMs` says when. */
+  async #hurry(line: WaitingLine, sightings: Sightings): Promise<{ endMs: number; isRollCalled?: true }> {
     const front = await line.front();
     const nowMs = this.time.nowMs();
     const overMs = sightings.firstSinceMs(`${front[0]?.key.at(-1)}`, nowMs) + TAKE_MS;
-    if (nowMs < overMs) return overMs;
+    const endMs = Math.max(overMs, this.#answersDueMs);
+    if (nowMs < endMs) return { endMs };
     await line.callRoll(front);
-    return Infinity;
+    return { endMs: Infinity, isRollCalled: true };
   }
 
   async #putLease(txn: Txn): Promise<number> {

@@ -20,6 +20,8 @@ export interface Neighbours {
   readonly ahead: KeyPart[] | undefined;
   /** Whether the own place is there, and owes no answer. */
   readonly isPlaced: boolean;
+  /** Whether it owes an answer. */
+  readonly isCalled: boolean;
 }
 
 export class WaitingLine {
@@ -38,13 +40,13 @@ export class WaitingLine {
   /** Finds the waiter just ahead. It removes those in between whose processes have ended. */
   async neighbours(): Promise<Neighbours> {
     const range = { start: this.#keys.place(0n), end: this.#keys.place(this.#ticket + 1n) };
-    let [isPlaced, removed] = [false, 0];
+    let [isPlaced, isCalled, removed] = [false, false, 0];
     for await (const { key, value } of this.#txn.reverseScan(range, { pageSize: 2 })) {
-      if (key.at(-1) === this.#ticket) isPlaced = value !== CALLED;
+      if (key.at(-1) === this.#ticket) [isPlaced, isCalled] = [value !== CALLED, value === CALLED];
       else if (removed++ < PLACES_MAX && this.#isDead(value)) await this.#txn.delete(key);
-      else return { ahead: key, isPlaced };
+      else return { ahead: key, isCalled, isPlaced };
     }
-    return { ahead: undefined, isPlaced };
+    return { ahead: undefined, isCalled, isPlaced };
   }
 
   /** Returns the first places ahead. */

@@ -137,6 +137,38 @@ test("a release wakes a waiter whose timers never fire", async () => {
   assert.is(looks(), 3);
 });
 
+test("waiters that have called the roll, or were called, give those ahead time to answer", async () => {
+  const prefix = keysOf("roll", "line");
+  const line = () => db.json.scan({ prefix }).toArray();
+  const values = async () => `${(await line()).map(({ value }) => value)}`;
+  const lineIs = (expected: string) => eventually(expected, async () => (await values()) === expected);
+  await db.json.put([...prefix, await db.timestamp()], true);
+  await using first = await newUser();
+  await using second = await newUser();
+  await using third = await newUser();
+  for (const [ahead, { locks }] of [first, second, third].entries()) {
+    void rejection(locks.acquire("roll", {}));
+    await lineIs(`${Array(ahead + 2).fill(true)}`);
+  }
+  const since = await db.timestamp();
+  await eventually("the roll is called", async () => {
+    third.pass(0.1);
+    return (await values()).startsWith("false");
+  });
+  await lineIs("false,true,true,true");
+  for (const user of [second, third]) user.pass(1);
+  // A waiter looks at the line before it restores its place.
+  for (const { key } of (await line()).slice(2)) await db.delete(key);
+  await lineIs("false,true,true,true");
+  await db.json.put([...prefix, "end"], "end");
+  let calls = 0;
+  for await (const { value } of db.json.watch({ prefix, since })) {
+    if (value === "end") break;
+    if (value === false) calls++;
+  }
+  assert.is(calls, 3);
+});
+
 test("a renewal passes guarded commits that fill the client's window", async () => {
   await using user = await newUser();
   const lock = await user.locks.acquire("busy", {});

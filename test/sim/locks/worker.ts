@@ -13,6 +13,7 @@ import {
 } from "../../../src/client/index.js";
 import { Locks } from "../../../src/client/locks/locks.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
+import type { StoreRpc } from "../../../src/client/ports.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { withOpenFeed } from "../feed/watchers.js";
@@ -40,6 +41,8 @@ export class LockWorker implements StepWorker {
   process: LockProcess;
   readonly spawn: () => LockProcess;
   readonly sleep: (ms: number) => Promise<void>;
+  /** Whether a store has answered ServerIsBusy since the workload has cleared this. */
+  wasRefused = false;
   /** While it is set, the clock shows this time and nothing is renewed, as on a suspended machine. */
   private frozenMs: number | undefined;
 
@@ -67,8 +70,15 @@ export class LockWorker implements StepWorker {
       retryBudgetMs: prng.pick([100, 15_000]),
     };
     const mode = { ...ports.mode, arrayKeys: "found" } as const;
+    const send: StoreRpc["send"] = (...call) => {
+      const reply = ports.rpc.send(...call);
+      void reply.then((it) => {
+        if (it.ok && it.value.regionError?.serverIsBusy) this.wasRefused = true;
+      });
+      return reply;
+    };
     this.spawn = () => {
-      const { kill, presence, rpc } = mortals.spawn(withOpenFeed(ports.rpc, cluster, host));
+      const { kill, presence, rpc } = mortals.spawn(withOpenFeed({ ...ports.rpc, send }, cluster, host));
       const transactions = new Transactions(partsOver({ ...ports, mode, rpc, time }, options), options);
       const end = (): void => {
         kill();

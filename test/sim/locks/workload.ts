@@ -34,7 +34,10 @@ export class LockWorkload extends StepWorkload {
       isDone = true;
     });
     await runUntil(QUEUE_MAX_US, () => isDone);
-    if (isDone && served.every((number, at) => number === at)) return;
+    // The backoff after ServerIsBusy can outlast the time to answer a roll call, so others may overtake that waiter.
+    const isInTurn = (number: number, at: number): boolean =>
+      this.workers[number]?.wasRefused || served.slice(0, at).every((earlier) => earlier < number);
+    if (isDone && served.every(isInTurn)) return;
     throw new CheckFailed("waiters take turns", `of ${this.clients}, served were ${served}`);
   }
 
@@ -73,6 +76,7 @@ export class LockWorkload extends StepWorkload {
       });
       await enter(turn);
     }
+    for (const worker of this.workers) worker.wasRefused = false;
     for (const { kill } of doomed) kill();
     await Promise.all([this.mortals.seeDeaths ? holder.kill() : held.release(), ...turns]);
   }
