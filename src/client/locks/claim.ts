@@ -35,7 +35,7 @@ export interface Obstacle {
   readonly endMs: number;
   /** Whether the own place is there, and owes no answer to a roll call. */
   readonly isPlaced: boolean;
-  /** Whether this call has just called the roll, or been called. Either way, all waiters ahead have been called. */
+  /** Whether this call has just called the roll, or found its own place called. */
   readonly isRollCalled: boolean;
   /** Returns whether the holder's process has ended. */
   readonly isDead: () => boolean;

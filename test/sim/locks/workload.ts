@@ -57,6 +57,7 @@ export class LockWorkload extends StepWorkload {
     const prefix = ["rutile", "lock", utf8(QUEUED), "line"];
     const line = () =>
       first.process.transactions.run(TEXT, (txn) => txn.scan({ prefix }).toArray(), {}).catch(() => []);
+    for (const worker of this.workers) worker.wasRefused = false;
     const holder = first.spawn();
     const held = await holder.locks.acquire(QUEUED, LONG);
     const [turns, doomed]: [Promise<unknown>[], LockProcess[]] = [[], []];
@@ -76,7 +77,6 @@ export class LockWorkload extends StepWorkload {
       });
       await enter(turn);
     }
-    for (const worker of this.workers) worker.wasRefused = false;
     for (const { kill } of doomed) kill();
     await Promise.all([this.mortals.seeDeaths ? holder.kill() : held.release(), ...turns]);
   }
