@@ -45,6 +45,8 @@ export interface WriterTimestamps {
 
 /** Among so many entries, comparing references finds one sooner than comparing keys. */
 const FEW_ENTRIES = 512;
+/** So many keys are placed one by one. A merge compares with all entries between them, which other commands hold. */
+const FEW_KEYS = 16;
 const HELD_ONCE = "a key is held in memory by one command at a time";
 
 /** Keeps the keys in order; they are few at any time: those of prewrites that are being written. */
@@ -147,14 +149,17 @@ export class ConcurrencyManager {
   /** Enters keys into the table. Returns the function that takes them out again. */
   private hold(keys: readonly Uint8Array[], holder: Holder): () => void {
     const { entries } = this;
+    if (keys.length <= FEW_KEYS) {
+      const own = keys.map((key, index) => ({ key, holder, index }));
+      for (const entry of own) this.insert(entry);
+      return () => {
+        for (const entry of own) entries.splice(this.placeOf(entry), 1);
+      };
+    }
     const head: Entry = { key: keys[0] as Uint8Array, holder, index: 0 };
-    const start = this.lowerBound(head.key);
-    assert(start === entries.length || compareBytes((entries[start] as Entry).key, head.key) > 0, HELD_ONCE);
-    entries.splice(start, 0, head);
-    if (keys.length > 1) this.mergeRest(keys, holder, start + 1);
+    this.mergeRest(keys, holder, this.insert(head) + 1);
     return () => {
-      let kept = entries.length > FEW_ENTRIES ? this.lowerBound(head.key) : entries.indexOf(head);
-      assert(entries[kept]?.holder === holder, "a memory lock is released once");
+      let kept = this.placeOf(head);
       for (let at = kept, left = keys.length; left > 0; at++) {
         const entry = entries[at] as Entry;
         if (entry.holder === holder) left--;
@@ -162,6 +167,22 @@ export class ConcurrencyManager {
       }
       entries.splice(kept, keys.length);
     };
+  }
+
+  /** Returns the place of the new entry. */
+  private insert(entry: Entry): number {
+    const { entries } = this;
+    const at = this.lowerBound(entry.key);
+    assert(at === entries.length || compareBytes((entries[at] as Entry).key, entry.key) > 0, HELD_ONCE);
+    entries.splice(at, 0, entry);
+    return at;
+  }
+
+  private placeOf(entry: Entry): number {
+    const { entries } = this;
+    const at = entries.length > FEW_ENTRIES ? this.lowerBound(entry.key) : entries.indexOf(entry);
+    assert(entries[at] === entry, "a memory lock is released once");
+    return at;
   }
 
   /** Merges all keys but the first with the entries from `start` on, in one pass. */

@@ -8,7 +8,7 @@
  * edges, one to each holder of the lock, are removed when it ends. An edge that closed a cycle was
  * never added to the graph.
  */
-import { assert, compareBytes, fingerprint64, MinHeap } from "../../../base/index.js";
+import { assert, compareBytes, fingerprint64, MinHeap, toHex } from "../../../base/index.js";
 import { keyToRaw, LOCK_TYPE, type Lock, tsPhysical } from "../../../format/codec/index.js";
 import { holderOf, holdersOf, type ReleasedLock } from "../../mvcc/index.js";
 import type { LockInfo, TxnError, WaitForEntry } from "../errors.js";
@@ -35,6 +35,20 @@ export interface LockManagerOptions {
   readonly waitersMax: number;
 }
 
+/** What the waiters of a key share, so that a hand-over of the lock does not visit each of them. */
+interface Contested {
+  readonly id: string;
+  /** The key's latest lock. It replaces the locks that the waiters with a token below `changedBefore` have met. */
+  lock: Lock;
+  changedBefore: LockWaitToken;
+  /** When a transaction last took the lock, and the token of the first waiter that came later. */
+  takenMs: number;
+  takenBefore: LockWaitToken;
+  waitersCount: number;
+  /** The waiters that hold other locks, and so can close a cycle. */
+  readonly holding: Set<Waiter>;
+}
+
 interface Waiter extends QueueEntry {
   readonly token: LockWaitToken;
   readonly wait: LockWait;
@@ -43,10 +57,7 @@ interface Waiter extends QueueEntry {
   readonly keyHash: bigint;
   /** User key. */
   readonly userKey: Uint8Array;
-  /** The current lock: if another transaction takes it meanwhile, its lock replaces this one. */
-  lock: LockInfo;
-  /** When a transaction last took the lock during the wait; undefined = none did. */
-  updatedMs: number | undefined;
+  readonly contested: Contested;
   /** The edges that the detector has, by holder; they may be for an earlier lock. */
   readonly edges: Map<bigint, WaitForEntry>;
 }
@@ -72,6 +83,8 @@ export class LockManager {
   private readonly waiters = new Map<LockWaitToken, Waiter>();
   /** By digest (key hash, start_ts): the newest wait of a transaction for a key. */
   private readonly digests = new Map<string, Waiter>();
+  /** By the hex of the encoded key. */
+  private readonly contested = new Map<string, Contested>();
   private readonly dues = new MinHeap<Due>(compareDue);
   private readonly queues: LockWaitQueues<Waiter>;
   private nextToken: LockWaitToken = 1;
@@ -156,14 +169,18 @@ export class LockManager {
    * soon and repeated by their clients. The holders of a shared lock change without a wake-up.
    */
   acquired(nowMs: number, key: Uint8Array, lock: Lock): readonly LockWaitEffect[] {
-    if (this.waiters.size === 0) return [];
+    const contested = this.waiters.size === 0 ? undefined : this.contested.get(toHex(key));
+    if (contested === undefined) return [];
+    const before = new Set(holdersOf(contested.lock).map(({ startTs }) => startTs));
+    if (holdersOf(lock).some(({ startTs }) => !before.has(startTs))) {
+      contested.takenMs = nowMs;
+      contested.takenBefore = this.nextToken;
+    }
+    contested.lock = lock;
+    contested.changedBefore = this.nextToken;
     const effects: LockWaitEffect[] = [];
     const isShared = lock.type === LOCK_TYPE.shared;
-    for (const waiter of this.queues.entriesOf(key)) {
-      const before = blockersOf(waiter);
-      waiter.lock = { key: waiter.userKey, lock };
-      const isTaken = [...blockersOf(waiter)].some((ts) => !before.has(ts));
-      if (isTaken) waiter.updatedMs = nowMs;
+    for (const waiter of contested.holding) {
       if (isShared || waiter.resumable) effects.push(...this.detect(nowMs, waiter));
     }
     // A release wakes one request. If that has opened a shared lock, no release follows for as long as it holds the
@@ -177,7 +194,7 @@ export class LockManager {
   /** Answers the wait that closed a cycle; none if it is over, or now waits for another lock. */
   onDeadlock(nowMs: number, { edge, deadlockKeyHash, waitChain }: DeadlockFound): readonly LockWaitEffect[] {
     const waiter = this.digests.get(digest(edge.keyHash, edge.txn));
-    if (waiter === undefined || !holderOf(waiter.lock.lock, edge.waitForTxn)) return [];
+    if (waiter === undefined || !holderOf(lockOf(waiter).lock, edge.waitForTxn)) return [];
     waiter.edges.delete(edge.waitForTxn);
     this.end(nowMs, waiter);
     const error: TxnError = {
@@ -199,7 +216,7 @@ export class LockManager {
       const waiter = this.digests.get(digest(fingerprint64(keyToRaw(key)), startTs));
       if (!waiter?.wait.request.isInOrder || waiter.wait.request.forUpdateTs > forUpdateTs) continue;
       this.end(nowMs, waiter);
-      effects.push(answer(waiter.token, lockedError(waiter.lock)));
+      effects.push(answer(waiter.token, lockedError(lockOf(waiter))));
     }
     return effects;
   }
@@ -249,6 +266,11 @@ export class LockManager {
   private add(nowMs: number, token: LockWaitToken, wait: LockWait, deadlineMs: number): Waiter {
     const userKey = keyToRaw(wait.key);
     assert(compareBytes(userKey, wait.lock.key) === 0, "a request waits for the lock of its key");
+    const id = toHex(wait.key);
+    const contested = this.contested.get(id) ?? {
+      ...{ id, lock: wait.lock.lock, changedBefore: 0, takenMs: 0, takenBefore: 0 },
+      ...{ waitersCount: 0, holding: new Set() },
+    };
     const waiter: Waiter = {
       token,
       wait,
@@ -259,10 +281,12 @@ export class LockManager {
       keyHash: fingerprint64(userKey),
       startTs: wait.request.startTs,
       resumable: wait.request.allowLockWithConflict,
-      lock: wait.lock,
-      updatedMs: undefined,
+      contested,
       edges: new Map(),
     };
+    this.contested.set(id, contested);
+    contested.waitersCount++;
+    if (!wait.request.isFirstLock) contested.holding.add(waiter);
     this.waiters.set(token, waiter);
     this.digests.set(digest(waiter.keyHash, waiter.startTs), waiter);
     this.queues.push(waiter);
@@ -325,6 +349,9 @@ export class LockManager {
   private drop(nowMs: number, waiter: Waiter): void {
     const isLive = this.waiters.delete(waiter.token);
     assert(isLive, "a wait ends once");
+    const { contested } = waiter;
+    contested.holding.delete(waiter);
+    if (--contested.waitersCount === 0) this.contested.delete(contested.id);
     const id = digest(waiter.keyHash, waiter.startTs);
     if (this.digests.get(id) === waiter) this.digests.delete(id);
     this.removeEdges(nowMs, waiter);
@@ -342,13 +369,19 @@ const answer = (token: LockWaitToken, error: TxnError): LockWaitEffect => ({
 
 const lockedError = (lock: LockInfo): TxnError => ({ kind: "keyIsLocked", lock });
 
+/** Returns the current lock: if another transaction has taken the key meanwhile, that transaction's lock. */
+function lockOf({ contested, token, userKey, wait }: Waiter): LockInfo {
+  return token < contested.changedBefore ? { key: userKey, lock: contested.lock } : wait.lock;
+}
+
 /**
  * Clients do not resolve a lock that was taken a moment ago, so its age is at least 1: 0 means
  * unknown.
  */
-function timedOut(nowMs: number, { lock, updatedMs }: Waiter): TxnError {
-  if (updatedMs === undefined) return lockedError(lock);
-  return lockedError({ ...lock, sinceUpdateMs: Math.max(1, Math.trunc(nowMs - updatedMs)) });
+function timedOut(nowMs: number, waiter: Waiter): TxnError {
+  const [lock, { takenBefore, takenMs }] = [lockOf(waiter), waiter.contested];
+  if (waiter.token >= takenBefore) return lockedError(lock);
+  return lockedError({ ...lock, sinceUpdateMs: Math.max(1, Math.trunc(nowMs - takenMs)) });
 }
 
 /**
@@ -366,9 +399,9 @@ function untilExpiryMs({ lock, request: { currentMs, liveTxns } }: LockWait): nu
 }
 
 /** Returns the transactions that a request waits for. Its own counts only if no other holds the key. */
-function blockersOf({ lock, startTs }: Waiter): Set<bigint> {
-  const holders = new Set(holdersOf(lock.lock).map((holder) => holder.startTs));
-  if (holders.size > 1) holders.delete(startTs);
+function blockersOf(waiter: Waiter): Set<bigint> {
+  const holders = new Set(holdersOf(lockOf(waiter).lock).map((holder) => holder.startTs));
+  if (holders.size > 1) holders.delete(waiter.startTs);
   return holders;
 }
 
