@@ -8,6 +8,7 @@ export * from "./clock.js";
 export * from "./collections/heap.js";
 export * from "./collections/recent_map.js";
 export * from "./collections/sorted.js";
+export * from "./collections/span_index.js";
 export * from "./duration.js";
 export * from "./error_codes.js";
 export * from "./escape.js";

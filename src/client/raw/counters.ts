@@ -2,7 +2,7 @@
  * Increments of numbers that are stored as decimal text. The increments of one key that wait at the
  * same time share a compare-and-swap, so a hot key costs one request a round trip.
  */
-import { assert, EMPTY_BYTES } from "../../base/index.js";
+import { assert, EMPTY_BYTES, RecentMap } from "../../base/index.js";
 import { encodeCounter } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
@@ -18,7 +18,6 @@ interface Counter {
   readonly key: Uint8Array;
   /** Those of the swap under way too. */
   readonly waiting: Increments;
-  isServed: boolean;
   /** The value that the key most likely has; undefined: none. */
   value: Uint8Array | undefined;
 }
@@ -28,7 +27,9 @@ const REMEMBERED_MAX = 1024;
 
 export class Counters {
   readonly #requests: RawRequests;
-  readonly #counters = new Map<string, Counter>();
+  /** By map key: the counters whose rounds run, and the last values of others. */
+  readonly #served = new Map<string, Counter>();
+  readonly #remembered = new RecentMap<string, Uint8Array | undefined>(REMEMBERED_MAX);
   readonly #expiry: KeptExpiry;
 
   constructor(requests: RawRequests) {
@@ -51,11 +52,11 @@ export class Counters {
 
   #enqueue(key: Uint8Array, waiter: Increment): void {
     const name = mapKey(key);
-    const counter = this.#counters.get(name) ?? {
+    const served = this.#served.get(name);
+    const counter = served ?? {
       key,
       waiting: new Increments(this.#requests.parts.time),
-      isServed: false,
-      value: undefined,
+      value: this.#remembered.get(name),
     };
     const { pendingMax } = this.#requests.options;
     if (counter.waiting.size >= pendingMax) {
@@ -63,24 +64,13 @@ export class Counters {
       throw new ClientError("RUTILE:Client:TooManyPending", text);
     }
     counter.waiting.add(waiter);
-    if (counter.isServed) return;
-    assert(counter.waiting.size === 1, "increments wait only while a round of their key runs");
-    counter.isServed = true;
-    // Sets it last, because the first is the one to forget.
-    this.#counters.delete(name);
-    this.#counters.set(name, counter);
-    void this.#serve(counter);
-  }
-
-  #forgetOldest(): void {
-    for (const [name, { isServed }] of this.#counters) {
-      if (this.#counters.size <= REMEMBERED_MAX) return;
-      if (!isServed) this.#counters.delete(name);
-    }
+    if (served !== undefined) return;
+    this.#served.set(name, counter);
+    void this.#serve(name, counter);
   }
 
   /** Runs rounds until nobody waits. */
-  async #serve(counter: Counter): Promise<void> {
+  async #serve(name: string, counter: Counter): Promise<void> {
     // Increments of the same turn join the first round.
     await Promise.resolve();
     const { closing, parts } = this.#requests;
@@ -104,8 +94,9 @@ export class Counters {
         waiting.fail(error, round);
       }
     }
-    counter.isServed = false;
-    this.#forgetOldest();
+    assert(waiting.size === 0, "increments wait only while a round of their key runs");
+    this.#served.delete(name);
+    this.#remembered.set(name, counter.value);
   }
 
   /** Tries one swap. Returns undefined if the key has another value, which `counter` then holds. */

@@ -62,6 +62,8 @@ export class GcHold {
   #isResting = false;
   /** The end of the pending calls to PD, which run one at a time. */
   #lastHold: Promise<void> = Promise.resolve();
+  /** Whether the last of those calls has yet to look at the readers, so that further readers can share it. */
+  #isHoldDue = false;
   #isClosed = false;
 
   /** `maxMs`: longest time that a reader may hold GC back. */
@@ -95,7 +97,8 @@ export class GcHold {
   async addOld(owner: object, ts: bigint): Promise<() => void> {
     if (this.#ageMs(ts) < HOLD_AFTER_MS) return this.add(owner, ts);
     const release = this.#add(owner, ts, 0);
-    await this.#ask();
+    // The barrier rises only when its renewal is due, so no call in flight can take it past `ts`.
+    if (!this.#covers(ts, this.#deps.time.nowMs())) await this.#ask();
     this.check(ts);
     return release;
   }
@@ -167,9 +170,19 @@ export class GcHold {
     return Math.max(HOLD_AFTER_MS, dueMs - this.#deps.time.nowMs());
   }
 
+  #covers(ts: bigint, nowMs: number): boolean {
+    const held = this.#held;
+    return held !== undefined && held.ts <= ts && nowMs < held.renewAtMs;
+  }
+
   #ask(): Promise<void> {
+    if (this.#isHoldDue) return this.#lastHold;
+    this.#isHoldDue = true;
     this.#lastHold = this.#lastHold
-      .then(() => this.#hold())
+      .then(() => {
+        this.#isHoldDue = false;
+        return this.#hold();
+      })
       .catch((error: unknown) => logAssertion(this.#deps.log, error));
     return this.#lastHold;
   }
@@ -178,14 +191,13 @@ export class GcHold {
   async #hold(): Promise<void> {
     const nowMs = this.#deps.time.nowMs();
     const oldest = this.#oldest(nowMs);
-    const held = this.#held;
     if (oldest === undefined) {
-      if (held === undefined) return;
+      if (this.#held === undefined) return;
       this.#held = undefined;
       await this.#deps.pd.updateServiceGcSafePoint?.(this.id, 0, 0n);
       return;
     }
-    if (held !== undefined && held.ts <= oldest && nowMs < held.renewAtMs) return;
+    if (this.#covers(oldest, nowMs)) return;
     const reply = await this.#deps.pd.updateServiceGcSafePoint?.(this.id, TTL_SECONDS, oldest);
     if (reply === undefined) return;
     if (!reply.ok) {

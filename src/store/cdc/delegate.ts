@@ -3,12 +3,11 @@
  * locks. An entry joins the writes of many commands, so one key can occur in it several times; its
  * records are taken one by one, in order. Source: tikv components/cdc/src/delegate.rs.
  */
-import { assert, equalBytes, latin1 } from "../../base/index.js";
+import { assert, equalBytes, latin1, SpanIndex, textSpanOf } from "../../base/index.js";
 import { type BatchRecords, CF_PREFIX } from "../../engine/index.js";
 import { API_VERSION, keyModeOf, keySplitTs, keyToRaw, LOAD_BEGIN_KEY, WRITE_TYPE } from "../../format/codec/index.js";
 import type { FeedQuota } from "./channel.js";
 import { EntryRows, type RowsRead } from "./entry_rows.js";
-import { textSpanOf } from "./key_span.js";
 import { FeedLockTable, type TrackedLock, trackedLock } from "./lock_table.js";
 import {
   type ChangeLock,
@@ -22,7 +21,6 @@ import {
   writeVersionOf,
 } from "./records.js";
 import { commitRow, rawRow, rollbackRow, rowAtHand } from "./rows.js";
-import { SpanIndex } from "./span_index.js";
 import type { Subscription } from "./subscription.js";
 import { KeySummary } from "./summary.js";
 import type { FeedRow } from "./types.js";

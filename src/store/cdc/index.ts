@@ -1,7 +1,6 @@
 export { FeedChannel, FeedQuota } from "./channel.js";
 export { FeedDelegate } from "./delegate.js";
 export type { EntryRows, RowsBySubscription } from "./entry_rows.js";
-export { type TextSpan, textSpanOf } from "./key_span.js";
 export { Resolution } from "./resolution.js";
 export { BlockSurvey, type FeedScan, IncrementalScan, LockLoad, type ScanStep } from "./scan.js";
 export { Subscription } from "./subscription.js";

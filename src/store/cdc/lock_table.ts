@@ -5,10 +5,9 @@
  * The table is loaded from a snapshot in steps, while later entries already change it. A key that
  * they have changed is newer here than in the snapshot, so the load passes it over.
  */
-import { assert } from "../../base/index.js";
+import { assert, spanHolds, type TextSpan } from "../../base/index.js";
 import type { Lock } from "../../format/codec/index.js";
 import type { FeedQuota } from "./channel.js";
-import { spanHolds, type TextSpan } from "./key_span.js";
 import { readTsOf } from "./records.js";
 
 export interface TrackedLock {

@@ -4,7 +4,15 @@
  * the lock comes first, then the versions from the newest on.
  * Source: tikv components/cdc/src/initializer.rs, storage/mvcc/reader/scanner/forward.rs.
  */
-import { compareBytes, EMPTY_BYTES, type KeyRange, latin1, nextKey } from "../../base/index.js";
+import {
+  compareBytes,
+  EMPTY_BYTES,
+  type KeyRange,
+  keyRangeOf,
+  latin1,
+  nextKey,
+  type TextSpan,
+} from "../../base/index.js";
 import {
   isVersionOf,
   keyAppendTs,
@@ -14,7 +22,6 @@ import {
   TS_SUFFIX_BYTES,
 } from "../../format/codec/index.js";
 import { EntryCursor, type MvccCf, type MvccSnapshot, Statistics } from "../mvcc/index.js";
-import { keyRangeOf, type TextSpan } from "./key_span.js";
 import { type FeedLockTable, type TrackedLock, trackedLock } from "./lock_table.js";
 import {
   changeLockOf,
@@ -27,7 +34,7 @@ import {
 } from "./records.js";
 import { RowBuilder, rawRow, rowBytes } from "./rows.js";
 import type { Subscription } from "./subscription.js";
-import { BLOCK_KEYS, type ScanPart } from "./summary.js";
+import { BLOCK_KEYS, type ScanPart, type SingleKey } from "./summary.js";
 import type { FeedRow } from "./types.js";
 
 const FIRST_BLOCK = 16;
@@ -181,9 +188,10 @@ interface Unread {
   readonly deadBy: bigint | undefined;
 }
 
-interface FoundRows extends Omit<ScanStep, "apply"> {
+interface FoundRows extends Pick<ScanStep, "readBytes" | "sentBytes"> {
   readonly rows: readonly FeedRow[];
-  readonly unread: Unread;
+  /** Undefined at the end of the part. */
+  readonly unread: Unread | undefined;
   readonly entriesLeft: number;
 }
 
@@ -211,21 +219,22 @@ export class IncrementalScan implements FeedScan {
     let { partsDone, unread } = this;
     const rows: FeedRow[] = [];
     let [left, readBytes, sentBytes] = [maxEntries, 0, 0];
-    for (let part = parts[partsDone]; part !== undefined; part = parts[partsDone]) {
-      const walk = new RowWalk(this.snapshot, subscription, unread ?? this.allOf(part));
-      try {
-        const found = walk.take(left, maxBytes - Math.max(readBytes, sentBytes));
+    const walks = new RowWalks(this.snapshot, subscription);
+    try {
+      for (let part = parts[partsDone]; part !== undefined; part = parts[partsDone]) {
+        const bytesLeft = maxBytes - Math.max(readBytes, sentBytes);
+        const found = walks.take(part, unread, left, bytesLeft);
         rows.push(...found.rows);
         readBytes += found.readBytes;
         sentBytes += found.sentBytes;
-        left = found.entriesLeft - ENTRIES_PER_PART;
-        unread = found.isComplete ? undefined : found.unread;
-      } finally {
-        walk.close();
+        left = found.entriesLeft;
+        unread = found.unread;
+        if (unread !== undefined) break;
+        partsDone++;
+        if (left <= 0 || Math.max(readBytes, sentBytes) >= maxBytes) break;
       }
-      if (unread !== undefined) break;
-      partsDone++;
-      if (left <= 0 || Math.max(readBytes, sentBytes) >= maxBytes) break;
+    } finally {
+      walks.close();
     }
     const isComplete = partsDone === parts.length;
     const apply = (): void => {
@@ -236,11 +245,59 @@ export class IncrementalScan implements FeedScan {
     };
     return { apply, readBytes, sentBytes, isComplete };
   }
+}
+
+/** Reads the parts of one step of an incremental scan. */
+class RowWalks {
+  private readonly reader: RowBuilder;
+
+  constructor(
+    private readonly snapshot: MvccSnapshot,
+    private readonly subscription: Subscription,
+  ) {
+    this.reader = new RowBuilder(snapshot);
+  }
+
+  /** Reads a part, or the rest of it if it is begun. */
+  take(part: ScanPart, unread: Unread | undefined, maxEntries: number, maxBytes: number): FoundRows {
+    const unchanged = unread === undefined && "key" in part && this.takeUnchanged(part, maxEntries);
+    if (unchanged) return unchanged;
+    const walk = new RowWalk(this.snapshot, this.reader, this.subscription, unread ?? this.allOf(part));
+    try {
+      return walk.take(maxEntries, maxBytes);
+    } finally {
+      walk.close();
+    }
+  }
+
+  close(): void {
+    this.reader.close();
+  }
+
+  /**
+   * Takes a key by a get of its newest change, which costs a fraction of a seek. Returns undefined if the key may have
+   * changed since the checkpoint, or if the snapshot has no change at that timestamp.
+   */
+  private takeUnchanged({ commitTs, key: name }: SingleKey, maxEntries: number): FoundRows | undefined {
+    const { snapshot, subscription } = this;
+    const { checkpointTs, isRaw, standing } = subscription.request;
+    if (commitTs > checkpointTs || standing === undefined) return undefined;
+    const key = keyAppendTs(Buffer.from(name, "latin1"), commitTs);
+    const value = snapshot.get(isRaw ? "default" : "write", key);
+    const entriesLeft = maxEntries - 1;
+    // The step will run again, and a seek for a version that is merely on the disk would be fetched in vain.
+    if (!value?.length && snapshot.cold?.isInVain === true)
+      return { rows: [], unread: undefined, entriesLeft, readBytes: 0, sentBytes: 0 };
+    const rows = value && standingRows(subscription, this.reader, key, value);
+    if (value === undefined || rows === undefined) return undefined;
+    const sentBytes = rows[0] === undefined ? 0 : rowBytes(rows[0]);
+    return { rows, unread: undefined, entriesLeft, readBytes: key.length + value.length, sentBytes };
+  }
 
   private allOf(part: ScanPart): Unread {
     const { request } = this.subscription;
-    const isKey = typeof part === "string";
-    const keys = isKey ? versionsOf(Buffer.from(part, "latin1")) : keyRangeOf(part);
+    const isKey = "key" in part;
+    const keys = isKey ? versionsOf(Buffer.from(part.key, "latin1")) : keyRangeOf(part);
     return {
       versions: request.isRaw ? rawPartOf(keys) : keys,
       locks: !request.isRaw && !request.isWatch ? keys : undefined,
@@ -250,19 +307,42 @@ export class IncrementalScan implements FeedScan {
   }
 }
 
-/** The cursors of one step of an incremental scan. */
+/**
+ * Takes a record at or below the checkpoint as the state of its key there. Returns its row if that is wanted, and
+ * undefined if the record is no change.
+ */
+function standingRows(
+  subscription: Subscription,
+  reader: RowBuilder,
+  key: Uint8Array,
+  value: Uint8Array,
+): FeedRow[] | undefined {
+  if (subscription.request.isRaw) {
+    const { key: encoded, ts } = keySplitTs(key);
+    const row = rawRow(feedKeyOf(encoded), ts, value);
+    subscription.noteStanding(key, ts);
+    const isWanted = row.value !== undefined && subscription.wantsStanding(row.value.expiresTs);
+    return isWanted ? [{ isStanding: true, ...row }] : [];
+  }
+  const version = writeVersionOf(key, value);
+  if (version === undefined || !isChange(version.write)) return undefined;
+  subscription.noteStanding(key, version.ts);
+  const row = subscription.wantsStanding(version.write.expiresTs) ? reader.standing(version) : undefined;
+  return row === undefined ? [] : [row];
+}
+
+/** The cursors of one part in one step. */
 class RowWalk {
-  private readonly reader: RowBuilder;
   private readonly versions: EntryCursor | undefined;
   private readonly locks: EntryCursor | undefined;
 
   constructor(
     snapshot: MvccSnapshot,
+    private readonly reader: RowBuilder,
     private readonly subscription: Subscription,
     private readonly from: Unread,
   ) {
     const cf = subscription.request.isRaw ? "default" : "write";
-    this.reader = new RowBuilder(snapshot);
     this.versions = from.versions && openCursor(snapshot, cf, from.versions, from.deadBy);
     this.locks = from.locks && openCursor(snapshot, "lock", from.locks);
   }
@@ -289,11 +369,11 @@ class RowWalk {
       locks: restOf(this.locks, this.from.locks),
       deadBy: this.from.deadBy,
     };
-    return { rows, unread, entriesLeft, readBytes, sentBytes, isComplete: cursor === undefined };
+    entriesLeft -= ENTRIES_PER_PART;
+    return { rows, unread: cursor && unread, entriesLeft, readBytes, sentBytes };
   }
 
   close(): void {
-    this.reader.close();
     this.versions?.close();
     this.locks?.close();
   }
@@ -338,26 +418,10 @@ class RowWalk {
 
   /** Takes a record at or below the checkpoint. The first change among them is the key's state there. */
   private takeStanding(cursor: EntryCursor): FeedRow | undefined {
-    const { subscription } = this;
-    const { key, value } = cursor;
-    if (subscription.request.isRaw) {
-      const { key: encoded, ts } = keySplitTs(key);
-      const row = rawRow(feedKeyOf(encoded), ts, value);
-      subscription.noteStanding(key, ts);
-      skipOlderVersions(cursor);
-      const isWanted = row.value !== undefined && subscription.wantsStanding(row.value.expiresTs);
-      return isWanted ? { isStanding: true, ...row } : undefined;
-    }
-    const version = writeVersionOf(key, value);
-    if (version === undefined || !isChange(version.write)) {
-      cursor.next();
-      return undefined;
-    }
-    subscription.noteStanding(key, version.ts);
-    const isWanted = subscription.wantsStanding(version.write.expiresTs);
-    const row = isWanted ? this.reader.standing(version) : undefined;
-    skipOlderVersions(cursor);
-    return row;
+    const rows = standingRows(this.subscription, this.reader, cursor.key, cursor.value);
+    if (rows === undefined) cursor.next();
+    else skipOlderVersions(cursor);
+    return rows?.[0];
   }
 
   /** A watch gets every version with its old value. TiKV's protocol has only the newest. */

@@ -3,11 +3,10 @@
  * waits, then scans while live rows already flow, then also gets resolved timestamps, and may end at
  * any time. Source: tikv components/cdc/src/delegate.rs Downstream.
  */
-import { assert, type KeyRange, KIB } from "../../base/index.js";
-import { keyTruncateTs } from "../../format/codec/index.js";
+import { assert, compareBytes, type KeyRange, KIB, type TextSpan, textSpanOf } from "../../base/index.js";
+import { keyFromRaw, keyTruncateTs } from "../../format/codec/index.js";
 import type { Region } from "../../format/region/index.js";
 import type { FeedChannel, HeldPlace } from "./channel.js";
-import { encodedPartIn, type TextSpan, textSpanOf } from "./key_span.js";
 import { feedKeyOf } from "./records.js";
 import { Resolution } from "./resolution.js";
 import { rowBytes } from "./rows.js";
@@ -130,4 +129,15 @@ export class Subscription {
     const { regionId, requestId } = this.request;
     if (end !== undefined) this.channel.push({ type: "end", requestId, regionId, end });
   }
+}
+
+/** Returns the encoded keys of a range of user keys that lie in a region. It may hold none. */
+function encodedPartIn({ start, end }: KeyRange, { startKey, endKey }: Region): KeyRange {
+  const lower = keyFromRaw(start);
+  const upper = end.length === 0 ? end : keyFromRaw(end);
+  const endsInside = upper.length > 0 && (endKey.length === 0 || compareBytes(upper, endKey) < 0);
+  return {
+    start: compareBytes(lower, startKey) > 0 ? lower : startKey,
+    end: endsInside ? upper : endKey,
+  };
 }

@@ -6,10 +6,9 @@
  * A survey (scan.ts) makes a block from a snapshot, and the delegate adds every version that is written later. Removals
  * are not followed: GC and range deletes uncover no older value, so they only leave a bound too high.
  */
-import { assert } from "../../base/index.js";
+import { assert, spanHolds, type TextSpan } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
 import type { FeedQuota } from "./channel.js";
-import { spanHolds, type TextSpan } from "./key_span.js";
 import type { KeyChange } from "./records.js";
 
 /** A survey ends a block after so many keys. */
@@ -27,10 +26,21 @@ const LISTED_SLACK = 1 / 4;
 const BLOCKS_MAX = 8192;
 /** What they take in memory besides their keys, bytes. */
 const BLOCK_OVERHEAD_BYTES = 512;
-const LISTED_OVERHEAD_BYTES = 96;
+const LISTED_OVERHEAD_BYTES = 160;
 
-/** What a scan reads: a span, or the versions of one encoded key. */
-export type ScanPart = TextSpan | string;
+/** An encoded key. None of its changes is newer than `commitTs`, and usually its newest is at that timestamp. */
+export interface SingleKey {
+  readonly key: string;
+  readonly commitTs: bigint;
+}
+
+/** What a scan reads: a span, or the versions of one key. */
+export type ScanPart = TextSpan | SingleKey;
+
+interface ListedKey extends SingleKey {
+  /** At least its last event. */
+  readonly ts: bigint;
+}
 
 export interface ScanPlan {
   /** In key order, without overlaps. */
@@ -42,7 +52,7 @@ export interface ScanPlan {
 class Block implements TextSpan {
   /** Invariant: no key has its last event above this, unless it is listed with at least that timestamp. */
   boundTs: bigint;
-  readonly listed = new Map<string, bigint>();
+  readonly listed = new Map<string, ListedKey>();
   /** No key is listed with a greater timestamp. */
   listedTs = 0n;
   newest: KeyChange | undefined;
@@ -61,23 +71,24 @@ class Block implements TextSpan {
     this.sizeBytes = BLOCK_OVERHEAD_BYTES + start.length + end.length;
   }
 
-  add(change: KeyChange): void {
+  /** `isNewest` if the key has no later change. A bulk load can write a version below those that the key has. */
+  add(change: KeyChange, isNewest = false): void {
     const { commitTs, expiresTs, key } = change;
     this.keysCount++;
     if (commitTs > (this.newest?.commitTs ?? 0n)) this.newest = change;
-    const ts = expiresTs > commitTs ? expiresTs : commitTs;
     const known = this.listed.get(key);
-    if (ts <= (known ?? this.boundTs)) return;
+    const ts = later(later(expiresTs, commitTs), known?.ts ?? 0n);
+    if (ts <= this.boundTs) return;
     if (ts > this.listedTs) this.listedTs = ts;
-    this.listed.set(key, ts);
+    this.listed.set(key, { key, ts, commitTs: isNewest ? commitTs : later(commitTs, known?.commitTs ?? this.boundTs) });
     if (known === undefined) this.sizeBytes += LISTED_OVERHEAD_BYTES + key.length;
     if (this.listed.size > this.listedKeys * (1 + LISTED_SLACK)) this.unlistEarliest();
   }
 
   private unlistEarliest(): void {
-    const ascending = BigUint64Array.from(this.listed.values()).sort();
+    const ascending = BigUint64Array.from(this.listed.values(), ({ ts }) => ts).sort();
     this.boundTs = ascending.at(-1 - this.listedKeys) as bigint;
-    this.listed.forEach((ts, key) => {
+    this.listed.forEach(({ ts }, key) => {
       if (ts > this.boundTs) return;
       this.listed.delete(key);
       this.sizeBytes -= LISTED_OVERHEAD_BYTES + key.length;
@@ -149,7 +160,7 @@ export class KeySummary {
     if (draft === undefined) return;
     this.dropDraft();
     const block = new Block(draft.span.start, end, sinceTs, this.listedKeys);
-    for (const change of changes) block.add(change);
+    for (const change of changes) block.add(change, true);
     for (const change of draft.writes) if (change.key < end) block.add(change);
     if (blocks.length >= BLOCKS_MAX) this.clear();
     const at = this.firstEndingAfter(block.start);
@@ -210,6 +221,10 @@ function earlier(a: string, b: string): string {
   return a < b ? a : b;
 }
 
+function later(a: bigint, b: bigint): bigint {
+  return a > b ? a : b;
+}
+
 function covers(outer: TextSpan, inner: TextSpan): boolean {
   return outer.start <= inner.start && inner.end <= outer.end;
 }
@@ -236,9 +251,10 @@ function planOf(blocks: readonly Block[], span: TextSpan, checkpointTs: bigint):
     start = block.end;
     const witness = block.newest === newest ? newest?.key : undefined;
     if (witness === undefined && block.listedTs <= checkpointTs) continue;
-    const keys = witness === undefined ? [] : [witness];
-    for (const [key, ts] of block.listed) if (ts > checkpointTs && key !== witness) keys.push(key);
-    parts.push(...keys.sort());
+    const keys: SingleKey[] = witness === undefined ? [] : [{ key: witness, commitTs: TS_MAX }];
+    for (const listed of block.listed.values())
+      if (listed.ts > checkpointTs && listed.key !== witness) keys.push(listed);
+    parts.push(...keys.sort((a, b) => (a.key < b.key ? -1 : 1)));
     keysCount += keys.length;
   }
   if (start < span.end) parts.push({ start, end: span.end });

@@ -14,6 +14,7 @@ import {
   type Logger,
   type MetricsRegistry,
   type Timers,
+  textSpanOf,
 } from "../../../base/index.js";
 import type { BatchRecords } from "../../../engine/index.js";
 import { API_VERSION, type ApiVersion } from "../../../format/codec/index.js";
@@ -25,7 +26,7 @@ import {
   restoreUnfinished,
   serverIsBusy,
 } from "../../../format/region/index.js";
-import { type FeedEnd, FeedQuota, type FeedRequest, Resolution, Subscription, textSpanOf } from "../../cdc/index.js";
+import { type FeedEnd, FeedQuota, type FeedRequest, Resolution, Subscription } from "../../cdc/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { FeedOptions } from "../options/feed.js";

@@ -2,7 +2,8 @@
  * Fills the summaries of regions (cdc/summary.ts) for the watches that wait for them. Watches of the same keys share
  * one survey. Surveys alternate block by block, each from a new snapshot, so a short one ends while long ones go on.
  */
-import { BlockSurvey, type FeedScan, type KeySummary, type TextSpan } from "../../cdc/index.js";
+import type { TextSpan } from "../../../base/index.js";
+import { BlockSurvey, type FeedScan, type KeySummary } from "../../cdc/index.js";
 import type { MvccSnapshot } from "../../mvcc/index.js";
 import { closeScan, type Feed, type OpenScan, type WatchedRegion } from "./state.js";
 
@@ -27,8 +28,8 @@ interface Survey {
 }
 
 export class Surveys {
-  /** By name, in the order of their next blocks. */
-  private readonly queue = new Map<string, Survey>();
+  /** The surveys of each summary by name. Both levels are in the order of their next blocks, and no queue is empty. */
+  private readonly queues = new Map<KeySummary, Map<string, Survey>>();
   private readonly byFeed = new Map<Feed, Survey>();
   /** One for each summary, so that overlapping ranges do not read the same keys. */
   private readonly running = new Map<KeySummary, { survey: Survey; reading: OpenScan }>();
@@ -45,16 +46,17 @@ export class Surveys {
   add(feed: Feed, summary: KeySummary): void {
     const { region, subscription } = feed;
     const { span } = subscription;
-    const { checkpointTs, isRaw, regionId } = subscription.request;
-    const name = JSON.stringify([regionId, isRaw, span.start, span.end]);
+    const { checkpointTs, isRaw } = subscription.request;
+    const name = JSON.stringify([span.start, span.end]);
+    const queue = this.queues.get(summary) ?? new Map<string, Survey>();
     const beginning = { sinceTs: checkpointTs, from: span.start };
-    const survey = this.queue.get(name) ?? {
+    const survey = queue.get(name) ?? {
       ...{ name, region, summary, span, isRaw, feeds: new Set() },
       ...beginning,
     };
     if (checkpointTs < survey.sinceTs) Object.assign(survey, beginning);
     survey.feeds.add(feed);
-    this.queue.set(name, survey);
+    this.queues.set(summary, queue.set(name, survey));
     this.byFeed.set(feed, survey);
   }
 
@@ -70,12 +72,16 @@ export class Surveys {
 
   /** Begins the turns that may begin, and lets each make one step. */
   pump(): void {
-    for (const survey of this.queue.values()) {
+    for (const [summary, queue] of this.queues) {
       if (this.running.size >= this.concurrency) break;
-      try {
-        if (!this.running.has(survey.summary)) this.beginBlock(survey);
-      } catch (error) {
-        this.deps.fail(survey.region, error);
+      // A survey that begins no block has left the queue.
+      for (const survey of queue.values()) {
+        if (this.running.has(summary)) break;
+        try {
+          this.beginBlock(survey);
+        } catch (error) {
+          this.deps.fail(survey.region, error);
+        }
       }
     }
     for (const { reading, survey } of this.running.values()) {
@@ -114,10 +120,13 @@ export class Surveys {
 
   private endBlock(survey: Survey): void {
     const { feeds, name, summary } = survey;
-    this.queue.delete(name);
-    if (feeds.size > 0) this.queue.set(name, survey);
+    const queue = this.queues.get(summary) as Map<string, Survey>;
+    queue.delete(name);
+    if (feeds.size > 0) queue.set(name, survey);
+    if (queue.size === 0) this.queues.delete(summary);
     const block = this.running.get(summary);
     if (block?.survey !== survey) return;
+    if (this.queues.delete(summary)) this.queues.set(summary, queue);
     this.running.delete(summary);
     summary.dropDraft();
     closeScan(block.reading);

@@ -126,7 +126,12 @@ test("the versions of a bulk load reach the summary", () => {
   const entry = new Entry();
   entry.delete("raft", LOAD_BEGIN_KEY);
   region.apply(11, entry.commit("k", 5n, 5n));
-  assert.equal(txn.planner(span, 1n)().parts, [latin1(encoded("k"))]);
+  assert.equal(
+    txn
+      .planner(span, 1n)()
+      .parts.map((part) => "key" in part && part.key),
+    [latin1(encoded("k"))],
+  );
 });
 
 test.run();

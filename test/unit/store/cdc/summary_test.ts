@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { spanHolds } from "../../../../src/base/index.js";
 import { FeedQuota } from "../../../../src/store/cdc/index.js";
-import { spanHolds } from "../../../../src/store/cdc/key_span.js";
 import type { KeyChange } from "../../../../src/store/cdc/records.js";
 import { KeySummary } from "../../../../src/store/cdc/summary.js";
 import { seedsFrom } from "../../../support/seeds.js";
@@ -12,7 +12,7 @@ const KEYS = 200;
 const keyOf = (i: number): string => `${1000 + i}`;
 const hasEventAbove = (change: KeyChange, ts: bigint): boolean => change.commitTs > ts || change.expiresTs > ts;
 
-const WRITES = fc.array(fc.tuple(fc.nat(KEYS), fc.oneof(fc.constant(0), fc.nat(300))), {
+const WRITES = fc.array(fc.tuple(fc.nat(KEYS), fc.oneof(fc.constant(0), fc.nat(300)), fc.nat(4)), {
   maxLength: 40,
   size: "max",
 });
@@ -32,13 +32,16 @@ test("a plan has each key with a later event exactly once", () => {
     const summary = new KeySummary(quota, 16);
     const model = new Map<string, KeyChange>();
     let nowTs = 100n;
-    const write = ([at, ttl]: [number, number]): void => {
+    const write = ([at, ttl, kind]: [number, number, number]): void => {
       const change = {
         key: keyOf(at),
         commitTs: ++nowTs,
         expiresTs: ttl === 0 ? 0n : nowTs + BigInt(ttl),
       };
-      model.set(change.key, change);
+      const known = model.get(change.key);
+      // A bulk load may write below the newest version.
+      if (kind === 3 && known !== undefined) change.commitTs = known.commitTs - 1n;
+      else model.set(change.key, change);
       summary.onWrite(change);
     };
     for (const { age, beforePlan, blockKeys, duringSurvey, first, isCleared, length } of watches) {
@@ -57,7 +60,9 @@ test("a plan has each key with a later event exactly once", () => {
       beforePlan.forEach(write);
       const { parts } = planner();
       for (const [key, change] of model) {
-        const reads = parts.filter((it) => (typeof it === "string" ? it === key : spanHolds(it, key))).length;
+        const reads = parts.filter((it) => ("key" in it ? it.key === key : spanHolds(it, key))).length;
+        const single = parts.find((it) => "key" in it && it.key === key);
+        if (single && "key" in single) assert.ok(single.commitTs >= change.commitTs, `no change of ${key} is newer`);
         if (!spanHolds(span, key)) assert.is(reads, 0, key);
         else assert.ok(hasEventAbove(change, ts) ? reads === 1 : reads <= 1, key);
       }

@@ -6,6 +6,7 @@ import { utf8, utf8Decode } from "../../../../../src/base/index.js";
 import { API_VERSION } from "../../../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, rutilepb, toNumber } from "../../../../../src/format/pb/index.js";
 import type { RegionRouter } from "../../../../../src/store/raftstore/index.js";
+import { TxnSnapshot } from "../../../../../src/store/storage/txn/snapshot.js";
 import { eventually } from "../../../../support/eventually.js";
 import { WatchCall } from "../../../../support/feed/calls.js";
 import { type FeedRig, withRig } from "../../../../support/feed/rig.js";
@@ -72,6 +73,22 @@ for (const isRaw of [false, true]) {
       await write(rig, [4000]);
       assert.equal(await keysOf(watch(rig, ts)), [2000, 3000, 4000].map(keyOf));
       assert.ok(rig.metric(READ_BYTES) - passBytes < passBytes / 100);
+    }));
+
+  test(`${kind}: a further watch seeks none of the values that will expire, and misses no later change`, () =>
+    withRig(OPTIONS, async (rig) => {
+      const expiring = ALL.filter((i) => i % 20 === 0);
+      await write(rig, ALL);
+      await write(rig, expiring, true);
+      await keysOf(watch(rig, rig.ts()));
+      await write(rig, [0]);
+      await write(rig, [1], true);
+      const ts = rig.ts();
+      await write(rig, [20]);
+      const cursors = mock.method(TxnSnapshot.prototype, "cursor");
+      const keys = await keysOf(watch(rig, ts)).finally(() => cursors.mock.restore());
+      assert.equal(keys, [1, 20, ...expiring.slice(1)].map(keyOf));
+      assert.ok(cursors.mock.callCount() < expiring.length / 10, `${cursors.mock.callCount()} cursors`);
     }));
 
   test(`${kind}: a small range does not wait for one that has much to send`, () =>

@@ -1,9 +1,8 @@
 /** The index of spans against a plain search, while spans come and go. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { spanHolds, textSpanOf } from "../../../../src/store/cdc/key_span.js";
-import { SpanIndex } from "../../../../src/store/cdc/span_index.js";
-import { seedsFrom, testPrng } from "../../../support/seeds.js";
+import { SpanIndex, spanHolds, textSpanOf } from "../../../src/base/index.js";
+import { seedsFrom, testPrng } from "../../support/seeds.js";
 
 test("it finds exactly the spans that hold a key", () => {
   for (const seed of seedsFrom(1, 20)) {
