@@ -363,7 +363,7 @@ export const ERROR_CODES = {
     remedy: "Pass the value that the message describes.",
   },
   "RUTILE:Client:TooManyPending": {
-    cause: "The client has too many pending requests for one store.",
+    cause: "Too many calls are waiting, for the memory of the process or for an option of the client.",
     remedy: "Await some requests before sending more, or raise the option that the message names.",
   },
   "RUTILE:Client:Refused": {

@@ -6,6 +6,7 @@
 
 import { type KeyPart, tsPhysical } from "../format/codec/index.js";
 import type { PdClient } from "../pd_client/index.js";
+import { ADMISSION } from "./admission.js";
 import {
   type BytesForm,
   type Coding,
@@ -120,12 +121,12 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
    * retried; the call throws CommitUndetermined instead.
    */
   async transaction<T>(work: (txn: Transaction<F>) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
-    return this.#transactions().run(this.#coding, work, options);
+    return ADMISSION.run("transaction", () => this.#transactions().run(this.#coding, work, options));
   }
 
   /** Begins a transaction. End it with commit() or rollback(); see also transaction(). */
   async begin(options: BeginOptions = {}): Promise<Transaction<F>> {
-    return this.#transactions().begin(this.#coding, options);
+    return ADMISSION.run("read", () => this.#transactions().begin(this.#coding, options));
   }
 
   /**
@@ -134,7 +135,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
    * to a minute in the future, the call waits for that time; a later `ts` is rejected.
    */
   async snapshot(ts?: bigint | Date, options: OperationOptions = {}): Promise<Snapshot<F>> {
-    return this.#transactions().snapshot(this.#coding, ts, options);
+    return ADMISSION.run("read", () => this.#transactions().snapshot(this.#coding, ts, options));
   }
 
   /**
@@ -151,7 +152,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   /** Watches a key or range that is given as arrays. Keys are returned as arrays. */
   watch<V extends Named<F> = F["value"], K = KeyPart[]>(...given: WatchArguments): Watch<NoInfer<K>, NoInfer<V>>;
   watch(...given: WatchArguments): Watch<unknown, unknown> {
-    return beginWatch(this.#shared.watches, this.#coding, given);
+    return beginWatch(this.#shared.watches, this.#coding, given, { isOfProgram: true });
   }
 
   /** Returns the queue that stores its jobs under the prefix `name`. Job values have the form of this view. */
@@ -167,7 +168,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
    */
   async lock(name: KeyLike, options: AcquireOptions = {}): Promise<Lock> {
     this.#transactions().checkWritable();
-    return this.#shared.locks.acquire(name, options);
+    return ADMISSION.run("lock", () => this.#shared.locks.acquire(name, options));
   }
 
   /**
@@ -191,7 +192,7 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
 
   /** Returns a timestamp that is greater than all earlier timestamps. */
   async timestamp(options: OperationOptions = {}): Promise<bigint> {
-    return this.#shared.transactions.timestamp(options);
+    return ADMISSION.run("read", () => this.#shared.transactions.timestamp(options));
   }
 
   /**

@@ -67,6 +67,8 @@ const FIRST_STACKS = new WeakMap<ClientError, string>();
  */
 export function withCaller(error: unknown): unknown {
   if (!(error instanceof ClientError) || FIRST_STACKS.has(error)) return error;
+  // The calls that are refused together share their error, because memory is short.
+  if (error.code === "RUTILE:Client:TooManyPending") return error;
   const here = { stack: "" };
   Error.captureStackTrace(here, withCaller);
   const first = String(error.stack);

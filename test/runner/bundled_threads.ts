@@ -1,6 +1,7 @@
 /**
  * Loaded before each test file. The compiled modules then start the threads of `open` and of the npm
  * binding from the bundle, as the package does: a thousand separate modules take three times as long to load.
+ * A test that looks into the modules of a thread sets RUTILE_TEST_UNBUNDLED.
  */
 import { syncBuiltinESMExports } from "node:module";
 import threads, { type WorkerOptions } from "node:worker_threads";
@@ -14,7 +15,7 @@ const BUNDLED = new Map(
 
 threads.Worker = class Worker extends threads.Worker {
   constructor(program: string | URL, options?: WorkerOptions) {
-    super(BUNDLED.get(String(program)) ?? program, options);
+    super((!process.env.RUTILE_TEST_UNBUNDLED && BUNDLED.get(String(program))) || program, options);
   }
 };
 syncBuiltinESMExports();

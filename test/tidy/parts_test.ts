@@ -30,7 +30,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   client: [
     ["errors.ts", "types.ts", "logger.ts", "tls.ts"],
-    ["options"],
+    ["options", "admission.ts"],
     ["key_mode.ts", "json_text.ts", "spans.ts", "rpc"],
     ["ports.ts", "published_pd.ts", "real_time.ts", "values"],
     ["lease_time.ts", "records"],

@@ -1,13 +1,12 @@
 export { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "./access.js";
-export { cpuCoresQuota, systemText, unescapedPath, usableCores } from "./cgroup.js";
 export { type LogLevel, type LogOptions, logOptions } from "./log.js";
+export * from "./machine/index.js";
 export { initialMembersOf, MEMBERSHIP_FIELDS, membershipProblem } from "./membership.js";
 export {
   blockCacheBytes,
   bufferBytes,
   scanPageBytes,
   threadsInMemory,
-  usableMemoryBytes,
 } from "./memory.js";
 export { checkPd, PD_FIELDS, type PdConfig } from "./pd.js";
 export { configToJson, defaultsOf, printConfig, printGiven } from "./print.js";

@@ -1,36 +1,6 @@
-/**
- * The memory that this process may use, and the sizes that follow it. In a container or under
- * systemd's MemoryMax that is the limit of a cgroup: the kernel kills a process that sizes its caches
- * by the machine. Source: the kernel's admin guide, cgroup-v1/memory and cgroup-v2.
- */
-import { totalmem } from "node:os";
+/** The sizes that follow the memory which this process may use. */
 import { GIB, MIB } from "../index.js";
-import { cgroupFiles, usableCores } from "./cgroup.js";
-
-/** Above memory.high the process is not killed, but it is slowed down to a crawl. */
-const V2_LIMIT_FILES = ["memory.max", "memory.high"];
-const V1_LIMIT_FILES = ["memory.limit_in_bytes", "memory.stat"];
-
-/** A number alone, or the line of memory.stat that includes groups which a container cannot see. */
-const LIMIT = /^(?:hierarchical_memory_limit )?([1-9]\d*)$/m;
-
-/**
- * Returns the lowest memory limit of the process's cgroup and of those above it, in bytes; Infinity
- * without one. `root` is the directory that holds /proc and /sys.
- */
-export function cgroupMemoryLimit(root = "/"): number {
-  const texts = cgroupFiles("memory", { v1: V1_LIMIT_FILES, v2: V2_LIMIT_FILES }, root).flat();
-  return Math.min(...texts.map((text) => Number(LIMIT.exec(text)?.[1] ?? Infinity)));
-}
-
-let usableBytes: number | undefined;
-
-/** Returns the bytes of memory that this process may use: the machine's, or a lower limit. */
-export function usableMemoryBytes(): number {
-  // Node's own figure needs no mountinfo, but it leaves out the groups above. It is 0 without a limit.
-  usableBytes ??= Math.min(totalmem(), cgroupMemoryLimit(), process.constrainedMemory() || Infinity);
-  return usableBytes;
-}
+import { usableCores, usableMemoryBytes } from "./machine/index.js";
 
 /** Returns `wantedBytes`, or this share of the memory if that is less. */
 function withinMemory(wantedBytes: number, share: number, memoryBytes: number): number {

@@ -24,6 +24,7 @@ import type { PagePair } from "../region/scan.js";
 import { Scans } from "../scans.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull, PutOptions, Scan } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
+import { admittedPairs } from "./admitted.js";
 import { checkIncrement, checkNoSingleKey, rangeCall, toCoveredPairs, toDeletedRange } from "./arguments.js";
 import { Batch } from "./batch.js";
 import { itemsOfPages } from "./page_items.js";
@@ -49,7 +50,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   /** Views of one client share its `pairs`. */
   protected constructor(pairs: PairAccess, coding: Coding<F>) {
     super(pairs.mode, pairs.readRule);
-    this.#pairs = pairs;
+    this.#pairs = admittedPairs(pairs);
     this.#coding = coding;
   }
 

@@ -1,5 +1,7 @@
 /** The public API of a queue: validates arguments, and encodes and decodes values as its view does. */
+
 import { FUNCTION, type OptionKinds, TEXT, withDefaults } from "../../base/index.js";
+import { ADMISSION } from "../admission.js";
 import { type Coding, type Form, UndecodableError } from "../coding.js";
 import { isGiven } from "../options/rules.js";
 import { JOB_ID } from "../records/recognize.js";
@@ -73,7 +75,10 @@ export class Queue<V = Uint8Array> {
    */
   async add(value: Given<V>, options: AddOptions = {}): Promise<string> {
     const scope = this.#scope(options, KINDS.add);
-    return this.#changes.add(toNewJob(this.#bytesOf(value), options), scope);
+    const bytes = this.#bytesOf(value);
+    const job = toNewJob(bytes, options);
+    const kind = scope.txn ? "rangeStep" : isGiven(options.key) ? "transaction" : "joined";
+    return ADMISSION.run(kind, () => this.#changes.add(job, scope), 0, bytes.length);
   }
 
   /**
@@ -82,7 +87,8 @@ export class Queue<V = Uint8Array> {
    */
   async cancel(job: JobRef, options: CancelOptions = {}): Promise<boolean> {
     const [name, scope] = [toJobName(job), this.#scope(options, KINDS.cancel)];
-    return ("key" in name || JOB_ID.test(name.id)) && this.#changes.cancel(name, scope);
+    const kind = scope.txn ? "rangeStep" : "transaction";
+    return ("key" in name || JOB_ID.test(name.id)) && ADMISSION.run(kind, () => this.#changes.cancel(name, scope));
   }
 
   /** Starts a worker, which keeps the process alive until it is closed. A job is retried if its handler throws. */
@@ -138,9 +144,8 @@ export class Queue<V = Uint8Array> {
     const { after, limit, state } = options;
     check("state", state, STATE);
     const most = Math.floor(limit ?? PAGE_LIMIT_DEFAULT);
-    const page = await this.#jobs.transact(
-      (txn) => new Listing(this.#jobs, txn).page(state, after ?? undefined, most),
-      operation,
+    const page = await ADMISSION.run("transaction", () =>
+      this.#jobs.transact((txn) => new Listing(this.#jobs, txn).page(state, after ?? undefined, most), operation),
     );
     return page.map((found) => this.#listed(found, state));
   }
@@ -168,14 +173,14 @@ export class Queue<V = Uint8Array> {
   async retry(id: string, options: OperationOptions = {}): Promise<boolean> {
     check("the job's id", id, TEXT);
     this.#queues.checkWritable();
-    return this.#changes.retry(id, checkedOperation(options, KINDS.operation));
+    return ADMISSION.run("transaction", () => this.#changes.retry(id, checkedOperation(options, KINDS.operation)));
   }
 
   /** Deletes a failed job. Returns false if no failed job has this id. */
   async discard(id: string, options: OperationOptions = {}): Promise<boolean> {
     check("the job's id", id, TEXT);
     this.#queues.checkWritable();
-    return this.#changes.discard(id, checkedOperation(options, KINDS.operation));
+    return ADMISSION.run("transaction", () => this.#changes.discard(id, checkedOperation(options, KINDS.operation)));
   }
 
   #scope(options: CancelOptions, kinds: OptionKinds): CallScope {
@@ -185,7 +190,7 @@ export class Queue<V = Uint8Array> {
   }
 
   #read<T>(options: OperationOptions, kinds: OptionKinds, read: (txn: Transaction) => Promise<T>): Promise<T> {
-    return this.#jobs.transact(read, checkedOperation(options, kinds));
+    return ADMISSION.run("transaction", () => this.#jobs.transact(read, checkedOperation(options, kinds)));
   }
 
   #changeSchedule<T>(
@@ -196,7 +201,8 @@ export class Queue<V = Uint8Array> {
     check("the schedule's name", name, NAME);
     const jobs = this.#jobs;
     const scope = this.#scope(options, KINDS.operation);
-    return jobs.latched(jobs.layout.key("job-schedule", name), scope, (txn) => change(new Schedules(jobs, txn)));
+    const key = jobs.layout.key("job-schedule", name);
+    return ADMISSION.run("transaction", () => jobs.latched(key, scope, (txn) => change(new Schedules(jobs, txn))));
   }
 
   #bytesOf(value: unknown): Uint8Array {

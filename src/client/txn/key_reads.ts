@@ -1,5 +1,6 @@
 /** The public reads that snapshots and transactions share. */
 
+import { ADMISSION } from "../admission.js";
 import { limitOf, type ScanCall, toCoveredKey, toCoveredKeys, toReadRange } from "../arguments.js";
 import type { BytesForm, Coding, Form, Named } from "../coding.js";
 import { checkOptions, type OptionRule, WITH_VALUES } from "../options/rules.js";
@@ -43,7 +44,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     checkOptions(options, this.#rule, WITH_VALUES);
     const view = this.readView(options);
     const wire = toCoveredKey(view.mode, key, options);
-    const value = await traced(this.#spans, "Get", () => readOne(view, wire));
+    const value = await this.#step("Get", () => readOne(view, wire));
     return value && (this.#coding.value(value, wire, view.mode) as V);
   }
 
@@ -56,7 +57,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     checkOptions(options, this.#rule);
     const view = this.readView(options);
     const wire = toCoveredKey(view.mode, key, options);
-    return (await traced(this.#spans, "Get", () => readEntry(view, wire)))?.ttlSeconds;
+    return (await this.#step("Get", () => readEntry(view, wire)))?.ttlSeconds;
   }
 
   /** Returns one value for each key, in the order of the keys. The entry for a missing key is undefined. */
@@ -67,7 +68,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     checkOptions(options, this.#rule, WITH_VALUES);
     const view = this.readView(options);
     const wires = toCoveredKeys(view.mode, keys, options);
-    const values = await traced(this.#spans, "BatchGet", () => readMany(view, wires));
+    const values = await this.#step("BatchGet", () => readMany(view, wires), wires.length);
     return values.map((value, i) => value && (this.#coding.value(value, wires[i] as Uint8Array, view.mode) as V));
   }
 
@@ -77,11 +78,15 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     const call = rangeCall(given, this.#rule);
     const view = this.readView(call);
     const range = toReadRange(view.mode, call);
-    return traced(this.#spans, "Count", () => countKeys(view, range, limitOf(call)));
+    return this.#step("Count", () => countKeys(view, range, limitOf(call)));
   }
 
   protected override readPairs(toCall: () => ScanCall): Scan<unknown, F["value"]> {
     const pairs = readRange((options) => this.readView(options), toCall, this.#coding);
     return scanOf(this.#spans === undefined ? pairs : this.#spans.over("Scan", pairs));
+  }
+
+  #step<T>(operation: string, read: () => Promise<T>, keysCount = 0): Promise<T> {
+    return ADMISSION.run("step", () => traced(this.#spans, operation, read), keysCount);
   }
 }

@@ -2,6 +2,7 @@
  * Reads that merge a transaction's own writes with a snapshot; keys are in the form of requests.
  */
 
+import { ADMISSION } from "../admission.js";
 import { mapKey, type ScanCall } from "../arguments.js";
 import { type Coding, type Form, pairReader } from "../coding.js";
 import type { KeyMode } from "../key_mode.js";
@@ -84,30 +85,34 @@ export async function* readRange<F extends Form>(
   if (limit === 0) return;
   const op = view.newOp();
   const scan = { range, reverse };
-  const own = await view.own(range, op, (writes) => {
-    view.reads?.cover(scan);
-    return writes.range(range, reverse);
-  });
-  const hidden = own.filter(({ value }) => value === undefined).length;
-  const plan = {
-    range,
-    limit: Number.POSITIVE_INFINITY,
-    pageSize: Math.min(pageSize, limit + hidden),
-    keyOnly,
-  };
-  const reader = await view.reader(op);
-  const deps = reader.scanDeps(keyOnly, reverse, view.newOp);
-  const stored = pairsOf(scanPages(plan, deps, reverse));
-  const pairOf = pairReader(coding, view.mode, call);
-  let left = limit;
+  // A scan counts as a waiting call until its first pair.
+  const leave = ADMISSION.enter("rangeStep");
   try {
+    const own = await view.own(range, op, (writes) => {
+      view.reads?.cover(scan);
+      return writes.range(range, reverse);
+    });
+    const hidden = own.filter(({ value }) => value === undefined).length;
+    const plan = {
+      range,
+      limit: Number.POSITIVE_INFINITY,
+      pageSize: Math.min(pageSize, limit + hidden),
+      keyOnly,
+    };
+    const reader = await view.reader(op);
+    const deps = reader.scanDeps(keyOnly, reverse, view.newOp);
+    const stored = pairsOf(scanPages(plan, deps, reverse));
+    const pairOf = pairReader(coding, view.mode, call);
+    let left = limit;
     for await (const { key, value } of mergeOwn(stored, own, reverse)) {
+      leave();
       view.reads?.cover(scan, key);
       yield pairOf(key, value);
       if (--left === 0) return;
       view.reads?.cover(scan);
     }
   } finally {
+    leave();
     view.reads?.settle(scan);
   }
 }

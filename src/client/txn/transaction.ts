@@ -10,6 +10,7 @@
  * Calls take effect in their order, awaited or not.
  */
 
+import { ADMISSION } from "../admission.js";
 import { limitOf, toCoveredKey, toCoveredKeys, toExpirySeconds } from "../arguments.js";
 import {
   BYTES,
@@ -165,7 +166,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
       checkOptions(options, this.#open.rule, NO_EXPIRY, TAKES_LOCK_WAIT);
       const expiry = expiryAfter(toExpirySeconds(seconds));
       const wire = this.#key(key, options);
-      return this.#traced("Expire", () => this.#open.expire(wire, expiry, options));
+      return this.#step("Expire", () => this.#open.expire(wire, expiry, options));
     });
   }
 
@@ -226,7 +227,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#open.change(async () => {
       const call = rangeCall(given, this.#open.rule, FROM_FIRST, TAKES_LOCK_WAIT);
       const [range, limit] = [toDeletedRange(this.#mode, call), limitOf(call)];
-      return this.#traced("DeleteRange", () =>
+      return this.#step("DeleteRange", () =>
         this.#open.latched(range, call, (held) => deleteFirst(held, range, limit)),
       );
     });
@@ -241,7 +242,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#open.change(async () => {
       checkIncrement(by, options, this.#open.rule, TAKES_LOCK_WAIT);
       const [wire, lifetimes] = [this.#key(key, options), lifetimesOf(options)];
-      return this.#traced("Increment", () =>
+      return this.#step("Increment", () =>
         this.#open.latched([wire], options, (held) => addTo(held, wire, by, lifetimes)),
       );
     });
@@ -257,7 +258,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   async commit(options: CommitOptions = {}): Promise<bigint | undefined> {
     checkOptions(options, this.#open.rule, NO_EXPIRY, NO_RANGE, COMMIT_NAMES);
     try {
-      return await this.#traced("Commit", () => this.#open.commit(options));
+      return await traced(this.#parts.spans, "Commit", () => this.#open.commit(options));
     } catch (error) {
       // A stack costs as much as a round trip, and nobody reads that of a conflict which is retried.
       throw this.#open.mayRetry && isRetryable(error) ? error : withCaller(error);
@@ -286,13 +287,14 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return toCoveredKey(this.#mode, key, options);
   }
 
-  #traced<T>(operation: string, run: () => Promise<T>): Promise<T> {
-    return traced(this.#parts.spans, operation, run);
+  /** Runs a call that may wait for a store. A commit does not pass here, because it is never refused. */
+  #step<T>(operation: string, run: () => Promise<T>): Promise<T> {
+    return ADMISSION.run("step", () => traced(this.#parts.spans, operation, run));
   }
 
   /** An optimistic transaction only remembers its writes until the commit: no span. */
   #write(operation: string, run: () => Promise<void>): Promise<void> {
-    return this.isPessimistic ? this.#traced(operation, run) : run();
+    return this.isPessimistic ? this.#step(operation, run) : run();
   }
 
   #writeAll(writes: readonly KeyWrite[], options: LockOptions): Promise<void> {
@@ -301,7 +303,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   async #lock(keys: readonly Uint8Array[], options: LockKeysOptions): Promise<(F["value"] | undefined)[]> {
-    const values = await this.#traced("Lock", () => this.#open.lockKeys(keys, options));
+    const values = await this.#step("Lock", () => this.#open.lockKeys(keys, options));
     return values.map((value, i) => value && this.#coding.value(value, keys[i] as Uint8Array, this.#mode));
   }
 }

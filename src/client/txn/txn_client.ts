@@ -2,6 +2,7 @@
  * TxnClient: transactions over any number of regions, against any server that speaks TiKV's
  * protocol. All errors are ClientErrors; errors.ts defines those of transactions.
  */
+import { ADMISSION } from "../admission.js";
 import { BYTES } from "../coding.js";
 import { type ClientParts, type ClientPorts, connectParts, partsOver } from "../connect.js";
 import type { GivenRawOptions } from "../options/client.js";
@@ -53,21 +54,21 @@ export class TxnClient {
   }
 
   /** Returns a timestamp that is greater than all earlier timestamps. */
-  timestamp(options: OperationOptions = {}): Promise<bigint> {
-    return this.#transactions.timestamp(options);
+  async timestamp(options: OperationOptions = {}): Promise<bigint> {
+    return ADMISSION.run("read", () => this.#transactions.timestamp(options));
   }
 
   /**
    * Returns a snapshot at `ts`, by default at a fresh timestamp. Throws GcTooEarly if GC has passed
    * `ts`.
    */
-  snapshot(ts?: bigint | Date, options: OperationOptions = {}): Promise<Snapshot> {
-    return this.#transactions.snapshot(BYTES, ts, options);
+  async snapshot(ts?: bigint | Date, options: OperationOptions = {}): Promise<Snapshot> {
+    return ADMISSION.run("read", () => this.#transactions.snapshot(BYTES, ts, options));
   }
 
   /** Begins a transaction. End it with commit() or rollback(); see also transaction(). */
-  begin(options: BeginOptions = {}): Promise<Transaction> {
-    return this.#transactions.begin(BYTES, options);
+  async begin(options: BeginOptions = {}): Promise<Transaction> {
+    return ADMISSION.run("read", () => this.#transactions.begin(BYTES, options));
   }
 
   /**
@@ -76,8 +77,8 @@ export class TxnClient {
    * cannot be repeated. If `work` throws, the transaction is rolled back and the error is rethrown. A commit whose
    * outcome is unknown is never retried; the call throws CommitUndetermined instead.
    */
-  transaction<T>(work: (txn: Transaction) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
-    return this.#transactions.run(BYTES, work, options);
+  async transaction<T>(work: (txn: Transaction) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
+    return ADMISSION.run("transaction", () => this.#transactions.run(BYTES, work, options));
   }
 
   /**

@@ -1,8 +1,10 @@
 /** The published face of a watch: the changes in the form of a view, for `for await`. */
 
 import { reportedElsewhere } from "../../base/index.js";
+import { ADMISSION } from "../admission.js";
 import { type Coding, type Form, keyFor, UndecodableError } from "../coding.js";
 import { toWatchCall, type WatchArguments } from "./arguments.js";
+import type { OpenWatch } from "./open_watch.js";
 import type { WatchPlan, WireChange } from "./types.js";
 import type { Watches } from "./watches.js";
 
@@ -44,7 +46,10 @@ export interface Watch<K = Uint8Array, V = Uint8Array> extends AsyncIterableIter
   return(): Promise<IteratorResult<Change<K, V>, undefined>>;
 }
 
-type Manner = Pick<WatchPlan, "keepsNoCheckpoint">;
+interface Manner extends Pick<WatchPlan, "keepsNoCheckpoint"> {
+  /** Whether it counts as a waiting call until it is ready. The watches of locks and workers do not. */
+  readonly isOfProgram?: boolean;
+}
 
 interface Source<T> {
   readonly ready: Promise<bigint>;
@@ -57,11 +62,20 @@ function sourceOf<F extends Form>(
   watches: Watches,
   coding: Coding<F>,
   given: WatchArguments,
-  manner: Manner,
+  { isOfProgram, ...manner }: Manner,
 ): Source<Change<unknown, unknown>> {
   const { mode } = watches;
   const { givesArrays, plan } = toWatchCall(mode, given);
-  const watch = watches.begin({ ...plan, ...manner });
+  const leave = isOfProgram === true ? ADMISSION.enter("watch") : undefined;
+  let watch: OpenWatch;
+  try {
+    watch = watches.begin({ ...plan, ...manner });
+  } catch (error) {
+    leave?.();
+    throw error;
+  }
+  // Assertions: the reader of the watch gets the same error.
+  if (leave !== undefined) watch.ready.then(leave, leave);
   // The reader may never have met the old value, so that must not keep it from the new one.
   const readPrevious = (bytes: Uint8Array | undefined, key: Uint8Array) => {
     try {

@@ -4,10 +4,10 @@ import { dirname, join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { cpuCoresQuota, defaultsOf, TIKV_FIELDS } from "../../../../src/base/config/index.js";
+import { cgroupMemoryLimit } from "../../../../src/base/config/machine/memory_limit.js";
 import {
   blockCacheBytes,
   bufferBytes,
-  cgroupMemoryLimit,
   followMemory,
   followThreads,
   threadsInMemory,

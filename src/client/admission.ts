@@ -1,0 +1,124 @@
+/**
+ * Bounds the memory of the calls that wait. Each call of a program passes here once, at the public method, wherever it
+ * waits afterwards. All clients of a thread share the bound, because they share its heap. Hot path.
+ */
+import { getHeapStatistics } from "node:v8";
+import { usableMemoryBytes } from "../base/config/machine/index.js";
+import { KIB, MIB } from "../base/index.js";
+import { IS_NODE } from "../base/os/index.js";
+import { ClientError } from "./errors.js";
+
+/**
+ * The part of the bound up to which a call is admitted. A call that leads to further calls leaves room for those: a
+ * crowd of transactions must not refuse their own reads, nor the waiters of a lock the writes of its holder. The last
+ * part is left to the steps of transactions that have begun, which include the renewals of locks and jobs.
+ */
+const SHARES = { leading: 0.6, single: 0.85, step: 1 } as const;
+
+/** The heap that a call takes while it waits, as measured on Node 20 and rounded up. */
+const CALLS = {
+  read: { heapBytes: 4.5 * KIB, share: SHARES.single },
+  range: { heapBytes: 10 * KIB, share: SHARES.single },
+  write: { heapBytes: 8 * KIB, share: SHARES.single },
+  /** The first increment of a key. */
+  counter: { heapBytes: 10 * KIB, share: SHARES.single },
+  /** A call that shares the write of an earlier one. */
+  joined: { heapBytes: 1.5 * KIB, share: SHARES.single },
+  step: { heapBytes: 4.5 * KIB, share: SHARES.step },
+  rangeStep: { heapBytes: 10 * KIB, share: SHARES.step },
+  transaction: { heapBytes: 12 * KIB, share: SHARES.leading },
+  watch: { heapBytes: 16 * KIB, share: SHARES.leading },
+  lock: { heapBytes: 24 * KIB, share: SHARES.leading },
+} as const;
+const KEY_HEAP_BYTES = 640;
+
+export type CallKind = keyof typeof CALLS;
+
+/** Calls may take these parts of the heap, and of the memory of the process, which also holds a store. */
+const HEAP_SHARE = 1 / 2;
+const MEMORY_SHARE = 1 / 4;
+/** Fits anywhere, so most programs never look their limits up. */
+const ALWAYS_BYTES = 4 * MIB;
+
+const REMEDY = "Await some calls before making more, or give the process more memory.";
+
+export interface MemoryLimits {
+  readonly heapBytes: number;
+  /** Includes the heap, and the keys and values outside of it. */
+  readonly memoryBytes: number;
+}
+
+/** V8's own figure includes the young generation, which can be larger than a small old one. */
+function limitsOfProcess(): MemoryLimits {
+  const flags = `${process.env["NODE_OPTIONS"]} ${process.execArgv.join(" ")}`;
+  const oldMib = Number([...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1]) || Infinity;
+  const heapBytes = IS_NODE ? Math.min(getHeapStatistics().heap_size_limit, oldMib * MIB) : Infinity;
+  return { heapBytes, memoryBytes: usableMemoryBytes() };
+}
+
+export class Admission {
+  readonly #findLimits: () => MemoryLimits;
+  #limits: MemoryLimits | undefined;
+  #count = 0;
+  #heapBytes = 0;
+  #bytes = 0;
+  /** Thrown until a call ends. An error for each of a million refused calls would itself fill the heap. */
+  #refusal: ClientError | undefined;
+
+  constructor(findLimits: () => MemoryLimits) {
+    this.#findLimits = findLimits;
+  }
+
+  /**
+   * Counts a call until the returned function is called, which is idempotent. `dataBytes` is the size of its keys and
+   * values. Only earlier calls decide, so a single call may have any size. Throws TooManyPending.
+   */
+  enter(kind: CallKind, keysCount = 0, dataBytes = 0): () => void {
+    const call = CALLS[kind];
+    if (this.#bytes > ALWAYS_BYTES) this.#check(call.share);
+    const heapBytes = call.heapBytes + keysCount * KEY_HEAP_BYTES;
+    let isCounted = true;
+    this.#count++;
+    this.#heapBytes += heapBytes;
+    this.#bytes += heapBytes + dataBytes;
+    return () => {
+      if (!isCounted) return;
+      isCounted = false;
+      this.#count--;
+      this.#heapBytes -= heapBytes;
+      this.#bytes -= heapBytes + dataBytes;
+      this.#refusal = undefined;
+    };
+  }
+
+  /** Counts a call until its promise settles. Throws TooManyPending before it returns. */
+  run<T>(kind: CallKind, call: () => Promise<T>, keysCount = 0, dataBytes = 0): Promise<T> {
+    const leave = this.enter(kind, keysCount, dataBytes);
+    try {
+      const result = call();
+      // Assertions: the caller gets the same promise.
+      result.then(leave, leave);
+      return result;
+    } catch (error) {
+      leave();
+      throw error;
+    }
+  }
+
+  #check(share: number): void {
+    this.#limits ??= this.#findLimits();
+    const { heapBytes, memoryBytes } = this.#limits;
+    const isHeapFull = this.#heapBytes >= share * HEAP_SHARE * heapBytes;
+    if (!isHeapFull && this.#bytes < share * MEMORY_SHARE * memoryBytes) return;
+    this.#refusal ??= this.#refusalFor(isHeapFull ? "a heap limit" : "a memory", isHeapFull ? heapBytes : memoryBytes);
+    throw this.#refusal;
+  }
+
+  #refusalFor(limit: string, limitBytes: number): ClientError {
+    const waiting = `${this.#count} calls of about ${Math.round(this.#bytes / MIB)} MiB are waiting`;
+    const text = `${waiting}, which is the most for ${limit} of ${Math.round(limitBytes / MIB)} MiB`;
+    return new ClientError("RUTILE:Client:TooManyPending", text, { remedy: REMEDY });
+  }
+}
+
+export const ADMISSION = new Admission(limitsOfProcess);

@@ -1,0 +1,61 @@
+/**
+ * Crowds of calls in a container of 512 MiB: the program lives, each call succeeds or is refused, and later calls work.
+ * @full
+ * @timeout 1800
+ */
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { MIB } from "../../../src/base/index.js";
+import { runInline } from "../../support/open/inline.js";
+import { containerEnv } from "../../support/process/container.js";
+import { tmpDir } from "../../support/tmp.js";
+
+const MEMORY_BYTES = 512 * MIB;
+
+/** How many callers there are, and what each does. */
+const CROWDS: Readonly<Record<string, readonly [number, string]>> = {
+  get: [200_000, "db.get(key)"],
+  put: [50_000, 'db.put(key, "v")'],
+  increment: [50_000, "db.increment(key)"],
+  scan: [50_000, "db.scan({ prefix: key }).toArray()"],
+  transaction: [50_000, "db.transaction((txn) => txn.increment(key))"],
+  "get of a snapshot": [100_000, "snapshot.get(key)"],
+  "job with a key": [50_000, 'queue.add("job", { key })'],
+  watch: [50_000, "db.watch(key).ready"],
+  lock: [50_000, "db.lock(key).then((lock) => lock.release())"],
+};
+
+async function outcomeOf(count: number, call: string, env: Record<string, string>) {
+  const code = `const db = (await open(dir, { timeoutMs: Infinity, requestTimeoutMs: Infinity })).text;
+    const [snapshot, queue] = [await db.snapshot(), db.queue("jobs")];
+    const ends = {};
+    const note = (error) => void (ends[error?.code ?? "done"] = (ends[error?.code ?? "done"] ?? 0) + 1);
+    const done = () => note();
+    await Promise.all(Array.from({ length: count }, (_, i, __, key = "k" + i) => ${call}.then(done, note)));
+    await db.put("after", "v");
+    console.log(JSON.stringify({ ends, peakBytes: 1024 * process.resourceUsage().maxRSS }));
+    await db.close();`;
+  const printed = await runInline(code, { count, dir: tmpDir("waiting") }, { env });
+  return JSON.parse(printed) as { ends: Record<string, number>; peakBytes: number };
+}
+
+for (const [name, [count, call]] of Object.entries(CROWDS)) {
+  test(`${count} times ${name}`, async () => {
+    const { ends, peakBytes } = await outcomeOf(count, call, containerEnv(MEMORY_BYTES, 2));
+    assert.equal(Object.keys(ends).sort(), ["RUTILE:Client:TooManyPending", "done"], JSON.stringify(ends));
+    assert.ok(peakBytes < MEMORY_BYTES, `the peak is ${peakBytes / MIB} MiB`);
+  });
+}
+
+test("the bound follows a small heap", async () => {
+  const { ends } = await outcomeOf(50_000, 'db.put(key, "v")', { NODE_OPTIONS: "--max-old-space-size=128" });
+  assert.equal(Object.keys(ends).sort(), ["RUTILE:Client:TooManyPending", "done"]);
+});
+
+test("5,000 watches with a get each fit into a heap of 512 MiB", async () => {
+  const call = "Promise.all([db.watch(key).ready, db.get(key)])";
+  const { ends } = await outcomeOf(5000, call, { NODE_OPTIONS: "--max-old-space-size=512" });
+  assert.equal(ends, { done: 5000 });
+});
+
+test.run();
