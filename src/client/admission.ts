@@ -11,7 +11,7 @@ import { ClientError } from "./errors.js";
 /**
  * The part of the bound up to which a call is admitted. A call that leads to further calls leaves room for those: a
  * crowd of transactions must not refuse their own reads, nor the waiters of a lock the writes of its holder. The last
- * part is left to the steps of transactions that have begun, which include the renewals of locks and jobs.
+ * part is left to the steps of transactions that have begun.
  */
 const SHARES = { leading: 0.6, single: 0.85, step: 1 } as const;
 
@@ -122,3 +122,6 @@ export class Admission {
 }
 
 export const ADMISSION = new Admission(limitsOfProcess);
+
+/** For the transactions of locks and queues, whose callers are counted. A refused renewal would lose its lease. */
+export const EXEMPT = new Admission(() => ({ heapBytes: Infinity, memoryBytes: Infinity }));

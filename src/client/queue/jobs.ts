@@ -1,5 +1,7 @@
 /** The stored jobs of one queue: the steps from which its calls and its workers make their transactions. */
+
 import { invalidValueText, type RecentMap } from "../../base/index.js";
+import { EXEMPT } from "../admission.js";
 import { BYTES } from "../coding.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import type { Presence } from "../records/presence.js";
@@ -103,7 +105,7 @@ export class Jobs {
     options: OperationOptions & { readonly retry?: number },
   ): Promise<T> {
     const own = { isolation: "snapshot", assertions: "strict", ...options } as const;
-    return this.#common.transactions.run(BYTES, work, own);
+    return this.#common.transactions.run(BYTES, work, own, EXEMPT);
   }
 
   /** Runs `work`, which reads `key` before it writes, after the earlier calls of this client or transaction on it. */

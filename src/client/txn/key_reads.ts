@@ -1,6 +1,5 @@
 /** The public reads that snapshots and transactions share. */
 
-import { ADMISSION } from "../admission.js";
 import { limitOf, type ScanCall, toCoveredKey, toCoveredKeys, toReadRange } from "../arguments.js";
 import type { BytesForm, Coding, Form, Named } from "../coding.js";
 import { checkOptions, type OptionRule, WITH_VALUES } from "../options/rules.js";
@@ -44,7 +43,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     checkOptions(options, this.#rule, WITH_VALUES);
     const view = this.readView(options);
     const wire = toCoveredKey(view.mode, key, options);
-    const value = await this.#step("Get", () => readOne(view, wire));
+    const value = await this.#step(view, "Get", () => readOne(view, wire));
     return value && (this.#coding.value(value, wire, view.mode) as V);
   }
 
@@ -57,7 +56,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     checkOptions(options, this.#rule);
     const view = this.readView(options);
     const wire = toCoveredKey(view.mode, key, options);
-    return (await this.#step("Get", () => readEntry(view, wire)))?.ttlSeconds;
+    return (await this.#step(view, "Get", () => readEntry(view, wire)))?.ttlSeconds;
   }
 
   /** Returns one value for each key, in the order of the keys. The entry for a missing key is undefined. */
@@ -68,7 +67,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     checkOptions(options, this.#rule, WITH_VALUES);
     const view = this.readView(options);
     const wires = toCoveredKeys(view.mode, keys, options);
-    const values = await this.#step("BatchGet", () => readMany(view, wires), wires.length);
+    const values = await this.#step(view, "BatchGet", () => readMany(view, wires), wires.length);
     return values.map((value, i) => value && (this.#coding.value(value, wires[i] as Uint8Array, view.mode) as V));
   }
 
@@ -78,7 +77,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     const call = rangeCall(given, this.#rule);
     const view = this.readView(call);
     const range = toReadRange(view.mode, call);
-    return this.#step("Count", () => countKeys(view, range, limitOf(call)));
+    return this.#step(view, "Count", () => countKeys(view, range, limitOf(call)));
   }
 
   protected override readPairs(toCall: () => ScanCall): Scan<unknown, F["value"]> {
@@ -86,7 +85,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     return scanOf(this.#spans === undefined ? pairs : this.#spans.over("Scan", pairs));
   }
 
-  #step<T>(operation: string, read: () => Promise<T>, keysCount = 0): Promise<T> {
-    return ADMISSION.run("step", () => traced(this.#spans, operation, read), keysCount);
+  #step<T>(view: ReadView, operation: string, read: () => Promise<T>, keysCount = 0): Promise<T> {
+    return view.admission.run("step", () => traced(this.#spans, operation, read), keysCount);
   }
 }

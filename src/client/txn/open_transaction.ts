@@ -9,6 +9,7 @@
 import { assert, rethrowAssertion, TikvError, withDefaults } from "../../base/index.js";
 import { offAbort, onAbort } from "../../base/timers/index.js";
 import { quoteKey } from "../../format/codec/index.js";
+import { ADMISSION, type Admission } from "../admission.js";
 import { mapKey } from "../arguments.js";
 import { ClientError, readOnlyError, withCaller, withLongKey } from "../errors.js";
 import { fixedAs, type OptionRule } from "../options/rules.js";
@@ -58,6 +59,8 @@ const LOCKS_AHEAD_MAX = 255;
 /** What a transaction may begin with. */
 export interface Opening {
   readonly guard?: Guard | undefined;
+  /** Counts its calls; by default, the bound of the thread. */
+  readonly admission?: Admission | undefined;
   /** Whether the work runs again after a conflict, and then waits for its keys. */
   readonly mayRetry?: boolean;
   /** Of a retry. The transaction reads at the for_update_ts of these locks. */
@@ -71,6 +74,7 @@ export class OpenTransaction {
   readonly lockTs: bigint;
   readonly isPessimistic: boolean;
   readonly mayRetry: boolean;
+  readonly admission: Admission;
   /** Refuses options of a call that ask for another way to read or lock. */
   readonly rule: OptionRule;
   readonly #context: TxnClientContext;
@@ -111,7 +115,7 @@ export class OpenTransaction {
     options: BeginOptions,
     context: TxnClientContext,
     resolver: LockResolver,
-    { guard, mayRetry = false, start }: Opening = {},
+    { admission = ADMISSION, guard, mayRetry = false, start }: Opening = {},
   ) {
     assert(start === undefined || start.locks.forUpdateTs === startTs, "a retry reads after its locks");
     this.startTs = startTs;
@@ -123,6 +127,7 @@ export class OpenTransaction {
     const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
     this.#reads = checksReads ? new ReadSet() : undefined;
     this.mayRetry = mayRetry;
+    this.admission = admission;
     this.#guard = guard;
     // A copy: the caller may change its object for the next transaction.
     this.#options = { ...options };
@@ -539,6 +544,7 @@ export class OpenTransaction {
   readView(options: OperationOptions): ReadView {
     this.#checkActive();
     return {
+      admission: this.admission,
       mode: this.#context.parts.mode,
       own: (span, op, look) => this.#step(span, op, () => look(this.#own)),
       reads: this.#reads,

@@ -2,7 +2,7 @@
  * Reads that merge a transaction's own writes with a snapshot; keys are in the form of requests.
  */
 
-import { ADMISSION } from "../admission.js";
+import type { Admission } from "../admission.js";
 import { mapKey, type ScanCall } from "../arguments.js";
 import { type Coding, type Form, pairReader } from "../coding.js";
 import type { KeyMode } from "../key_mode.js";
@@ -18,6 +18,7 @@ import { mergeOwn, type OwnPair, UnionStore } from "./union_store.js";
 /** The sources of a read: own writes take precedence over the snapshot. */
 export interface ReadView {
   readonly mode: KeyMode;
+  readonly admission: Admission;
   /** Returns what `look` finds in the own writes that were called before this read, and in no later one. */
   readonly own: <T>(span: KeySpan, op: Backoffer, look: (own: UnionStore) => T) => T | Promise<T>;
   /** Collects what is read from the snapshot, if the transaction needs to know. */
@@ -86,7 +87,7 @@ export async function* readRange<F extends Form>(
   const op = view.newOp();
   const scan = { range, reverse };
   // A scan counts as a waiting call until its first pair.
-  const leave = ADMISSION.enter("rangeStep");
+  const leave = view.admission.enter("rangeStep");
   try {
     const own = await view.own(range, op, (writes) => {
       view.reads?.cover(scan);

@@ -2,6 +2,7 @@
  * Reads the state of all keys at one timestamp. GC does not delete that state until close(), or until
  * the object is garbage-collected, for at most gcHoldMaxMs.
  */
+import { ADMISSION } from "../admission.js";
 import {
   type BytesForm,
   type Coding,
@@ -81,7 +82,7 @@ export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
   protected override readView(options: OperationOptions): ReadView {
     return {
       mode: this.#context.parts.mode,
-
+      admission: ADMISSION,
       own: (_span, _op, look) => look(NOTHING_WRITTEN),
       reader: async () => this.#reader,
       newOp: () => this.#context.newOp(options),

@@ -10,7 +10,6 @@
  * Calls take effect in their order, awaited or not.
  */
 
-import { ADMISSION } from "../admission.js";
 import { limitOf, toCoveredKey, toCoveredKeys, toExpirySeconds } from "../arguments.js";
 import {
   BYTES,
@@ -289,7 +288,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
 
   /** Runs a call that may wait for a store. A commit does not pass here, because it is never refused. */
   #step<T>(operation: string, run: () => Promise<T>): Promise<T> {
-    return ADMISSION.run("step", () => traced(this.#parts.spans, operation, run));
+    return this.#open.admission.run("step", () => traced(this.#parts.spans, operation, run));
   }
 
   /** An optimistic transaction only remembers its writes until the commit: no span. */

@@ -4,6 +4,7 @@ import { setMaxListeners } from "node:events";
 import { isDate } from "node:util/types";
 import { FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
 import { composeTsUnchecked, TS_MAX } from "../../format/codec/index.js";
+import { type Admission, EXEMPT } from "../admission.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError, invalidArgument, readOnlyError } from "../errors.js";
@@ -121,13 +122,14 @@ export class Transactions {
     coding: Coding<F>,
     work: (txn: Transaction<F>) => Promise<T>,
     given: TransactionOptions,
+    admission?: Admission,
   ): Promise<T> {
     const problem = problemOf("the work", work, FUNCTION);
     if (problem !== undefined) throw invalidArgument(problem);
     const { guard, options } = splitGuard(given, this.guards);
     checkOptions(options, BEGIN_NAMES, RUN_NAMES);
     const retries = new Retries(this.#context, this.#resolver);
-    const runAll = (): Promise<T> => this.#runAll(coding, work, options, guard, retries);
+    const runAll = (): Promise<T> => this.#runAll(coding, work, options, { admission, guard }, retries);
     const counts = () => ({
       "rutile.transaction.runs": retries.runs,
       "rutile.transaction.wait_ms": Math.round(retries.waitedMs),
@@ -139,7 +141,7 @@ export class Transactions {
     coding: Coding<F>,
     work: (txn: Transaction<F>) => Promise<T>,
     options: TransactionOptions,
-    guard: Guard | undefined,
+    { admission, guard }: Opening,
     retries: Retries,
   ): Promise<T> {
     const retry = options.retry ?? RETRIES_DEFAULT;
@@ -148,7 +150,7 @@ export class Transactions {
     try {
       for (;;) {
         const mayRetry = retries.runs < retry;
-        open = await this.#open(options, { guard, mayRetry, start });
+        open = await this.#open(options, { admission, guard, mayRetry, start });
         const txn = new Transaction(open, this.#context.parts, coding);
         try {
           const result = await retries.follow(open, () => work(txn));
@@ -178,7 +180,7 @@ export class Transactions {
     signal: AbortSignal,
     work: (txn: Transaction<F>) => Promise<T>,
   ): Promise<T> {
-    const open = await this.#open({ isolation: "snapshot", signal });
+    const open = await this.#open({ isolation: "snapshot", signal }, { admission: EXEMPT });
     try {
       const result = await work(new Transaction(open, this.#context.parts, coding));
       await open.commit({}, true);

@@ -6,6 +6,9 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
+import { ADMISSION } from "../../../src/client/admission.js";
+import { open } from "../../../src/open/index.js";
+import { NO_DEADLINES, rejection } from "../../support/client/cluster.js";
 import { runInline } from "../../support/open/inline.js";
 import { containerEnv } from "../../support/process/container.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -56,6 +59,27 @@ test("5,000 watches with a get each fit into a heap of 512 MiB", async () => {
   const call = "Promise.all([db.watch(key).ready, db.get(key)])";
   const { ends } = await outcomeOf(5000, call, { NODE_OPTIONS: "--max-old-space-size=512" });
   assert.equal(ends, { done: 5000 });
+});
+
+test("while every call is refused, commits, workers and the holders of locks continue", async () => {
+  await using db = await open(":memory:", NO_DEADLINES);
+  const [lock, txn, queue] = [await db.lock("name", { ttlSeconds: 3600 }), await db.begin(), db.queue("jobs")];
+  await txn.put("key", "v");
+  await queue.add("job");
+  const leave = ADMISSION.enter("write", 0, 2 ** 50);
+  try {
+    const calls = [db.get("key"), txn.get("other"), db.lock("other"), db.watch("key").ready, queue.add("job")];
+    for (const end of await Promise.all(calls.map(rejection))) assert.match(end, /^RUTILE:Client:TooManyPending/);
+    await txn.commit();
+    await lock.release();
+    await new Promise<void>((resolve) => {
+      const worker = queue.work(() => void setImmediate(() => resolve(worker.close())));
+    });
+  } finally {
+    leave();
+  }
+  assert.is(await db.text.get("key"), "v");
+  await db.lock("name");
 });
 
 test.run();
