@@ -2,6 +2,7 @@
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
+import { listOption } from "./repeats.js";
 
 interface CertFlags {
   readonly dir: string;
@@ -38,7 +39,7 @@ export function registerCert(program: Command): void {
       "127.0.0.1",
       "::1",
     ])
-    .option("--client <name>", "name of a client; can be repeated (default: client)", addClient, [])
+    .addOption(listOption("--client <name>", "name of a client", clientOf).default([], "client"))
     .option("--days <days>", "how long the certificates are valid", daysOf, DAYS_DEFAULT)
     .addHelpText("after", HELP)
     .action((flags: CertFlags) => write(flags));
@@ -55,9 +56,9 @@ function hostsOf(text: string): readonly string[] {
 }
 
 /** A name is also a file's, and an authority or server must not be overwritten by a client. */
-function addClient(name: string, before: readonly string[]): readonly string[] {
+function clientOf(name: string): string {
   const isFree = !/^(ca|server)$|-key$/i.test(name);
-  if (isFree && /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/.test(name)) return [...before, name];
+  if (isFree && /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,63}$/.test(name)) return name;
   throw new InvalidArgumentError('Expected letters, digits, "-", "_", "."; not ca, server, …-key.');
 }
 

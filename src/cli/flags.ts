@@ -3,6 +3,7 @@
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue } from "../base/config/index.js";
+import { ListOption } from "./repeats.js";
 
 /** The description of `rutile ctl`, for help that does not load it. */
 export const CTL_DESCRIPTION = "read and write keys, make backups, and administer a cluster or a directory";
@@ -28,6 +29,8 @@ interface KeyFlag {
   readonly flags: string;
   readonly key: string;
   readonly help: string;
+  /** Whether the flag may be repeated. */
+  readonly isList?: boolean;
   /** Makes the key's value of the flag's text, and of what the same flag has given before. */
   parse?(text: string, before?: FlagValue["value"]): FlagValue["value"];
 }
@@ -85,6 +88,7 @@ const STORE_FLAGS: readonly KeyFlag[] = [
 const ETCD_FLAG: KeyFlag = {
   flags: "--etcd-endpoints <urls>",
   key: "etcd.endpoints",
+  isList: true,
   parse: moreEtcds,
   help: "keep PD's data in this external etcd, for failover between several PDs",
 };
@@ -106,6 +110,7 @@ const JOIN_FLAGS: readonly KeyFlag[] = [
   {
     flags: "--join <hosts>",
     key: "join",
+    isList: true,
     parse: moreHosts,
     help: "hosts of the cluster to join, separated by commas; requires the etcd binary",
   },
@@ -146,6 +151,7 @@ const KEY_FLAGS = {
     {
       flags: "--pd-endpoints <host:port,...>",
       key: "pd.endpoints",
+      isList: true,
       parse: moreHosts,
       help: "PD to join (default: 127.0.0.1:2379)",
     },
@@ -236,8 +242,8 @@ export function addFlags(command: Command, role: FlagSet): void {
     const hasVariable = role === "up" && Boolean(process.env[DATA_DIR_VARIABLE]);
     command.addOption(hasVariable ? option.env(DATA_DIR_VARIABLE) : option);
   }
-  for (const { flags, help, parse } of KEY_FLAGS[role] as readonly KeyFlag[]) {
-    const option = new Option(flags, help);
+  for (const { flags, help, isList = false, parse } of KEY_FLAGS[role] as readonly KeyFlag[]) {
+    const option = isList ? new ListOption(flags, help) : new Option(flags, help);
     command.addOption(parse === undefined ? option : option.argParser(parse));
   }
   command

@@ -5,6 +5,7 @@ import { registerCert } from "./cert.js";
 import { EXIT, exitFailed, tolerateClosedPipes } from "./exit.js";
 import { CTL_DESCRIPTION } from "./flags.js";
 import { registerPd } from "./pd.js";
+import { refuseRepeats } from "./repeats.js";
 import { registerStart } from "./start.js";
 import { registerStore } from "./store.js";
 import { registerUp } from "./up.js";
@@ -41,6 +42,7 @@ export async function createProgram(args: readonly string[]): Promise<Command> {
     const outputError = (text: string, write: (line: string) => void): void =>
       writeUsageError(text, pathOf(command), write);
     command.exitOverride().configureOutput({ outputError });
+    refuseRepeats(command);
   }
   return program;
 }

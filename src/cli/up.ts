@@ -10,6 +10,7 @@ import type { UpOptions, UpOutput } from "../node/index.js";
 import { addFlags, type GeneralFlags, UP_DIR_DEFAULT } from "./flags.js";
 import { prepare, runOptions } from "./prepare.js";
 import { upBlock } from "./ready_block.js";
+import { listOption } from "./repeats.js";
 
 interface UpFlags extends GeneralFlags {
   readonly stores: number;
@@ -58,11 +59,8 @@ export function registerUp(program: Command): void {
         .conflicts("testApi"),
     )
     .option("--base-port <port>", "first port; 0 = any free ports", wholeNumber(0, PORT_MAX - 50))
-    .option(
-      "--labels <k=v,...>",
-      "labels of one store; can be repeated, and the stores cycle through the values",
-      collect,
-      [],
+    .addOption(
+      listOption("--labels <k=v,...>", "labels of one store; the stores cycle through the values", String).default([]),
     )
     .option("--tls", "encrypt all connections, with certificates that this command generates")
     .option(
@@ -81,10 +79,6 @@ function wholeNumber(min: number, max: number): (given: string) => number {
     if (/^\d{1,5}$/.test(given) && number >= min && number <= max) return number;
     throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
   };
-}
-
-function collect(given: string, before: readonly string[]): string[] {
-  return [...before, given];
 }
 
 async function up(command: Command): Promise<void> {

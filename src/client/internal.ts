@@ -41,7 +41,7 @@ export {
 export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
 export { KeyLatches, type KeySpan } from "./txn/order/latches.js";
-export { type Usage, type UsageSource, usageBelow } from "./txn/sums/usage.js";
+export { rangeBelow, type Usage, type UsageSource, usageBelow } from "./txn/sums/usage.js";
 export { adoptWrite } from "./txn/transaction.js";
 export { counterIn } from "./values/read.js";
 export { valueText } from "./values/text.js";

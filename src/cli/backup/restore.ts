@@ -33,10 +33,10 @@ import {
   GENERATION_FLAG,
   KEY_FLAG,
   type KeyFlags,
+  keysOfFlags,
   noteBeside,
   placeOfFlags,
   type RangeFlags,
-  rangeOfFlags,
   reportFiles,
   withSession,
 } from "./shared.js";
@@ -105,8 +105,9 @@ interface Run {
 
 async function run(context: CtlContext, from: string, flags: RestoreFlags): Promise<void> {
   const { force = false, generation, keyFile, pdDataDir } = flags;
-  const range = rangeOfFlags(flags);
-  const selection = range && { range, keyspace: context.options.keyspace };
+  const keys = keysOfFlags(flags);
+  const prefixes = flags.prefix?.map(({ word }) => word) ?? [];
+  const selection = keys && { keys, prefixes, keyspace: context.options.keyspace };
   const find: Run["find"] = async (otherwise) => {
     const place = placeOfFlags(from, flags);
     const at = flags.at && (await timestampFor(context, place, flags.at));

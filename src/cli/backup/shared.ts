@@ -1,12 +1,14 @@
 /** What the commands of backups share: flags, the session with the cluster, and the list of files. */
 import { type Command, InvalidArgumentError } from "commander";
-import { compareBytes, EMPTY_BYTES, type KeyRange, prefixNext } from "../../base/index.js";
+import { type KeyRange, toHex } from "../../base/index.js";
 import { type BackupLocation, backupLocation, readBackupKey } from "../../engine/external_storage/index.js";
-import { arrayPrefixRange, parseArrayKey } from "../../format/codec/index.js";
+import { parseArrayKey } from "../../format/codec/index.js";
 import { filesByPart, type Manifest, type Session } from "../../tools/backup/index.js";
-import { ProgressLine, summedTotals } from "../../tools/import_export/index.js";
-import { bytesOf, countFrom, spelledKeyOf } from "../ctl/arguments.js";
+import { ProgressLine, RangeSet, summedTotals } from "../../tools/import_export/index.js";
+import { bytesOf, countFrom, spelledKeyOf, spelledPrefixOf } from "../ctl/arguments.js";
+import { unionOfNonEmpty } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
+import { listOption } from "../repeats.js";
 
 export const GENERATION_FLAG = [
   "--generation <number>",
@@ -29,8 +31,14 @@ export function placeOfFlags(given: string, flags: KeyFlags): BackupLocation {
   return backupLocation(given, { key: keyOfFlags(flags) });
 }
 
+interface Prefix {
+  readonly range: KeyRange;
+  /** Names the same prefix in a command that is printed. */
+  readonly word: string;
+}
+
 export interface RangeFlags {
-  readonly prefix?: KeyRange;
+  readonly prefix?: readonly Prefix[];
   readonly start?: Uint8Array;
   readonly end?: Uint8Array;
 }
@@ -43,33 +51,24 @@ function nonEmpty<T>(parse: (text: string) => T): (text: string) => T {
   };
 }
 
-function prefixRangeOf(text: string): KeyRange {
-  const parts = parseArrayKey(text);
-  return parts === undefined ? { start: bytesOf(text), end: prefixNext(bytesOf(text)) } : arrayPrefixRange(parts);
+function prefixOf(text: string): Prefix {
+  const word = parseArrayKey(text) === undefined ? `0x${toHex(bytesOf(text))}` : text;
+  return { range: spelledPrefixOf(text), word };
 }
 
 export function addRangeFlags(command: Command): Command {
+  const help = `only keys with this prefix: a string, 0x… or an array such as '["user"]'`;
   return command
-    .option(
-      "--prefix <key>",
-      `only keys with this prefix: a string, 0x… or an array such as '["user"]'`,
-      nonEmpty(prefixRangeOf),
-    )
+    .addOption(listOption("--prefix <key>", help, nonEmpty(prefixOf)))
     .option("--start <key>", "first key", nonEmpty(spelledKeyOf))
     .option("--end <key>", "end, exclusive", nonEmpty(spelledKeyOf));
 }
 
 /** Returns undefined if no flag names a range. */
-export function rangeOfFlags({ end, prefix, start }: RangeFlags): KeyRange | undefined {
+export function keysOfFlags({ end, prefix, start }: RangeFlags): RangeSet | undefined {
   if ((end ?? prefix ?? start) === undefined) return undefined;
-  const starts = [start, prefix?.start].filter((key) => key !== undefined).sort(compareBytes);
-  const ends = [end, prefix?.end].filter((key): key is Uint8Array => key !== undefined && key.length > 0);
-  const range = {
-    start: starts.at(-1) ?? EMPTY_BYTES,
-    end: ends.sort(compareBytes)[0] ?? EMPTY_BYTES,
-  };
-  if (range.end.length === 0 || compareBytes(range.start, range.end) < 0) return range;
-  throw new InvalidArgumentError("--prefix, --start and --end select an empty range");
+  const sets = (prefix ?? [{ range: {} }]).map(({ range }) => new RangeSet([range]).within({ start, end }));
+  return unionOfNonEmpty(sets);
 }
 
 /** Returns a function that prints a note without mixing it into the line of progress. */

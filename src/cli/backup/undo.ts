@@ -1,9 +1,8 @@
 /** `rutile ctl undo`: its flags and its report. */
 import { type Command, InvalidArgumentError } from "commander";
-import { EMPTY_BYTES } from "../../base/index.js";
 import { HIGHEST_LIMITS } from "../../node/restore/internal.js";
 import { restorePoint, type Undone, undo } from "../../tools/backup/index.js";
-import { pointInTimeText, timeOf } from "../../tools/import_export/index.js";
+import { pointInTimeText, RangeSet, timeOf } from "../../tools/import_export/index.js";
 import { POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { table } from "../ctl/output.js";
@@ -14,10 +13,10 @@ import {
   inSession,
   KEY_FLAG,
   type KeyFlags,
+  keysOfFlags,
   noteBeside,
   placeOfFlags,
   type RangeFlags,
-  rangeOfFlags,
 } from "./shared.js";
 
 const HELP = `
@@ -28,7 +27,7 @@ Locks are not changed. Jobs that were waiting or active at that time are requeue
 
 Examples:
   rutile ctl undo --prefix '["user"]' --at 5m
-  rutile ctl undo --prefix '["user"]' --at 3h --from s3://backups/shop --yes`;
+  rutile ctl undo --prefix '["user"]' --prefix '["order"]' --at 3h --from s3://backups/shop --yes`;
 
 const NO_WAY_BACK = "this undo can be reverted only from a backup that contains the keys as they are now";
 
@@ -63,7 +62,7 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
     throw new InvalidArgumentError("raw keys have no old versions; specify a backup with --from");
   if (from === undefined && generation !== undefined)
     throw new InvalidArgumentError("--generation applies to a backup; specify one with --from");
-  const range = rangeOfFlags(flags) ?? { start: EMPTY_BYTES, end: EMPTY_BYTES };
+  const keys = keysOfFlags(flags) ?? new RangeSet([{}]);
   const place = from === undefined ? undefined : placeOfFlags(from, flags);
   await context.endpoints(HIGHEST_LIMITS);
   await inSession(context, async (session) => {
@@ -71,7 +70,7 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
     const undone = await undo(
       {
         ...{
-          range,
+          keys,
           keyspace: context.options.keyspace,
           isTxn: txn,
           at: at && (await timestampIn(context, session.pd, at)),

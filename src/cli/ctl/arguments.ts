@@ -6,13 +6,23 @@ import { InvalidArgumentError } from "commander";
 import {
   distinctAddresses,
   errorMessage,
+  type KeyRange,
   nextKey,
   parseAddresses,
   parseBytes,
   parseDuration,
+  prefixNext,
   rethrowAssertion,
 } from "../../base/index.js";
-import { composeTs, FIRST_REAL_TS, parseKey, TS_MAX, tsPhysical } from "../../format/codec/index.js";
+import {
+  arrayPrefixRange,
+  composeTs,
+  FIRST_REAL_TS,
+  parseArrayKey,
+  parseKey,
+  TS_MAX,
+  tsPhysical,
+} from "../../format/codec/index.js";
 
 /** Returns a reader of whole numbers from `least` on. */
 export function countFrom(least: number): (text: string) => number {
@@ -46,6 +56,12 @@ export function bytesOf(text: string): Uint8Array {
 /** As bytesOf, for a key that need not exist: it is an array if it is spelled as one. */
 export function spelledKeyOf(text: string): Uint8Array {
   return parsedBy(parseKey, text);
+}
+
+/** Returns the keys with a prefix, which is an array if it is spelled as one. */
+export function spelledPrefixOf(text: string): KeyRange {
+  const parts = parseArrayKey(text);
+  return parts === undefined ? { start: bytesOf(text), end: prefixNext(bytesOf(text)) } : arrayPrefixRange(parts);
 }
 
 function parsedBy(parse: (text: string) => Uint8Array, text: string): Uint8Array {

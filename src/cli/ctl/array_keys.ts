@@ -2,9 +2,12 @@
  * Arguments of `rutile ctl` that name array keys: `'["user",10]'`. A text key can be spelled like that
  * too. With --array the argument is the array. Without it, it is the text, unless only the array exists.
  */
-import { InvalidArgumentError } from "commander";
+import { InvalidArgumentError, type Option } from "commander";
 import { compareBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../base/index.js";
 import { arrayPrefixRange, encodeArrayKey, type KeyPart, parseArrayKey } from "../../format/codec/index.js";
+import { RangeSet } from "../../tools/import_export/index.js";
+import { listOption } from "../repeats.js";
+import { bytesOf } from "./arguments.js";
 import { bytesText } from "./output.js";
 
 export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' (default: if only array keys exist)`;
@@ -36,6 +39,38 @@ export async function keyNamed(
   if (!array && !isSpelledAsArray(given)) return given;
   const key = encodeArrayKey(partsOf(given));
   return array || (!(await exists(given)) && (await exists(key))) ? key : given;
+}
+
+/** The arguments of a command that takes a range, and any number of prefixes within it. */
+export interface RangeArguments {
+  readonly start?: Uint8Array | undefined;
+  readonly end?: Uint8Array | undefined;
+  readonly prefix?: readonly Uint8Array[] | undefined;
+}
+
+export const prefixOption = (): Option => listOption("--prefix <key>", "only keys with this prefix", bytesOf);
+
+/** Returns the bounds of each prefix. Several prefixes select what each of them would select alone. */
+export function boundsOf({ end = EMPTY_BYTES, prefix = [EMPTY_BYTES], start = EMPTY_BYTES }: RangeArguments): Bounds[] {
+  return prefix.map((each) => ({ start, end, prefix: each }));
+}
+
+/** Joins the keys of each prefix, for a command that must not silently skip one of them. */
+export function unionOfNonEmpty(selected: readonly RangeSet[]): RangeSet {
+  if (!selected.some(({ isEmpty }) => isEmpty)) return new RangeSet(selected.flatMap(({ ranges }) => ranges));
+  const several = "one --prefix lies outside the range of --start and --end; omit it, or widen the range";
+  throw new InvalidArgumentError(selected.length > 1 ? several : "--prefix, --start and --end select an empty range");
+}
+
+/** Returns the keys that arguments name. */
+export async function keysNamed(
+  given: RangeArguments,
+  flags: ArrayFlags,
+  hasKeys: (range: Bounds) => Promise<boolean>,
+): Promise<RangeSet> {
+  const named: Bounds[] = [];
+  for (const bounds of boundsOf(given)) named.push(await rangeNamed(bounds, flags, hasKeys));
+  return new RangeSet(named);
 }
 
 /** Returns the range that arguments name. Without --array, those that are given must all be arrays. */

@@ -1,5 +1,5 @@
 /** Turns the keys that a user names into those that PD and single stores know. */
-import { concatBytes, EMPTY_BYTES, startsWith, TikvError, ToolError } from "../../base/index.js";
+import { concatBytes, EMPTY_BYTES, type KeyRange, startsWith, TikvError, ToolError } from "../../base/index.js";
 import {
   inKeyspace,
   isEncodedKey,
@@ -9,10 +9,11 @@ import {
   kindInDoubt,
   kindOfBoundaries,
   parseArrayKey,
+  prefixedRange,
 } from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { ClusterKinds, checkTransactional, mustPd, storeMode } from "../../tools/import_export/index.js";
-import { spelledKeyOf } from "./arguments.js";
+import { spelledKeyOf, spelledPrefixOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 
 export const TXN_KEYS_HELP = "transactional keys, such as the keys of open() (default: detected from the cluster)";
@@ -96,8 +97,17 @@ export async function boundariesAt(
  * so it gets the prefix of its keyspace here.
  */
 export async function wireKeyNamed(context: CtlContext, pd: PdClient, text: string): Promise<Uint8Array> {
-  const key = spelledKeyOf(text);
-  if (parseArrayKey(text) === undefined) return key;
-  const isV2 = (await storeMode(await context.clientOptions())) === "V2";
-  return isV2 ? concatBytes(await prefixOf(context, pd, "txn"), key) : key;
+  return concatBytes(await keyspaceBefore(context, pd, text), spelledKeyOf(text));
+}
+
+/** As wireKeyNamed, for the keys with a prefix. */
+export async function wirePrefixNamed(context: CtlContext, pd: PdClient, text: string): Promise<KeyRange> {
+  const { end, start } = spelledPrefixOf(text);
+  return prefixedRange(await keyspaceBefore(context, pd, text), start, end);
+}
+
+/** Bytes can name their keyspace themselves; an array cannot. */
+async function keyspaceBefore(context: CtlContext, pd: PdClient, text: string): Promise<Uint8Array> {
+  const needsOne = parseArrayKey(text) !== undefined && (await storeMode(await context.clientOptions())) === "V2";
+  return needsOne ? prefixOf(context, pd, "txn") : EMPTY_BYTES;
 }

@@ -10,13 +10,14 @@ import { onlyReads } from "../directory/reading.js";
 import { CTL_DESCRIPTION } from "../flags.js";
 import { addHostCommands } from "../host/command.js";
 import { addRecoverCommand } from "../recover/command.js";
+import { ListOption, listOf, repeatText } from "../repeats.js";
 import { addLockCommands } from "../work/lock.js";
 import { addQueueCommands } from "../work/queue.js";
 import { endpointsOf, secondsOf } from "./arguments.js";
 import { addClusterCommands } from "./cluster.js";
 import { addCompactCommand } from "./compact.js";
 import { addConfigCommands } from "./config/command.js";
-import { API_VERSIONS, CtlContext } from "./context.js";
+import { API_VERSIONS, CtlContext, type CtlOptions } from "./context.js";
 import { addDrainCommands } from "./drain.js";
 import { addGcCommands } from "./gc.js";
 import { addMemberCommands } from "./member.js";
@@ -30,7 +31,7 @@ import { addStatusCommand } from "./status/command.js";
 import { addStoreCommands } from "./store.js";
 import { addTxnCommands } from "./txn.js";
 import { addUnsafeCommands } from "./unsafe.js";
-import { addWatchCommand } from "./watch.js";
+import { addWatchCommand } from "./watch/command.js";
 
 const HELP = `
 Keys and values are strings, or hex after 0x; a key may be an array such as '["user",10]'.
@@ -72,9 +73,14 @@ const COMMANDS_BY_TASK = {
 
 const PD_DEFAULT: readonly string[] = ["127.0.0.1:2379"];
 
-/** `region` has a flag of the same name, whose value arrives here too: see CtlContext.takeKey. */
-function keepAll(value: string, before: readonly string[] = []): readonly string[] {
-  return [...before, value];
+/**
+ * `region` has a --key of its own, whose value arrives at the --key of ctl too: see CtlContext.takeKey. So that flag is
+ * a list, although each of its two meanings takes one value.
+ */
+function refuseRepeatedKey({ cert, certs, key = [] }: CtlOptions, command: Command): void {
+  const hasOwn = command.options.some(({ long }) => long === "--key") && command.args.length === 0;
+  const hasBoth = hasOwn && (cert ?? certs) !== undefined;
+  if (key.length > (hasBoth ? 2 : 1)) command.error(repeatText("--key"));
 }
 
 /** Adds `ctl` to the program. */
@@ -83,7 +89,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .command("ctl")
     .description(CTL_DESCRIPTION)
     .addOption(
-      new Option("--pd, --pd-endpoints <list>", "placement drivers, separated by commas; the default port is 2379")
+      new ListOption("--pd, --pd-endpoints <list>", "placement drivers, separated by commas; the default port is 2379")
         .argParser((text, before: readonly string[]) => endpointsOf(text, before === PD_DEFAULT ? [] : before))
         .default(PD_DEFAULT, PD_DEFAULT.join()),
     )
@@ -109,13 +115,18 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .option("--certs <dir>", "a directory written by rutile cert, instead of the next three flags; turns TLS on")
     .option("--cacert <file>", "CA certificates of the cluster (PEM); turns TLS on")
     .option("--cert <file>", "this client's certificate (PEM)")
-    .option("--key <file>", "the private key of --cert (PEM); must precede the command", keepAll)
+    .addOption(
+      new ListOption("--key <file>", "the private key of --cert (PEM); must precede the command").argParser(
+        listOf(String),
+      ),
+    )
     .option("--json", "print one JSON document instead of a table")
     .option("--hex", "print keys and values as hex")
     .option("--full", "do not shorten long values in tables")
     .addHelpText("after", HELP);
   const context = new CtlContext(ctl, io);
   ctl.hook("preAction", (_, command) => {
+    refuseRepeatedKey(context.options, command);
     context.onlyReads = onlyReads(ctl, command);
   });
   ctl.hook("postAction", () => context.close());

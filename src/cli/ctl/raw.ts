@@ -1,11 +1,12 @@
 /** `rutile ctl` get, put, delete, scan: raw keys and values, or with --txn transactional ones. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { EMPTY_BYTES, rethrowAssertion, TikvError, ToolError } from "../../base/index.js";
+import { rethrowAssertion, TikvError, ToolError } from "../../base/index.js";
 import type { KeyRange, KvPair, RawClient, RawClientConfig, Snapshot, Transaction } from "../../client/index.js";
 import { quoteKey } from "../../format/codec/index.js";
 import {
   ClusterKinds,
   checkTransactional,
+  type RangeSet,
   rawPairs,
   snapshotAt,
   withRawClient,
@@ -21,7 +22,15 @@ import {
   parsePointInTime,
   rangeOfKey,
 } from "./arguments.js";
-import { ARRAY_HELP, type ArrayFlags, type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
+import {
+  ARRAY_HELP,
+  type ArrayFlags,
+  isSpelledAsArray,
+  keyNamed,
+  keysNamed,
+  prefixOption,
+  type RangeArguments,
+} from "./array_keys.js";
 import type { CtlContext } from "./context.js";
 import { bytesText, decodedText, linesText, type Row, shownKey, wholeText } from "./output.js";
 import { readableIn } from "./point_in_time.js";
@@ -46,7 +55,7 @@ interface PutFlags extends SideFlags {
 }
 
 interface ScanFlags extends ReadFlags {
-  readonly prefix?: Uint8Array;
+  readonly prefix?: readonly Uint8Array[];
   readonly limit: number;
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
@@ -228,17 +237,18 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
   });
 }
 
-function scan(context: CtlContext, given: Bounds, flags: ScanFlags): Promise<void> {
+function scan(context: CtlContext, given: RangeArguments, flags: ScanFlags): Promise<void> {
   return reading(context, flags, async (site) => {
-    const range = await rangeNamed(given, flags, async (it) => {
+    const keys = await keysNamed(given, flags, async (it) => {
       const kinds = await site.kinds();
       return it.prefix.length > 0 ? kinds.hasTexts(it, flags.txn) : kinds.hasKeys(it, flags.txn);
     });
     const prefersTxn = await readsTransactional(site, flags);
-    const hasStrays = prefersTxn && (await (await site.kinds()).seemsToHaveRaw(range, PASSED_MAX));
-    const isTxn = hasStrays ? await hasOtherKind(site, flags, range) : prefersTxn;
+    const hasStrays =
+      prefersTxn && (await keys.some(async (it) => (await site.kinds()).seemsToHaveRaw(it, PASSED_MAX)));
+    const isTxn = hasStrays ? await keys.some((it) => hasOtherKind(site, flags, it)) : prefersTxn;
     const chosen = isTxn ? { ...flags, txn: true } : flags;
-    await read(site, chosen, (client) => printScan(context, site, client, range, chosen));
+    await read(site, chosen, (client) => printScan(context, site, client, keys, chosen));
     if (isTxn && hasStrays) context.note("the range also has a few raw keys, which a scan with --no-txn shows");
   });
 }
@@ -247,22 +257,20 @@ async function printScan(
   context: CtlContext,
   site: Site,
   client: RawClient | Snapshot,
-  range: KeyRange<Uint8Array>,
+  keys: RangeSet,
   flags: ScanFlags,
 ): Promise<void> {
   const { keysOnly: keyOnly = false, limit, reverse = false, txn } = flags;
   const hidesVersions = txn !== true && (await site.kinds()).showsVersions;
-  const options = {
-    ...range,
-    keyOnly,
-    reverse,
-    limit: limit + 1 + (hidesVersions ? PASSED_MAX : 0),
-  };
+  const scannedMax = limit + 1 + (hidesVersions ? PASSED_MAX : 0);
   let scanned = 0;
   const stored = async function* (): AsyncGenerator<KvPair> {
-    for await (const pair of client.scan(options)) {
-      scanned++;
-      yield pair;
+    for (const range of reverse ? keys.ranges.toReversed() : keys.ranges) {
+      if (scanned === scannedMax) return;
+      for await (const pair of client.scan({ ...range, keyOnly, reverse, limit: scannedMax - scanned })) {
+        scanned++;
+        yield pair;
+      }
     }
   };
   const pairs = hidesVersions ? rawPairs(site.config, client as RawClient, stored()) : stored();
@@ -270,11 +278,11 @@ async function printScan(
     for await (const pair of pairs) yield pairRow(pair, keyOnly, context);
   };
   const count = await context.printUpTo(limit, rows());
-  if (count < limit && scanned === options.limit) {
+  if (count < limit && scanned === scannedMax) {
     context.note(`stopped after ${PASSED_MAX} transactional values; more raw keys may follow`);
   }
   // Who asks for transactional keys and finds some does not miss the raw ones.
-  if ((txn === true && count > 0) || !(await hasOtherKind(site, flags, range))) return;
+  if ((txn === true && count > 0) || !(await keys.some((it) => hasOtherKind(site, flags, it)))) return;
   context.note(
     txn
       ? "the range has raw keys, which a scan without --txn shows"
@@ -338,7 +346,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .description("prints the pairs in [start, end)")
     .argument("[start]", "first key (default: from the beginning)", bytesOf)
     .argument("[end]", "end key, exclusive (default: to the end)", bytesOf)
-    .option("--prefix <key>", "only keys with this prefix", bytesOf)
+    .addOption(prefixOption())
     .option("--limit <count>", "maximum number of pairs; a note says when there are more", countFrom(0), 100)
     .option("--reverse", "in reverse key order")
     .option("--keys-only", "without values")
@@ -346,8 +354,8 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
     .option("--at <time>", AT_HELP, parsePointInTime)
-    .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: ScanFlags) =>
-      scan(context, { start, end, prefix: flags.prefix ?? EMPTY_BYTES }, flags),
+    .action((start: Uint8Array | undefined, end: Uint8Array | undefined, flags: ScanFlags) =>
+      scan(context, { start, end, prefix: flags.prefix }, flags),
     );
 }
 

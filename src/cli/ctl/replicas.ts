@@ -3,10 +3,12 @@ import type { Command } from "commander";
 import { errorMessage, rethrowAssertion, ToolError } from "../../base/index.js";
 import { sleep } from "../../base/timers/index.js";
 import { dataRange, keyFromRaw, keyToRaw, originKey } from "../../format/codec/index.js";
-import { methodInfo } from "../../format/pb/index.js";
+import { type debugpb, methodInfo } from "../../format/pb/index.js";
 import type { LocatedRegion } from "../../pd_client/index.js";
+import { RangeSet } from "../../tools/import_export/index.js";
+import { listOption } from "../repeats.js";
 import { countFrom, idOf } from "./arguments.js";
-import { wireKeyNamed } from "./boundaries.js";
+import { wireKeyNamed, wirePrefixNamed } from "./boundaries.js";
 import { allRegions } from "./cluster.js";
 import type { CtlContext } from "./context.js";
 import { type DebugClient, mustLocate, NO_TIMEOUT, withDebug } from "./debug_client.js";
@@ -123,17 +125,19 @@ export function addReplicaCommands(ctl: Command, context: CtlContext): void {
     .argument("<store>", "store id", idOf)
     .argument("[start]", "first key; in API V2 an array, or hex with its keyspace's prefix")
     .argument("[end]", "end key, exclusive (default: to the end)")
+    .addOption(listOption("--prefix <key>", "only keys with this prefix, spelled like the first key", String))
     .option("--limit <count>", "most keys", countFrom(1), 100)
-    .action((storeId: number, from = "", to = "", { limit }: { limit: number }) =>
+    .action((storeId: number, from = "", to = "", { limit, prefix = [""] }: { limit: number; prefix?: string[] }) =>
       withDebug(context, async (debug, pd) => {
-        const start = await wireKeyNamed(context, pd, from);
-        const end = await wireKeyNamed(context, pd, to);
-        const range = dataRange(keyFromRaw(start), end.length === 0 ? end : keyFromRaw(end));
-        const found = await debug.collect(storeId, SCAN_MVCC, {
-          fromKey: range.start,
-          toKey: range.end,
-          limit: limit + 1,
-        });
+        const bounds = { start: await wireKeyNamed(context, pd, from), end: await wireKeyNamed(context, pd, to) };
+        const prefixes = await Promise.all(prefix.map((text) => wirePrefixNamed(context, pd, text)));
+        let found: debugpb.ScanMvccResponse[] = [];
+        for (const { end, start } of new RangeSet(prefixes).within(bounds).ranges) {
+          if (found.length > limit) break;
+          const range = dataRange(keyFromRaw(start), end.length === 0 ? end : keyFromRaw(end));
+          const request = { fromKey: range.start, toKey: range.end, limit: limit + 1 - found.length };
+          found = found.concat(await debug.collect(storeId, SCAN_MVCC, request));
+        }
         if (found.length > limit) context.stoppedAt(limit);
         return found.slice(0, limit).flatMap(({ info, key }) =>
           mvccRows(info ?? {}, context).map((row) => ({

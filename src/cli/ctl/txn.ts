@@ -1,15 +1,15 @@
 /** `rutile ctl` mvcc, locks, resolve-locks, txn: transactions and their locks. */
 
 import type { Command } from "commander";
-import { EMPTY_BYTES, errorMessage, fromHex, LOGICAL_BITS, rethrowAssertion, startsWith } from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, fromHex, type KeyRange, LOGICAL_BITS, rethrowAssertion } from "../../base/index.js";
 import type { LockView, TxnAdmin } from "../../client/internal.js";
 import { wireKeyOf } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
-import { ClusterKinds, mustPd, timeOf } from "../../tools/import_export/index.js";
+import { ClusterKinds, mustPd, RangeSet, timeOf } from "../../tools/import_export/index.js";
 import { noteNamedLocks } from "../work/lock.js";
 import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
-import { ARRAY_HELP, type ArrayFlags, type Bounds, keyNamed, rangeNamed } from "./array_keys.js";
+import { ARRAY_HELP, type ArrayFlags, keyNamed, keysNamed, prefixOption } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
 import { type Row, table } from "./output.js";
 
@@ -35,6 +35,7 @@ committed, and locks of rolled-back or expired transactions are removed. Locks o
 the oldest live transaction is printed. This is safe at any time: clients do the same when they encounter a lock.`;
 
 interface LocksFlags extends ArrayFlags {
+  readonly prefix?: readonly Uint8Array[];
   readonly before?: bigint;
   readonly limit: number;
 }
@@ -64,6 +65,7 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     .description("lists the locks of transactions, in key order")
     .argument("[start]", "first key (default: from the beginning)", bytesOf)
     .argument("[end]", "end key, exclusive (default: to the end)", bytesOf)
+    .addOption(prefixOption())
     .option(
       "--before <timestamp>",
       "only locks of transactions that began at or before this timestamp (default: now)",
@@ -74,13 +76,13 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     .addHelpText("after", LOCKS_HELP)
     .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: LocksFlags) =>
       context.withTxn(async (admin, now) => {
-        const locksIn = (range: Bounds) => admin.locks(range.start, range.end, flags.before ?? now);
-        const range = await rangeNamed({ start, end, prefix: EMPTY_BYTES }, flags, async (it) => {
-          for await (const { key } of locksIn(it)) return startsWith(key, it.prefix);
+        const locksIn = (range: KeyRange) => admin.locks(range.start, range.end, flags.before ?? now);
+        const keys = await keysNamed({ start, end, prefix: flags.prefix }, flags, async (it) => {
+          for await (const _ of new RangeSet([it]).read(locksIn)) return true;
           return false;
         });
         const rows = async function* (): AsyncGenerator<Row> {
-          for await (const lock of locksIn(range)) yield lockRow(lock, now, context.showKey);
+          for await (const lock of keys.read(locksIn)) yield lockRow(lock, now, context.showKey);
         };
         await context.printUpTo(flags.limit, rows());
         await noteNamedLocks(context);

@@ -1,8 +1,7 @@
 /** `rutile ctl` export, import: pairs into files and pipes, and from there. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { EMPTY_BYTES, toHex } from "../../base/index.js";
-import type { KeyRange } from "../../client/index.js";
+import { toHex } from "../../base/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { Exported } from "../../tools/import_export/index.js";
 import {
@@ -12,18 +11,27 @@ import {
   formatOf,
   ProgressLine,
   patiently,
+  type RangeBounds,
+  RangeSet,
   savedTotals,
   totalsText,
 } from "../../tools/import_export/index.js";
 import { bytesOf, POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/arguments.js";
-import { ARRAY_HELP, type ArrayFlags, rangeNamed } from "../ctl/array_keys.js";
+import {
+  ARRAY_HELP,
+  type ArrayFlags,
+  boundsOf,
+  prefixOption,
+  type RangeArguments,
+  rangeNamed,
+} from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
 import { readableIn } from "../ctl/point_in_time.js";
 import { exportFromCluster } from "./export_command.js";
 import { addImportCommand } from "./import_command.js";
 import { addUsageCommand } from "./usage_command.js";
 
-interface DataFlags extends KeyRange<Uint8Array>, ArrayFlags {
+interface DataFlags extends RangeArguments, ArrayFlags {
   readonly format?: FormatName;
   readonly txn?: boolean;
   readonly at?: PointInTime;
@@ -39,7 +47,7 @@ key as of the time it was read.
 Examples:
   rutile ctl export pairs.jsonl
   rutile ctl export --txn --prefix account/ accounts.csv
-  rutile ctl export --prefix '["user"]' users.jsonl
+  rutile ctl export --prefix '["user"]' --prefix '["order"]' shop.jsonl
   rutile ctl export - --format binary | ssh host rutile ctl import - --format binary`;
 
 /** Adds the commands to `ctl`. */
@@ -58,7 +66,7 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
     .option("--no-ttl", "omit expiry times")
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
-    .option("--prefix <key>", "only keys with this prefix", bytesOf)
+    .addOption(prefixOption())
     .option("--array", ARRAY_HELP)
     .addHelpText("after", EXPORT_HELP)
     .action((path: string, flags: DataFlags) => context.guard(() => runExport(context, path, flags)));
@@ -84,12 +92,12 @@ async function identityOf(
   pd: PdClient,
   format: FormatName,
   { ttl = true, txn }: DataFlags,
-  { end, prefix, start }: KeyRange<Uint8Array>,
+  selected: readonly RangeBounds[],
   at: bigint | undefined,
 ): Promise<string> {
   const cluster = await patiently(() => pd.clusterId());
   const { apiVersion, cf, keyspace } = options;
-  const range = [start, end, prefix].map((key) => key && toHex(key));
+  const ranges = selected.map(({ end, prefix, start }) => [start, end, prefix].map((key) => key && toHex(key)));
   return JSON.stringify([
     `${cluster}`,
     apiVersion,
@@ -100,7 +108,8 @@ async function identityOf(
     ttl,
     format,
     `${at}`,
-    ...range,
+    // The order of the prefixes has no effect on the file.
+    ...ranges.sort().flat(),
   ]);
 }
 
@@ -113,10 +122,10 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
   const progress = new ProgressLine();
   await context.usePd(async (pd) => {
     const at = flags.at && (await readableIn(context, pd, flags.at));
-    const range = await rangeOf(context, flags, at);
+    const selected = await selectedBy(context, flags, at);
     const identity = (isTxn: boolean): Promise<string> =>
-      identityOf(context, pd, format, { ...flags, txn: isTxn }, range, at);
-    const order = { path, format, range, txn, at, ttl, identity, progress };
+      identityOf(context, pd, format, { ...flags, txn: isTxn }, selected, at);
+    const order = { path, format, keys: new RangeSet(selected), txn, at, ttl, identity, progress };
     try {
       const done = await exportFromCluster(context, pd, order);
       progress.end();
@@ -130,25 +139,22 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
   });
 }
 
-async function rangeOf(context: CtlContext, flags: DataFlags, at: bigint | undefined): Promise<KeyRange<Uint8Array>> {
+/** Returns the bounds of each prefix. A flag that is not given stays undefined, as in the identities on disk. */
+async function selectedBy(context: CtlContext, flags: DataFlags, at: bigint | undefined): Promise<RangeBounds[]> {
   const { end, prefix, start, txn } = flags;
-  const given = {
-    start: start ?? EMPTY_BYTES,
-    end: end ?? EMPTY_BYTES,
-    prefix: prefix ?? EMPTY_BYTES,
-  };
   let kinds: ClusterKinds | undefined;
-  const named = await rangeNamed(given, flags, async (range) => {
-    kinds ??= await ClusterKinds.of(await context.patientOptions(), at);
-    // Only texts speak against the arrays: a question that fails must not lead to an empty export.
-    return range.prefix.length === 0 || kinds.hasTexts(range, txn);
-  });
-  if (named !== given) return { start: named.start, end: named.end };
-  return {
-    ...(start && { start }),
-    ...(end && { end }),
-    ...(prefix && { prefix }),
-  };
+  const selected: RangeBounds[] = [];
+  for (const given of boundsOf(flags)) {
+    const named = await rangeNamed(given, flags, async (range) => {
+      kinds ??= await ClusterKinds.of(await context.patientOptions(), at);
+      // Only texts speak against the arrays: a question that fails must not lead to an empty export.
+      return range.prefix.length === 0 || kinds.hasTexts(range, txn);
+    });
+    selected.push(
+      named === given ? { start, end, prefix: prefix && given.prefix } : { start: named.start, end: named.end },
+    );
+  }
+  return selected;
 }
 
 /** Prints the last line; beside the data where they go to standard output. */

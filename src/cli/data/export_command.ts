@@ -1,16 +1,18 @@
 /** What `rutile ctl export` does with its flags: which kind of keys it reads, and through what. */
-import { EMPTY_BYTES, prefixNext } from "../../base/index.js";
-import type { KeyRange, RawClientConfig } from "../../client/index.js";
+import type { KeyRange } from "../../base/index.js";
+import type { RawClientConfig } from "../../client/index.js";
 import { SAVE_MS } from "../../engine/external_storage/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { FormatName, ProgressLine } from "../../tools/import_export/index.js";
 import {
   ClusterKinds,
   checkTransactional,
+  confinedReader,
   type Exported,
   type ExportPlan,
   exportPairs,
   patiently,
+  type RangeSet,
   type Reader,
   RegionShare,
   rawReader,
@@ -26,7 +28,7 @@ import type { CtlContext } from "../ctl/context.js";
 export interface ExportOrder {
   readonly path: string;
   readonly format: FormatName;
-  readonly range: KeyRange<Uint8Array>;
+  readonly keys: RangeSet;
   /** True with --txn, false with --no-txn, undefined without either. */
   readonly txn: boolean | undefined;
   readonly at: bigint | undefined;
@@ -38,10 +40,10 @@ export interface ExportOrder {
 }
 
 /** Without a flag, an export takes transactional keys if its range has no others, or only strays. */
-async function chooseTxn(context: CtlContext, kinds: ClusterKinds, { range, txn }: ExportOrder): Promise<boolean> {
+async function chooseTxn(context: CtlContext, kinds: ClusterKinds, { keys, txn }: ExportOrder): Promise<boolean> {
   if (txn !== undefined) return txn;
-  if (context.options.cf !== "" || !(await kinds.hasTransactional(range))) return false;
-  if (!(await kinds.hasRaw(range))) {
+  if (context.options.cf !== "" || !(await keys.some((range) => kinds.hasTransactional(range)))) return false;
+  if (!(await keys.some((range) => kinds.hasRaw(range)))) {
     context.note("there are only transactional keys, so they are exported, as with --txn");
     return true;
   }
@@ -60,7 +62,7 @@ async function shares(
   config: RawClientConfig,
   pd: PdClient,
   { mode: stores }: ClusterKinds,
-  { end, prefix, start }: KeyRange<Uint8Array>,
+  { end, start }: KeyRange,
   isTxn: boolean,
 ): Promise<(key: Uint8Array) => number> {
   const { keyModeOf } = await import("../../client/internal.js");
@@ -68,13 +70,13 @@ async function shares(
   const version = apiVersion === "auto" ? stores : apiVersion;
   const id = version === "V2" ? (await patiently(() => pd.loadKeyspace(keyspace))).id : 0;
   const mode = keyModeOf(version, isTxn ? "txn" : "raw", id);
-  const range = mode.range(start ?? prefix ?? EMPTY_BYTES, end ?? (prefix ? prefixNext(prefix) : EMPTY_BYTES));
+  const range = mode.range(start, end);
   const found = await RegionShare.of(pd, mode.toPd(range.start), mode.toPd(range.end));
   return (key) => found.before(mode.toPd(mode.toWire(key)));
 }
 
 export async function exportFromCluster(context: CtlContext, pd: PdClient, order: ExportOrder): Promise<Exported> {
-  const { at, format, path, progress, range, ttl } = order;
+  const { at, format, keys, path, progress, ttl } = order;
   const config = await context.patientOptions();
   const kinds = await ClusterKinds.of(config);
   const isTxn = await chooseTxn(context, kinds, order);
@@ -82,9 +84,9 @@ export async function exportFromCluster(context: CtlContext, pd: PdClient, order
     path,
     format,
     isTxn,
-    range,
+    range: keys.hull,
     identity: await order.identity(isTxn),
-    shareBefore: progress.isShown ? await shares(config, pd, kinds, range, isTxn) : () => undefined,
+    shareBefore: progress.isShown ? await shares(config, pd, kinds, keys.hull, isTxn) : () => undefined,
     saveMs: SAVE_MS,
     progress,
     onResume: (pairs) => context.note(`resuming after ${pairs} pairs`),
@@ -95,16 +97,17 @@ export async function exportFromCluster(context: CtlContext, pd: PdClient, order
     const done = await withTxnClient(config, (client) =>
       exportPairs({
         ...plan,
-        open: async (saved) => txnReader(await snapshotAt(client, at ?? saved), ttl),
+        open: async (saved) => confinedReader(txnReader(await snapshotAt(client, at ?? saved), ttl), keys),
       }),
     );
     progress.end();
-    if (done.totals.pairs === 0 && (await kinds.seemsToHaveRaw(range))) {
+    if (done.totals.pairs === 0 && (await keys.some((range) => kinds.seemsToHaveRaw(range)))) {
       context.note("there are only raw keys, which need an export without --txn");
     }
     return done;
   }
-  const from = (reader: Reader): Promise<Exported> => exportPairs({ ...plan, open: async () => reader });
+  const from = (reader: Reader): Promise<Exported> =>
+    exportPairs({ ...plan, open: async () => confinedReader(reader, keys) });
   if (ttl && kinds.mode !== "V1") return withTtlReader(config, from);
   return withRawClient(config, (client) =>
     kinds.showsVersions ? withRawOnlyReader(config, client, from) : from(rawReader(client)),

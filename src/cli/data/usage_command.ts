@@ -1,12 +1,21 @@
 /** `rutile ctl usage`: keys and bytes by prefix. */
 
 import type { Command } from "commander";
-import { EMPTY_BYTES, errorMessage, rethrowAssertion, roundedSize } from "../../base/index.js";
+import {
+  compareBytes,
+  EMPTY_BYTES,
+  errorMessage,
+  type KeyRange,
+  keyInRange,
+  rethrowAssertion,
+  roundedSize,
+} from "../../base/index.js";
 import type { TxnAdmin, Usage } from "../../client/internal.js";
 import { ClusterKinds } from "../../tools/import_export/index.js";
 import { bytesOf, countFrom } from "../ctl/arguments.js";
 import { ARRAY_HELP, type ArrayFlags, keyNamed } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
+import { listOf } from "../repeats.js";
 import { withRawSource } from "./raw_usage.js";
 
 const HELP = `
@@ -16,7 +25,7 @@ from file sizes. Raw keys are shown in separate rows, which are computed by read
 
 Examples:
   rutile ctl usage
-  rutile ctl usage tenant7/
+  rutile ctl usage tenant7/ tenant8/
   rutile ctl usage '["user"]'`;
 
 /** Without --no-txn; see RawSearch. */
@@ -31,8 +40,13 @@ interface UsageFlags extends ArrayFlags {
 type Group = Usage & { readonly raw?: true };
 
 /** Returns the groups of the kinds of keys that the flags name, the largest first. */
-async function groupsOf(context: CtlContext, admin: TxnAdmin, given: Uint8Array, flags: UsageFlags): Promise<Group[]> {
-  const { usageBelow } = await import("../../client/internal.js");
+async function groupsOf(
+  context: CtlContext,
+  admin: TxnAdmin,
+  given: Uint8Array[],
+  flags: UsageFlags,
+): Promise<Group[]> {
+  const { rangeBelow, usageBelow } = await import("../../client/internal.js");
   const { txn } = flags;
   const config = await context.rawOptions();
   const kinds = txn === true ? undefined : await ClusterKinds.of(config);
@@ -57,8 +71,16 @@ async function groupsOf(context: CtlContext, admin: TxnAdmin, given: Uint8Array,
     ...(hasTxn ? await admin.usage(prefix, limit) : []),
     ...(await rawBelow(prefix, limit)),
   ];
-  const prefix = await keyNamed(given, flags, async (it) => (await below(it, 0)).length > 0);
-  const groups = await below(prefix, flags.limit);
+  const prefixes: Uint8Array[] = [];
+  for (const each of given) prefixes.push(await keyNamed(each, flags, async (it) => (await below(it, 0)).length > 0));
+  const groups: Group[] = [];
+  let counted: KeyRange | undefined;
+  for (const prefix of prefixes.sort(compareBytes)) {
+    // The keys of a prefix within another one would be counted twice.
+    if (counted !== undefined && keyInRange(prefix, counted.start, counted.end)) continue;
+    counted = rangeBelow(prefix);
+    for (const group of await below(prefix, flags.limit)) groups.push(group);
+  }
   for (const note of notes) context.note(note);
   return groups.sort((a, b) => b.bytes - a.bytes);
 }
@@ -67,15 +89,20 @@ export function addUsageCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("usage")
     .description("shows key counts and sizes by prefix, largest first")
-    .argument("[prefix]", "only keys with this prefix", bytesOf)
-    .option("--limit <count>", "maximum number of groups of each kind; further keys share one row", countFrom(1), 100)
+    .argument("[prefixes...]", "only keys with one of these prefixes", listOf(bytesOf))
+    .option(
+      "--limit <count>",
+      "maximum number of groups of each prefix and kind; further keys share one row",
+      countFrom(1),
+      100,
+    )
     .option("--txn", "only transactional keys")
     .option("--no-txn", "only raw keys")
     .option("--array", ARRAY_HELP)
     .addHelpText("after", HELP)
-    .action((given = EMPTY_BYTES, flags: UsageFlags) =>
+    .action((given: Uint8Array[], flags: UsageFlags) =>
       context.withTxn(async (admin) => {
-        const groups = await groupsOf(context, admin, given, flags);
+        const groups = await groupsOf(context, admin, given.length === 0 ? [EMPTY_BYTES] : given, flags);
         if (groups.length === 0) context.note("no key found");
         const hasRaw = groups.some(({ raw }) => raw);
         context.print(

@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { idOf } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { withDebug } from "../ctl/debug_client.js";
+import { listOption } from "../repeats.js";
 
 const HELP = `
 No PD of the cluster may be running. The command only reads the stores. Afterwards, start PD on the new directory.
@@ -26,12 +27,7 @@ export function addRecoverCommand(ctl: Command, context: CtlContext): void {
     .argument("<store...>", "for each store: host:port if it is running, otherwise its data directory")
     // For the help: the value arrives at the flag of ctl that has the same name.
     .option(DATA_DIR, "the new directory of PD (required)")
-    .option(
-      "--lost <id>",
-      "a store that is permanently lost; can be repeated",
-      (text, before: number[]) => [...before, idOf(text)],
-      [],
-    )
+    .addOption(listOption("--lost <id>", "a store that is permanently lost", idOf).default([]))
     .addHelpText("after", HELP)
     .action((stores: string[], { lost }: { lost: number[] }, command: Command) => {
       const dataDir = context.takeDataDir() ?? command.error(`error: required option '${DATA_DIR}' not specified`);

@@ -1,11 +1,12 @@
 /** `rutile ctl queue`: the queues of `db.queue()`, and their jobs. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { ToolError } from "../../base/index.js";
+import { latin1, ToolError } from "../../base/index.js";
 import type { Client, JobState, KeyPart, ListedJob, Queue } from "../../client/index.js";
 import { encodeArrayKey, parseArrayKey } from "../../format/codec/index.js";
 import { countFrom } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { decodedText, linesText, type Row, shownKey, wholeText } from "../ctl/output.js";
+import { listOption } from "../repeats.js";
 
 const HELP = `
 A queue's name is a string, or an array such as '["mails","eu"]'. A queue without jobs and schedules has no
@@ -47,10 +48,10 @@ export function addQueueCommands(ctl: Command, context: CtlContext): void {
   group
     .command("list", { isDefault: true })
     .description("lists all queues, with their job counts")
-    .option("--prefix <name>", "only queues whose names begin with these parts", nameOf)
+    .addOption(listOption("--prefix <name>", "only queues whose names begin with these parts", nameOf))
     .option("--limit <count>", "most queues", countFrom(1), 100)
-    .action((flags: { prefix?: KeyPart[]; limit: number }) =>
-      context.withClient((client) => listQueues(context, client, flags.prefix ?? [], flags.limit)),
+    .action((flags: { prefix?: KeyPart[][]; limit: number }) =>
+      context.withClient((client) => listQueues(context, client, flags.prefix ?? [[]], flags.limit)),
     );
   named("counts", "counts the jobs of a queue by state").action((name: KeyPart[]) =>
     on(name, async (queue) => context.print([await countsRow(name, queue)])),
@@ -80,14 +81,18 @@ async function countsRow(name: readonly KeyPart[], queue: Queue): Promise<Row> {
   return { queue: shownName(name), ...counts, schedules: schedules.length };
 }
 
-async function listQueues(context: CtlContext, client: Client, prefix: KeyPart[], limit: number): Promise<void> {
+async function listQueues(context: CtlContext, client: Client, prefixes: KeyPart[][], limit: number): Promise<void> {
   const { findQueues } = await import("../../client/internal.js");
-  const search = { prefix, queuesMax: limit, keysEach: Infinity, keysMax: Infinity };
-  const { isComplete, names } = await client.transaction((txn) => findQueues(txn, search));
+  const search = { queuesMax: limit, keysEach: Infinity, keysMax: Infinity };
+  const found = await client.transaction((txn) =>
+    Promise.all(prefixes.map((prefix) => findQueues(txn, { prefix, ...search }))),
+  );
+  const byKey = new Map(found.flatMap(({ names }) => names).map((name) => [latin1(encodeArrayKey(name)), name]));
+  const first = [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, limit);
   const rows: Row[] = [];
-  for (const name of names) rows.push(await countsRow(name, client.queue(name)));
+  for (const [, name] of first) rows.push(await countsRow(name, client.queue(name)));
   context.print(rows);
-  if (!isComplete) context.stoppedAt(limit);
+  if (byKey.size > limit || found.some(({ isComplete }) => !isComplete)) context.stoppedAt(limit);
 }
 
 async function* jobsIn(queue: Queue, state: JobState): AsyncGenerator<ListedJob> {

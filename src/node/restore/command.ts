@@ -1,15 +1,16 @@
 /** The command that repeats a restore, from any working directory and at any later time. It holds no secret. */
 import { resolve } from "node:path";
-import { type KeyRange, withoutSecrets } from "../../base/index.js";
+import { withoutSecrets } from "../../base/index.js";
 import { parseLocation } from "../../engine/external_storage/index.js";
-import type { RestorePoint } from "../../tools/backup/index.js";
+import type { KeySelection, RestorePoint } from "../../tools/backup/index.js";
 import { type RestoreMark, shellWord } from "./mark.js";
 
 export interface RestoreRequest {
   /** The backup as it was given. */
   readonly from: string;
   readonly keyFile: string | undefined;
-  readonly selection?: { readonly range: KeyRange; readonly keyspace: string } | undefined;
+  /** `prefixes`: the arguments of --prefix. */
+  readonly selection?: (KeySelection & { readonly prefixes: readonly string[] }) | undefined;
   /** Flags of ctl itself. */
   readonly flags: readonly string[];
 }
@@ -34,13 +35,16 @@ export function sourceOf(from: string): Pick<RestoreCommand, "needs" | "source" 
 
 function rangeFlags(selection: RestoreRequest["selection"]): string[] {
   if (selection === undefined) return [];
-  const { keyspace, range } = selection;
+  const { keys, keyspace, prefixes } = selection;
+  // The bounds alone select a single range. Between several ranges, only the prefixes can leave keys out.
+  const needed = keys.ranges.length > 1 ? [...new Set(prefixes)].sort() : [];
   const bound = (flag: string, key: Uint8Array): string[] =>
     key.length === 0 ? [] : [flag, `0x${Buffer.from(key).toString("hex")}`];
   return [
     ...(keyspace === "DEFAULT" ? [] : ["--keyspace", keyspace]),
-    ...bound("--start", range.start),
-    ...bound("--end", range.end),
+    ...bound("--start", keys.hull.start),
+    ...bound("--end", keys.hull.end),
+    ...needed.flatMap((prefix) => ["--prefix", prefix]),
   ];
 }
 

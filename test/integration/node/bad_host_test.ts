@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
 import { openRaw } from "../../support/client/raw_grpc.js";
 import { eventually } from "../../support/eventually.js";
-import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
+import { ANY_PORTS, anyPortsWith, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const test = suite("bad host");
@@ -41,8 +41,7 @@ const REFUSED: readonly (readonly [string, readonly string[], RegExp])[] = [
 
 for (const [name, more, line] of REFUSED) {
   test(`${name} is refused in one line`, async () => {
-    const rest = ANY_PORTS.filter((_, i) => ANY_PORTS[i - (i % 2)] !== more[0]);
-    const { code, stderr } = await runRutile(["start", "--memory", ...rest, ...more]);
+    const { code, stderr } = await runRutile(["start", "--memory", ...anyPortsWith(...more)]);
     assert.is(code, 1, stderr);
     assert.match(stderr, line);
   });

@@ -23,14 +23,14 @@ import { lockDirectory } from "../../../src/engine/index.js";
 import { eventually } from "../../support/eventually.js";
 import { freePorts } from "../../support/free_ports.js";
 import { scrape } from "../../support/metrics/page.js";
-import { ANY_PORTS, Rutile, type SpawnOptions } from "../../support/process/rutile.js";
+import { anyPortsWith, Rutile, type SpawnOptions } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const CLEAN = { code: 0, signal: null };
 const DROPPED = "rutile_log_lines_dropped_total";
 
 const start = (flags: readonly string[], options?: SpawnOptions): Rutile =>
-  new Rutile(["start", "--memory", ...ANY_PORTS, ...flags], options);
+  new Rutile(["start", "--memory", ...anyPortsWith(...flags)], options);
 const preload = (code: string): string[] => ["--import", `data:text/javascript,${encodeURIComponent(code)}`];
 const statusOf = async (address: string | null, path: string): Promise<number> =>
   (await fetch(`http://${address}${path}`)).status;

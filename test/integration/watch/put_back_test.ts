@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { connect, type Watch, WatchTooOldError } from "../../../src/client/index.js";
 import { open } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
-import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
+import { ANY_PORTS, anyPortsWith, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 import { take } from "../../support/watch/changes.js";
 
@@ -31,7 +31,7 @@ async function putBack(timestampsFallBack: boolean): Promise<void> {
   const restart = async (between: () => void): Promise<void> => {
     await server.kill();
     between();
-    server = new Rutile([...flags, ...ANY_PORTS, "--pd-addr", pd, "--addr", store], options);
+    server = new Rutile([...flags, ...anyPortsWith("--pd-addr", pd, "--addr", store)], options);
     await server.ready();
   };
   const db = (await open(`rutile://${pd}`, PATIENT)).text;

@@ -135,6 +135,11 @@ process.on("exit", () => {
 export const ANY_STORE_PORTS: readonly string[] = ["--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0"];
 export const ANY_PORTS: readonly string[] = ["--pd-addr", "127.0.0.1:0", ...ANY_STORE_PORTS];
 
+/** Returns ANY_PORTS without the flags that `given` sets, and then `given`: a command refuses a flag given twice. */
+export function anyPortsWith(...given: string[]): string[] {
+  return [...ANY_PORTS.filter((_, i) => !given.includes(`${ANY_PORTS[i - (i % 2)]}`)), ...given];
+}
+
 /** Runs a command that ends by itself. */
 export async function runRutile(
   args: readonly string[],

@@ -36,7 +36,8 @@ function groupOf(key: Uint8Array, prefix: Uint8Array): Group {
   return at < 0 ? alone : { kind: "prefix", name, end: prefixNext(name) };
 }
 
-function rangeBelow(prefix: Uint8Array): KeyRange {
+/** Returns the keys below a prefix or an encoded array. */
+export function rangeBelow(prefix: Uint8Array): KeyRange {
   const parts = decodeArrayKey(prefix);
   if (parts !== undefined) return arrayPrefixRange(parts);
   return {

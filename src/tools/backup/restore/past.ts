@@ -1,7 +1,7 @@
-/** Reads a range as it was at a restore point, in key order, without a cluster. */
+/** Reads ranges as they were at a restore point, in key order, without a cluster. */
 import { bufferBytes } from "../../../base/config/index.js";
-import { type KeyRange, KIB, keyInRange, latin1, ToolError } from "../../../base/index.js";
-import { type DataPair, FORMATS, type KeyChange, tsOfSeconds } from "../../import_export/index.js";
+import { KIB, latin1, ToolError } from "../../../base/index.js";
+import { type DataPair, FORMATS, type KeyChange, type RangeSet, tsOfSeconds } from "../../import_export/index.js";
 import { type Part, partName } from "../snapshot/manifest.js";
 import { eachLogged, type RestorePoint } from "./point.js";
 
@@ -37,16 +37,12 @@ export async function* joined(
   }
 }
 
-async function* basePairs(
-  { base, manifest }: RestorePoint,
-  part: Part,
-  { end, start }: KeyRange,
-): AsyncGenerator<NamedChange> {
+async function* basePairs({ base, manifest }: RestorePoint, part: Part, keys: RangeSet): AsyncGenerator<NamedChange> {
   for (const { name } of manifest.files.filter((it) => partName(it) === partName(part))) {
     const input = await base.input(name);
     if (input === undefined) throw new ToolError(`${base.pathOf(name)} is missing`);
     for await (const pairs of FORMATS.binary.decoder()(input.chunks())) {
-      for (const pair of pairs) if (keyInRange(pair.key, start, end)) yield namedPair(pair);
+      for (const pair of pairs) if (keys.has(pair.key)) yield namedPair(pair);
     }
   }
 }
@@ -60,7 +56,7 @@ const byName = (held: ReadonlyMap<string, NamedChange>): NamedChange[] =>
 async function* newestChanges(
   point: RestorePoint,
   part: Part,
-  range: KeyRange,
+  keys: RangeSet,
   bytesMax: number,
 ): AsyncGenerator<NamedChange> {
   for (let from: string | undefined = ""; from !== undefined; ) {
@@ -70,7 +66,7 @@ async function* newestChanges(
     await eachLogged(point, ({ changes, part: own }) => {
       if (partName(own) !== partName(part)) return;
       for (const { expiresTs, key, value } of changes) {
-        if (!keyInRange(key, range.start, range.end)) continue;
+        if (!keys.has(key)) continue;
         const name = latin1(key);
         if (name < first || (until !== undefined && name >= until)) continue;
         // Copies, because a view keeps its whole block.
@@ -102,13 +98,13 @@ async function* newestChanges(
 export async function* pastPairs(
   point: RestorePoint,
   part: Part,
-  range: KeyRange,
+  keys: RangeSet,
   // The keys that the log changes are held in memory. If they need more, the log is read again for the rest.
   bytesMax = bufferBytes("undoKeys"),
 ): AsyncGenerator<NamedChange> {
   for await (const [stored, changed] of joined(
-    basePairs(point, part, range),
-    newestChanges(point, part, range, bytesMax),
+    basePairs(point, part, keys),
+    newestChanges(point, part, keys, bytesMax),
   )) {
     const pair = changed ?? stored;
     if (pair?.value !== undefined) yield pair;

@@ -199,7 +199,8 @@ async function anyKey(
     // A range whose keys were deleted is empty, although transactions have left their records there.
     const present = selection && { at: undefined, leaveOut: (): void => {} };
     const key = await readingPart(access, part, present, async (reader) => {
-      for await (const [pair] of reader.read(selection?.range ?? {})) if (pair) return pair.key;
+      const batches = selection?.keys.read((range) => reader.read(range)) ?? reader.read({});
+      for await (const [pair] of batches) if (pair) return pair.key;
       return undefined;
     });
     if (key !== undefined) return `${part.kind} key ${printKey(key)}`;

@@ -1,12 +1,12 @@
 /** The keys to which a restore or an undo is confined. */
-import { type KeyRange, keyInRange } from "../../../base/index.js";
 import { isLockKey } from "../../../client/internal.js";
+import type { RangeSet } from "../../import_export/index.js";
 import type { Part } from "../snapshot/manifest.js";
 import { keepsKeys } from "../snapshot/pd_state.js";
 import type { RestorePoint } from "./point.js";
 
 export interface KeySelection {
-  readonly range: KeyRange;
+  readonly keys: RangeSet;
   /** Only API V2 has them. */
   readonly keyspace: string;
 }
@@ -14,7 +14,7 @@ export interface KeySelection {
 /** A range goes into a cluster that serves, where an old lease would give a lock a second holder. */
 export function isSelected(selection: KeySelection | undefined, key: Uint8Array): boolean {
   if (selection === undefined) return true;
-  return keyInRange(key, selection.range.start, selection.range.end) && !isLockKey(key);
+  return selection.keys.has(key) && !isLockKey(key);
 }
 
 /** A keyspace that was archived at the restore point takes no keys. */

@@ -1,11 +1,11 @@
 /**
- * `rutile ctl undo`: reverts a range to a point in time. It compares that state with the present one, and writes the
+ * `rutile ctl undo`: reverts ranges to a point in time. It compares that state with the present one, and writes the
  * differences by ordinary calls. So it can be repeated, and a second run writes only what is left. Locks stay as they
  * are, and jobs have rules of their own (undo_jobs.ts).
  */
 
 import { createHash } from "node:crypto";
-import { equalBytes, type KeyRange, latin1, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
+import { equalBytes, latin1, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
 import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { connectLikeRaw, scanWithExpiry } from "../../../client/internal.js";
@@ -18,6 +18,7 @@ import {
   type KeyChange,
   patiently,
   pointInTimeText,
+  type RangeSet,
   secondsOfTs,
   snapshotAt,
   type Writer,
@@ -92,8 +93,8 @@ function reading<T>(
 ): Promise<T> {
   if (part.kind === "raw") {
     return readingPart(access, part, { at: undefined, leaveOut: () => {} }, (reader) => {
-      const pairs: PairSource = async function* (range) {
-        for await (const batch of reader.read(range)) yield* batch.map(namedPair);
+      const pairs: PairSource = async function* (keys) {
+        for await (const batch of keys.read((range) => reader.read(range))) yield* batch.map(namedPair);
       };
       return work(async () => pairs);
     });
@@ -101,8 +102,9 @@ function reading<T>(
   return withTxnClient(configOf(access, part), (client) =>
     work(async (at) => {
       const snapshot = await snapshotAt(client, at);
-      return async function* (range) {
-        for await (const pair of scanWithExpiry(snapshot, range, PAGE)) yield { name: latin1(pair.key), ...pair };
+      return async function* (keys) {
+        for await (const pair of keys.read((range) => scanWithExpiry(snapshot, range, PAGE)))
+          yield { name: latin1(pair.key), ...pair };
       };
     }),
   );
@@ -116,16 +118,16 @@ function isSame(a: KeyChange, b: KeyChange): boolean {
 
 /** Jobs are not compared, but only tallied. `onChange` gets each difference, and the deletion of each present job. */
 async function compare(
-  { isTxn, range }: UndoOrder,
+  { isTxn, keys }: UndoOrder,
   { past, present }: Sides,
   nowTs: bigint,
   onChange: (change: KeyChange) => Promise<void>,
-): Promise<Differences & { readonly jobSpan: KeyRange | undefined }> {
+): Promise<Differences & { readonly jobSpan: RangeSet | undefined }> {
   const counts = { restore: 0, change: 0, delete: 0 };
   const examples: Undone["examples"][number][] = [];
-  const pastJobs = new JobTally(range);
+  const pastJobs = new JobTally(keys);
   let presentJobs = 0;
-  for await (const [then, now] of joined(past(range), present(range))) {
+  for await (const [then, now] of joined(past(keys), present(keys))) {
     const [was, is] = isTxn ? [then && roleOf(then), now && roleOf(now)] : [];
     if (typeof was === "object") pastJobs.add(was);
     if (typeof is === "object" && now !== undefined) {
@@ -154,7 +156,7 @@ async function writeDifferences(
   progress: Session["progress"],
 ): Promise<Differences> {
   const { count, isQuiet, present } = order.isTxn
-    ? await takeJobsAway(order.range, nowTs, sides.present, sides.readAnew, writer)
+    ? await takeJobsAway(order.keys, nowTs, sides.present, sides.readAnew, writer)
     : { count: 0, isQuiet: true, present: sides.present };
   if (!isQuiet) order.note("new jobs keep arriving, and the undo may overwrite what they write meanwhile");
   const queue = new ImportQueue(writer);
@@ -171,8 +173,9 @@ async function writeDifferences(
 }
 
 /** Returns how the ids of this command's barriers begin. The two points in time follow. */
-function barrierPrefix({ isTxn, keyspace, range, spelling }: UndoOrder): string {
-  const command = JSON.stringify([isTxn, keyspace, toHex(range.start), toHex(range.end), spelling]);
+function barrierPrefix({ isTxn, keys, keyspace, spelling }: UndoOrder): string {
+  const bounds = keys.ranges.flatMap(({ end, start }) => [toHex(start), toHex(end)]);
+  const command = JSON.stringify([isTxn, keyspace, ...bounds, spelling]);
   return `${BARRIERS}${createHash("sha256").update(command).digest("hex").slice(0, 16)}-`;
 }
 
@@ -203,9 +206,9 @@ async function targetOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promi
  * A store assigns prefetched timestamps to raw writes, so those of an undo could precede the point in time that reverts
  * it. Starting a watch makes each store of the range fetch new timestamps.
  */
-async function renewStamps(access: Access, part: Part, range: KeyRange): Promise<void> {
+async function renewStamps(access: Access, part: Part, { ranges }: RangeSet): Promise<void> {
   const client = await connectLikeRaw(configOf(access, part));
-  await client.watch(range).ready.finally(() => client.close());
+  await Promise.all(ranges.map((range) => client.watch(range).ready)).finally(() => client.close());
 }
 
 /**
@@ -254,7 +257,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     }
     const barrier = `${barrierPrefix(order)}${at}-${before}`;
     await patiently(() => pd.setGcBarrier(barrier, point === undefined ? at : before, RESUME_SECONDS));
-    if (!isTxn && isLogged) await renewStamps(access, part, order.range);
+    if (!isTxn && isLogged) await renewStamps(access, part, order.keys);
     order.onBegin(at, isTxn || isLogged ? before : undefined);
     const found = await changingPart(access, part, (writer) => {
       const most = { ...writer.most, pairs: KEYS_AT_ONCE };
@@ -267,7 +270,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
   try {
     return await reading(access, part, async (open) =>
       apply({
-        past: point === undefined ? await open(at) : (range) => pastPairs(point, part, range),
+        past: point === undefined ? await open(at) : (keys) => pastPairs(point, part, keys),
         present: await open(nowTs),
         readAnew: open,
       }),

@@ -5,11 +5,11 @@
 import { compareBytes, type KeyRange, ToolError } from "../../../base/index.js";
 import { isRetryable } from "../../../client/index.js";
 import { type CarriedJob, carried, isLockKey, stampOf } from "../../../client/internal.js";
-import { ImportQueue, type KeyChange, type Writer } from "../../import_export/index.js";
+import { ImportQueue, type KeyChange, type RangeSet, type Writer } from "../../import_export/index.js";
 import type { NamedChange } from "./past.js";
 
 /** Reads the pairs of one point in time. */
-export type PairSource = (range: KeyRange) => AsyncIterable<NamedChange>;
+export type PairSource = (keys: RangeSet) => AsyncIterable<NamedChange>;
 
 /** A worker can claim a job before a pass deletes it. That leaves only a few for the next pass. */
 const PASSES_MAX = 100;
@@ -28,21 +28,22 @@ export function roleOf({ key, value }: KeyChange): CarriedJob | "stays" | undefi
   return found === "lease" || isLockKey(key) ? "stays" : found;
 }
 
-/** The jobs that a pass has met: their number, and the part of its range that holds their queues. */
+/** The jobs that a pass has met: their number, and the part of its keys that holds their queues. */
 export class JobTally {
   count = 0;
-  span: KeyRange | undefined;
+  private queues: KeyRange | undefined;
 
-  constructor(private readonly range: KeyRange) {}
+  constructor(private readonly keys: RangeSet) {}
+
+  get span(): RangeSet | undefined {
+    return this.queues && this.keys.within(this.queues);
+  }
 
   add({ queue }: CarriedJob): void {
-    const { range, span = queue } = this;
-    const start = compareBytes(span.start, queue.start) < 0 ? span.start : queue.start;
-    const end = compareBytes(span.end, queue.end) > 0 ? span.end : queue.end;
-    this.span = {
-      start: compareBytes(start, range.start) > 0 ? start : range.start,
-      end: range.end.length > 0 && compareBytes(range.end, end) < 0 ? range.end : end,
-    };
+    const { queues = queue } = this;
+    const start = compareBytes(queues.start, queue.start) < 0 ? queues.start : queue.start;
+    const end = compareBytes(queues.end, queue.end) > 0 ? queues.end : queue.end;
+    this.queues = { start, end };
     this.count++;
   }
 }
@@ -52,7 +53,7 @@ export class JobTally {
  * first, and the snapshot of the last pass, after which no such job can finish.
  */
 export async function takeJobsAway(
-  range: KeyRange,
+  keys: RangeSet,
   beganTs: bigint,
   present: PairSource,
   readAnew: () => Promise<PairSource>,
@@ -63,11 +64,11 @@ export async function takeJobsAway(
     writer.write(changes).catch((error: unknown) => {
       if (!isRetryable(error)) throw error;
     });
-  const first = new JobTally(range);
+  const first = new JobTally(keys);
   for (let [pass, source] = [0, present]; pass < PASSES_MAX; pass++) {
     const queue = new ImportQueue({ ...writer, write });
     let [isLeft, isQuiet] = [false, true];
-    for await (const pair of source(first.span ?? range)) {
+    for await (const pair of source(first.span ?? keys)) {
       const job = roleOf(pair);
       if (typeof job !== "object") continue;
       if (pass === 0) first.add(job);

@@ -12,6 +12,7 @@ import { encodeJob, idOf, QueueLayout } from "../../../../src/client/queue/layou
 import { type Client, open } from "../../../../src/open/index.js";
 import type { NamedChange } from "../../../../src/tools/backup/restore/past.js";
 import { takeJobsAway } from "../../../../src/tools/backup/restore/undo_jobs.js";
+import { RangeSet } from "../../../../src/tools/import_export/index.js";
 import { backedUp, type Config, done, pairsOf, reaches } from "../../../support/backup/moments.js";
 import { eventually } from "../../../support/eventually.js";
 import { KEY_MODES } from "../../../support/key_modes.js";
@@ -180,7 +181,7 @@ test("an undo takes away a successor that a job adds meanwhile", async () => {
       deleted += changes.length;
     };
     const writer = { most: { pairs: 9, bytes: 999, writes: 1 }, expired: 0, write };
-    const all = { start: EMPTY_BYTES, end: EMPTY_BYTES };
+    const all = new RangeSet([{}]);
     const { count, isQuiet } = await takeJobsAway(all, 5n, present, async () => present, writer);
     return [count, deleted, isQuiet];
   };

@@ -1,7 +1,7 @@
 /** The log of a continuous backup against a map: segments, the state of a moment, and the rules of bases. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, GIB, HOUR_MS, Prng, toHex } from "../../../../src/base/index.js";
+import { GIB, HOUR_MS, Prng, toHex } from "../../../../src/base/index.js";
 import type { LoggedChange } from "../../../../src/client/internal.js";
 import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { composeTs } from "../../../../src/format/codec/index.js";
@@ -11,6 +11,7 @@ import { packChanges, SegmentBuilder, type SegmentHead } from "../../../../src/t
 import { type BaseMark, LogTarget } from "../../../../src/tools/backup/log/target.js";
 import { pastPairs } from "../../../../src/tools/backup/restore/past.js";
 import type { Manifest, Part } from "../../../../src/tools/backup/snapshot/manifest.js";
+import { RangeSet } from "../../../../src/tools/import_export/index.js";
 import { seedsFrom } from "../../../support/seeds.js";
 import { tmpDirInMemory } from "../../../support/tmp.js";
 
@@ -74,8 +75,7 @@ test("the pairs of a moment are those of a map, however little memory there is",
       .sort();
     for (const bytesMax of [undefined, 4000]) {
       const found: string[] = [];
-      for await (const pair of pastPairs(point, PARTS[0] as Part, { start: EMPTY_BYTES, end: EMPTY_BYTES }, bytesMax))
-        found.push(line(pair));
+      for await (const pair of pastPairs(point, PARTS[0] as Part, new RangeSet([{}]), bytesMax)) found.push(line(pair));
       assert.equal(found, expected);
     }
   }

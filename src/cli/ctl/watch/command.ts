@@ -1,14 +1,24 @@
 /** `rutile ctl watch`: prints the changes of keys as JSON Lines while they happen. */
 import { type Command, InvalidArgumentError } from "commander";
-import { EMPTY_BYTES } from "../../base/index.js";
-import type { Change, Client } from "../../client/index.js";
-import type { PdClient } from "../../pd_client/index.js";
-import { mustPd } from "../../tools/import_export/index.js";
-import { bytesOf, countFrom, keyOf, POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "./arguments.js";
-import { type Bounds, isSpelledAsArray, keyNamed, rangeNamed } from "./array_keys.js";
-import type { CtlContext } from "./context.js";
-import { decodedText, shownKey, wholeText } from "./output.js";
-import { timestampIn } from "./point_in_time.js";
+import { assert, type KeyRange } from "../../../base/index.js";
+import type { Change, Client, Watch } from "../../../client/index.js";
+import type { PdClient } from "../../../pd_client/index.js";
+import { mustPd, RangeSet } from "../../../tools/import_export/index.js";
+import { bytesOf, countFrom, keyOf, POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../arguments.js";
+import {
+  type Bounds,
+  boundsOf,
+  isSpelledAsArray,
+  keyNamed,
+  prefixOption,
+  type RangeArguments,
+  rangeNamed,
+  unionOfNonEmpty,
+} from "../array_keys.js";
+import type { CtlContext } from "../context.js";
+import { decodedText, shownKey, wholeText } from "../output.js";
+import { timestampIn } from "../point_in_time.js";
+import { mergedChanges } from "./merge.js";
 
 const WATCH_HELP = `
 Prints one line of JSON for each change, in commit order, until interrupted. Keys and
@@ -19,7 +29,7 @@ Examples:
   rutile ctl watch hello
   rutile ctl watch --prefix '["user"]' --initial`;
 
-interface WatchFlags extends Partial<Bounds> {
+interface WatchFlags extends RangeArguments {
   readonly initial?: boolean;
   readonly since?: PointInTime;
   readonly limit?: number;
@@ -33,9 +43,9 @@ const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 export function addWatchCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("watch")
-    .description("prints the changes of a key, a prefix or a range as they happen, as JSON Lines")
+    .description("prints the changes of a key, of prefixes or of a range as they happen, as JSON Lines")
     .argument("[key]", "one key (default: all keys that the flags select)", keyOf)
-    .option("--prefix <bytes>", "keys with this prefix", bytesOf)
+    .addOption(prefixOption())
     .option("--start <key>", "first key", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
     .option("--initial", "report the existing pairs first")
@@ -48,23 +58,26 @@ export function addWatchCommand(ctl: Command, context: CtlContext): void {
     .addHelpText("after", WATCH_HELP)
     .action((key: Uint8Array | undefined, flags: WatchFlags) =>
       context.guard(async () => {
-        const target = await targetOf(key, flags);
-        await use(context, flags, (client) => follow(context, client, target, flags));
+        const targets = await targetsOf(key, flags);
+        await use(context, flags, (client) => follow(context, client, targets, flags));
       }),
     );
 }
 
-type Target = Bounds | { readonly key: Uint8Array };
+type Target = KeyRange | { readonly key: Uint8Array };
 
 /** The keys of a watch need not exist yet, so their spelling alone says whether they are arrays. */
-async function targetOf(key: Uint8Array | undefined, flags: WatchFlags): Promise<Target> {
-  const { end = EMPTY_BYTES, prefix = EMPTY_BYTES, start = EMPTY_BYTES } = flags;
-  const named = [key ?? EMPTY_BYTES, start, end, prefix].filter(({ length }) => length > 0);
-  const how = { array: flags.array ?? named.every(isSpelledAsArray) };
+async function targetsOf(key: Uint8Array | undefined, flags: WatchFlags): Promise<readonly Target[]> {
+  const given = (bounds: Bounds): Uint8Array[] => Object.values(bounds).filter(({ length }) => length > 0);
+  const how = (named: Uint8Array[]) => ({ array: flags.array ?? named.every(isSpelledAsArray) });
   const nothingExists = async (): Promise<boolean> => false;
-  if (key === undefined) return rangeNamed({ start, end, prefix }, how, nothingExists);
-  if (named.length === 1) return { key: await keyNamed(key, how, nothingExists) };
-  throw new InvalidArgumentError("specify a key, or a range with --prefix, --start and --end");
+  const all = boundsOf(flags);
+  if (key !== undefined) {
+    if (all.flatMap(given).length === 0) return [{ key: await keyNamed(key, how([key]), nothingExists) }];
+    throw new InvalidArgumentError("specify a key, or a range with --prefix, --start and --end");
+  }
+  const named = await Promise.all(all.map((it) => rangeNamed(it, how(given(it)), nothingExists)));
+  return unionOfNonEmpty(named.map((it) => new RangeSet([it]))).ranges;
 }
 
 async function use(
@@ -73,7 +86,7 @@ async function use(
   work: (client: Client) => Promise<void>,
 ): Promise<void> {
   if (txn) return context.useClient(work);
-  const { connectLikeRaw } = await import("../../client/internal.js");
+  const { connectLikeRaw } = await import("../../../client/internal.js");
   const client = await connectLikeRaw(await context.rawOptions());
   return work(client).finally(() => client.close());
 }
@@ -89,21 +102,30 @@ async function sinceIn(context: CtlContext, pd: PdClient, since: PointInTime): P
 async function follow(
   context: CtlContext,
   client: Client,
-  target: Target,
+  targets: readonly Target[],
   { initial = false, limit = Number.POSITIVE_INFINITY, since }: WatchFlags,
 ): Promise<void> {
-  const sinceTs = since && (await context.usePd((pd) => sinceIn(context, pd, since)));
-  const watch = client.watch({ ...target, initial, since: sinceTs });
-  context.note(`watching the changes after ${await watch.ready}`);
-  const end = (): void => void watch.return();
+  let beganTs = since && (await context.usePd((pd) => sinceIn(context, pd, since)));
+  const watches: Watch[] = [];
+  for (const target of targets) {
+    const watch = client.watch({ ...target, initial, since: beganTs });
+    watches.push(watch);
+    beganTs = await watch.ready;
+  }
+  assert(beganTs !== undefined, "a watch has a target");
+  context.note(`watching the changes after ${beganTs}`);
+  const end = (): void => {
+    for (const watch of watches) void watch.return();
+  };
   for (const signal of SIGNALS) process.once(signal, end);
   try {
     let count = 0;
-    for await (const change of watch) {
-      const line = lineOf(change, watch.checkpoint, context.options.hex === true);
+    for await (const { change, checkpoint } of mergedChanges(watches, beganTs)) {
+      const line = lineOf(change, checkpoint, context.options.hex === true);
       if (!(await context.printLine(line)) || ++count >= limit) break;
     }
   } finally {
+    end();
     for (const signal of SIGNALS) process.off(signal, end);
   }
 }
