@@ -41,6 +41,7 @@ function regionOf(id: number, peerId: number, storeId: number): Region {
 
 /** PD's cluster and ids on a disk that can be swapped, and stores that only remember. */
 class World {
+  readonly logs = new LogLines();
   kv = memoryKv();
   nowMs = 1_700_000_000_000;
   monotonicMs = 0;
@@ -73,7 +74,7 @@ class World {
           monotonicMs: () => this.monotonicMs,
           turnMs: () => this.monotonicMs,
         },
-        logger: new LogLines(),
+        logger: this.logs,
         ids: this.ids,
         prng: new Prng(1n),
         probe: async () => "gone",
@@ -410,6 +411,17 @@ test("a loss of raw history counts until the first feed, and an old copy learns 
   assert.is(await lostAfter(50n), 20n, "an uncertain PD lets nothing be removed");
   world.pd.marks.hear(second, { ...NO_MEMORY, usedCapabilities: ["raw-feed"], rawLostTs: 30n });
   assert.is(await lostAfter(50n), 30n);
+});
+
+test("a lower generation shows an old copy at the start of a store, and not in a report that comes late", async () => {
+  const world = await World.open(1);
+  const [storeId = 0] = world.stores.keys();
+  const { address } = scheduleStore(storeId, {}).meta;
+  const warningsAfter = async (generation: number, isChecked: boolean): Promise<number> => {
+    await world.pd.exchangeMarks({ storeId, address, isChecked, memory: { ...NO_MEMORY, generation } });
+    return world.logs.lines.filter(({ message }) => message.includes("reports from an old copy")).length;
+  };
+  assert.equal([await warningsAfter(9, true), await warningsAfter(8, true), await warningsAfter(8, false)], [0, 0, 1]);
 });
 
 test.run();

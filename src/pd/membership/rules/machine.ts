@@ -70,9 +70,12 @@ const SILENCE_ADVICE = "start that host, or fix the network to it";
 const HALF_JOINED =
   "this directory has begun to join a cluster; name its hosts with --join, " +
   "or keep it, and bootstrap one on an empty directory";
-const leaderlessText = (address: string): string =>
-  `the cluster of ${address} has no leader to admit this host; start its other hosts, or fix the network; ` +
-  "if their data is lost, run `rutile ctl host recover`";
+/** A healthy cluster also lacks a leader for a moment, while it starts or elects one. That needs no advice. */
+const ELECTION_MS = 15_000;
+const LEADERLESS_ADVICE =
+  "; start its other hosts, or fix the network; if their data is lost, run `rutile ctl host recover`";
+const leaderlessText = (address: string, forMs: number): string =>
+  `the cluster of ${address} has no leader to admit this host${forMs < ELECTION_MS ? " yet" : LEADERLESS_ADVICE}`;
 /** A member that has a leader within reach has caught up in this time, unless their logs contradict each other. */
 const FOLLOW_MS = 15_000;
 const unfollowedText = (leader: string): string =>
@@ -101,6 +104,8 @@ export class HostMachine {
   private elsewhere: { readonly address: string; readonly atMs: number } | undefined;
   /** Since when it has been a voter that hears a leader, of which its own etcd member knows nothing. */
   private unfollowedMs: number | undefined;
+  /** Since when no host that answers has known a leader. */
+  private leaderlessMs: number | undefined;
 
   constructor(
     private readonly setup: HostSetup,
@@ -635,13 +640,16 @@ export class HostMachine {
     // answer was delayed across a recovery. Its admission would take this host back to the old roster.
     const hasSay = this.seedPeer === report;
     if (file === undefined || !hasSay) return true;
+    const nowMs = inputs.monotonicMs;
+    const leaderlessMs = this.leaderlessMs ?? nowMs;
+    this.leaderlessMs = report.leader === "" ? leaderlessMs : undefined;
     if (admission.isAdmitted) {
       this.file = withAssignment({ ...file, roster }, admission.seat, inputs.hasMember);
       const { stretchedMs = 0 } = report;
       this.leader = { address: host.address, heardMs: inputs.monotonicMs, stretchedMs };
       if (phase.kind !== "running") this.phase = { kind: "running" };
     } else if (phase.kind === "joining") {
-      if (report.leader === "") this.obstacle = leaderlessText(host.address);
+      if (report.leader === "") this.obstacle = leaderlessText(host.address, nowMs - leaderlessMs);
       this.judgeCluster(roster);
     }
     return true;
