@@ -40,8 +40,8 @@ export const PD_FIELDS = {
     "50ms",
     "1ms",
     "10s",
-    "How often the physical part of timestamps advances. If PD runs alongside " +
-      "the only store, it also advances on each request.",
+    "How far the physical part of a timestamp may lag behind its request. If PD runs alongside " +
+      "the only store, it does not lag.",
   ),
   "schedule.max-store-down-time": duration("30m", "1s", "365d", "Time without a heartbeat before a store is Down."),
   "schedule.leader-schedule-limit": int(4, 0, 1_000_000, "Maximum concurrent leader transfers."),

@@ -54,15 +54,12 @@ export interface PdOptions {
   /** `tso-update-physical-interval`, milliseconds. */
   readonly tsoUpdateIntervalMs: number;
   /**
-   * Whether each timestamp has the millisecond of its request, and not that of the last tick, so that a date names a
+   * Whether each timestamp has the millisecond of its request, and not that of the last step, so that a date names a
    * point among the commits. It is only for a PD whose store is in the same thread. A store that needs a trip to
    * confirm a millisecond (store/storage/txn/max_ts.ts) would find that readers have brought a later one meanwhile.
    */
   readonly tsoIsExact?: boolean;
-  /**
-   * Returns whether a store runs in this thread. While the cluster has no other store, timestamps are exact too, except
-   * while a save outlasts their window: a busy server whose disk hangs should still serve reads.
-   */
+  /** Returns whether a store runs in this thread. While the cluster has no other store, timestamps are exact too. */
   readonly isBesideStore?: (() => boolean) | undefined;
   /** Called repeatedly while requests for timestamps wait for a slow save. */
   readonly onSlowSave?: (() => void) | undefined;

@@ -27,10 +27,8 @@ export interface TsoServiceOptions extends TsoAllocatorOptions {
   readonly updateIntervalMs: number;
   /** See PdOptions. */
   readonly isReadOnly?: boolean | undefined;
-  /** See PdOptions.tsoIsExact. */
-  readonly isExact?: boolean | undefined;
-  /** As `isExact` while it returns true, but a request waits for a save only after a rest. Asked at each tick. */
-  readonly followsClock?: () => boolean;
+  /** While it returns true, each timestamp has the millisecond of its request. See PdOptions.tsoIsExact. */
+  readonly isExact: () => boolean;
   /** See PdOptions. */
   readonly onSlowSave?: (() => void) | undefined;
 }
@@ -57,14 +55,10 @@ export class TsoService {
   private isAhead = false;
   private readonly updateIntervalMs: number;
   private readonly onFatal: (error: Error) => void;
-  /** Undefined while the ticks rest. */
+  /** Undefined unless requests wait. */
   private timer: Timer | undefined;
   private isRunning = false;
-  /** Whether a request came since the last tick. */
-  private isUsed = false;
-  private readonly isExact: boolean;
-  private readonly followsClock: () => boolean;
-  private isFollowing = false;
+  private readonly isExact: () => boolean;
   private readonly onSlowSave: (() => void) | undefined;
   private onWindowUsed = (): void => {};
   /** End of the newest window from which a timestamp has been given. */
@@ -91,8 +85,7 @@ export class TsoService {
     this.clock = deps.clock;
     this.onFatal = deps.onFatal;
     this.updateIntervalMs = options.updateIntervalMs;
-    this.isExact = options.isExact === true || deps.clock.isOfTest === true;
-    this.followsClock = options.followsClock ?? (() => false);
+    this.isExact = deps.clock.isOfTest ? () => true : options.isExact;
     this.onSlowSave = options.onSlowSave;
     this.logger = deps.logger;
     // A start may skip the window that the previous process had saved but not used.
@@ -168,7 +161,7 @@ export class TsoService {
     });
   }
 
-  /** Returns the largest timestamp of this term; undefined while requests wait or after a stop. Ends no rest. */
+  /** Returns the largest timestamp of this term; undefined while requests wait or after a stop. Saves no window. */
   newestIssued(): bigint | undefined {
     if (this.waiting === undefined || this.allocator.hasWaiting) return undefined;
     return timestampToU64(this.allocator.newest);
@@ -190,19 +183,22 @@ export class TsoService {
     await this.saving;
     this.isRunning = true;
     this.scheduleTick();
-    this.watchClock();
+    this.watchClock(this.now() - this.clock.nowMs());
   }
 
-  /** Requests `count` timestamps; `reply` may be called before this returns. Replies keep order. */
+  /**
+   * Requests `count` timestamps; `reply` may be called before this returns. Replies keep order. Hot path.
+   *
+   * They are at most one step older than the request, which waits for a save if the window ends before that. Keys
+   * expire by timestamps, so time must not stand still during a save: the process may have been paused for hours, before
+   * the save or in the middle of it.
+   */
   request(count: number, reply: Reply): void {
-    const nowMs = this.now();
-    const isResting = this.timer === undefined;
-    // The window may have ended hours ago. The bound must outlast this request: if it is refused, the next one would
-    // be served from the old window. During a save that began earlier, time stands still as usual.
-    if (isResting && !this.allocator.isSaving) this.allocator.skipTo(Math.floor(nowMs));
-    const savedMs = this.isFollowing || isResting ? Math.min(nowMs, this.windowEndMs - 1) : 0;
-    this.isUsed = !this.isExact;
-    this.perform(this.allocator.request(reply, count, nowMs, this.isExact ? nowMs : savedMs));
+    const wallMs = this.clock.nowMs();
+    const nowMs = this.now(wallMs);
+    this.watchClock(nowMs - wallMs);
+    const leastMs = this.isExact() ? nowMs : nowMs - this.updateIntervalMs;
+    this.perform(this.allocator.request(reply, count, nowMs, leastMs));
     if (this.timer === undefined) this.scheduleTick();
   }
 
@@ -225,23 +221,19 @@ export class TsoService {
   }
 
   /**
-   * Ticks run only while requests use their time or wait. An idle PD therefore lets its window end and writes nothing,
-   * and the next request waits for one save.
+   * Requests move the time and renew the window, so ticks run only while some wait. An idle PD therefore lets its window
+   * end and writes nothing, and the next request waits for one save.
    */
   private scheduleTick(): void {
-    const isNeeded = this.isRunning && (this.isUsed || this.allocator.hasWaiting);
+    const isNeeded = this.isRunning && this.allocator.hasWaiting;
     this.timer = isNeeded ? startTimer(this.tick, this.updateIntervalMs) : undefined;
-    if (isNeeded) this.isFollowing = this.followsClock();
   }
 
   private readonly tick = (): void => {
-    // A PD that follows the clock renews early, or its time would stand still during each save.
-    const effects = this.allocator.tick(this.now(), this.isFollowing);
+    const effects = this.allocator.tick(this.now());
     this.scheduleTick();
-    this.isUsed = false;
     this.perform(effects);
     if (this.allocator.isSaving && this.allocator.hasWaiting) this.watchSave();
-    this.watchClock();
   };
 
   /** Reports a save that hangs. Without timestamps, no write reaches a store, so no watchdog would notice it. */
@@ -254,13 +246,12 @@ export class TsoService {
     this.logger.warn("timestamps are waiting for a slow write of PD; check its disk or etcd", fields);
   }
 
-  private now(): number {
-    return this.physical.now(this.clock.nowMs(), this.clock.monotonicMs());
+  private now(wallMs = this.clock.nowMs()): number {
+    return this.physical.now(wallMs, this.clock.monotonicMs());
   }
 
   /** Logs once that the wall clock is behind, and once that it has caught up. */
-  private watchClock(): void {
-    const aheadMs = this.now() - this.clock.nowMs();
+  private watchClock(aheadMs: number): void {
     if (!this.isAhead && aheadMs > this.aheadUsualMs) {
       this.isAhead = true;
       const fields = { ahead_ms: Math.round(aheadMs) };
@@ -278,7 +269,6 @@ export class TsoService {
       this.onWindowUsed();
     }
     if (effects.save === undefined) return;
-    if (this.isRunning) this.watchClock();
     const untilMs = effects.save;
     this.saveBeganMs = this.clock.monotonicMs();
     this.isSaveLogged = false;

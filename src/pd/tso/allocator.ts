@@ -5,7 +5,7 @@
 import { assert, LIMITS } from "../../base/index.js";
 import { type Timestamp, TimestampOracle } from "./oracle.js";
 
-/** Default milliseconds between ticks (tso-update-physical-interval). */
+/** Default milliseconds of a step of physical time, and between ticks (tso-update-physical-interval). */
 export const TSO_UPDATE_INTERVAL_MS = 50;
 /**
  * Ticks after which a request that could not be served is refused. Source: pd maxRetryCount. Ticks during a save do
@@ -43,8 +43,8 @@ interface Waiting<T> {
   readonly token: T;
   readonly count: number;
   /**
-   * Its timestamps are not older: the time of its arrival, or 0. The time of the answer would not do, because each save
-   * may take longer than its window.
+   * Its timestamps are not older: the time of its arrival, or a step before. The time of the answer would not do, because
+   * each save may take longer than its window.
    */
   readonly leastMs: number;
   ticks: number;
@@ -110,8 +110,8 @@ export class TsoAllocator<T> {
     return Math.max(this.last.physical, Math.floor(nowMs)) + 1;
   }
 
-  /** Takes a request for `count` timestamps. They have the time of the last tick, or `leastMs` if that is later. */
-  request(token: T, count: number, nowMs: number, leastMs = 0): TsoEffects<T> {
+  /** Takes a request for `count` timestamps. The time moves on to `nowMs` only if it is before `leastMs`. */
+  request(token: T, count: number, nowMs: number, leastMs: number): TsoEffects<T> {
     const effects = noEffects<T>();
     this.metrics.requests++;
     if (count <= 0) {
@@ -127,12 +127,11 @@ export class TsoAllocator<T> {
     return effects;
   }
 
-  /** Follows the clock; call it every TSO_UPDATE_INTERVAL_MS. `renewsEarly`: as an exact request does. */
-  tick(nowMs: number, renewsEarly = false): TsoEffects<T> {
+  /** Follows the clock; call it every TSO_UPDATE_INTERVAL_MS while requests wait. */
+  tick(nowMs: number): TsoEffects<T> {
     const effects = noEffects<T>();
     if (!this.saving || this.hasSaveFailed) for (const request of this.waiting) request.ticks++;
     if (this.oracle.ready) this.perform(this.oracle.update(nowMs), effects);
-    if (this.oracle.ready && renewsEarly) this.perform(this.oracle.catchUp(nowMs), effects);
     this.serve(nowMs, effects);
     while ((this.waiting[0]?.ticks ?? 0) > RETRY_TICKS_MAX) {
       const request = this.waiting.shift() as Waiting<T>;
@@ -147,7 +146,7 @@ export class TsoAllocator<T> {
     const effects = noEffects<T>();
     this.saving = false;
     this.oracle.saved(untilMs);
-    // The tick that asked for this window has moved only to the end of the last one. A further save waits for a tick.
+    // The time has moved only to the end of the last window. Only a request or a tick asks for a further save.
     this.oracle.catchUp(nowMs);
     this.serve(nowMs, effects);
     return effects;

@@ -335,7 +335,7 @@ test("no timestamp is given below a leap, also while an earlier window is being 
   allocator.saved(allocator.start(1000).save as number, 1000);
   const earlier = allocator.tick(1100).save as number;
   allocator.skipTo(9000);
-  assert.equal(allocator.request("waits", 1, 9000).answers, []);
+  assert.equal(allocator.request("waits", 1, 9000, 0).answers, []);
   const { answers, save } = allocator.saved(earlier, 9000);
   assert.equal(answers, []);
   const [served] = allocator.saved(save as number, 9001).answers;

@@ -1,4 +1,4 @@
-/** The timestamps of a server's PD when its disk is slow, in virtual time. */
+/** The timestamps of a server's PD when its disk is slow or its process is paused, in virtual time. */
 import "../../support/time/virtual_clocks.js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -10,19 +10,26 @@ import type { Kv } from "../../../src/pd/storage/index.js";
 import { TSO_SAVE_INTERVAL_MS, TSO_UPDATE_INTERVAL_MS } from "../../../src/pd/tso/index.js";
 import { pass, within } from "../../support/time/virtual_process.js";
 
-async function startService(followsClock: boolean) {
+async function startService(isExact: boolean) {
   const disk = { syncMs: 1, isFull: false };
   const warnings: string[] = [];
   const save = (): Promise<void> => (disk.isFull ? Promise.reject(new Error("no space")) : sleep(disk.syncMs));
   const kv: Kv = { load: () => undefined, loadPrefix: () => {}, save };
   const logger = { ...NULL_LOGGER, warn: (message: string) => void warnings.push(message) };
   const intervals = { saveIntervalMs: TSO_SAVE_INTERVAL_MS, updateIntervalMs: TSO_UPDATE_INTERVAL_MS };
+  // A pause moves both clocks, and no timer fires meanwhile.
+  const clock = {
+    ...REAL_CLOCK,
+    pausedMs: 0,
+    nowMs: (): number => REAL_CLOCK.nowMs() + clock.pausedMs,
+    monotonicMs: (): number => REAL_CLOCK.monotonicMs() + clock.pausedMs,
+  };
   const service = new TsoService(
-    { ...intervals, pendingMax: 100, followsClock: () => followsClock },
-    { kv, logger, clusterId: 1n, clock: REAL_CLOCK, onFatal: (error) => logger.warn(error.message) },
+    { ...intervals, pendingMax: 100, isExact: () => isExact },
+    { kv, logger, clusterId: 1n, clock, onFatal: (error) => logger.warn(error.message) },
   );
   await within(1, service.start());
-  return { disk, service, warnings };
+  return { clock, disk, service, warnings };
 }
 
 async function physicalMsOf(service: TsoService): Promise<number> {
@@ -31,12 +38,12 @@ async function physicalMsOf(service: TsoService): Promise<number> {
   return Number(tsPhysical(ts));
 }
 
-for (const [name, followsClock] of [
+for (const [name, isExact] of [
   ["beside its only store", true],
   ["of a cluster", false],
 ] as const) {
   test(`a PD ${name} waits for a slow save after an idle period, and gives no timestamp from before`, async () => {
-    const { disk, service, warnings } = await startService(followsClock);
+    const { disk, service, warnings } = await startService(isExact);
     await pass(HOUR_MS);
     disk.syncMs = 4000;
     const askedMs = Date.now();
@@ -50,7 +57,7 @@ for (const [name, followsClock] of [
   });
 
   test(`a PD ${name} gives no old timestamp if it refuses the first request after an idle period`, async () => {
-    const { service } = await startService(followsClock);
+    const { service } = await startService(isExact);
     await pass(HOUR_MS);
     const askedMs = Date.now();
     service.request(0, ({ kind }) => assert.is(kind, "refused"));
@@ -58,18 +65,43 @@ for (const [name, followsClock] of [
     await within(MINUTE_MS, service.stop());
   });
 
-  test(`a PD ${name} answers at once during a slow save that began in time, even after a pause`, async () => {
-    const { disk, service, warnings } = await startService(followsClock);
+  const lagMs = isExact ? 0 : TSO_UPDATE_INTERVAL_MS;
+
+  test(`a busy PD ${name} answers at once, and at most a step late, if a save takes a second`, async () => {
+    const { disk, service } = await startService(isExact);
+    disk.syncMs = 1000;
+    for (const endMs = Date.now() + 3 * TSO_SAVE_INTERVAL_MS; Date.now() < endMs; await pass(7)) {
+      const ts = service.atOnce(1);
+      assert.ok(ts !== undefined && Date.now() - Number(tsPhysical(ts)) <= lagMs);
+    }
+    await within(MINUTE_MS, service.stop());
+  });
+
+  test(`a busy PD ${name} lets requests wait when a slow save outlasts its window`, async () => {
+    const { disk, service, warnings } = await startService(isExact);
     disk.syncMs = MINUTE_MS;
     const { windowEndMs } = service;
-    while (Date.now() < windowEndMs + 1000) {
-      await within(1, physicalMsOf(service));
-      await pass(TSO_UPDATE_INTERVAL_MS / 2);
-    }
-    await pass(1000);
-    assert.is(await within(1, physicalMsOf(service)), windowEndMs - 1);
-    assert.equal(warnings, []);
+    while (service.atOnce(1) !== undefined && Date.now() < windowEndMs + 1000) await pass(10);
+    const askedMs = Date.now();
+    assert.ok(askedMs >= windowEndMs && askedMs <= windowEndMs + lagMs + 10);
+    disk.syncMs = 1;
+    assert.ok((await within(2 * MINUTE_MS, physicalMsOf(service))) >= askedMs - lagMs);
+    assert.equal(warnings, ["timestamps are waiting for a slow write of PD; check its disk or etcd"]);
     await within(MINUTE_MS, service.stop());
+  });
+
+  test(`a busy PD ${name} gives no old timestamp after a pause at any moment, also within a save`, async () => {
+    for (let busyMs = 10; busyMs < TSO_SAVE_INTERVAL_MS + 300; busyMs += 130) {
+      const { clock, disk, service } = await startService(isExact);
+      disk.syncMs = 150;
+      for (let ms = 0; ms < busyMs; ms += 10) await Promise.all([service.atOnce(1), pass(10)]);
+      clock.pausedMs += 18_000;
+      const askedMs = clock.nowMs();
+      const given = await within(1000, Promise.all([physicalMsOf(service), physicalMsOf(service)]));
+      const ageMs = askedMs - Math.min(...given);
+      assert.ok(ageMs <= lagMs, `after ${busyMs} ms of work, the timestamp is ${ageMs} ms old`);
+      await within(MINUTE_MS, service.stop());
+    }
   });
 }
 

@@ -66,8 +66,8 @@ class Driver {
     this.absorb(this.allocator.request(token, count, this.nowMs, isExact ? this.nowMs : 0));
   }
 
-  tick(renewsEarly = false): void {
-    this.absorb(this.allocator.tick(this.nowMs, renewsEarly));
+  tick(): void {
+    this.absorb(this.allocator.tick(this.nowMs));
   }
 
   save(): void {
@@ -223,16 +223,12 @@ test("each request gets its millisecond, and none waits for a window that is sav
   }
 });
 
-test("a request that is not exact has the time of the last tick, and never waits for a slow save", () => {
+test("a request moves the time only if that is older than it allows", () => {
   const driver = new Driver();
   driver.save();
   driver.pass(49);
   driver.request(1, false);
   assert.is(Number(driver.largest >> 18n), START_MS);
-  driver.pass(2 * TSO_SAVE_INTERVAL_MS);
-  driver.tick();
-  driver.request(1, false);
-  assert.is(driver.given, 2);
 });
 
 test("the time follows a tick that is longer than the window, once the next window is saved", () => {
@@ -243,17 +239,6 @@ test("the time follows a tick that is longer than the window, once the next wind
   driver.save();
   driver.request(1, false);
   assert.is(Number(driver.largest >> 18n), START_MS + 2 * TSO_SAVE_INTERVAL_MS);
-});
-
-test("a tick can ask for the next window before the last one has ended", () => {
-  for (const renewsEarly of [false, true]) {
-    const driver = new Driver();
-    driver.save();
-    driver.pass(TSO_SAVE_INTERVAL_MS - 50);
-    driver.tick(renewsEarly);
-    driver.save();
-    assert.is(driver.persistedMs > START_MS + TSO_SAVE_INTERVAL_MS, renewsEarly);
-  }
 });
 
 test("a request is served although each save takes longer than its window", () => {
