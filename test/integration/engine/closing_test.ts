@@ -191,6 +191,7 @@ test("a close does no work that could take long, or that may not fit on the disk
       property,
       bytesWritten: writtenMib * MIB,
       freeBytes: freeMib * MIB,
+      freeInodes: 1000,
     });
   };
   assert.is(work(40, 100, 1000), "compact");

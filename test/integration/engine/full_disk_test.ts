@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, TikvError, utf8 } from "../../../src/base/index.js";
-import type { Engine } from "../../../src/engine/index.js";
+import { type Engine, openEngine } from "../../../src/engine/index.js";
 import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { withSmallDisk } from "../../support/engine/small_disk.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -88,6 +88,24 @@ function fullDiskTests(): void {
       assert.ok(takenBytes < 3 * MIB, `${takenBytes} bytes`);
       assert.match(logs.join(), /^\d+\.log$/);
     }));
+
+  for (const lack of ["inodes", "blocks"]) {
+    test(`a close ends and loses nothing on a disk with few or no free ${lack}`, async () => {
+      for (const free of [0, 1, 2, 3]) {
+        await withSmallDisk(16 * MIB, async (disk) => {
+          const path = join(disk.dir, "db");
+          const sizes = { blockCacheBytes: MIB, writeBufferBytes: 8 * MIB };
+          const engine = await openEngine({ path, binding, flushAtClose: true, onFatal: () => {}, ...sizes });
+          for (let i = 0; i < KEYS; i++) await put(engine, i, VALUE);
+          if (lack === "inodes") disk.fillInodes(free);
+          else disk.fill(free * PAGE);
+          await engine.close();
+          disk.makeRoom();
+          assert.is(await refusal(path), undefined, `${free} free`);
+        });
+      }
+    });
+  }
 
   if (binding !== "librocksdb") return;
   test("small writes continue after another program has filled the disk", () =>

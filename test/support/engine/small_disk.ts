@@ -3,7 +3,7 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { rmSync, statfsSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
@@ -27,16 +27,23 @@ export class SmallDisk {
     writeFileSync(filler, Buffer.alloc(size));
   }
 
-  /** Frees the space that `fill` took. */
+  /** Takes the inodes that are left but for `free`. */
+  fillInodes(free: number): void {
+    const filler = join(this.dir, "filler");
+    mkdirSync(filler);
+    for (let left = statfsSync(this.dir).ffree; left > free; left--) writeFileSync(join(filler, `${left}`), "");
+  }
+
+  /** Frees what `fill` or `fillInodes` took. */
   makeRoom(): void {
-    rmSync(join(this.dir, "filler"), { force: true });
+    rmSync(join(this.dir, "filler"), { force: true, recursive: true });
   }
 }
 
 /** Calls `work` with an empty disk of `bytes`; prints a SKIP line where none can be mounted. */
 export async function withSmallDisk(bytes: number, work: (disk: SmallDisk) => Promise<void>): Promise<void> {
   const dir = tmpDir("small-disk");
-  const args = ["-t", "tmpfs", "-o", `size=${bytes}`, "tmpfs", dir];
+  const args = ["-t", "tmpfs", "-o", `size=${bytes},nr_inodes=2000`, "tmpfs", dir];
   const mount = (): boolean => spawnSync("mount", args).status === 0;
   if (!requires("the right to mount a tmpfs", mount, { isOptional: true })) return;
   try {
