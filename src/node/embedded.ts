@@ -18,7 +18,7 @@ import { storeRoutes } from "../store/server/index.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type NodeIpc, openNodeIpc } from "./ipc_server.js";
-import { dataState, IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs, refuseHost } from "./layout.js";
+import { IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs, refuseHost, refuseLostPd } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { type PdNodeOptions, startPdNode } from "./pd_node.js";
@@ -239,15 +239,6 @@ async function startOwnPd(
   });
   assert(pd !== undefined, "an embedded PD keeps its own data");
   return { pd: await pd, runDueGc };
-}
-
-/** A new PD would be that of another cluster, and would stand in the way of the rebuilt one. */
-function refuseLostPd({ base, pd, store }: NodeDirs): void {
-  // In this order: a first start in another process makes its PD before its store.
-  if (dataState("store", store) !== "existing" || !lacksData("pd", pd)) return;
-  const what = `${base} holds a store, but the data of its PD is missing from ${pd}`;
-  const rebuild = `if this is the cluster's only store, run rutile ctl pd recover --data-dir ${pd} ${store}`;
-  throw new TikvError("RUTILE:Engine:Corruption", `${what}; put that folder back or, ${rebuild}`);
 }
 
 function openUrlAdvice(command: string): string {

@@ -55,8 +55,12 @@ function hasEngine(dir: string, ...names: string[]): boolean {
 }
 
 function storesIn(dir: string): string[] {
+  return namesIn(dir, /^store(-\d+)?$/);
+}
+
+function namesIn(dir: string, pattern: RegExp): string[] {
   try {
-    return readdirSync(dir).filter((name) => /^store(-\d+)?$/.test(name));
+    return readdirSync(dir).filter((name) => pattern.test(name));
   } catch (error) {
     rethrowAssertion(error);
     // It is new, or the member that opens it says what is wrong with it.
@@ -69,7 +73,7 @@ function refusal(dir: string, content: string, advice: string): TikvError {
 }
 
 function hasSeveralPds(dir: string): boolean {
-  return !has(dir, "pd") && (hasEngine(dir, ETCD_NAME) || has(dir, "pd-1"));
+  return !has(dir, "pd") && (hasEngine(dir, ETCD_NAME) || namesIn(dir, /^pd-\d+$/).length > 0);
 }
 
 function isOfUp(dir: string): boolean {
@@ -78,7 +82,10 @@ function isOfUp(dir: string): boolean {
 }
 
 function upAdvice(dir: string): string {
-  return `serve it with rutile up --data-dir ${dir} --stores ${storesIn(dir).length}`;
+  const stores = storesIn(dir);
+  // If a folder is missing, their number would leave out the last store.
+  const count = Math.max(1, stores.length, ...stores.map((name) => Number(/\d+/.exec(name) ?? 0)));
+  return `serve it with rutile up --data-dir ${dir} --stores ${count}`;
 }
 
 function refuseStore(dir: string): void {
@@ -146,6 +153,15 @@ export function lostStoreError(storeDir: string, ifElsewhere: string): TikvError
   return new TikvError("RUTILE:Engine:Corruption", `${what}; ${advice}, ${ifElsewhere}`);
 }
 
+/** A new PD would be that of another cluster, and would stand in the way of the rebuilt one. */
+export function refuseLostPd({ base, pd, store }: NodeDirs): void {
+  // In this order: a first start in another process makes its PD before its store.
+  if (dataState("store", store) !== "existing" || !lacksData("pd", pd)) return;
+  const what = `${base} holds a store, but the data of its PD is missing from ${pd}`;
+  const rebuild = `if this is the cluster's only store, run rutile ctl pd recover --data-dir ${pd} ${store}`;
+  throw new TikvError("RUTILE:Engine:Corruption", `${what}; put that folder back or, ${rebuild}`);
+}
+
 /** Whether neither PD nor the store has run there. Other files do not count. */
 export function isNew({ pd, store }: NodeDirs): boolean {
   return dataState("pd", pd) === "new" && dataState("store", store) === "new";
@@ -186,7 +202,9 @@ export function checkUpDir(dir: string): void {
 
 /** Without this, a new and empty cluster would arise beside the data. */
 function refuseUpWithoutPd(dir: string): void {
-  if (has(dir, "pd") || hasEngine(dir, SOLE_STORE, ENGINE_DIR) || !hasEngine(dir, storeName(0), ENGINE_DIR)) return;
+  // In this order: a first start in another process makes its PD before its stores.
+  if (hasEngine(dir, SOLE_STORE, ENGINE_DIR) || dataState("up", dir) === "new" || !lacksData("pd", join(dir, "pd")))
+    return;
   const advice = `put ${join(dir, "pd")} back, or run rutile ctl pd recover`;
   throw refusal(dir, "the stores of rutile up, but not their PD", advice);
 }
@@ -203,11 +221,11 @@ export function nodeDirs(wanted: NodeDirs): NodeDirs {
     return wanted;
   }
   if (!has(pd)) refuseMember(base);
+  if (hasSeveralPds(base)) throw refusal(base, "a cluster of several PDs", upAdvice(base));
   if (!isOfUp(base)) {
     refuseUpWithoutPd(base);
     return wanted;
   }
-  if (hasSeveralPds(base)) throw refusal(base, "a cluster of several PDs", upAdvice(base));
   const [only = SOLE_STORE, ...others] = storesIn(base);
   if (others.length === 0) return { base, pd, store: join(base, only) };
   const content = "a cluster that has stores in other directories besides the first";

@@ -11,7 +11,16 @@ import { startHostNode } from "./host_node.js";
 import { wantsOthers } from "./host_options.js";
 import { openServerIpc } from "./ipc_server.js";
 import { joinedKeyMode, whyNotKeyMode } from "./key_mode.js";
-import { dataState, hasHostFile, IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs } from "./layout.js";
+import {
+  dataState,
+  hasHostFile,
+  IN_MEMORY,
+  lacksData,
+  lostStoreError,
+  type NodeDirs,
+  nodeDirs,
+  refuseLostPd,
+} from "./layout.js";
 import { isOnlyStoreDown, missingMajority } from "./local/majority.js";
 import { whileLive } from "./process/early_ports.js";
 import type { Environment, RunOptions } from "./process/environment.js";
@@ -64,6 +73,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     const restore = (): Promise<void> => restoreIfSingle(dirs, config, env);
     const mayRestore = values[RESTORE_IF_EMPTY] || hasMark(dirs.base);
     await (mayRestore ? whileLive(values, env, RESTORING, restore) : restore());
+    if (!isMember(dirs, config)) refuseLostPd(dirs);
     const { given } = config;
     const role = {
       ...{ dir: dirs.pd, flag: "--pd-addr", joinsByFlag: run.joinsByFlag === true },

@@ -1,14 +1,26 @@
 /** Whether a path holds a store already, for those who must not create one. It changes nothing there. */
-import { statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage, TikvError } from "../base/index.js";
+import { errorMessage, rethrowAssertion, TikvError } from "../base/index.js";
 
-/** PD's files are the first that a new directory gets (node/layout.ts). The last three are left if it has lost some. */
-const SIGNS = ["pd/CURRENT", "pd/HOST", "pd-1/CURRENT", "pd/RUTILE_MANIFEST", "store/db/CURRENT", "store-1/db/CURRENT"];
+/** The folders of members (node/layout.ts). Any of them may be all that a directory has left. */
+const MEMBER = /^(etcd|(pd|store)(-\d+)?)$/;
+const SIGNS = ["CURRENT", "RUTILE_MANIFEST", "HOST", "db/CURRENT", "db/RUTILE_MANIFEST"];
 
-/** Returns whether PD has run in `path`, alone or as one of several. Throws RUTILE:Engine:Io if it may not look. */
+function membersIn(path: string): string[] {
+  try {
+    return readdirSync(path).filter((name) => MEMBER.test(name));
+  } catch (error) {
+    rethrowAssertion(error);
+    // A directory that cannot be listed may still be entered.
+    return ["pd", "store"];
+  }
+}
+
+/** Returns whether a PD or a store has run in a folder of `path`. Throws RUTILE:Engine:Io if it may not look. */
 export function holdsData(path: string): boolean {
-  return SIGNS.some((name) => {
+  const names = membersIn(path).flatMap((member) => SIGNS.map((sign) => join(member, sign)));
+  return names.some((name) => {
     try {
       return statSync(join(path, name)).isFile();
     } catch (cause) {

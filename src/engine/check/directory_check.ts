@@ -13,13 +13,12 @@ import { syncPath, syncPathLater } from "../../base/os/index.js";
 import { damaged } from "../../format/sst/index.js";
 import { isNotedUnlocked } from "../locks/unlocked_note.js";
 import { tablePath } from "../tables/files.js";
+import { markedLogsIn } from "./log_marks.js";
 import type { TornEnd } from "./log_reader.js";
 import { currentManifest, type Manifest, readManifest } from "./manifest_check.js";
 import { checkSeen, manifestNumber, recordSeen, SEEN_FILE, type Seen } from "./manifest_seen.js";
 import { checkTable } from "./table_check.js";
-import { checkWals, logPath, type WalState } from "./wal_check.js";
-
-const LOG_FILE = /^(\d+)\.log$/;
+import { checkWals, logPath, logsIn, numbersIn, type WalState } from "./wal_check.js";
 
 export interface DirectoryState {
   readonly manifest: Manifest;
@@ -85,13 +84,13 @@ export async function checkDirectory(directory: string): Promise<DirectoryState 
   // Older versions record the length of the file, with what has failed.
   const seen = checkSeen(directory, name, manifest.sizeBytes + manifest.failedBytes);
   checkTables(directory, manifest);
-  const live = numbersIn(names, LOG_FILE).filter((number) => number >= manifest.logNumber);
+  const live = logsIn(names).filter((number) => number >= manifest.logNumber);
   // A clean stop has noted that its log was empty, and each later opening has voided that note.
   if (live.length === 0 && hasLostLog(names, manifest, seen) && !isNotedUnlocked(directory)) {
-    const what = "the write-ahead log is missing, and it may hold the newest writes";
-    const advice = "copy the directory with its *.log files, which .gitignore and .dockerignore often leave out";
-    throw damaged(join(directory, "*.log"), undefined, `${what}; ${advice}`);
+    throw lostLogError(join(directory, "*.log"));
   }
+  const lost = markedLogsIn(names).find((number) => number >= manifest.logNumber && !live.includes(number));
+  if (lost !== undefined) throw lostLogError(logPath(directory, lost));
   return { manifest, wal: await checkWals(directory, live, manifest.lastSequence), hasLiveLog: live.length > 0 };
 }
 
@@ -103,12 +102,10 @@ export async function checkAllTables(directory: string): Promise<void> {
   }
 }
 
-/** Returns the numbers that `pattern` captures in `names`, ascending. */
-function numbersIn(names: readonly string[], pattern: RegExp): number[] {
-  return names
-    .flatMap((name) => pattern.exec(name)?.[1] ?? [])
-    .map(Number)
-    .sort((a, b) => a - b);
+function lostLogError(file: string): TikvError {
+  const what = "the write-ahead log is missing, and it may hold the newest writes";
+  const advice = "copy the directory with its *.log files, which .gitignore and .dockerignore often leave out";
+  return damaged(file, undefined, `${what}; ${advice}`);
 }
 
 /**
@@ -121,7 +118,7 @@ function numbersIn(names: readonly string[], pattern: RegExp): number[] {
  * - A flush has recorded a new log whose name is not synced, as on btrfs. Recording `seen` syncs the directory.
  */
 function hasLostLog(names: readonly string[], manifest: Manifest, seen: Seen | undefined): boolean {
-  if (!names.some((name) => LOG_FILE.test(name))) return seen !== undefined || manifest.logNumber > 0;
+  if (logsIn(names).length === 0) return seen !== undefined || manifest.logNumber > 0;
   if (seen?.name !== manifest.name) return false;
   const opening = manifestNumber(manifest.name);
   // An opening records the number that follows the last log it has found.

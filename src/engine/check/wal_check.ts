@@ -53,7 +53,25 @@ export async function checkWals(directory: string, logs: readonly number[], last
 }
 
 export function logPath(directory: string, number: number): string {
-  return join(directory, `${String(number).padStart(6, "0")}.log`);
+  return join(directory, `${paddedNumber(number)}.log`);
+}
+
+/** Returns a number as RocksDB writes it in the names of its files. */
+export function paddedNumber(number: number): string {
+  return String(number).padStart(6, "0");
+}
+
+/** Returns the numbers of the logs among `names`, ascending. */
+export function logsIn(names: readonly string[]): number[] {
+  return numbersIn(names, /^(\d+)\.log$/);
+}
+
+/** Returns the numbers that `pattern` captures in `names`, ascending. */
+export function numbersIn(names: readonly string[], pattern: RegExp): number[] {
+  return names
+    .flatMap((name) => pattern.exec(name)?.[1] ?? [])
+    .map(Number)
+    .sort((a, b) => a - b);
 }
 
 class Replay {

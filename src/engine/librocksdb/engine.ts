@@ -12,6 +12,7 @@ import { raiseAssertion } from "../../base/timers/index.js";
 import { representationCount } from "../batch_index.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { checkExisting, recoverDirectory } from "../check/directory_check.js";
+import { LogMarks } from "../check/log_marks.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
 import { Fetcher } from "../cold/fetcher.js";
@@ -156,6 +157,7 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
   /** With these RocksDB refuses a write that it would otherwise delay for a flush or a compaction. */
   private readonly writeOptionsInline: number;
   private readonly unsynced = new UnsyncedRecords();
+  private readonly marks: LogMarks;
   private readonly compactor: Compactor;
   private readonly flushesAtClose: () => boolean;
   readonly tables: TableFiles;
@@ -171,6 +173,7 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
     this.keepOpen = atThreadEnd(api, "rocksdb_close", database.db);
     this.database = database;
     this.note = readOnly ? undefined : new ManifestNote(lock.pinnedPath);
+    this.marks = new LogMarks(lock.pinnedPath, (name) => database.propertyText(name));
     this.description = `librocksdb ${api.version}`;
     this.multi = new MultiGet(database);
     this.readOptions = api.rocksdb_readoptions_create();
@@ -277,6 +280,7 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
   private async syncLog(): Promise<void> {
     await this.database.callAsync(this.writers, "rocksdb_flush_wal", this.database.db, 1);
     this.unsynced.wrote(0, true);
+    this.marks.afterSync();
   }
 
   private async apply(representation: Uint8Array, sync: boolean): Promise<void> {
@@ -291,6 +295,7 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
       const isWritten = !sync && isSmall && this.writeInline(batch);
       if (!isWritten) await this.database.callAsync(this.writers, "rocksdb_write", db, options, batch);
       this.unsynced.wrote(records, sync);
+      if (sync) this.marks.afterSync();
       // The note goes through libuv's pool, for which no write may wait.
       if (this.note?.isDueAfter(representation.length)) void this.note.update();
     } finally {

@@ -19,6 +19,7 @@
 import { workerData } from "node:worker_threads";
 import { rethrowAssertion } from "../../base/index.js";
 import { syncDirectory } from "../../base/os/index.js";
+import { LogMarks } from "../check/log_marks.js";
 import type { Need } from "../cold/need.js";
 import { isCorrected, loadBinding, makesLatin1 } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";
@@ -180,6 +181,7 @@ export class NativeBatch {
 export class NativeDb {
   private readonly handle = native.db_init();
   private path = "";
+  private marks: LogMarks | undefined;
   /** Of recent gets; it halves with each call. */
   private longestValue = 0;
   /** The options of all iterators. */
@@ -193,6 +195,7 @@ export class NativeDb {
 
   async open(path: string, options: NativeOpenOptions): Promise<void> {
     this.path = path;
+    this.marks = new LogMarks(path, (name) => this.property(name));
     await promised((done) => native.db_open(this.handle, path, options, done));
     this.isOpen = true;
   }
@@ -279,8 +282,8 @@ export class NativeDb {
     }
     if (!sync) return;
     // Each log has its own memtable, so a batch that is alone in that is the first of its log.
-    if (Number(this.property("rocksdb.num-entries-active-mem-table")) > batch.records) return;
-    await syncDirectory(this.path);
+    if (Number(this.property("rocksdb.num-entries-active-mem-table")) <= batch.records) await syncDirectory(this.path);
+    this.marks?.afterSync();
   }
 
   approximateSize(start: Bytes, end: Bytes): Promise<number> {

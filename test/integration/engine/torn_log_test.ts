@@ -3,7 +3,7 @@
  * kill_sequence.ts, of which 1 and 4 asked for a sync.
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -38,5 +38,18 @@ for (const writer of ["librocksdb", "rocksdb"]) {
     assert.is(await codeOf(() => zeroed(writer, 1, 2)), "RUTILE:Engine:Corruption");
   });
 }
+
+each("a stored mark of a log opens with its log, and is refused without it", async () => {
+  const dir = copyFixture("marked_log");
+  // As if the lost log were one of two.
+  renameSync(join(dir, "000004.log"), join(dir, "lost"));
+  writeFileSync(join(dir, "000009.log"), "");
+  assert.is(await codeOf(() => openDiskEngine(binding, dir)), "RUTILE:Engine:Corruption");
+  renameSync(join(dir, "lost"), join(dir, "000004.log"));
+  const engine = await openDiskEngine(binding, dir);
+  const last = wholeBatches(engine);
+  await engine.close();
+  assert.is(last, 8);
+});
 
 test.run();

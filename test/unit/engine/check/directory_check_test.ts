@@ -1,11 +1,12 @@
 /** The start-up checks over hand-made directories: gaps between logs, lost ends, missing files. */
 import { createHook } from "node:async_hooks";
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../../src/base/index.js";
 import { checkAllTables, checkDirectory, recoverDirectory } from "../../../../src/engine/check/directory_check.js";
+import { LogMarks } from "../../../../src/engine/check/log_marks.js";
 import { readLog } from "../../../../src/engine/check/log_reader.js";
 import { ManifestNote, recordSeen, SEEN_FILE } from "../../../../src/engine/check/manifest_seen.js";
 import { noteUnlocked } from "../../../../src/engine/locks/unlocked_note.js";
@@ -116,6 +117,37 @@ test("the empty log of a clean stop may be missing, also after a crash in the ne
   assert.is(await checked(path), 10);
   rmSync(join(path, "000050.log"));
   assert.match(`${await checked(path)}`, NO_LOG);
+});
+
+test("a log that has had a synced write must be there, until the MANIFEST has passed it", async () => {
+  const logs = { "000004.log": logOf([first]), "000009.log": logOf([second]), "000012.log": EMPTY };
+  for (const lost of ["000004.log", "000009.log"]) {
+    // This MANIFEST counts the records of both logs, so no gap shows.
+    const path = make({ logs, lastSequence: 13 });
+    new LogMarks(path, () => "1").afterSync();
+    rmSync(join(path, "000012.log"));
+    assert.is(await checked(path), 13, "an empty log is not marked");
+    rmSync(join(path, lost));
+    assert.match(`${await checked(path)}`, `damaged file ${lost}: the write-ahead log is missing`);
+  }
+  assert.is(await checked(make({ logs: { "RUTILE_LOG-000003": EMPTY, "000004.log": EMPTY } })), 10);
+});
+
+test("marks follow the logs, also one that was empty when its memtable began", () => {
+  const path = make({ logs: { "000004.log": logOf([first]), "000009.log": EMPTY } });
+  let version = 1;
+  const marks = new LogMarks(path, () => `${version}`);
+  const marked = (): string[] => {
+    marks.afterSync();
+    return readdirSync(path).filter((name) => name.startsWith("RUTILE_LOG"));
+  };
+  assert.equal(marked(), ["RUTILE_LOG-000004"]);
+  writeFileSync(join(path, "000009.log"), logOf([second]));
+  assert.equal(marked(), ["RUTILE_LOG-000004", "RUTILE_LOG-000009"]);
+  rmSync(join(path, "000004.log"));
+  assert.is(marked().length, 2, "without a change of memtables or tables, a sync lists nothing");
+  version++;
+  assert.equal(marked(), ["RUTILE_LOG-000009"]);
 });
 
 test("a batch that is missing shows as a gap: inside a log, between logs, before the first", async () => {
