@@ -190,8 +190,8 @@ export class TsoService {
    * Requests `count` timestamps; `reply` may be called before this returns. Replies keep order. Hot path.
    *
    * They are at most one step older than the request, which waits for a save if the window ends before that. Keys
-   * expire by timestamps, so time must not stand still during a save: the process may have been paused for hours, before
-   * the save or in the middle of it.
+   * expire by timestamps, so time must not stand still during a save: the process may have been paused for hours,
+   * before the save or in the middle of it.
    */
   request(count: number, reply: Reply): void {
     const wallMs = this.clock.nowMs();
@@ -221,8 +221,8 @@ export class TsoService {
   }
 
   /**
-   * Requests move the time and renew the window, so ticks run only while some wait. An idle PD therefore lets its window
-   * end and writes nothing, and the next request waits for one save.
+   * Requests move the time and renew the window, so ticks run only while some wait. An idle PD therefore lets its
+   * window end and writes nothing, and the next request waits for one save.
    */
   private scheduleTick(): void {
     const isNeeded = this.isRunning && this.allocator.hasWaiting;

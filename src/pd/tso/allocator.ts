@@ -43,8 +43,8 @@ interface Waiting<T> {
   readonly token: T;
   readonly count: number;
   /**
-   * Its timestamps are not older: the time of its arrival, or a step before. The time of the answer would not do, because
-   * each save may take longer than its window.
+   * Its timestamps are not older: the time of its arrival, or a step before. The time of the answer would not do,
+   * because each save may take longer than its window.
    */
   readonly leastMs: number;
   ticks: number;
