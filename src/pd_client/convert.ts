@@ -90,7 +90,7 @@ export function storeRecord(store: metapb.Store): StoreRecord {
 
 /** Returns pdpb.StoreStats of a store's figures. */
 export function storeStatsMessage(stats: StoreStats): pdpb.IStoreStats {
-  const { interval, ...figures } = stats;
+  const { interval, isSteppingAside: _, ...figures } = stats;
   return {
     ...figures,
     interval: { startTimestamp: interval.start, endTimestamp: interval.end },

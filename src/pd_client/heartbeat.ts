@@ -37,7 +37,8 @@ export async function storeHeartbeat(
 ): Promise<PdReply<void>> {
   caller.members.watchLeader();
   const message = storeStatsMessage(stats);
-  const reply = await caller.call(STORE_HEARTBEAT, (header) => ({ header, stats: message }));
+  const { isSteppingAside = false } = stats;
+  const reply = await caller.call(STORE_HEARTBEAT, (header) => ({ header, stats: message, isSteppingAside }));
   if (reply.ok && reply.value.requireDetailedReport) onRecovery();
   return reply.ok ? ok(undefined) : reply;
 }

@@ -42,7 +42,11 @@ export type FaultKind = (typeof FAULT_KINDS)[number];
 export const PROCEDURES = ["addStore", "removeStore", "drainStore", "pdFromCopy", "pdRecover"] as const;
 export type Procedure = (typeof PROCEDURES)[number];
 
-export const ACTS = [...FAULT_KINDS, ...PROCEDURES] as const;
+/** The faults of nemesis/sickness.ts, from SICKENS_FROM on. */
+export const SICKNESSES = ["lowDisk", "cutFromPd"] as const;
+export type Sickness = (typeof SICKNESSES)[number];
+
+export const ACTS = [...FAULT_KINDS, ...PROCEDURES, ...SICKNESSES] as const;
 export type Act = (typeof ACTS)[number];
 
 export interface NetworkWeights {
@@ -82,7 +86,9 @@ export interface SimOptions {
   /** Mean time between faults. */
   readonly faultMeanUs: number;
   /** Relative weights; 0 = never in this seed. */
-  readonly faults: Readonly<Record<FaultKind, number> & Partial<Record<Procedure, number>>>;
+  readonly faults: Readonly<Record<FaultKind, number> & Partial<Record<Procedure | Sickness, number>>>;
+  /** Whether stores look for their ailments, which costs calls to PD. If not, they behave as those of version 0.7. */
+  readonly sickens: boolean;
   /** Whether limits inside production code are tiny. */
   readonly tiny: boolean;
   /** Whether clients run transactions instead of raw operations. */
@@ -163,6 +169,9 @@ const LULL_US = { nemesis: 10_000_000, client: 12_000_000 } as const;
 export const DRAWN_FROM = 2000;
 /** From this seed on, some pauses of stores and PDs are suspensions. */
 export const SUSPENDS_FROM = 3000;
+/** From this seed on, stores fall sick: in every other seed at random, and in each at the end of the run. */
+export const SICKENS_FROM = 4000;
+const SICK_WEIGHTS = { lowDisk: 2, cutFromPd: 3 } as const;
 /** The first number of a Prng depends only on the high half of its seed, so seeds are spread. */
 const SEED_SPREAD = 0xbf58_476d_1ce4_e5b9n;
 const STREAM_STEP = 0x9e37_79b9_7f4a_7c15n;
@@ -277,7 +286,9 @@ export function optionsOf(seed: bigint): SimOptions {
       ...faultsOf(prng),
       ...(seed % 7n >= 5n ? STALLS : NO_STALLS),
       merge: seed % MERGES_EVERY === MERGES_EVERY - 1n ? MERGE_WEIGHT : 0,
+      ...(seed >= SICKENS_FROM && seed % 2n === 0n && SICK_WEIGHTS),
     },
+    sickens: seed >= SICKENS_FROM,
     tiny: prng.ratio(1, 4),
     isTxn: false,
     hasGc: false,

@@ -25,6 +25,7 @@ import { setTraps } from "./machine/traps.js";
 import { loseStores, recover } from "./nemesis/disaster.js";
 import { loseLeader } from "./nemesis/lost_leader.js";
 import { Nemesis } from "./nemesis/nemesis.js";
+import { checkSickness } from "./nemesis/sickness.js";
 import { optionsOf, type SimOptions, type SimStreams, streamsOf } from "./options.js";
 import { QueueWorkload } from "./queue/workload.js";
 import { poorness, SimFailure, type SimReport } from "./report.js";
@@ -208,6 +209,10 @@ export class Vopr {
     const leader = this.sleepingLeaders()[0] ?? allPeers(this.cluster.view()).find((peer) => peer.isLeader);
     if (leader !== undefined) await loseLeader(this.cluster, leader, this.runUntil);
     await this.rest();
+    if (this.options.sickens) {
+      await checkSickness(this.cluster, this.runUntil);
+      await this.rest();
+    }
     for (const checker of this.checkers) checker.atRest?.(this.cluster.view());
   }
 

@@ -53,6 +53,8 @@ export interface StoreStats {
   readonly isBusy: boolean;
   /** Of the disk, from 1, well, to 100; absent = not measured. */
   readonly slowScore?: number;
+  /** Whether it wants no leaders, because it cannot do their work and another store can. */
+  readonly isSteppingAside?: boolean;
   readonly bytesWritten: number;
   readonly keysWritten: number;
   readonly bytesRead: number;

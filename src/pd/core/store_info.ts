@@ -53,6 +53,8 @@ export interface StoreStatus {
   readonly applyingSnapCount: number;
   readonly isBusy: boolean;
   readonly slowScore: bigint;
+  /** Whether the store wants no leaders, because it cannot do their work and another store can. */
+  readonly isSteppingAside?: boolean;
   /** Per second, since the heartbeat before; absent if the store does not say. */
   readonly flow?: StoreFlow;
   /** Seconds since the Unix epoch; distinguishes one process of a store from the next. */

@@ -31,6 +31,7 @@ export type Refusal =
   | "too-many-pending-peer"
   | "low-space"
   | "pause-leader-transfer"
+  | "reject-leader"
   | "rule"
   | "isolation";
 
@@ -61,6 +62,7 @@ export function leaderTarget(context: FilterContext, store: StoreInfo): Refusal 
   if (missing !== undefined) return missing;
   if (isRemoving(store.meta)) return "offline";
   if (context.stops.isEmptied(store.meta.id)) return "pause-leader-transfer";
+  if (store.stats?.isSteppingAside) return "reject-leader";
   return store.stats?.isBusy ? "busy" : undefined;
 }
 

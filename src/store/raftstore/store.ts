@@ -63,6 +63,7 @@ import type { SnapshotManager } from "./types/snapshot.js";
 import { DiskWatchdog } from "./watchdog/watchdog.js";
 import type { RaftEvents, Transport } from "./wire/transport.js";
 import { StoreCapabilities } from "./workers/capabilities.js";
+import { Checkup } from "./workers/checkup.js";
 import { DiskMonitor, type StatFs } from "./workers/disk.js";
 import { Heartbeats } from "./workers/heartbeats.js";
 import { MarkReports } from "./workers/marks.js";
@@ -136,6 +137,7 @@ export class Store implements RegionRouter {
   private readonly peers: StorePeers;
   private readonly ticker: Ticker;
   private readonly beats: Ticker;
+  private readonly checkup: Checkup | undefined;
   private readonly notices: NeighbourNotices;
   private readonly roundBatch: RoundBatch;
   private readonly apply: ApplySystem;
@@ -176,6 +178,7 @@ export class Store implements RegionRouter {
       { clock, statFs, logger, heldBytes: () => port.engine.memoryTaken?.() ?? 0 },
     );
     this.watchdog = this.newWatchdog();
+    this.checkup = options.examinesItself ? this.newCheckup() : undefined;
     this.viewStamp = (BigInt(deps.prng.below(2 ** 31)) << 31n) + BigInt(deps.prng.below(2 ** 31));
     this.gcSafePoint = new GcSafePoint(port);
     this.startMs = clock.monotonicMs();
@@ -189,6 +192,7 @@ export class Store implements RegionRouter {
     this.notices = new NeighbourNotices(timers, notify);
     this.beats = new Ticker(replication.storeLivenessTimeoutMs / BEATS_PER_TIMEOUT, deps, () => {
       this.ctx.grantedLease.update();
+      this.checkup?.tick();
       this.liveness.tick();
     });
     const { scheduler = new JobScheduler(deps) } = deps;
@@ -372,7 +376,11 @@ export class Store implements RegionRouter {
 
   onRefused(error: RegionError): void {
     this.counters.onRefused(error);
-    if (error.kind === "notLeader") this.notices.send(error.regionId);
+    if (error.kind === "notLeader") this.hurry(error.regionId);
+  }
+
+  hurry(regionId: number): void {
+    this.notices.send(regionId);
   }
 
   /** See DiskWatchdog.suspect. */
@@ -408,6 +416,14 @@ export class Store implements RegionRouter {
     watchdog.watch(() => this.heartbeats.storeChanged());
     watchdog.bindMetrics(this.deps.metrics);
     return watchdog;
+  }
+
+  private newCheckup(): Checkup {
+    return new Checkup({
+      pd: this.deps.pd,
+      isDiskStalled: () => this.watchdog.isStalled,
+      isDiskFull: () => this.disk.refuses(false),
+    });
   }
 
   private newSnapshots(scheduler: JobScheduler): RegionSnapshots {
@@ -464,7 +480,11 @@ export class Store implements RegionRouter {
     });
     return new StoreReports(
       { capacityBytes, maxPeerDownDurationMs },
-      { info, engine, disk, sizes, peers, snapshots, ticker, watchdog, writesCount: () => watchdog.submittedCount },
+      {
+        ...{ info, engine, disk, sizes, peers, snapshots, ticker, watchdog },
+        writesCount: () => watchdog.submittedCount,
+        isSteppingAside: () => this.liveness.isSteppingAside,
+      },
     );
   }
 
@@ -507,6 +527,7 @@ export class Store implements RegionRouter {
       startMs: this.startMs,
       timeoutMs: this.options.replication.storeLivenessTimeoutMs,
       isStalled: () => this.watchdog.isStalled,
+      ailments: () => this.checkup?.ailments,
     };
     const liveness = new StoreLiveness({
       ...{ storeId: this.storeId, own, clock, logger, transport },
@@ -517,6 +538,12 @@ export class Store implements RegionRouter {
         this.beats.start();
       },
       onChanged: (storeId) => this.notices.add(storeId, this.peers.all()),
+      onRelief: (storeId) =>
+        this.notices.add(
+          storeId,
+          this.delegates().filter(({ isLeader }) => isLeader),
+        ),
+      onSteppingAside: () => this.heartbeats.storeChanged(),
       onLeasesCut: () => void this.viewStamp++,
     });
     this.watch(({ region }) => liveness.meet(region));

@@ -109,6 +109,10 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     split_forgets_granted_lease: "a new peer of a split keeps the promise",
     transfer_waits_for_gone_store: "a transfer to a store that goes",
   }),
+  ...inFile("unit/store/raftstore/liveness/step_aside", {
+    relief_without_patience: "no leader moves if all stores fall sick",
+    sick_store_takes_leaders: "a sick leader steps aside",
+  }),
   ...inFile("unit/store/raftstore/liveness/neighbour", {
     late_beat_is_a_restart: "no lease from before a lapse",
     shorter_timeout_holds: "no lease from before a lapse",

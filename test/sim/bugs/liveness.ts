@@ -35,10 +35,29 @@ export const LIVENESS_BUGS: readonly Bug[] = [
       "beat.isStalled !== this.own.isStalled()",
       "beat.isStalled",
     ],
+    relief_without_patience: [
+      "leaders flee from a fault of all",
+      "RELIEF_BEATS = 2 * BEATS_PER_TIMEOUT",
+      "RELIEF_BEATS = 1",
+    ],
     granted_lease_ignored: [
       "a leader takes its followers' timers for its own",
       "return this._leaseMaxMs;",
       "return Infinity;",
+    ],
+  }),
+  ...inFile("store/raftstore/workers/checkup", {
+    full_disk_is_no_ailment: ["a store with a full disk keeps its leaders", "this.deps.isDiskFull()", "false"],
+    lost_pd_is_no_ailment: ["a store without PD keeps its leaders", "this.unansweredBeats >= SILENT_BEATS", "false"],
+  }),
+  ...inFile("store/raftstore/liveness/ailments", {
+    sick_leaders_bounce: ["leaders move among stores that are equally sick", "source !== target", "source !== 0"],
+  }),
+  ...inFile("store/raftstore/fsm/propose", {
+    sick_store_takes_leaders: [
+      "a leader obeys an order to move to a sick store",
+      "ctx.liveness.isSicker(storeId)",
+      "false",
     ],
   }),
   ...inFile("store/raftstore/liveness/lease_terms", {

@@ -106,6 +106,7 @@ function statsToPd(stats: StoreStats): StoreStatus {
     receivingSnapCount: 0,
     applyingSnapCount: 0,
     isBusy: stats.isBusy,
+    isSteppingAside: stats.isSteppingAside === true,
     slowScore: BigInt(stats.slowScore ?? 0),
     startTime: stats.startTime,
   };

@@ -158,7 +158,7 @@ export class SimStoreProcess implements StoreProcess {
       },
       logger,
       metrics: NULL_METRICS,
-      statFs: () => ({ capacity: CAPACITY, available: disk.isFull ? FULL_AVAILABLE : CAPACITY }),
+      statFs: () => ({ capacity: CAPACITY, available: disk.isFull || disk.isLow ? FULL_AVAILABLE : CAPACITY }),
       onFatal,
       signal: new AbortController().signal,
     });

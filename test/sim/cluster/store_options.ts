@@ -80,6 +80,11 @@ export function failoverMaxUs(options: SimOptions): number {
   return 1000 * (1.2 * timeoutMs + 7 * (config?.["raftstore.raft-base-tick-interval"] ?? TICK_MS));
 }
 
+/** Returns the time to notice an ailment (8 beats, or 1 s for a disk), to be sure (10 beats), and to fail over. */
+export function stepAsideMaxUs(options: SimOptions): number {
+  return 1000 * (3.6 * livenessTimeoutMs(options) + 1000) + failoverMaxUs(options);
+}
+
 export function simServerOptions(drawn: Drawn): ServerOptions {
   return serverOptions(configOf(drawn));
 }
@@ -115,7 +120,7 @@ export function simStorageOptions({ drawn, feed, hasGc }: SimOptions): StorageOp
 export function storeOptions({ number, prng, options }: StoreEnv): StoreOptions {
   const placement = { address: storeAddress(number), statusAddress: "", dataDir: "simulated" };
   const { apiVersion } = simStorageOptions(options);
-  const storage = { apiVersion, reserveSpaceBytes: RESERVE_BYTES };
+  const storage = { apiVersion, reserveSpaceBytes: RESERVE_BYTES, examinesItself: options.sickens };
   if (options.drawn !== undefined) {
     return { ...raftstoreOptions(configOf(options.drawn), placement), ...storage };
   }

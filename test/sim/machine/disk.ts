@@ -7,6 +7,7 @@
  * Hung disk: syncs do not end.
  * Slow disk: writes, syncs and fetches take longer. Failing disk: the next sync fails, which is fatal for
  * the store. Full disk: writes fail, and the free space that the store sees is below its reserve.
+ * Low disk: the free space is the same, but writes succeed.
  */
 
 import { assert, type KeyRange, type Prng } from "../../../src/base/index.js";
@@ -32,6 +33,7 @@ export class SimDisk extends MemoryDisk {
   slowness = 1;
   failNextSync = false;
   isFull = false;
+  isLow = false;
   /** While the disk hangs: the syncs that wait for it. */
   private hung: (() => void)[] | undefined;
   private live = new MemoryTree();

@@ -8,7 +8,8 @@ import {
   transferLeaderOperator,
 } from "../../../src/pd/schedule/index.js";
 import type { SimHost } from "../machine/host.js";
-import type { FaultKind } from "../options.js";
+import type { FaultKind, Sickness } from "../options.js";
+import { SICKEN } from "./sickness.js";
 import type { FaultStore, FaultTarget } from "./target.js";
 
 /** A fault that has begun. `end` runs after `lengthUs`, or earlier at the heal. */
@@ -229,6 +230,15 @@ const diskFull: Fault = (target, prng) => {
   return { text: `disk of store ${store.storeId} is full`, end };
 };
 
+/** Lasts from too short for a store to step aside, which takes up to four liveness timeouts, to well beyond that. */
+function sickness(kind: Sickness): Fault {
+  return (target, prng) => {
+    const stores = pickDisks(target, prng);
+    const text = `${kind} at stores ${stores.map(({ storeId }) => storeId)}`;
+    return { text, end: SICKEN[kind](target, stores), lengthUs: target.livenessTimeoutMs * prng.range(1000, 8000) };
+  };
+}
+
 const cutSnapshots: Fault = (target, prng) => {
   target.snapshotCutsPerMille = prng.pick([300, 700, 1000]);
   const end = (): void => {
@@ -353,7 +363,7 @@ const pdLoss: Fault = (target, prng, lengthUs) => {
   return { text: "crash PD", end: () => pd.start() };
 };
 
-export const FAULTS: Readonly<Record<FaultKind, Fault>> = {
+export const FAULTS: Readonly<Record<FaultKind | Sickness, Fault>> = {
   crash,
   pause,
   pauseInTurn,
@@ -377,4 +387,6 @@ export const FAULTS: Readonly<Record<FaultKind, Fault>> = {
   hungDisk,
   longSlowDisk,
   pauseNearTimeout,
+  lowDisk: sickness("lowDisk"),
+  cutFromPd: sickness("cutFromPd"),
 };

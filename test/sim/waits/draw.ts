@@ -122,7 +122,8 @@ export function waitsOptions(seed: bigint, drawPlan = planOf): SimOptions {
     disk: { writeMeanUs: prng.range(20, 200), syncMeanUs: prng.range(100, 1_000) },
     cold: undefined,
     // Clocks that are set wrong stay so after the heal.
-    faults: { ...plain.faults, clockSkew: 0 },
+    faults: { ...plain.faults, clockSkew: 0, lowDisk: 0, cutFromPd: 0 },
+    sickens: false,
     drawn: {
       mode,
       pds: 1,

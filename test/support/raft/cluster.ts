@@ -6,6 +6,7 @@
 import * as assert from "uvu/assert";
 import {
   EMPTY_BYTES,
+  err,
   MIB,
   NULL_LOGGER,
   NULL_METRICS,
@@ -98,6 +99,10 @@ export class TestStore {
   ownOptions: Partial<ReplicationOptions> = {};
   /** While true, the process does nothing, and its messages wait. */
   isPaused = false;
+  /** While true, the store sees no free space. Its writes succeed all the same. */
+  isDiskFull = false;
+  /** While true, the store gets no timestamps. */
+  isCutFromPd = false;
   /** Engine writes that were synced, and all. */
   syncs = 0;
   writes = 0;
@@ -133,7 +138,7 @@ export class TestStore {
   }
 
   start(): void {
-    const { clock, kernels, pd } = this.cluster;
+    const { clock, kernels, older } = this.cluster;
     const options = { ...this.cluster.options, ...this.ownOptions };
     this.timers = new VirtualTimers(clock);
     this.deferred = [];
@@ -148,10 +153,10 @@ export class TestStore {
       ...{ startTimestamp: 0, deployPath: "", labels: [] },
     };
     this.store = new Store(
-      { ...raftstore, apiVersion: 0, reserveSpaceBytes: 0 },
+      { ...raftstore, apiVersion: 0, reserveSpaceBytes: 0, dataDir: "data", examinesItself: !older.includes(this.id) },
       {
         port: this.port(),
-        pd,
+        pd: this.pd(),
         clock,
         timers: this.timers,
         runner: { defer: (callback) => deferred.push(callback) },
@@ -170,7 +175,7 @@ export class TestStore {
         },
         logger: this.cluster.logger,
         metrics: NULL_METRICS,
-        statFs: () => ({ capacity: 0, available: 0 }),
+        statFs: () => ({ capacity: MIB, available: this.isDiskFull ? 0 : MIB }),
         onFatal: (error) => this.fatal.push(error),
       },
       ident,
@@ -185,6 +190,13 @@ export class TestStore {
     this.deferred = [];
     this.disk.crash(Math.min(kept, this.disk.unsyncedCount));
     this.snapDisk.crash(false);
+  }
+
+  private pd(): FakePd {
+    const refuse = async () => err({ kind: "unavailable", message: "cut off" });
+    return new Proxy(this.cluster.pd, {
+      get: (pd, name) => (name === "getTimestamps" && this.isCutFromPd ? refuse : Reflect.get(pd, name)),
+    });
   }
 
   private port(): EnginePort {
@@ -218,6 +230,8 @@ export interface ClusterOptions {
   /** The first region's peers are on the first so many stores; default: all. */
   readonly voters?: number;
   readonly kernels?: Kernels;
+  /** The stores that say nothing of their ailments. */
+  readonly older?: readonly number[];
 }
 
 const KERNELS = loadKernels({ memoryBytes: MIB });
@@ -237,6 +251,7 @@ export class RaftCluster {
   readonly options: ReplicationOptions;
   readonly stores: readonly TestStore[];
   readonly seed: number;
+  readonly older: readonly number[];
   readonly logger = NULL_LOGGER;
   /** False: the message is lost. */
   filter: (from: number, to: number, message: RaftMessage) => boolean = () => true;
@@ -250,6 +265,7 @@ export class RaftCluster {
   private constructor(given: ClusterOptions) {
     this.kernels = given.kernels ?? KERNELS;
     this.seed = given.seed ?? 1;
+    this.older = given.older ?? [];
     this.options = {
       ...REPLICATION_DEFAULTS,
       // Time moves in whole ticks, which is too coarse for the default. Raft's own timers come first.

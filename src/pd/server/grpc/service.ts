@@ -183,12 +183,12 @@ function storeHandlers(cluster: RaftCluster): Handlers<"pdpb.PD"> {
         .filter(({ meta }) => !(request.excludeTombstoneStores && isRemoved(meta)))
         .map(({ meta }) => storeToPb(meta)),
     })),
-    StoreHeartbeat: bootstrapped(cluster, async ({ stats }: pdpb.StoreHeartbeatRequest) => {
+    StoreHeartbeat: bootstrapped(cluster, async ({ isSteppingAside, stats }: pdpb.StoreHeartbeatRequest) => {
       if (stats === null) {
         throw statusError(status.UNKNOWN, "invalid store heartbeat command, but no stats");
       }
       const id = idFromPb(stats.storeId);
-      const refusal = await cluster.storeHeartbeat(id, statsFromPb(stats));
+      const refusal = await cluster.storeHeartbeat(id, { isSteppingAside, ...statsFromPb(stats) });
       if (refusal !== undefined) return { header: refusalHeader(cluster.id, refusal) };
       const state = cluster.basic.getStore(id)?.meta.nodeState ?? 0;
       const requireDetailedReport = cluster.recovery.isRunning;

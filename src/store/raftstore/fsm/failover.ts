@@ -7,14 +7,16 @@ import { type Message, Role } from "../../raft/index.js";
 import { abandonOrphans } from "../peer/answer.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
+import { stepAside } from "./step_aside.js";
 
-/** Called when a store of the peer's region has gone, has become alive, or has restarted. */
+/** Called when a store of the peer's region has gone, has become alive, has restarted, or can relieve this one. */
 export function onNeighbourChanged(peer: Peer, ctx: PeerContext, storeId: number): void {
   if (!peer.isActive || peer.isHibernating || peer.recovery.isFrozen) return;
   const { rawNode } = peer;
   const isGone = ctx.liveness.isGone(storeId);
   if (rawNode.role === Role.Leader) {
     if (isGone) onFollowerGone(peer, ctx, storeId);
+    stepAside(peer, ctx);
   } else if (peer.leaseTerms.hasLapsed) leaveLeader(peer);
   // The store may have been the candidate that this peer waits for, or bring the vote that it lacks.
   else if (rawNode.role === Role.PreCandidate || (isGone && rawNode.leader === 0 && !rawNode.isElecting))

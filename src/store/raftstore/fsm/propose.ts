@@ -139,10 +139,28 @@ export function checkWrite(peer: Peer, ctx: PeerContext, command: WriteCommand):
   // The clients of other writes in the same command send them again.
   if (header.writeIds !== undefined && ctx.writeMemory.isAnyClosed(header.writeIds)) return STALE;
   if (ctx.disk.refuses(frees)) return diskFull(ctx.storeId, ctx.disk.reason?.());
+  const fullStoreId = frees ? undefined : fullStoreOfQuorum(peer, ctx);
+  if (fullStoreId !== undefined) return diskFull(fullStoreId, NO_QUORUM_WITH_ROOM);
   if (data.length > ctx.options.raftEntryMaxSizeBytes) {
     return raftEntryTooLarge(peer.region.id, data.length);
   }
   return peer.proposals.length >= PROPOSALS_MAX ? serverIsBusy("too many proposals") : undefined;
+}
+
+const NO_QUORUM_WITH_ROOM = "the store has no room for writes, and the Region has no majority without it";
+
+/**
+ * Returns a full store without which a write cannot commit. A follower takes entries until its disk fails, so the
+ * leader must keep that store's reserve: without the store, the Region would serve neither reads nor the deletes that
+ * make room.
+ */
+function fullStoreOfQuorum(peer: Peer, { liveness }: PeerContext): number | undefined {
+  const { fullStoreIds } = liveness;
+  if (fullStoreIds.length === 0) return undefined;
+  const storeOf = (id: number): number => peer.addressOf(id)?.storeId ?? 0;
+  const hasRoom = (id: number): boolean => !fullStoreIds.includes(storeOf(id)) && !liveness.isGone(storeOf(id));
+  if (peer.rawNode.isQuorum(hasRoom)) return undefined;
+  return peer.region.peers.find(({ storeId }) => fullStoreIds.includes(storeId))?.storeId;
 }
 
 /** Holds a command until the conflicting change of epoch is applied. */
@@ -238,6 +256,14 @@ export function proposeAdmin(peer: Peer, ctx: PeerContext, request: AdminRequest
   if (index !== undefined) peer.barrier.onProposed(kind, term, index);
 }
 
+/** Proposes a command of the leader itself. Nobody waits for its outcome: the next tick repeats it if need be. */
+export function proposeOwnAdmin(peer: Peer, ctx: PeerContext, command: AdminCommand): void {
+  const { region, peerId, self } = peer;
+  const { id: regionId, confVer, version } = region;
+  const header = { regionId, confVer, version, peerId, storeId: self.storeId, term: 0n };
+  proposeAdmin(peer, ctx, { header, command, done: () => {} });
+}
+
 /** Checks an admin command against the current state of this leader. */
 function checkAdminTiming(peer: Peer, ctx: PeerContext, command: AdminCommand): RegionError | undefined {
   // What a flashback needs of the region must not change before it is finished.
@@ -309,12 +335,15 @@ function transferLeader(peer: Peer, ctx: PeerContext, target: PeerInfo, done: Do
   done(ok({ regions: [peer.region] }));
 }
 
-function checkTransfer(peer: Peer, ctx: PeerContext, to: number): string | undefined {
+/** Returns why this leader does not transfer to a peer now, or undefined. */
+export function checkTransfer(peer: Peer, ctx: PeerContext, to: number): string | undefined {
   const { progress, config, lastIndex, pendingConfIndex } = peer.rawNode.status();
   const target = progress.find(({ id }) => id === to);
   if (target === undefined || !config.voters.includes(to)) return `peer ${to} is not a voter`;
-  // The stop of this store would break the snapshot off anyway.
-  if (!ctx.peers.isLeaving && progress.some(({ state }) => state === ProgressState.Snapshot)) {
+  const storeId = peer.addressOf(to)?.storeId ?? 0;
+  // A store that stops or is sick cannot wait for the end of a snapshot. The successor sends another.
+  const isUrgent = ctx.peers.isLeaving || ctx.liveness.canRelieve(storeId);
+  if (!isUrgent && progress.some(({ state }) => state === ProgressState.Snapshot)) {
     return "a peer is receiving a snapshot";
   }
   if (peer.pendingPeers().some(({ id }) => id === to)) {
@@ -325,7 +354,9 @@ function checkTransfer(peer: Peer, ctx: PeerContext, to: number): string | undef
   if (peer.silentMs(to) > raftElectionTimeoutTicks * raftBaseTickIntervalMs) {
     return `peer ${to} has been silent for an election time-out`;
   }
-  if (ctx.liveness.isGone(peer.addressOf(to)?.storeId ?? 0)) return `the store of peer ${to} is gone`;
+  if (ctx.liveness.isGone(storeId)) return `the store of peer ${to} is gone`;
+  // A PD that does not know of the ailment may order this. A store that stops takes any successor.
+  if (!isUrgent && ctx.liveness.isSicker(storeId)) return `the store of peer ${to} cannot do a leader's work`;
   if (pendingConfIndex > target.match && to !== peer.peerId) {
     return `peer ${to} has not got the last conf change`;
   }

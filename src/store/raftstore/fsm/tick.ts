@@ -17,7 +17,8 @@ import { askMembers } from "../peer/send.js";
 import { compactIndexOf } from "../workers/raftlog_gc.js";
 import { leaveLapsedLeader } from "./failover.js";
 import { askEndorsers } from "./missed_commit.js";
-import { proposeAdmin } from "./propose.js";
+import { proposeOwnAdmin } from "./propose.js";
+import { stepAside } from "./step_aside.js";
 
 /** Called every raft-base-tick-interval. */
 export function onTick(peer: Peer, ctx: PeerContext): void {
@@ -27,6 +28,7 @@ export function onTick(peer: Peer, ctx: PeerContext): void {
   peer.hibernation.onTick(peer.rawNode.lastIndex);
   peer.rawNode.tick();
   leaveLapsedLeader(peer, ctx);
+  stepAside(peer, ctx);
   askEndorsers(peer, ctx);
   retryReads(peer);
   const { options } = ctx;
@@ -74,11 +76,7 @@ function compactLog(peer: Peer, ctx: PeerContext): void {
   if (index === undefined) return;
   const term = peer.rawNode.termAt(index);
   if (term === undefined) return;
-  const { region, peerId, self } = peer;
-  const { id: regionId, confVer, version } = region;
-  const header = { regionId, confVer, version, peerId, storeId: self.storeId, term: 0n };
-  const command = { kind: "compactLog", index, term } as const;
-  proposeAdmin(peer, ctx, { header, command, done: () => {} });
+  proposeOwnAdmin(peer, ctx, { kind: "compactLog", index, term });
 }
 
 function checkSplit(peer: Peer, ctx: PeerContext): void {

@@ -3,12 +3,19 @@
  * one for alive. README.md says why leases may rest on that. Pure: the lease time is an argument.
  */
 import { assert } from "../../../base/index.js";
+import { type Ailments, isBetterOff } from "./ailments.js";
 import type { Beat } from "./beat.js";
 
 /** A store sends so many beats in one timeout. */
 export const BEATS_PER_TIMEOUT = 5;
 /** The share of a timeout that a leader relies on. The rest is for clocks that run at different speeds. */
 const TRUSTED_SHARE = 0.9;
+/**
+ * A store takes over once it has been better off for so many beats in a row. Stores notice a fault of all, and its
+ * end, some beats apart (workers/checkup.ts), and no leader should move for that: a new one could do less without PD
+ * than the old one.
+ */
+const RELIEF_BEATS = 2 * BEATS_PER_TIMEOUT;
 
 /** This store's process. */
 export interface OwnProcess {
@@ -17,6 +24,8 @@ export interface OwnProcess {
   readonly startMs: number;
   readonly timeoutMs: number;
   isStalled(): boolean;
+  /** Undefined if it does not examine itself. */
+  ailments(): Ailments | undefined;
 }
 
 export class Neighbour {
@@ -35,6 +44,8 @@ export class Neighbour {
   private supportSinceMs = Number.POSITIVE_INFINITY;
   private supportUntilMs = Number.NEGATIVE_INFINITY;
   private _leaseMaxMs = Number.POSITIVE_INFINITY;
+  /** This store's ticks in a row at which the other one was better off. */
+  private betterTicks = 0;
 
   constructor(
     readonly storeId: number,
@@ -58,6 +69,24 @@ export class Neighbour {
   /** Whether its beats arrive, even if they do not count. */
   get isHeard(): boolean {
     return this.heard !== undefined && !this.outlastsTimeout(this.unheardTicks, this.heard);
+  }
+
+  /** What it says of itself; undefined unless it is alive and says so. */
+  get ailments(): Ailments | undefined {
+    return this._state === "alive" ? this.counted?.ailments : undefined;
+  }
+
+  /** Whether the leaders of this store should move there. */
+  get canRelieve(): boolean {
+    return this.betterTicks >= RELIEF_BEATS;
+  }
+
+  /** Called after each `tick`. Returns whether it has just become able to relieve this store. */
+  compare(): boolean {
+    const { ailments } = this;
+    const isBetter = ailments !== undefined && isBetterOff(this.own.ailments() ?? 0, ailments);
+    this.betterTicks = isBetter ? this.betterTicks + 1 : 0;
+    return this.betterTicks === RELIEF_BEATS;
   }
 
   /** The longest lease that an answer of a peer there may give. */
@@ -87,6 +116,7 @@ export class Neighbour {
       stamp: this.stampOf(nowMs),
       timeoutMs: own.timeoutMs,
       isStalled: own.isStalled(),
+      ailments: own.ailments(),
       heardProcess: heard?.processId ?? 0,
       heardStamp: heard?.stamp ?? 0,
       supportedStamp: counted?.processId === heard?.processId ? (counted?.stamp ?? 0) : 0,

@@ -6,6 +6,7 @@ import { assert, type Clock, type Logger, leaseTimeMs, type MetricsRegistry } fr
 import type { Region } from "../../../format/region/index.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { Transport } from "../wire/transport.js";
+import { AILMENT, addsAilment, describeAilments } from "./ailments.js";
 import { beatMessage, beatOf } from "./beat.js";
 import { Neighbour, type OwnProcess } from "./neighbour.js";
 
@@ -27,12 +28,18 @@ export interface LivenessDeps {
   onLeasesCut(): void;
   /** Called whenever a store has gone, has become alive, or has restarted. */
   onChanged(storeId: number): void;
+  /** Called when the leaders of this store should begin to move to that one. */
+  onRelief(storeId: number): void;
+  /** Called when `isSteppingAside` has changed. */
+  onSteppingAside(): void;
 }
 
 export class StoreLiveness {
   private readonly neighbours = new Map<number, Neighbour>();
   private ticks = 0;
   private hasMet = false;
+  private _isSteppingAside = false;
+  private _fullStoreIds: readonly number[] = [];
 
   constructor(private readonly deps: LivenessDeps) {}
 
@@ -53,6 +60,25 @@ export class StoreLiveness {
   get isLeftOut(): boolean {
     if (!this.deps.own.isStalled()) return false;
     return [...this.neighbours.values()].some(({ isHeard, state }) => isHeard && state === "gone");
+  }
+
+  /** Whether this store is sick, and another one can relieve it. */
+  get isSteppingAside(): boolean {
+    return this._isSteppingAside;
+  }
+
+  /** The live neighbours that have no room for writes. */
+  get fullStoreIds(): readonly number[] {
+    return this._fullStoreIds;
+  }
+
+  canRelieve(storeId: number): boolean {
+    return this.neighbours.get(storeId)?.canRelieve === true;
+  }
+
+  /** Whether a store has an ailment that this one has not. */
+  isSicker(storeId: number): boolean {
+    return addsAilment(this.deps.own.ailments() ?? 0, this.neighbours.get(storeId)?.ailments ?? 0);
   }
 
   /** Makes neighbours of the stores of a region. */
@@ -96,19 +122,41 @@ export class StoreLiveness {
       if (neighbour.isBinding || this.deps.mayBegin()) this.send(neighbour);
     }
     this.deps.transport.flush();
+    this.compareAilments();
   }
 
   bindMetrics(registry: MetricsRegistry): void {
+    const aside = registry.gauge({
+      name: "rutile_raftstore_stepping_aside",
+      help: "1 while the store passes its leaders on, because it cannot do their work and another store can.",
+    });
     const gauge = registry.gauge({
       name: "rutile_raftstore_neighbours",
       help: "Stores that share a region with this one, by what their beats show.",
       labelNames: ["state"],
     });
     registry.onCollect(() => {
+      aside.set(Number(this.isSteppingAside));
       const counts = { alive: 0, gone: 0, unknown: 0 };
       for (const { state } of this.neighbours.values()) counts[state]++;
       for (const [state, count] of Object.entries(counts)) gauge.set(count, { state });
     });
+  }
+
+  private compareAilments(): void {
+    const { logger, own } = this.deps;
+    const neighbours = [...this.neighbours.values()];
+    const isFull = ({ ailments = 0 }: Neighbour): boolean => (ailments & AILMENT.diskFull) !== 0;
+    this._fullStoreIds = neighbours.filter(isFull).map(({ storeId }) => storeId);
+    const newlyAble = neighbours.filter((neighbour) => neighbour.compare());
+    if (neighbours.some(({ canRelieve }) => canRelieve) !== this._isSteppingAside) {
+      this._isSteppingAside = !this._isSteppingAside;
+      const reason = describeAilments(own.ailments() ?? 0);
+      if (this._isSteppingAside) logger.warn("this store passes its leaders to other stores", { reason });
+      else logger.info("this store no longer passes its leaders on");
+      this.deps.onSteppingAside();
+    }
+    for (const { storeId } of newlyAble) this.deps.onRelief(storeId);
   }
 
   private send(neighbour: Neighbour): void {

@@ -109,4 +109,6 @@ export interface RegionRouter {
   tapWrites?(regionId: number, tap: WriteTap | undefined, done: () => void): void;
   /** Counts a request that the checks of its context refused. */
   onRefused(error: RegionError): void;
+  /** Lets a Region that clients wait for change its leader ahead of the idle ones. */
+  hurry?(regionId: number): void;
 }

@@ -38,6 +38,7 @@ export interface StatsSources {
   readonly watchdog: DiskHealth;
   /** Returns how many writes the replicas have submitted. */
   readonly writesCount: () => number;
+  readonly isSteppingAside: () => boolean;
   readonly sizes: ReportedSizes;
   readonly peers: StorePeers;
   readonly snapshots: Pick<RegionSnapshots, "stats">;
@@ -101,6 +102,7 @@ export class StoreReports implements HeartbeatReports {
       startTime: info.startTimestamp,
       isBusy: ticker.takeLongestMs() >= BUSY_AFTER_MS || watchdog.isStalled,
       slowScore: watchdog.slowScore,
+      isSteppingAside: this.sources.isSteppingAside(),
       ...flow,
       sendingSnapCount: sendingCount,
       receivingSnapCount: receivingCount,

@@ -129,6 +129,8 @@ export interface RaftstoreOptions {
   readonly diskStallTimeoutMs: number;
   /** raftstore.inspect-interval, ms. */
   readonly inspectIntervalMs: number;
+  /** Whether the store looks for its ailments (workers/checkup.ts). Only tests switch it off. */
+  readonly examinesItself: boolean;
   /** Pause between two attempts to reach PD at start, ms. */
   readonly pdRetryIntervalMs: number;
   /** Shortest time between two log lines about an unreachable PD, ms. */
@@ -150,6 +152,7 @@ export const RAFTSTORE_DEFAULTS = {
   entryReserveBytes: 64 * MIB,
   diskStallTimeoutMs: 3_000,
   inspectIntervalMs: 100,
+  examinesItself: true,
   pdRetryIntervalMs: 300,
   pdRetryLogIntervalMs: 5_000,
   replication: REPLICATION_DEFAULTS,

@@ -115,7 +115,7 @@ export class Heartbeats {
     this.report();
   }
 
-  /** Sends the store's next heartbeat at once, because PD should act on the state of its disk. */
+  /** Sends the store's next heartbeat at once, because PD should act on the state of its disk, or keep leaders away. */
   storeChanged(): void {
     this.hasStoreChanged = true;
     this.endStorePause();

@@ -182,13 +182,14 @@ export class Handover {
     this.deps.store.send(peer.regionId, { kind: "admin", request });
   }
 
-  /** Returns the voter that can take over and has got the fewest leaderships. */
+  /** Returns the voter that can take over and has got the fewest leaderships. Those on sick stores come last. */
   private targetOf(peer: Peer, handover: RegionHandover): PeerInfo | undefined {
     const { config, progress } = peer.rawNode.status();
+    const sickness = ({ storeId }: PeerInfo): number => Number(this.deps.store.liveness.isSicker(storeId));
     const voters = peer.region.peers
       .filter(({ id }) => id !== peer.peerId && config.voters.includes(id))
       .filter((voter) => this.successorAt(voter).stays)
-      .sort((a, b) => this.successorAt(a).given - this.successorAt(b).given);
+      .sort((a, b) => sickness(a) - sickness(b) || this.successorAt(a).given - this.successorAt(b).given);
     const able = voters.filter(
       (voter) =>
         this.successorAt(voter).keepsUp(peer) &&

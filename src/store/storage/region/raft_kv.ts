@@ -366,7 +366,10 @@ export class RaftKv implements KvEngine {
     }
     if (this.closed) return closingFailure();
     const { disk, quota, router } = this.deps;
-    if (disk.refuses(frees)) return regionFailure(diskFull(router.storeId, disk.reason?.()));
+    if (disk.refuses(frees)) {
+      router.hurry?.(region.id);
+      return regionFailure(diskFull(router.storeId, disk.reason?.()));
+    }
     if (admitted === true) return undefined;
     return quota.tryAcquire(sizeBytes) ? undefined : busyFailure("too many bytes of writes are in flight");
   }

@@ -97,6 +97,8 @@ test("no leader goes to a store that cannot take one, none is moved in an unheal
         ...store,
         stats: { ...scheduleStats(100, 50), isBusy: true },
       })),
+    (fixture) =>
+      fixture.changeStore(3, (store) => ({ ...store, stats: { ...scheduleStats(100, 50), isSteppingAside: true } })),
   ];
   for (const stop of stops) {
     const fixture = led([2, 2, 0]);

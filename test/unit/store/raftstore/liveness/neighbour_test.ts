@@ -17,6 +17,7 @@ function run(seed: number): { leased: number; lapses: number } {
       startMs: clock(),
       timeoutMs,
       isStalled: () => false,
+      ailments: () => 0,
     };
     // `lapsedAt`: on this clock, when the other store has last felt free to vote.
     return { clock, timeoutMs, other: new Neighbour(0, own), tickAt: 0, lapsedAt: 0 };
@@ -67,12 +68,14 @@ test("the bytes of a beat are fixed; more may follow, and nonsense is no beat", 
     heardStamp: 5,
     supportedStamp: 6,
     isStalled: true,
+    ailments: 5,
   };
-  const hex = `${["3ff0", "4000", "4008", "4010", "4014", "4018"].map((it) => it.padEnd(16, "0")).join("")}01`;
+  const hex = `${["3ff0", "4000", "4008", "4010", "4014", "4018"].map((it) => it.padEnd(16, "0")).join("")}0105`;
   const message = beatMessage(1, 2, beat);
   const read = (text: string) => beatOf({ ...message, extraCtx: fromHex(text) });
   assert.equal([beatOf(message), read(hex), read(`${hex}ff`)], [beat, beat, beat]);
-  for (const text of ["", hex.slice(2), "ff".repeat(49), "00".repeat(49)]) assert.is(read(text), undefined);
+  assert.equal(read(hex.slice(0, -2)), { ...beat, ailments: undefined });
+  for (const text of ["", hex.slice(4), "ff".repeat(49), "00".repeat(49)]) assert.is(read(text), undefined);
 });
 
 test.run();
