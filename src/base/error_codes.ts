@@ -302,6 +302,10 @@ export const ERROR_CODES = {
     cause: "No placement driver responded in time.",
     remedy: "Check the PD endpoints, and that PD is running and reachable.",
   },
+  "RUTILE:Client:TooManyConnections": {
+    cause: "A server had no room for the connection of a new client.",
+    remedy: "Close unused clients, or raise the server's open-file limit or a store's limits.connections-max.",
+  },
   "RUTILE:Client:PdRefused": {
     cause: "PD refused a request.",
     remedy: "See PD's error in the message.",

@@ -5,6 +5,7 @@ import type { PdReply } from "../format/region/index.js";
 import { OWN_CALLER } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { Link } from "../rpc/link/index.js";
+import { PORT_FULL_TEXT } from "../rpc/tls/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import { type KeyMode, keyModeOf } from "./key_mode.js";
 import { type ApiVersionName, CLIENT_DEFAULTS, type ClientOptions, FOR_BACKUPS } from "./options/client.js";
@@ -160,7 +161,12 @@ export async function openConnection(
     return reply;
   };
   const open = async (): Promise<Connection> => {
-    const clusterId = await untilAnswered(op, () => approach?.ask(pd) ?? pd.clusterId());
+    const clusterId = await untilAnswered(op, async () => {
+      const reply = await (approach?.ask(pd) ?? pd.clusterId());
+      // The message has the reason of each address. One PD that is not full may still let the client in.
+      if (reply.ok || reply.error.message.split(PORT_FULL_TEXT).length <= new Set(pdEndpoints).size) return reply;
+      throw op.error("RUTILE:Client:TooManyConnections", reply.error.message.replace("no PD leader:", "PD at"));
+    });
     await checkOneCluster(pd);
     const apiVersion =
       options.apiVersion === "auto" ? await findApiVersion({ getAllStores }, rpc, clusterId, op) : options.apiVersion;

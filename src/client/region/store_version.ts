@@ -7,6 +7,7 @@ import { firstFulfilled } from "../../base/timers/index.js";
 import { API_VERSION, keyspacePrefix } from "../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../format/pb/index.js";
 import type { PdClient, StoreRecord } from "../../pd_client/index.js";
+import { PORT_FULL_TEXT } from "../../rpc/tls/index.js";
 import type { ApiVersionName } from "../options/client.js";
 import type { StoreRpc } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
@@ -23,7 +24,7 @@ export function storeVersionIn(refusal: string): ApiVersionName | undefined {
   return NAMES[/storage: (\w+)/.exec(refusal)?.[1]?.toLowerCase() ?? ""];
 }
 
-/** Asks stores until one says which API version they use. Throws StoreUnavailable. */
+/** Asks stores until one says which API version they use. Throws StoreUnavailable, TooManyConnections. */
 export async function findApiVersion(
   pd: Pick<PdClient, "getAllStores">,
   rpc: StoreRpc,
@@ -56,6 +57,8 @@ export async function findApiVersion(
     } catch (error) {
       rethrowAssertion(error);
       const reasons = (error as AggregateError).errors.map(({ message }: Error) => message);
+      if (reasons.length > 0 && reasons.every((reason) => reason.includes(PORT_FULL_TEXT)))
+        throw op.error("RUTILE:Client:TooManyConnections", reasons.join("; "));
       await op.wait("tikvRpc", reasons.join("; ") || "PD has no stores yet");
     }
   }

@@ -8,6 +8,7 @@ import { type Client, Metadata, status } from "@grpc/grpc-js";
 import { assert, type ErrorCode, err, errorMessage, type Logger, logAssertion, type Result } from "../../base/index.js";
 import { monotonicMs, offAbort, onAbort, startDeadline, type Timer } from "../../base/timers/index.js";
 import { DirectCall } from "../../rpc/grpc/index.js";
+import { PORT_FULL_TEXT } from "../../rpc/tls/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options/client.js";
 import type { Arrivals } from "./arrivals.js";
 import type { AnyResponse } from "./commands.js";
@@ -257,8 +258,8 @@ export class BatchConn<Q, A> {
   #onEnd(code: status, details: string): void {
     this.#stream = undefined;
     this.#target.onEnd?.(code, this.#hasAnswered);
-    // A server that lacks the method has read none of its messages.
-    const mayHaveRun = code !== status.UNIMPLEMENTED;
+    // A server that lacks the method, or room for the connection, has read none of its messages.
+    const mayHaveRun = code !== status.UNIMPLEMENTED && details !== PORT_FULL_TEXT;
     this.#failAll(code === status.OK ? "the store ended the stream" : details, mayHaveRun);
   }
 

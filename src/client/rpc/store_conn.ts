@@ -19,7 +19,7 @@ import {
 } from "../../pd_client/index.js";
 import { HTTP2_WINDOW_BYTES } from "../../rpc/grpc/index.js";
 import { isDirectWrite, LINK_MESSAGE } from "../../rpc/link/index.js";
-import { type ClientTls, isPortless } from "../../rpc/tls/index.js";
+import { type ClientTls, isPortless, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
 import { Arrivals } from "./arrivals.js";
 import {
   BatchConn,
@@ -79,7 +79,8 @@ interface UnaryCall {
 export function sendFailure({ message, status: code }: CallFailure): SendFailure {
   if (code === status.DEADLINE_EXCEEDED) return { kind: "timeout", message, sent: true };
   if (code === status.CANCELLED) return { kind: "aborted", message, sent: true };
-  const refused = /No connection established|ECONNREFUSED|shut down|before call started/.test(message);
+  const refused =
+    message === PORT_FULL_TEXT || /No connection established|ECONNREFUSED|shut down|before call started/.test(message);
   const text = `${status[code]}: ${message}`;
   if (code === status.UNAVAILABLE || code === status.INTERNAL) {
     return { kind: "unreachable", message: text, sent: !refused };

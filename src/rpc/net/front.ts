@@ -9,7 +9,8 @@ import { createServer, type Server, type Socket } from "node:net";
 import { assert, type Clock, errorMessage, type Logger, type MetricsRegistry, TikvError } from "../../base/index.js";
 import { startAwakeTimer } from "../../base/timers/index.js";
 import { isPortless, listenPortless } from "../tls/index.js";
-import { PROCESS_CONNECTIONS } from "./connection_budget.js";
+import { connectionName, PROCESS_CONNECTIONS } from "./connection_budget.js";
+import { FULL_PORT_HANDLERS } from "./full_port.js";
 import { PeerLogLimit } from "./peer_log_limit.js";
 import { SNIFF_BYTES_MAX, type Sniffed, sniff } from "./sniff.js";
 import { type ServerTls, TlsAcceptor } from "./tls_acceptor.js";
@@ -22,7 +23,7 @@ export interface FrontOptions {
   readonly host: string;
   /** 0 = any free port, which `Front.port` then returns. */
   readonly port: number;
-  /** Open connections above which new ones are closed at once. */
+  /** Open connections above which new ones are refused. */
   readonly connectionsMax: number;
   /** Milliseconds within which the first bytes must show the protocol. */
   readonly sniffTimeoutMs: number;
@@ -60,6 +61,12 @@ export interface Front {
   /** Stops accepting and destroys every connection that is still open. Idempotent. */
   destroy(): Promise<void>;
 }
+
+/** Connections beyond the limit that are being told so, and for how long. Further ones are closed unanswered. */
+const SURPLUS_MAX = 16;
+const SURPLUS_MS = 2000;
+/** At the open-file limit, they take descriptors from the reserve of the process. */
+const SURPLUS_FILES_MAX = 2;
 
 const LOG_INTERVAL_MS = 60_000;
 const LOG_PEERS_MAX = 1024;
@@ -101,6 +108,8 @@ class FrontListener implements Front {
   private readonly deps: FrontDeps;
   private readonly server: Server;
   private readonly sockets = new Set<Socket>();
+  /** The connections that are being turned away, by name. */
+  private readonly surplus = new Map<string, Socket>();
   private readonly share = PROCESS_CONNECTIONS.openPort();
   private readonly logLimit = new PeerLogLimit(LOG_INTERVAL_MS, LOG_PEERS_MAX);
   private readonly refused;
@@ -176,8 +185,9 @@ class FrontListener implements Front {
     await this.stopListening();
     // A socket emits "close" after the listener does. Wait for it, so that no connection is left
     // after this call.
-    const closed = [...this.sockets].map((socket) => new Promise((resolve) => socket.once("close", resolve)));
-    for (const socket of this.sockets) socket.destroy();
+    const all = [...this.sockets, ...this.surplus.values()];
+    const closed = all.map((socket) => new Promise((resolve) => socket.once("close", resolve)));
+    for (const socket of all) socket.destroy();
     await Promise.all([this.closing, ...closed]);
     PROCESS_CONNECTIONS.closePort(this.share);
   }
@@ -185,18 +195,41 @@ class FrontListener implements Front {
   private onConnection(socket: Socket): void {
     socket.on("error", ignoreSocketError);
     if (this.sockets.size >= this.options.connectionsMax) {
-      this.refuse(socket, "connection_limit");
+      this.turnAway(socket, "connection_limit");
       return;
     }
     if (!this.share.hasRoom) {
       // Connections that only sit there must not lock out clients and other stores.
       const unused = this.share.takeUnused();
-      this.refuse(unused ?? socket, "open_files");
-      if (unused === undefined) return;
+      if (unused === undefined) {
+        this.turnAway(socket, "open_files");
+        return;
+      }
+      this.refuse(unused, "open_files");
     }
     this.share.add(socket);
     this.sockets.add(socket);
     socket.once("close", () => this.sockets.delete(socket));
+    this.awaitProtocol(socket, false);
+  }
+
+  /** A connection that is just closed would look to its client like one with the wrong TLS settings. */
+  private turnAway(socket: Socket, reason: Refusal): void {
+    const name = connectionName(socket);
+    if (
+      this.surplus.size >= (reason === "open_files" ? SURPLUS_FILES_MAX : SURPLUS_MAX) ||
+      socket.remotePort === undefined
+    ) {
+      this.refuse(socket, reason);
+      return;
+    }
+    this.noteRefusal(socket, reason);
+    this.surplus.set(name, socket);
+    const timer = startAwakeTimer(() => socket.destroy(), SURPLUS_MS);
+    socket.once("close", () => {
+      timer.stop();
+      this.surplus.delete(name);
+    });
     this.awaitProtocol(socket, false);
   }
 
@@ -243,7 +276,9 @@ class FrontListener implements Front {
   }
 
   private dispatch(socket: Socket, sniffed: Exclude<Sniffed, "more">, head: Buffer): void {
-    const handler = sniffed === "h2" ? this.handlers.h2 : sniffed === "http1" ? this.handlers.http1 : undefined;
+    const isSurplus = this.surplus.size > 0 && this.surplus.has(connectionName(socket));
+    const handlers = isSurplus ? FULL_PORT_HANDLERS : this.handlers;
+    const handler = sniffed === "h2" ? handlers.h2 : sniffed === "http1" ? handlers.http1 : undefined;
     if (handler === undefined) {
       this.refuse(socket, sniffed as Refusal);
       return;
@@ -254,11 +289,15 @@ class FrontListener implements Front {
   }
 
   private refuse(socket: Socket, reason: Refusal, why?: string): void {
-    const peer = socket.remoteAddress ?? "unknown";
-    this.refused.inc(1, { reason });
+    this.noteRefusal(socket, reason, why);
     // What was written is still sent.
     if (socket.writableEnded) socket.destroySoon();
     else socket.destroy();
+  }
+
+  private noteRefusal(socket: Socket, reason: Refusal, why?: string): void {
+    const peer = socket.remoteAddress ?? "unknown";
+    this.refused.inc(1, { reason });
     // Limited by reason too: after one mistake of a TLS setup is fixed, the next is logged at once.
     const subject = why === undefined ? peer : `${peer} ${why}`;
     if (this.logLimit.allow(subject, this.deps.clock.monotonicMs())) {

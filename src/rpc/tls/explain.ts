@@ -1,6 +1,9 @@
 /** Turns errors of TLS connections into messages that say what to do. OpenSSL's texts do not. */
 import { errorMessage } from "../../base/index.js";
 
+/** How a port refuses a connection for which it has no room. It has executed none of that connection's requests. */
+export const PORT_FULL_TEXT = "the server has reached its limit of connections";
+
 /** By Node's and OpenSSL's codes. `%` is the server. */
 const CLIENT_TEXTS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "the certificate of % has expired; renew it there",

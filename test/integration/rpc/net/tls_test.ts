@@ -7,6 +7,7 @@ import { Client } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_METRICS } from "../../../../src/base/index.js";
+import { connect as connectClient } from "../../../../src/client/index.js";
 import {
   type Front,
   type FrontOptions,
@@ -16,6 +17,7 @@ import {
   listenFront,
   type ServerTls,
 } from "../../../../src/rpc/net/index.js";
+import { identityOptions } from "../../../../src/rpc/tls/connect.js";
 import { Certificates, type ClientTls, channelCredentials, type TlsFiles } from "../../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../../support/certificates.js";
 import { eventually } from "../../../support/eventually.js";
@@ -283,6 +285,16 @@ test("a client that offers both protocols, as browsers do, gets HTTP/1.1", async
   } finally {
     await stop();
   }
+});
+
+test("a full port says so inside TLS, to gRPC, to HTTP and to a client of PD", async () => {
+  const { address, front, stop } = await startFront(undefined, { connectionsMax: 0 });
+  assert.match(await echo(address, clientTls(clientFiles), ""), "limit of connections");
+  const tls = identityOptions(address, clientTls(clientFiles));
+  assert.match(await httpsGet(front.port, "/", tls), "limit of connections");
+  const refusal = await connectClient(address, { tls: clientFiles, connectTimeoutMs: 300_000 }).catch((it) => it);
+  assert.is(refusal.code, "RUTILE:Client:TooManyConnections", refusal.message);
+  await stop();
 });
 
 test.run();
