@@ -6,6 +6,7 @@ export { holdsDatabase } from "./check/directory_check.js";
 export {
   attempt,
   type ColdReads,
+  type FetchBound,
   isFirstToMiss,
   MADE_UP,
   type MayBeCold,

@@ -251,6 +251,8 @@ export interface ArenaGet {
   readonly scratchEnd: number;
   /** The keys ascend in one CF, and the caller expects no others between them. It changes no answer. */
   readonly areNeighbours?: boolean;
+  /** The most values that a binding loads before it has seen whether they fit. Absent: its own choice. */
+  readonly atOnce?: number | undefined;
 }
 
 export interface ArenaGetResult {

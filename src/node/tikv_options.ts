@@ -1,7 +1,7 @@
 /** Maps a store's configuration keys to the options of the folders below. Mapping only. */
 
-import { blockCacheBytes, bufferBytes, type TikvConfig } from "../base/config/index.js";
-import { buildIdIn, MIB } from "../base/index.js";
+import { blockCacheBytes, bufferBytes, type TikvConfig, valuesAtOnce } from "../base/config/index.js";
+import { buildIdIn } from "../base/index.js";
 import { type EngineOptions, rangeCacheLimits } from "../engine/index.js";
 import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../store/raftstore/index.js";
 import {
@@ -17,8 +17,6 @@ import { isLoopback } from "./tls.js";
 
 /** The TiKV version whose semantics and defaults this store has. Client-java parses it. */
 const TIKV_VERSION = "8.5.0";
-/** The default of raftstore.raft-entry-max-size. */
-const VALUE_BYTES_MAX = 8 * MIB;
 
 /** Addresses and directory of a store whose ports are bound. */
 export interface Placement {
@@ -89,7 +87,7 @@ export function storageOptions(config: TikvConfig, memoryBytes = Infinity): Stor
       memoryQuotaBytes: config["cdc.sink-memory-quota"],
       waitingMaxBytes: bufferBytes("feedEntries", memoryBytes),
       subscriptionsMaxBytes: bufferBytes("subscriptions", memoryBytes),
-      valuesAtOnce: Math.floor(bufferBytes("feedValues", memoryBytes) / VALUE_BYTES_MAX),
+      valuesAtOnce: valuesAtOnce(memoryBytes),
       scanConcurrency: config["cdc.incremental-scan-concurrency"],
       scansMax: config["cdc.incremental-scan-concurrency-limit"],
       scanBytesPerSecond: config["cdc.incremental-scan-speed-limit"],

@@ -7,6 +7,7 @@ export {
   bufferBytes,
   scanPageBytes,
   threadsInMemory,
+  valuesAtOnce,
 } from "./memory.js";
 export { checkPd, PD_FIELDS, type PdConfig } from "./pd.js";
 export { configToJson, defaultsOf, printConfig, printGiven } from "./print.js";

@@ -1,5 +1,5 @@
 /** The sizes that follow the memory which this process may use. */
-import { GIB, MIB } from "../index.js";
+import { GIB, LIMITS, MIB } from "../index.js";
 import { usableCores, usableMemoryBytes } from "./machine/index.js";
 
 /** Returns `wantedBytes`, or this share of the memory if that is less. */
@@ -53,8 +53,8 @@ const BUFFERS = {
   /** Entries whose changes wait for the disk, and the subscriptions of all watches. */
   feedEntries: [128 * MIB, 1 / 32],
   subscriptions: [256 * MIB, 1 / 16],
-  /** The values that one scan of a change feed fetches at a time, if each has the largest size. */
-  feedValues: [512 * MIB, 1 / 8],
+  /** The values that one scan fetches at a time, if each has the largest size. */
+  scanValues: [512 * MIB, 1 / 8],
   /** What lets new watches skip keys. A million keys take about 0.5 MiB, and up to 5 MiB under writes. */
   feedSummaries: [64 * MIB, 1 / 64],
   /** Changes that a continuous backup has not written yet. */
@@ -83,6 +83,11 @@ export function bufferBytes(name: keyof typeof BUFFERS, memoryBytes = usableMemo
 export function scanPageBytes(askedBytes: number): number | undefined {
   const most = Math.min(4 * MIB, Math.floor(usableMemoryBytes() / 512));
   return askedBytes > 0 ? Math.min(askedBytes, most) : undefined;
+}
+
+/** Returns how many values a scan may read at a time before it knows their sizes. */
+export function valuesAtOnce(memoryBytes = usableMemoryBytes()): number {
+  return Math.floor(bufferBytes("scanValues", memoryBytes) / LIMITS.raftEntrySizeMaxBytes);
 }
 
 type FollowingKey = keyof typeof MEMORY_SHARES;

@@ -114,11 +114,10 @@ export class RawRequests {
     { onPage, requestSource, ...extension }: ScanExtras = {},
   ): ScanPages {
     const { keyOnly } = plan;
-    const { locator, sender, sizes, spans } = this.parts;
+    const { locator, sender, spans } = this.parts;
     const { cf } = this.options;
     const deps = {
       locator,
-      sizes: keyOnly ? undefined : sizes,
       newOp: () => this.op(options),
       readPage: async (region: CachedRegion, range: WireRange, limit: number, op: Backoffer) => {
         const body = {

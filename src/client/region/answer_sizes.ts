@@ -1,6 +1,6 @@
 /**
- * How many pairs to request so that an answer stays within a few MiB: TiKV limits no answer by
- * bytes, and Rutile only some scans. Estimated from the sizes of recent answers. Pure.
+ * How many keys a batch read may name so that its answer stays within a few MiB: a store answers for all of them.
+ * Estimated from the sizes of recent answers. Pure.
  */
 import { ANSWER_BYTES } from "../options/client.js";
 

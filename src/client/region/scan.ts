@@ -4,8 +4,7 @@ import { compareBytes, keyInRange, nextKey } from "../../base/index.js";
 import type { kvrpcpb } from "../../format/pb/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import type { WireRange } from "../key_mode.js";
-import { ABOVE_ALL_KEYS } from "../options/client.js";
-import type { AnswerSizes } from "./answer_sizes.js";
+import { ABOVE_ALL_KEYS, ANSWER_BYTES } from "../options/client.js";
 import type { Backoffer } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";
 import { type EncodedPairs, encodedPairsOf } from "./encoded_pairs.js";
@@ -31,6 +30,8 @@ export interface Page {
   readonly pairs: readonly PagePair[];
   /** The last key that was read, if the range may hold more; undefined: it was read to its end. */
   readonly lastKey: Uint8Array | undefined;
+  /** Whether the store has ended it for its bytes. */
+  readonly isCut?: boolean;
   /** Stands for pairs that the store has summed instead of sending them. */
   readonly sum?: kvrpcpb.ScanSum;
   /** Stands for the pairs, if the scan has asked for that and the store has agreed. */
@@ -39,7 +40,7 @@ export interface Page {
 
 export type PagePair = Pick<kvrpcpb.KvPair, "key" | "value"> & Partial<Pick<kvrpcpb.KvPair, "commitTs" | "expiresTs">>;
 
-/** Reads a page from one region, which contains the range. */
+/** Reads a page from one region, which contains the range. It asks the store to end the page at ANSWER_BYTES. */
 export type ReadPage = (
   region: CachedRegion,
   range: WireRange,
@@ -49,8 +50,6 @@ export type ReadPage = (
 
 export interface ScanDeps {
   readonly locator: RegionLocator;
-  /** Keeps pages within a few MiB; undefined when only keys are read. */
-  readonly sizes: AnswerSizes | undefined;
   /** Returns the retry budget of one page. */
   readonly newOp: () => Backoffer;
   readonly readPage: ReadPage;
@@ -89,16 +88,18 @@ export async function* pagesForward<T>(
   let { start } = plan.range;
   let left = plan.limit;
   let size = plan.pageSize;
+  let fitting = Infinity;
   let op: Backoffer | undefined;
   while (left > 0 && !isEmptyRange({ start, end })) {
     op ??= deps.newOp();
     const region = await deps.locator.locate(start, op);
     const part = { start, end: earlierEnd(region.endKey, end) };
-    const page = await pageOf(part, Math.min(left, size), region, op, deps);
+    const page = await pageOf(part, Math.min(left, size, fitting), region, op, deps);
     if (page === RELOAD) continue;
     op = undefined;
+    fitting = pairsThatFit(page);
     yield take(page);
-    left -= page.sum ? Number(toBigInt(page.sum.totalKvs)) : (page.encoded?.count ?? page.pairs.length);
+    left -= countOf(page);
     size = Math.min(2 * size, plan.pageSizeMax ?? size);
     if (page.lastKey !== undefined) start = nextKey(page.lastKey);
     else if (part.end.length === 0) return;
@@ -111,48 +112,61 @@ async function* pagesBackward(plan: ScanPlan, deps: ScanDeps): ScanPages {
   let { end } = plan.range;
   let left = plan.limit;
   let size = plan.pageSize;
+  let fitting = Infinity;
   let op: Backoffer | undefined;
   while (left > 0 && !isEmptyRange({ start, end })) {
     op ??= deps.newOp();
     const region = await deps.locator.locateBefore(end, op);
     const after = compareBytes(region.startKey, start) > 0;
     const part = { start: after ? region.startKey : start, end };
-    const page = await pageOf(part, Math.min(left, size), region, op, deps);
+    const page = await pageOf(part, Math.min(left, size, fitting), region, op, deps);
     if (page === RELOAD) continue;
     op = undefined;
+    fitting = pairsThatFit(page);
     yield page.pairs;
     left -= page.pairs.length;
     size = Math.min(2 * size, plan.pageSizeMax ?? size);
+    // No key is below the empty one, which as an end would mean the end of all keys.
+    if (page.lastKey?.length === 0) return;
     if (page.lastKey !== undefined) end = Uint8Array.from(page.lastKey);
     else if (!after || part.start.length === 0) return;
     else end = part.start;
   }
 }
 
+function countOf({ encoded, pairs, sum }: Page): number {
+  return sum ? Number(toBigInt(sum.totalKvs)) : (encoded?.count ?? pairs.length);
+}
+
 /**
- * Reads a page of at most `most` pairs. Throws Protocol if a store returns a key outside the range.
+ * Returns how many pairs like those of `page` fill an answer. A store that cuts its pages reads a few values ahead,
+ * which a greater limit would waste. TiKV cuts none, nor does a store of 0.7.0 in reverse; without this limit, each of
+ * their pages would be as large as the first.
+ */
+function pairsThatFit(page: Page): number {
+  if (page.isCut === true) return Math.max(1, countOf(page));
+  let bytes = page.sum ? Number(toBigInt(page.sum.totalBytes)) : (page.encoded?.bytes.length ?? 0);
+  for (const { key, value } of page.pairs) bytes += key.length + value.length;
+  return bytes === 0 ? Infinity : Math.ceil((countOf(page) * ANSWER_BYTES) / bytes);
+}
+
+/**
+ * Reads a page of at most `limit` pairs. Throws Protocol if a store returns a key outside the range.
  */
 async function pageOf(
   range: WireRange,
-  most: number,
+  limit: number,
   region: CachedRegion,
   op: Backoffer,
   deps: ScanDeps,
 ): Promise<Page | typeof RELOAD> {
-  const limit = deps.sizes?.fit(most) ?? most;
   const page = await deps.readPage(region, range, limit, op);
   if (page === RELOAD) return RELOAD;
   const { encoded, pairs } = page;
-  let bytes = 0;
-  for (const { key, value } of pairs) {
-    bytes += key.length + value.length;
-    checkInRange(key, range, op);
-  }
-  if (pairs.length > 0) deps.sizes?.note(pairs.length, bytes);
+  for (const { key } of pairs) checkInRange(key, range, op);
   if (encoded === undefined) return page;
   checkInRange(encoded.firstKey, range, op);
   checkInRange(encoded.lastKey, range, op);
-  deps.sizes?.note(encoded.count, encoded.bytes.length);
   return page;
 }
 

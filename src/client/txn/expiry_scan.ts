@@ -2,7 +2,6 @@
 import { assert, EMPTY_BYTES } from "../../base/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import { toWireRange } from "../arguments.js";
-import { ANSWER_BYTES } from "../options/client.js";
 import { decodedPairs } from "../region/encoded_pairs.js";
 import { exportPlan, pagesForward, pairsOf } from "../region/scan.js";
 import type { KeyRange } from "../types.js";
@@ -40,7 +39,7 @@ export async function* exportPages(
   const plan = exportPlan(toWireRange(mode, range), pageSize);
   const isReadOnly = await own(plan.range, newOp(), (writes) => writes.isReadOnly);
   assert(isReadOnly, "no own write hides a stored pair");
-  const deps = (await reader(newOp())).scanDeps(false, false, newOp, { bytesMax: ANSWER_BYTES, ...needs });
+  const deps = (await reader(newOp())).scanDeps(false, false, newOp, needs);
   const prefixLength = mode.toWire(EMPTY_BYTES).length;
   yield* pagesForward(plan, deps, ({ encoded, pairs }) => ({
     encoded: encoded?.bytes,

@@ -11,7 +11,7 @@ import type { Part, ReadAnswer } from "../../rpc/link/index.js";
 import { PREFETCHED_KEYS_MAX } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
-import { BATCH_KEYS_BYTES_MAX } from "../options/client.js";
+import { ANSWER_BYTES, BATCH_KEYS_BYTES_MAX } from "../options/client.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
@@ -45,7 +45,7 @@ const GET_LIMIT: ChunkLimit<Keyed> = {
 
 export type ScanNeeds = Pick<
   kvrpcpb.IScanRequest,
-  "needExpiry" | "needSum" | "needEstimate" | "bytesMax" | "boundedLimit" | "needEncoded"
+  "needExpiry" | "needSum" | "needEstimate" | "boundedLimit" | "needEncoded"
 >;
 type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse"> & ScanNeeds;
 
@@ -149,7 +149,6 @@ export class SnapshotReader {
   scanDeps(keyOnly: boolean, reverse: boolean, newOp: () => Backoffer, needs: ScanNeeds = {}): ScanDeps {
     return {
       locator: this.#context.parts.locator,
-      sizes: keyOnly ? undefined : this.#context.parts.sizes,
       newOp,
       readPage: (region, range, limit, op) => this.#readPage(region, range, { limit, keyOnly, reverse, ...needs }, op),
     };
@@ -245,7 +244,7 @@ export class SnapshotReader {
   ): Promise<Page | typeof RELOAD> {
     const { sender } = this.#context.parts;
     for (;;) {
-      const body = { ...scanBounds(range, how.reverse), ...how, version: fromBigInt(this.ts) };
+      const body = { ...scanBounds(range, how.reverse), ...how, bytesMax: ANSWER_BYTES, version: fromBigInt(this.ts) };
       const response = await sender.send(region, "Scan", body, op, this.#nextAttempts());
       if (response === RELOAD) return RELOAD;
       if (response.error !== null) {
@@ -255,21 +254,28 @@ export class SnapshotReader {
       if (response.sum) return summedPage(response.sum);
       if (response.encodedPairs.length > 0) return encodedPage(response, how.limit);
       const keys = response.pairs.map(({ error, key }) => error?.locked?.key ?? key);
-      const pairs = await this.#unlockedPairs(response.pairs, how, op);
-      return { pairs, lastKey: lastOfFull(keys, how.limit, response.isCut) };
+      const { isCut, pairs } = response;
+      const lastKey = lastOfFull(keys, how.limit, isCut);
+      return pairs.every(({ error }) => error === null)
+        ? { pairs, lastKey, isCut }
+        : this.#unlocked(pairs, lastKey, how, op);
     }
   }
 
-  /** Returns the pairs of a page; locked keys are read again, each by itself, after their locks. */
-  async #unlockedPairs(
+  /**
+   * Returns a page whose locked keys are read again, each by itself, after their locks. The store has not counted
+   * their values, so the page may end early.
+   */
+  async #unlocked(
     pairs: readonly kvrpcpb.KvPair[],
+    lastKey: Uint8Array | undefined,
     { keyOnly, needExpiry = false }: PageOptions,
     op: Backoffer,
-  ): Promise<PagePair[]> {
+  ): Promise<Page> {
     const errors = pairs.map(({ error }) => error).filter((error) => error !== null);
-    if (errors.length === 0) return pairs as kvrpcpb.KvPair[];
     await this.#pass(errors, op);
     const found: PagePair[] = [];
+    let bytes = 0;
     for (const { error, expiresTs, key, value } of pairs) {
       if (error === null) {
         found.push({ key, value, expiresTs });
@@ -283,8 +289,10 @@ export class SnapshotReader {
         value: keyOnly ? EMPTY_BYTES : read.value,
         expiresTs: read.expiresTs,
       });
+      bytes += keyOnly ? 0 : read.value.length;
+      if (bytes >= ANSWER_BYTES) return { pairs: found, lastKey: lockedKey };
     }
-    return found;
+    return { pairs: found, lastKey };
   }
 
   /** Resolves the locks that a read has met, or waits for them; throws other errors. */

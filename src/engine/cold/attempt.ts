@@ -33,6 +33,8 @@ export interface FetchBound {
   readonly bytes: number;
   /** The most values that are read at a time. A fetch can exceed `bytes` by so many. */
   readonly atOnce: number;
+  /** So many values or fewer come in one trip. Of more, one comes first and shows their size. Absent: 1. */
+  readonly unmeasured?: number;
 }
 
 /** A snapshot, or a view of one. */

@@ -122,6 +122,8 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
 
   get(cf: CfName, key: Uint8Array): Uint8Array | undefined {
     if (!this.isAttempting) return this.source.get(cf, key);
+    const inSpan = this.bound !== undefined && cf === "default" ? this.inSpan(cfKey(cf, key)) : undefined;
+    if (inSpan !== undefined) return detached(inSpan);
     const peek = this.firstPeek();
     if (peek === undefined) return detached(this.lookUp(cfKey(cf, key)));
     const value = peek.get(cf, key);
@@ -236,7 +238,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
       const find = finderOf(span.found, memory, span.search(first));
       return arenaGetByPlace(request, (at, end) => find(at, end) ?? this.lookUpStray(memory.subarray(at, end)));
     }
-    if (count <= (this.fetcher.port.getsMax ?? 0)) return this.getListed(request, first);
+    if (count <= Math.min(this.fetcher.port.getsMax ?? 0, this.unmeasured)) return this.getListed(request, first);
     if (count < NEIGHBOURS_MIN || span !== undefined) return undefined;
     if (this._misses?.fetched.named.has(latin1(first)) === true) return undefined;
     if (this.fetcher.hintsToIgnore > 0) {
@@ -249,10 +251,23 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
       reverse: false,
       bound: nextKey(arenaKey(request, count - 1)),
       skipMax: 0,
-      ahead: { items: SPAN_ITEMS_PER_KEY * count, bytes: outEnd - out },
+      ahead: { items: SPAN_ITEMS_PER_KEY * count, bytes: outEnd - out + count * first.length },
       after: undefined,
     });
     return arenaGetByPlace(request, () => madeUp(first));
+  }
+
+  /** The last value of a span is the one that did not fit into a block, and a bounded read then gets it by itself. */
+  private inSpan(key: Uint8Array): Uint8Array | undefined {
+    const span = this._misses?.fetched.spanAt(key, false);
+    if (span?.need.kind !== "forward") return undefined;
+    this.use(span);
+    return finderOf(span.found, key, span.search(key))(0, key.length);
+  }
+
+  /** The most values that a fetch may read before it knows any size. */
+  private get unmeasured(): number {
+    return this.bound === undefined ? Number.POSITIVE_INFINITY : (this.bound.unmeasured ?? 1);
   }
 
   /** Fetches the keys as one need, and by themselves those that its answer lacks. Undefined: it has failed. */
@@ -318,6 +333,9 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
    */
   private async fetchWithin(bound: FetchBound, order: Order<S>, needs: Map<string, Need>): Promise<void> {
     const points = [...needs].filter(([, { kind }]) => kind === "point");
+    const isMeasured = Number.isFinite(this.valueBytes);
+    if (points.length === 0 || (!isMeasured && points.length > 1 && points.length <= this.unmeasured))
+      return this.fetcher.fetch(order, needs);
     for (const [name] of points) needs.delete(name);
     if (needs.size > 0) await this.fetcher.fetch(order, needs);
     const { fetched } = order;

@@ -123,7 +123,7 @@ export class MultiGet {
     for (let rest = request; ; ) {
       const count = Math.min(
         rest.count,
-        PORTION_KEYS_MAX,
+        rest.atOnce ?? PORTION_KEYS_MAX,
         1 + Math.floor((rest.outEnd - rest.out) / (this.valueBytes + 1)),
       );
       const portion = count === rest.count ? rest : { ...rest, count };

@@ -22,8 +22,6 @@ export type RowsForm = "encoded" | "summed";
 export abstract class ScanRows<Part = unknown> implements RowsEncoder {
   abstract readonly form: RowsForm;
   readonly parts: Part[] = [];
-  /** Whether the scan has ended for its `bytesMax`, so that more may follow. It has found a row or a pair then. */
-  isCut = false;
 
   encode(kernels: Kernels, rows: number, count: number): boolean {
     const part = this.partOf(kernels, rows, count);

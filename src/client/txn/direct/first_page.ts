@@ -8,6 +8,7 @@
 import { assert } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { DIRECT, firstAnswerOf, packPage } from "../../../rpc/link/index.js";
+import { ANSWER_BYTES } from "../../options/client.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { lastOfFull, type Page, type ReadPage, type ScanDeps, scanBounds, summedPage } from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
@@ -36,11 +37,10 @@ export class FirstPage {
     keyOnly: boolean,
     reverse: boolean,
     newOp: () => Backoffer,
-    needs: Pick<ScanNeeds, "needSum" | "bytesMax"> = {},
+    needs: Pick<ScanNeeds, "needSum"> = {},
   ): ScanDeps {
-    const bytesMax = needs.bytesMax ?? undefined;
     const needSum = needs.needSum ?? false;
-    const { locator, sender, sizes } = this.#context.parts;
+    const { locator, sender } = this.#context.parts;
     const readPage: ReadPage = async (region, range, limit, op) => {
       const mayBeFirst = this.#reader === undefined && mayCallDirect(this.#context);
       const route = mayBeFirst ? sender.directRoute(region) : undefined;
@@ -55,7 +55,7 @@ export class FirstPage {
           keyOnly,
           reverse,
           needSum,
-          bytesMax,
+          bytesMax: ANSWER_BYTES,
         });
         const reply = await sender.sendDirect(route, DIRECT.scan, request, range.start, op);
         const page = reply.ok ? this.#onAnswer(reply.value, limit) : noteFailure(op, route, reply.error);
@@ -64,7 +64,7 @@ export class FirstPage {
       const reader = await this.ready(op);
       return reader.scanDeps(keyOnly, reverse, newOp, needs).readPage(region, range, limit, op);
     };
-    return { locator, sizes: keyOnly ? undefined : sizes, newOp, readPage };
+    return { locator, newOp, readPage };
   }
 
   #onAnswer(bytes: Uint8Array, limit: number): Page | undefined {
@@ -91,6 +91,7 @@ function pageIn(read: Uint8Array, limit: number): Page | undefined {
     ? summedPage(sum)
     : {
         pairs,
+        isCut,
         lastKey: lastOfFull(
           pairs.map(({ key }) => key),
           limit,

@@ -2,7 +2,6 @@
 import { crc64 } from "../../../base/kernel/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
 import type { WireRange } from "../../key_mode.js";
-import { ANSWER_BYTES } from "../../options/client.js";
 import type { RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
@@ -25,7 +24,7 @@ export async function sumRange(
   op: Backoffer,
 ): Promise<RangeSum> {
   const keyOnly = kind === "count";
-  const needs = { needSum: true, needEstimate: kind === "estimate", bytesMax: ANSWER_BYTES };
+  const needs = { needSum: true, needEstimate: kind === "estimate" };
   const deps = reader.scanDeps(keyOnly, false, () => op.fork(), needs);
   const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
   let sampleKeys = FIRST_PAGE_KEYS;
@@ -35,12 +34,9 @@ export async function sumRange(
     // A sample grows only while it is too small for its Region.
     sampleKeys = page.lastKey === undefined ? FIRST_PAGE_KEYS : 2 * sampleKeys;
     if (page.sum === undefined) return page;
-    const [kvs, bytes] = [toBigInt(page.sum.totalKvs), toBigInt(page.sum.totalBytes)];
-    // The store holds a page in memory, so pages of large values are short here too.
-    if (kvs > 0n) deps.sizes?.note(Number(kvs), Number(bytes));
     total.checksum ^= toBigInt(page.sum.checksum);
-    total.totalKvs += kvs;
-    total.totalBytes += bytes;
+    total.totalKvs += toBigInt(page.sum.totalKvs);
+    total.totalBytes += toBigInt(page.sum.totalBytes);
     total.isEstimate ||= page.sum.isEstimate;
     return page;
   };

@@ -101,6 +101,8 @@ export class KernelCall {
   private copyEnd = 0;
   /** Where the scratch space starts that each call reuses; 0 = none was taken yet. */
   private mark = 0;
+  /** The bytes of long values that its calls may still load. */
+  private room: number;
 
   /** `outBytes`: room for the keys of long values; at least the bytes that the blocks may hold. */
   constructor(
@@ -112,6 +114,7 @@ export class KernelCall {
     outBytes: number,
   ) {
     const { arena } = kernels;
+    this.room = source.bound?.bytes ?? Number.POSITIVE_INFINITY;
     this.params = arena.scratch.reserve(MVCC_PARAMS_BYTES);
     arena.u8.fill(0, this.params, this.params + MVCC_PARAMS_BYTES);
     this.rows = arena.output.reserve(rowsMax * MVCC_ROW_BYTES);
@@ -160,10 +163,10 @@ export class KernelCall {
    */
   loadLong(areNeighbours = false): boolean {
     const count = this.get(MVCC_DEFAULTS_DONE);
-    const { snapshot, statistics } = this.source;
+    const { bound, snapshot, statistics } = this.source;
     this.values = 0;
     this.valuesDone = 0;
-    if (count === 0 || snapshot.multiGetBlock === undefined) return true;
+    if (count === 0 || this.room <= 0 || snapshot.multiGetBlock === undefined) return true;
     const { arena } = this.kernels;
     if (this.mark === 0) this.mark = arena.scratch.next;
     else arena.scratch.trim(this.mark);
@@ -176,13 +179,17 @@ export class KernelCall {
       keyTable: this.defaults,
       valueTable: values,
       out: arena.output.next,
-      outEnd: arena.output.end,
+      outEnd: Math.min(arena.output.end, arena.output.next + this.room),
       scratch,
       scratchEnd: scratch + count * GET_SCRATCH_BYTES,
       areNeighbours,
+      atOnce: bound?.atOnce,
     };
     const read = (): void => {
-      this.valuesDone = snapshot.multiGetBlock?.(request).done ?? 0;
+      const { done = 0, outUsedEnd = request.out } = snapshot.multiGetBlock?.(request) ?? {};
+      this.valuesDone = done;
+      // After a value that did not fit, the page most likely ends before the rows of any further call.
+      if (bound !== undefined) this.room = done < count ? 0 : this.room - (outUsedEnd - request.out);
     };
     this.values = values;
     if (isFirstToMiss(snapshot, read)) return false;

@@ -5,6 +5,7 @@
  */
 import { assert } from "../../../base/index.js";
 import type { Kernels } from "../../../base/kernel/index.js";
+import type { FetchBound } from "../../../engine/index.js";
 import type { ReadError, ReadPoint } from "../lock_check.js";
 import { belowSafePoint } from "../safe_point.js";
 import type { MvccSnapshot } from "../snapshot.js";
@@ -29,6 +30,8 @@ export interface ScannerOptions extends ScanRange {
   readonly sampleStep: number;
   /** Keys with a value that came before the range; samples go on from them. Absent: none. */
   readonly sampled?: number;
+  /** The scan ends once its keys and values have these bytes, which are at least 1. */
+  readonly bound?: FetchBound | undefined;
 }
 
 /** Takes the first rows of a scan where they lie in linear memory, so that they need no objects. */
@@ -61,6 +64,8 @@ export class Scanner {
   private values: number;
   /** Rows that the encoder has taken. */
   private encoded = 0;
+  /** `statistics.processedSize` of a full page. */
+  private readonly bytesEnd: number;
 
   constructor(
     readonly snapshot: MvccSnapshot,
@@ -71,11 +76,20 @@ export class Scanner {
     private readonly encoder?: RowsEncoder,
   ) {
     this.values = options.sampled ?? 0;
+    this.bytesEnd = statistics.processedSize + (options.bound?.bytes ?? Number.POSITIVE_INFINITY);
     this.scan = open(this, options, point);
   }
 
   get done(): boolean {
-    return this.error !== undefined || this.scan.done || this.left <= 0;
+    return (
+      this.error !== undefined || this.scan.done || this.left <= 0 || this.statistics.processedSize >= this.bytesEnd
+    );
+  }
+
+  /** As in ReadSource. */
+  get bound(): FetchBound | undefined {
+    const { bound } = this.options;
+    return bound && { ...bound, bytes: this.bytesEnd - this.statistics.processedSize };
   }
 
   /** As in VersionScan. */
@@ -113,7 +127,7 @@ export class Scanner {
   /** Returns the options of a scan that finds what this one would still find. */
   remaining(): ScannerOptions {
     const { lower, upper } = this.scan.remaining();
-    return { ...this.options, lower, upper, limit: this.left, sampled: this.values };
+    return { ...this.options, lower, upper, limit: this.left, sampled: this.values, bound: this.bound };
   }
 
   close(): void {

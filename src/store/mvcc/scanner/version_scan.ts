@@ -5,6 +5,7 @@
  */
 import { EMPTY_BYTES } from "../../../base/index.js";
 import type { Kernels } from "../../../base/kernel/index.js";
+import type { FetchBound } from "../../../engine/index.js";
 import {
   hasExpired,
   keyAppendTs,
@@ -55,6 +56,8 @@ export type ReadPair =
 export interface ReadSource {
   readonly snapshot: MvccSnapshot;
   readonly statistics: Statistics;
+  /** What is left of a page that is bounded by bytes. */
+  readonly bound?: FetchBound | undefined;
 }
 
 /** `[lower, upper)` in encoded keys, empty upper = the end of the region. */
@@ -158,25 +161,40 @@ export function rowOfLock(key: Uint8Array, lock: Lock, ts: bigint): VersionRow |
   return rowOfVersion(key, { commitTs: 0n, write: lock }, ts);
 }
 
-/** Turns rows into pairs: loads the long values in one batch, or none with `keyOnly`. */
+/**
+ * Turns rows into pairs: loads the long values in one batch, or none with `keyOnly`. A write record does not tell the
+ * size of its long value, so under a bound they are loaded one by one, and the rows after a full page are left out.
+ */
 export function pairsOf(source: ReadSource, rows: readonly VersionRow[], keyOnly: boolean): ReadPair[] {
-  const values = keyOnly ? [] : longValues(source, rows);
-  const statistics = source.statistics;
+  const { bound, statistics } = source;
+  const values = keyOnly || bound !== undefined ? [] : longValues(source, rows);
+  const bytesEnd = statistics.processedSize + (bound?.bytes ?? Number.POSITIVE_INFINITY);
   let next = 0;
-  return rows.map((row): ReadPair => {
+  const pairOf = (row: VersionRow): ReadPair => {
     const { key } = row;
     if (row.type === "error") return { key, error: row.error };
-    const long = row.type === "long" && !keyOnly ? values[next++] : undefined;
-    if (row.type === "long" && !keyOnly && long === undefined) {
-      return { key, error: { kind: "defaultNotFound", key: keyToRaw(key) } };
-    }
-    const found = row.type === "value" ? row.value : (long ?? EMPTY_BYTES);
-    const value = keyOnly ? EMPTY_BYTES : found;
+    let value: Uint8Array | undefined;
+    if (keyOnly) value = EMPTY_BYTES;
+    else if (row.type === "value") value = row.value;
+    else value = bound === undefined ? values[next++] : longValue(source, keyAppendTs(key, row.startTs));
+    if (value === undefined) return { key, error: { kind: "defaultNotFound", key: keyToRaw(key) } };
     statistics.write.processedKeys++;
     statistics.processedSize += key.length + value.length;
     const { commitTs, expiresTs } = row;
     return expiresTs === undefined ? { key, value, commitTs } : { key, value, commitTs, expiresTs };
-  });
+  };
+  const pairs: ReadPair[] = [];
+  for (const row of rows) {
+    if (statistics.processedSize >= bytesEnd) break;
+    pairs.push(pairOf(row));
+  }
+  return pairs;
+}
+
+function longValue({ snapshot, statistics }: ReadSource, key: Uint8Array): Uint8Array | undefined {
+  statistics.default.get++;
+  statistics.default.processedKeys++;
+  return snapshot.get("default", key);
 }
 
 function longValues({ snapshot, statistics }: ReadSource, rows: readonly VersionRow[]): (Uint8Array | undefined)[] {

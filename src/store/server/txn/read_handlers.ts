@@ -3,7 +3,8 @@
  * BatchCommands.
  */
 
-import { scanPageBytes } from "../../../base/config/index.js";
+import { scanPageBytes, valuesAtOnce } from "../../../base/config/index.js";
+import type { FetchBound } from "../../../engine/index.js";
 import { keyFromRaw, keyToRaw } from "../../../format/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 import { EncodedRows, type GetResult, inSlices, SummedRows, type TxnPair, type TxnReply } from "../../storage/index.js";
@@ -96,6 +97,20 @@ function encodedPairs(
 
 const IS_CUT = kvrpcpb.ScanResponse.encode({ isCut: true }).finish();
 
+/** A short page does not pay for a trip to the disk that only measures its values. */
+const UNMEASURED_VALUES = 16;
+/** A pass runs beside other work, and meets every place where large values follow small ones. */
+const PASS_VALUES_AT_ONCE = 8;
+
+/** Returns undefined unless the client has asked for a bound: TiKV's clients take a short page for a Region's last. */
+function pageBound(askedBytes: number, isPass: boolean): FetchBound | undefined {
+  const bytes = scanPageBytes(askedBytes);
+  if (bytes === undefined) return undefined;
+  const atOnce = valuesAtOnce();
+  if (isPass) return { bytes, atOnce: Math.min(atOnce, PASS_VALUES_AT_ONCE) };
+  return { bytes, atOnce, unmeasured: Math.min(atOnce, UNMEASURED_VALUES) };
+}
+
 /** In a reverse scan, start_key is the exclusive upper bound. Empty bounds are open. */
 export async function kvScan(
   call: TxnCall,
@@ -103,8 +118,9 @@ export async function kvScan(
 ): Promise<kvrpcpb.IScanResponse | EncodedResponse> {
   const { context, keyOnly, needEstimate, needExpiry, needSum, reverse, sampleStep } = request;
   const isChecksum = needSum && !keyOnly && !needEstimate;
-  const bytesMax = reverse || (needSum && !isChecksum) ? undefined : scanPageBytes(request.bytesMax);
-  const limit = Math.max(request.limit, bytesMax === undefined ? 0 : request.boundedLimit);
+  const isPass = request.bytesMax > 0 && (isChecksum || request.boundedLimit > 0);
+  const bound = pageBound(request.bytesMax, isPass);
+  const limit = Math.max(request.limit, isPass ? request.boundedLimit : 0);
   const range = {
     startKey: encodedBound(request.startKey),
     endKey: encodedBound(request.endKey),
@@ -113,7 +129,8 @@ export async function kvScan(
     keyOnly,
     reverse,
     sampleStep,
-    bytesMax,
+    bound,
+    isPass,
   };
   const { caller, details, storage } = call;
   const first = new EncodedRows();
@@ -124,19 +141,22 @@ export async function kvScan(
   const ctx = needSum && !keyOnly ? { ...given, fillCache: false } : given;
   const reply = await storage.scan(ctx, range, details, encoder);
   if (!reply.ok) return failedPairs(reply.error);
+  // The statistics also count a run that has begun again. Then a last page may pass for cut, which costs one request.
+  const isCut = bound !== undefined && details.statistics.processedSize >= bound.bytes;
   if (needSum) {
-    const scanKeys = (most: number) => storage.scan(ctx, { ...range, limit: most, keyOnly: true }, details);
+    const scanKeys = (most: number) =>
+      storage.scan(ctx, { ...range, limit: most, keyOnly: true, bound: undefined }, details);
     const sum = await (summed === undefined
-      ? sumOf(storage, reply.value, { start: range.startKey, end: range.endKey }, request, scanKeys)
-      : checksumOf(storage, summed, reply.value, limit));
+      ? sumOf(storage, { pairs: reply.value, isCut }, { start: range.startKey, end: range.endKey }, request, scanKeys)
+      : checksumOf(storage, summed, { pairs: reply.value, isCut }, limit));
     if (sum !== undefined) return { sum };
   }
-  const isCut = encoder?.isCut === true ? [IS_CUT] : [];
+  const cut = isCut ? [IS_CUT] : [];
   if (!request.needEncoded || reply.value.some((pair) => "error" in pair))
-    return encodedPairs(call, reply.value, { needCommitTs: false, needExpiry }, [...first.parts, ...isCut]);
+    return encodedPairs(call, reply.value, { needCommitTs: false, needExpiry }, [...first.parts, ...cut]);
   const rest = await inSlices(storage.jobs, reply.value, (part) => encodePairs(part, false, needExpiry));
   const parts = [...first.parts, ...rest];
-  return new EncodedResponse(Buffer.concat([...isCut, encodedPairsHead(parts), ...parts]));
+  return new EncodedResponse(Buffer.concat([...cut, encodedPairsHead(parts), ...parts]));
 }
 
 export async function kvScanLock(call: TxnCall, request: kvrpcpb.ScanLockRequest): Promise<kvrpcpb.IScanLockResponse> {

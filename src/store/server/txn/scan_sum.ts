@@ -7,6 +7,12 @@ import { inSlices, type RowsSum, type SummedRows, type TxnPair, type TxnStorage 
 
 type FoundPair = Extract<TxnPair, { value: unknown }>;
 
+interface ScanPage {
+  readonly pairs: readonly TxnPair[];
+  /** Whether it is full by its bytes. */
+  readonly isCut: boolean;
+}
+
 /** The engine measures files in blocks, so a smaller sample says little about the rest. */
 const SAMPLE_BYTES_MIN = 64 * KIB;
 /** So many records fill a sample, however short they are. */
@@ -21,7 +27,7 @@ const isFound = (pair: TxnPair): pair is FoundPair => "value" in pair;
 export async function checksumOf(
   storage: TxnStorage,
   rows: SummedRows,
-  pairs: readonly TxnPair[],
+  { isCut, pairs }: ScanPage,
   limit: number,
 ): Promise<kvrpcpb.IScanSum | undefined> {
   const hasAll = pairs.every(isFound);
@@ -40,7 +46,7 @@ export async function checksumOf(
     checksum ^= part.checksum;
   }
   const sum = { totalKvs, totalBytes, checksum: fromBigInt(checksum) };
-  const last = !hasAll || rows.isCut || totalKvs >= limit ? parts.at(-1) : undefined;
+  const last = !hasAll || isCut || totalKvs >= limit ? parts.at(-1) : undefined;
   if (last === undefined) return sum;
   // The empty key would mean the end of the range. It is not among the rows, so the pairs are the whole page.
   return last.lastKey.length === 0 && rows.length === 0 ? undefined : { lastKey: last.lastKey, ...sum };
@@ -52,7 +58,7 @@ export async function checksumOf(
  */
 export async function sumOf(
   storage: TxnStorage,
-  pairs: readonly TxnPair[],
+  { isCut, pairs }: ScanPage,
   range: KeyRange,
   { limit, needEstimate, reverse }: kvrpcpb.ScanRequest,
   scanKeys: (limit: number) => ReturnType<TxnStorage["scan"]>,
@@ -66,9 +72,11 @@ export async function sumOf(
     }
   });
   const sum = { totalKvs: pairs.length, totalBytes: bytes };
-  const last = pairs[limit - 1];
+  const last = isCut ? pairs.at(-1) : pairs[limit - 1];
   if (last === undefined) return sum;
   const partial = { ...sum, lastKey: keyToRaw(last.key) };
+  // The empty key would mean the end of the range.
+  if (partial.lastKey.length === 0) return undefined;
   if (!needEstimate || reverse) return partial;
 
   const measure = async (cf: "write" | "default", { key } = last) => {

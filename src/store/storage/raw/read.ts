@@ -344,6 +344,12 @@ class RawScanRead implements SlicedRead<KvPair[]> {
   /** The entries that the next step probably needs. Once the scan has missed, it reads no more than these. */
   private likely: number;
   private isCold = false;
+  /**
+   * The most entries of a step. A fetch brings values that a scan of keys does not count, and the snapshot keeps them
+   * until a step misses nothing. So the steps of such a scan shrink while they keep missing.
+   */
+  private itemsMax = Number.POSITIVE_INFINITY;
+  private hasMissed = false;
 
   constructor(
     private readonly deps: RawDeps,
@@ -358,14 +364,18 @@ class RawScanRead implements SlicedRead<KvPair[]> {
   step(maxItems: number, maxBytes: number): boolean | DiskWait {
     const { likely, open, scan } = this;
     const { bytes, position } = scan;
-    const items = this.isCold ? Math.min(maxItems, likely) : maxItems;
+    const items = this.isCold ? Math.min(maxItems, likely, this.itemsMax) : maxItems;
     const finished = attempt(open.snapshot, () => scan.step(items, maxBytes), Math.min(4 * maxItems, likely) + 1);
     if (finished instanceof Miss) {
       scan.close();
       this.scan = this.scanFrom(position);
+      if (this.hasMissed && this.limits.keyOnly) this.itemsMax = Math.ceil(items / 8);
       this.isCold = true;
+      this.hasMissed = true;
       return open.wait(finished);
     }
+    this.hasMissed = false;
+    this.itemsMax *= 2;
     this.bytes += scan.bytes - bytes;
     if (this.pairs.length === 0) this.pairs = scan.pairs.splice(0);
     else this.pairs.push(...scan.pairs.splice(0));

@@ -43,7 +43,6 @@ import type {
   TxnReply,
   TxnScanRequest,
 } from "../txn/types.js";
-import { scanView } from "./bounded_values.js";
 import { FlushedRead } from "./flushed.js";
 import { type LocalReader, LocalRows } from "./local_rows.js";
 import {
@@ -112,7 +111,7 @@ export class TxnScans {
       // A scan that begins again at the present time may have encoded rows already.
       encoder?.clear();
       const options = { lower: range.lower, upper: range.upper, ...request };
-      return (snapshot) => new ScanRead(this.deps, run, snapshot, point, options, encoder, request.bytesMax);
+      return (snapshot) => new ScanRead(this.deps, run, snapshot, point, options, encoder, request.isPass === true);
     });
   }
 
@@ -310,8 +309,6 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   private scanner: Scanner | undefined;
   /** What earlier scanners have found. */
   private readonly found: ReadPair[] = [];
-  /** `bytes` of a full page. They include those of an earlier run of the same request. */
-  private readonly bytesEnd: number;
   private isLate = false;
 
   constructor(
@@ -321,17 +318,11 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     private readonly point: ReadPoint,
     private options: ScannerOptions,
     private readonly encoder: ScanRows | undefined,
-    private readonly bytesMax: number | undefined,
-  ) {
-    assert(
-      bytesMax === undefined || (encoder !== undefined && !options.reverse),
-      "a bounded scan goes forward, and can say that it was cut",
-    );
-    this.bytesEnd = this.bytes + (bytesMax ?? Infinity);
-  }
+    private readonly isPass: boolean,
+  ) {}
 
   get isLong(): boolean {
-    return this.bytesMax !== undefined && this.bytes >= LONG_PASS_BYTES;
+    return this.isPass && this.bytes >= LONG_PASS_BYTES;
   }
 
   get bytes(): number {
@@ -343,6 +334,7 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     this.isLate = run.isLate;
     if (this.isLate) return true;
     const { remaining } = this;
+    if (remaining.bound !== undefined) this.snapshot.cold?.boundFetches(remaining.bound);
     const pairsBefore = this.scanner?.pairs.length ?? 0;
     const encodedBefore = encoder?.length;
     const { statistics } = run.details;
@@ -352,7 +344,7 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
       () => this.scanOn(maxItems),
       aheadOf(this.likelyRows(remaining.limit, maxItems)),
     );
-    if (!(isDone instanceof Miss)) return isDone || this.bytes >= this.bytesEnd;
+    if (!(isDone instanceof Miss)) return isDone;
     this.options = remaining;
     if (this.scanner?.awaitsValues !== true) {
       statistics.resetTo(counted);
@@ -368,9 +360,9 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
     return this.snapshot.shortcut(this.bytes, (survey) => this.run.wait(survey));
   }
 
-  /** A bounded page may end with its first step, whatever its limit. */
+  /** A page of a pass may end with its first step, whatever its limit. */
   private likelyRows(limit: number, stepRows: number): number {
-    return this.bytesMax !== undefined && this.bytes === 0 ? Math.min(limit, stepRows) : limit;
+    return this.isPass && this.bytes === 0 ? Math.min(limit, stepRows) : limit;
   }
 
   private get remaining(): ScannerOptions {
@@ -385,7 +377,7 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   private scanOn(maxItems: number): boolean {
     if (this.scanner === undefined) {
       const { ctx, details } = this.run;
-      const view = scanView(this.snapshot, ctx.fillCache, this.bytesMax);
+      const view = new TxnSnapshot(this.snapshot, ctx.fillCache);
       // Encoded rows come before all pairs in the response.
       const encoder = this.found.length === 0 ? this.encoder : undefined;
       this.scanner = new Scanner(view, details.statistics, this.point, this.options, this.deps.openScan, encoder);
@@ -400,14 +392,6 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   }
 
   private replyWith(pairs: ReadPair[], error: ReadError | undefined): TxnReply<readonly TxnPair[]> {
-    const { encoder } = this;
-    if (this.bytesMax !== undefined && encoder !== undefined) {
-      // A value beyond the bound looks absent. One that is really lost ends this page too, but it is then the first of
-      // the next page. The view withholds no first value, so there the error is reported.
-      const isWithheld = error?.kind === "defaultNotFound" && encoder.length + pairs.length > 0;
-      encoder.isCut = isWithheld || this.bytes >= this.bytesEnd;
-      if (isWithheld) return ok(pairs);
-    }
     return error === undefined ? ok(pairs) : failed(error);
   }
 
@@ -421,7 +405,7 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
   }
 
   rest(): ThreadRead<TxnReply<readonly TxnPair[]>> {
-    const { bytesMax, encoder, pairs, point, run } = this;
+    const { encoder, pairs, point, run } = this;
     return {
       read: {
         kind: "scan",
@@ -430,7 +414,6 @@ class ScanRead implements SlicedRead<TxnReply<readonly TxnPair[]>> {
         fillCache: run.ctx.fillCache,
         // Encoded rows come before all pairs in the response.
         form: pairs.length === 0 ? encoder?.form : undefined,
-        bytesMax: bytesMax === undefined ? undefined : this.bytesEnd - this.bytes,
       },
       isLate: () => run.isLate,
       result: (found, { costs, error, parts = [] }) => {

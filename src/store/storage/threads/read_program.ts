@@ -11,17 +11,15 @@ import { openKernelScan, openVersionScan, Scanner, Statistics } from "../../mvcc
 import { RawChecksumScan, RawRangesScan, rawFormat, SkippingScan } from "../../raw/index.js";
 import { jobOf, RefusedRequest } from "../query/jobs.js";
 import { feedSkipping } from "../raw/skipping_read.js";
-import { scanView } from "../read/bounded_values.js";
 import { RangePairs, RangeReadError } from "../read/ranges.js";
 import { openLentRegion, type RegionSnapshot } from "../region/kv_engine.js";
 import { newScanRows } from "../scan_rows.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
+import { NeighbourValues } from "./neighbour_values.js";
 import { packPairs, type ScannedPair } from "./packed_pairs.js";
 import type { Findings, LongRead, ReadAnswer, ReadTask } from "./task.js";
 
 const STEP_ITEMS = 1024;
-/** Few enough that the long values of a step mostly fit into one block. */
-const BOUNDED_STEP_ITEMS = 256;
 const clock = REAL_CLOCK;
 
 interface Reading {
@@ -73,15 +71,15 @@ function openSkippingScan({ page }: ReadOf<"skippingScan">, region: RegionSnapsh
 
 function openTxnScan(read: ReadOf<"scan">, region: RegionSnapshot, kernels: Kernels): Reading {
   const costs = new Statistics();
-  const { bytesMax, fillCache, form } = read;
-  const view = scanView(region, fillCache, bytesMax);
+  const { fillCache, form, options } = read;
+  const view = new (options.bound === undefined ? TxnSnapshot : NeighbourValues)(region, fillCache);
   const rows = form && newScanRows(form);
-  const scanner = new Scanner(view, costs, read.point, read.options, openKernelScan(kernels, openVersionScan), rows);
+  const scanner = new Scanner(view, costs, read.point, options, openKernelScan(kernels, openVersionScan), rows);
   return {
     pairs: scanner.pairs,
     step: () => {
-      scanner.step(bytesMax === undefined ? STEP_ITEMS : BOUNDED_STEP_ITEMS);
-      return scanner.done || costs.processedSize >= (bytesMax ?? Infinity);
+      scanner.step(STEP_ITEMS);
+      return scanner.done;
     },
     bytes: () => costs.processedSize,
     findings: () => ({ costs, error: scanner.error, parts: rows?.parts }),

@@ -35,7 +35,6 @@ export type LongRead =
       readonly options: ScannerOptions;
       /** Undefined: all rows become pairs. */
       readonly form: RowsForm | undefined;
-      readonly bytesMax: number | undefined;
       readonly fillCache: boolean;
     }
   | {

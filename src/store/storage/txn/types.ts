@@ -5,7 +5,7 @@
  */
 
 import type { Capability, KeyRange, Result } from "../../../base/index.js";
-import type { CfName } from "../../../engine/index.js";
+import type { CfName, FetchBound } from "../../../engine/index.js";
 import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type { IsolationLevel, PointList, PointSink, Statistics } from "../../mvcc/index.js";
@@ -98,8 +98,10 @@ export interface TxnScanRequest {
   readonly reverse: boolean;
   /** Takes every nth key only, 0 or 1 = all. */
   readonly sampleStep: number;
-  /** A forward scan ends at about so many bytes, and says so in `isCut` of its encoder. */
-  readonly bytesMax?: number | undefined;
+  /** The scan ends once `processedSize` of its statistics has grown by these bytes. */
+  readonly bound?: FetchBound | undefined;
+  /** Whether it is a page of a pass over all data, whose limit is far above what most pages hold. */
+  readonly isPass?: boolean;
 }
 
 export interface ScanLockRequest {

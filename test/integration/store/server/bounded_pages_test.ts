@@ -147,12 +147,36 @@ test("a page bounds what is answered and what is fetched from the disk", async (
   }
 });
 
+test("pages in both directions, and samples of an estimate, are bounded; those of TiKV's clients are not", async () => {
+  for (const engine of [coldEngine(), coldEngine({ hitPercent: 0 }, rangeCacheLimits(0))]) {
+    await withFilled(engine, async ({ scan }) => {
+      const counts = engine.disk?.counts;
+      assert.ok(counts);
+      for (const reverse of [false, true]) {
+        const found: KvPair[] = [];
+        for (let startKey: Uint8Array | undefined = utf8(reverse ? "z" : "a"); startKey !== undefined; ) {
+          counts.bytes = 0;
+          const { isCut, pairs }: kvrpcpb.ScanResponse = await scan({ startKey, reverse });
+          assert.ok(bytesOf(pairs.slice(0, -1)) <= 2 * PAGE_BYTES, "a page is bounded");
+          if (reverse) assert.ok(counts.bytes < bytesOf(LARGE), `${counts.bytes} bytes for one page`);
+          found.push(...pairs);
+          const last = isCut ? pairs.at(-1)?.key : undefined;
+          startKey = last && (reverse ? last : nextKey(last));
+        }
+        assert.ok(digestOf(reverse ? found.reverse() : found) === digestOf(PAIRS), "the pages have all pairs");
+      }
+      const { sum } = await scan({ startKey: utf8("c"), needSum: true, needEstimate: true });
+      assert.ok(sum && (sum.isEstimate || (sum.lastKey.length > 0 && Number(sum.totalBytes) < 2 * PAGE_BYTES)));
+      const whole = await scan({ startKey: utf8("z"), reverse: true, bytesMax: 0 });
+      assert.equal([whole.pairs.length, whole.isCut], [PAIRS.length, false]);
+    });
+  }
+});
+
 test("a lost value is an error, a sum stops before a lock, and no page ends at the empty key", async () => {
   await withFilled(coldEngine(), async ({ lock, rawDelete, rawPut, rawScan, scan }) => {
     await rawDelete(keyAppendTs(keyFromRaw(utf8("c1001")), 5n));
-    const { isCut, pairs } = await scan({ startKey: utf8("c") });
-    assert.equal([isCut, pairs.length], [true, 1]);
-    assert.ok((await scan({ startKey: nextKey(utf8("c1000")) })).error);
+    assert.ok((await scan({ startKey: utf8("c") })).error);
 
     await lock([{ key: utf8("a1600"), value: utf8("new") }], 8);
     const { sum } = await scan({ needSum: true });
@@ -172,7 +196,7 @@ const hasThreads = bindingPresent("librocksdb") && requires("a second core", () 
 
 (hasThreads ? test : test.skip)("a thread finishes the pages of a pass", async () => {
   await withFilled(await openDiskEngine("librocksdb", join(tmpDir("pages"), "db")), async (store) => {
-    await eventually("a thread is ready", () => store.scan({}).then(() => store.inThread() > 0));
+    await eventually("a thread is ready", () => store.scan({ boundedLimit: 1 }).then(() => store.inThread() > 0));
     for (const check of [checkPairs, checkSum, checkRawOnly]) {
       const before = store.inThread();
       await check(store);
@@ -194,9 +218,13 @@ test("the client goes on after a page that the store has cut", async () => {
     });
     const pages: KvPair[][] = [];
     for await (const page of pagesWithExpiry(await txn.snapshot(), {}, 1000)) pages.push(page);
-    assert.ok(pages.every((page) => bytesOf(page) < 4 * MIB));
+    assert.ok(pages.every((page) => bytesOf(page.slice(0, -1)) < 4 * MIB));
     assert.is(digestOf(pages.flat()), digestOf(pairs));
     const db = await open(`rutile://${cluster.pdEndpoints}`);
+    for (const reverse of [false, true]) {
+      const found = await (await txn.snapshot()).scan({ reverse }).toArray();
+      assert.is(bytesOf(found), bytesOf(pairs));
+    }
     assert.is((await db.checksum({}).finally(() => db.close())).checksum, checksumOf(pairs));
     // Raw requests see the long values of transactions.
     let longValues = 0;
