@@ -10,6 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
 import { open } from "../../../src/open/index.js";
+import { bindingPresent } from "../../support/engine/harness.js";
 import { canShimSyncs } from "../../support/engine/sync_shim.js";
 import { eventually } from "../../support/eventually.js";
 import { runInline } from "../../support/open/inline.js";
@@ -83,6 +84,21 @@ onLinux("a continuous backup that is behind by large values", async () => {
   const printed = await runInline(read, { dir, config }, { env: containerEnv(LIMIT_BYTES, 1) });
   assertFits("backup that is behind", 1024 * Number(printed));
 });
+
+for (const binding of ["rocksdb", "librocksdb"] as const) {
+  (bindingPresent(binding) ? onLinux : test.skip)(
+    `16 writers of large values, and scans of them: ${binding}`,
+    async () => {
+      const [dir, config] = [tmpDir("large"), { "engine.binding": binding }];
+      const write = `await Promise.all(Array.from({ length: 16 }, async (_, writer) => {
+      for (let i = 0; i < 4; i++) await db.put([writer, i], crypto.randomBytes(5_000_000), { timeoutMs: 120_000 });
+    }));`;
+      await assertProgramFits("writers", config, write, dir);
+      const scan = "for (const reverse of [false, true]) for await (const _ of db.scan({ reverse })) break;";
+      await assertProgramFits("first pairs", config, scan, dir);
+    },
+  );
+}
 
 onLinux("a program with a watch that reads and one that falls behind", async () => {
   const code = `const watches = [db.watch({}), db.watch({})];

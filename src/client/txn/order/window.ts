@@ -24,6 +24,7 @@ type Call = () => void;
 export class CallWindow {
   readonly #pendingMax: number;
   readonly #time: ClientTime;
+  readonly #callsMax: number;
   /** Invariant: calls wait only while this is full. */
   readonly #running = new Set<Call>();
   readonly #waiting = new Set<Call>();
@@ -31,7 +32,8 @@ export class CallWindow {
   readonly #heads = this.#waiting.values();
   #cancel: (() => void) | undefined;
 
-  constructor(pendingMax: number, time: ClientTime) {
+  constructor(pendingMax: number, time: ClientTime, callsMax = WINDOW_CALLS) {
+    this.#callsMax = callsMax;
     this.#pendingMax = pendingMax;
     this.#time = time;
   }
@@ -40,7 +42,7 @@ export class CallWindow {
   async run<T>(op: Backoffer, work: () => Promise<T>): Promise<T> {
     let call: Call = () => {};
     try {
-      if (this.#running.size < WINDOW_CALLS) {
+      if (this.#running.size < this.#callsMax) {
         this.#running.add(call);
       } else {
         checkPending(this.#waiting.size, this.#pendingMax);
@@ -61,7 +63,7 @@ export class CallWindow {
 
   #fill(): void {
     while (this.#waiting.size > 0) {
-      if (this.#running.size >= WINDOW_CALLS) {
+      if (this.#running.size >= this.#callsMax) {
         this.#cancel ??= this.#watch();
         return;
       }

@@ -28,7 +28,7 @@ import { sumRange } from "../sums/range_sum.js";
 import { TxnCounters } from "./counters.js";
 import { GetGroups } from "./get_groups.js";
 import { OneTrip } from "./one_trip.js";
-import { type Commit, type Shortcut, SingleWriter, type WriteWork } from "./writer.js";
+import { type Commit, LARGE_WRITE_BYTES, type Shortcut, SingleWriter, type WriteWork } from "./writer.js";
 
 /** Keys of a range that one request asks for, and that one transaction deletes. */
 const KEYS_AT_ONCE = 1024;
@@ -261,9 +261,11 @@ export class TxnPairs implements PairAccess {
     options: OperationOptions,
     work: WriteWork<T>,
     shortcut?: Shortcut<T>,
+    bytes = 0,
   ): Promise<T> {
     for (const key of keys) this.#counters.endRound(key);
-    return this.#traced(operation, () => this.#writer.run(keys, options, work, shortcut));
+    const run = bytes > LARGE_WRITE_BYTES ? "runLarge" : "run";
+    return this.#traced(operation, () => this.#writer[run](keys, options, work, shortcut));
   }
 
   async #writeAll(
@@ -276,7 +278,8 @@ export class TxnPairs implements PairAccess {
     if (keys.length === 0) return this.#context.newOp(options).check();
     const deleted = keys.slice(puts.length);
     const work = writing(puts, deleted, options.ttlSeconds);
-    return this.#write(operation, keys, options, work, this.#writingDirect(puts, deleted, options.ttlSeconds));
+    const bytes = puts.reduce((sum, { value }) => sum + value.length, 0);
+    return this.#write(operation, keys, options, work, this.#writingDirect(puts, deleted, options.ttlSeconds), bytes);
   }
 
   #writingDirect(...writes: Parameters<typeof writing>): Shortcut<void> {
