@@ -1,10 +1,10 @@
 /**
- * Worker threads that use a store's database. They start when they are needed, and end when they have been
+ * Thread threads that use a store's database. They start when they are needed, and end when they have been
  * idle for a while. Each has one task at a time. The users of a pool bound how many they take.
  */
 
-import type { Worker } from "node:worker_threads";
 import { assert, errorMessage, rethrowAssertion } from "../base/index.js";
+import type { Thread } from "../base/os/index.js";
 import { beginHelp } from "./thread_exit.js";
 
 /** The first message of every thread: it has loaded its program and its libraries. */
@@ -35,9 +35,9 @@ export interface TakenThread {
   release(): void;
 }
 
-interface Thread {
+interface PooledThread {
   /** Undefined if the system has refused it. */
-  readonly worker: Worker | undefined;
+  readonly worker: Thread | undefined;
   readonly stop: Int32Array;
   isLoaded: boolean;
   isBackground: boolean;
@@ -45,13 +45,23 @@ interface Thread {
   idleTimer: NodeJS.Timeout | undefined;
 }
 
+export interface PoolOptions {
+  /** Whether the last free thread stays however long it is idle. */
+  readonly keepsOne?: boolean;
+  /** Called when a thread has loaded its program. */
+  onReady?(): void;
+}
+
 export class ThreadPool {
-  private readonly threads = new Set<Thread>();
+  private readonly threads = new Set<PooledThread>();
   private brokenUntilMs = 0;
   private sharers = 0;
 
   /** `stop[0]` becomes 1 when the thread must end its task. */
-  constructor(private readonly startWorker: (stop: Int32Array) => Worker) {}
+  constructor(
+    private readonly startWorker: (stop: Int32Array) => Thread,
+    private readonly options: PoolOptions = {},
+  ) {}
 
   /** How many threads have loaded their program. */
   get loaded(): number {
@@ -104,22 +114,27 @@ export class ThreadPool {
     };
   }
 
+  /** Resolves when the threads that are loading have loaded. From then on they can be terminated with their starter. */
+  async settle(): Promise<void> {
+    await Promise.all([...this.threads].map(untilLoaded));
+  }
+
   /** Ends the threads, all of which must have been released. */
   async close(): Promise<void> {
     await Promise.all([...this.threads].map((thread) => this.end(thread)));
   }
 
-  private free(isBackground: boolean): Thread {
+  private free(isBackground: boolean): PooledThread {
     const free = [...this.threads].filter(({ user }) => user === undefined);
     const alike = free.filter((thread) => thread.isBackground === isBackground);
     const fitting = isBackground ? [...alike, ...free] : alike;
     return fitting.find(({ isLoaded }) => isLoaded) ?? fitting[0] ?? this.start();
   }
 
-  private start(): Thread {
+  private start(): PooledThread {
     const stop = new Int32Array(new SharedArrayBuffer(4));
     let cause = "it has ended";
-    let worker: Worker | undefined;
+    let worker: Thread | undefined;
     try {
       worker = this.startWorker(stop);
     } catch (error) {
@@ -127,7 +142,7 @@ export class ThreadPool {
       rethrowAssertion(error);
       cause = errorMessage(error);
     }
-    const thread: Thread = {
+    const thread: PooledThread = {
       worker,
       stop,
       isLoaded: false,
@@ -143,7 +158,8 @@ export class ThreadPool {
     worker.on("message", (message: unknown) => {
       thread.isLoaded = true;
       this.brokenUntilMs = 0;
-      if (message !== LOADED) thread.user?.onMessage(message);
+      if (message === LOADED) this.options.onReady?.();
+      else thread.user?.onMessage(message);
     });
     worker.on("error", (error) => {
       cause = errorMessage(error);
@@ -159,29 +175,40 @@ export class ThreadPool {
     return thread;
   }
 
-  private release(thread: Thread): void {
+  private release(thread: PooledThread): void {
     thread.user = undefined;
     if (!this.threads.has(thread)) return;
     thread.worker?.unref();
-    const end = (): void => void this.end(thread);
+    const end = (): void => {
+      if (!this.isKept(thread)) void this.end(thread);
+    };
     thread.idleTimer = thread.isBackground ? setTimeout(end, BACKGROUND_IDLE_MS) : setTimeout(end, IDLE_MS);
     thread.idleTimer.unref();
   }
 
-  private forget(thread: Thread): void {
+  private isKept(thread: PooledThread): boolean {
+    if (!this.options.keepsOne) return false;
+    return ![...this.threads].some((other) => other !== thread && other.isLoaded && other.user === undefined);
+  }
+
+  private forget(thread: PooledThread): void {
     clearTimeout(thread.idleTimer);
     this.threads.delete(thread);
   }
 
-  private async end(thread: Thread): Promise<void> {
+  private async end(thread: PooledThread): Promise<void> {
     assert(thread.user === undefined, "a thread ends only while it reads no lent data");
     this.forget(thread);
-    const { isLoaded, worker } = thread;
-    // koffi aborts the process if a thread is terminated while it loads a library.
-    if (worker !== undefined && !isLoaded) {
-      worker.ref();
-      await new Promise((resolve) => worker.once("message", resolve).once("exit", resolve));
-    }
-    await worker?.terminate();
+    await untilLoaded(thread);
+    await thread.worker?.terminate();
   }
+}
+
+/** koffi aborts the process if a thread is terminated while it loads a library. */
+async function untilLoaded(thread: PooledThread): Promise<void> {
+  const { worker } = thread;
+  if (worker === undefined || thread.isLoaded) return;
+  worker.ref();
+  await new Promise((resolve) => worker.once("message", resolve).once("exit", resolve));
+  if (thread.user === undefined) worker.unref();
 }

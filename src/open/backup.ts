@@ -114,9 +114,7 @@ async function checkName(given: string | URL): Promise<void> {
 
 async function inThread(task: BackupTask, end: AbortSignal): Promise<BackupResult> {
   end.throwIfAborted();
-  const worker = startWorker(new URL("../tools/backup/thread/main.js", import.meta.url), {
-    workerData: task,
-  });
+  const worker = startWorker<BackupOutcome>(new URL("../tools/backup/thread/main.js", import.meta.url), { data: task });
   let grace: Timer | undefined;
   const outcome = await new Promise<BackupOutcome>((settle) => {
     const fail = (why: string): void =>

@@ -9,12 +9,13 @@ import { WARNING_NAME } from "../client/internal.js";
 const HOLD_MS = 60_000;
 
 /** A program without a log must hear too that its data is less safe than it has asked for. */
-export function warnProgram(message: string, { reason, target }: LogFields = {}): void {
-  process.emitWarning(warningText(message, { reason, target }), WARNING_NAME);
+export function warnProgram(message: string, fields: LogFields = {}): void {
+  process.emitWarning(warningText(message, fields), WARNING_NAME);
 }
 
-function warningText(message: string, { reason, target }: LogFields): string {
-  return `${message}${reason ? `: ${reason}` : ""}${target ? ` (target ${target})` : ""}`;
+function warningText(message: string, { path, reason, target }: LogFields): string {
+  const place = target ? ` (target ${target})` : path ? ` (${path})` : "";
+  return `${message}${reason ? `: ${reason}` : ""}${place}`;
 }
 
 /** A client of a store of this process that runs a continuous backup. */

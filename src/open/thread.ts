@@ -6,7 +6,7 @@
 import { resolve } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { errorMessage, type Logger, NULL_LOGGER, rethrowAssertion, TikvError, VERSION } from "../base/index.js";
-import { guardExit, startWorker } from "../base/os/index.js";
+import { guardExit, startWorker, type Thread } from "../base/os/index.js";
 import { offAbort, onAbort } from "../base/timers/index.js";
 import { invalidArgument } from "../client/internal.js";
 import type { FromNode, LeaseRequest, SentError, ToNode } from "../node/internal.js";
@@ -32,9 +32,9 @@ export interface Lease {
  * Jest gives each test file globals of its own.
  */
 const THREAD = Symbol.for(`rutile ${VERSION} thread`);
-const shelf = Worker as { [THREAD]?: Worker | undefined };
+const shelf = Worker as { [THREAD]?: Thread | undefined };
 
-function startThread(): Worker {
+function startThread(): Thread {
   guardExit();
   const worker = startWorker(new URL("../node/thread/main.js", import.meta.url));
   const forget = (): void => {
@@ -50,7 +50,7 @@ function threadFailure(cause: unknown): TikvError {
   return new TikvError("RUTILE:Client:StoreUnavailable", text, { cause });
 }
 
-function theThread(): Worker {
+function theThread(): Thread {
   try {
     shelf[THREAD] ??= startThread();
   } catch (error) {

@@ -14,10 +14,10 @@ import { firstRunOf, fullNameOf, matches, type Run, runsOf, TEST_FILES, type Tes
 export const SET_NAMES = ["quick", "gate", "full", "matrix"] as const;
 export type SetName = (typeof SET_NAMES)[number];
 
-/** It needs a quarter less CPU time than the oldest. */
-const NEWEST_NODE = 24;
+/** Most tests run on it. It needs a quarter less CPU time than the oldest. */
+const USUAL_NODE = 24;
 const OLDEST_NODE = 20;
-export const NODES = [NEWEST_NODE, 22, OLDEST_NODE];
+export const NODES = [USUAL_NODE, 26, 22, OLDEST_NODE];
 
 /** A newcomer should not wait for these, so `npm test` leaves them to the gate. */
 const SLOW = [
@@ -80,6 +80,8 @@ export const PORTABLE = [
   "unit/base/timers",
   "integration/client/rawkv",
   "integration/engine/rocksdb_bridge",
+  "integration/open/threads/node_flags",
+  "integration/open/threads/writers",
   "integration/rpc/net",
   "integration/node/start",
   "integration/store/server/batch/commands",
@@ -107,19 +109,19 @@ const named = (filters: readonly string[], node: number): Run[] => allRuns(node)
 /** These bring their own runtimes, or test the tests, so one version of Node is enough. */
 const isForOneNode = ({ file }: Run): boolean => /^(applications|hosts|sim|tidy)\//.test(file.path);
 
-const matrix = (): Run[] => NODES.flatMap(requiredRuns).filter((run) => run.node === NEWEST_NODE || !isForOneNode(run));
+const matrix = (): Run[] => NODES.flatMap(requiredRuns).filter((run) => run.node === USUAL_NODE || !isForOneNode(run));
 
 const WANTED: Record<SetName, (earlier: readonly Run[]) => Run[]> = {
   quick: () => shortRuns().filter(isQuick),
   gate: () => [
-    ...shortRuns(NEWEST_NODE).filter((run) => !isQuick(run)),
-    ...named(Object.values(GATE).flat(), NEWEST_NODE),
+    ...shortRuns(USUAL_NODE).filter((run) => !isQuick(run)),
+    ...named(Object.values(GATE).flat(), USUAL_NODE),
   ],
   full: (earlier) => {
     const fixed = [
       ...NODES.flatMap((node) => named(PORTABLE, node)),
       ...named(OVERLAPPING, OLDEST_NODE),
-      ...named([OLDEST_UPGRADE], NEWEST_NODE),
+      ...named([OLDEST_UPGRADE], USUAL_NODE),
     ];
     return [...fixed, ...coverPairwise(matrix(), [...earlier, ...fixed])];
   },

@@ -7,6 +7,7 @@ export { makeDirectory } from "./make_dir.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
 export { IS_NODE } from "./runtime.js";
 export { onStopSignals } from "./signals.js";
+export { starter, type Thread } from "./thread_port.js";
 export { checkPrivate, userCacheFolder } from "./user_cache.js";
 export { finishFile, NEW_SUFFIX, replaceFile, replaceFileSync } from "./whole_file.js";
 export { startWorker } from "./worker.js";

@@ -1,16 +1,34 @@
 /** The one place that starts a thread. */
-import { Worker, type WorkerOptions } from "node:worker_threads";
+import { MessageChannel, type ResourceLimits, Worker, type WorkerOptions } from "node:worker_threads";
 import { errorMessage, rethrowAssertion } from "../index.js";
 import { flagOf, nodeOptionsText, ownNodeOptions } from "./node_options.js";
 import { IS_NODE } from "./runtime.js";
 import { FileClosingWorker } from "./thread_files.js";
+import { Thread, type ThreadStart } from "./thread_port.js";
+
+export interface ThreadOptions {
+  /** The thread finds a copy in `starter()`. */
+  readonly data?: unknown;
+  readonly resourceLimits?: ResourceLimits;
+}
 
 /**
  * Starts a thread without the preloads and the command line of the program. Its `terminate` leaves no file
  * open. Do not rely on `resourceLimits` for a bound: V8's flags, such as --max-old-space-size, override them
  * in all threads.
  */
-export function startWorker(program: URL, given: Pick<WorkerOptions, "resourceLimits" | "workerData"> = {}): Worker {
+export function startWorker<Message>(program: URL, { data, ...limits }: ThreadOptions = {}): Thread<Message> {
+  const { port1, port2: port } = new MessageChannel();
+  try {
+    const workerData: ThreadStart<unknown> = { port, data };
+    return new Thread(newWorker(program, { workerData, transferList: [port], ...limits }), port1);
+  } catch (error) {
+    port1.close();
+    throw error;
+  }
+}
+
+function newWorker(program: URL, given: WorkerOptions): Worker {
   for (let options = ownNodeOptions(process); ; ) {
     const NODE_OPTIONS = nodeOptionsText(options);
     const isInherited = NODE_OPTIONS === (process.env.NODE_OPTIONS ?? "");

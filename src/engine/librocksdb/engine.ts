@@ -45,7 +45,7 @@ import { withNativeOptions } from "./options.js";
 import { DiskReaders } from "./readers.js";
 import { LibrocksdbSnapshot } from "./snapshot.js";
 import { atThreadEnd } from "./thread_end.js";
-import { Writers } from "./writers.js";
+import { type Writers, writersOf } from "./writers.js";
 
 /**
  * Opens a locked directory; `close` releases the lock. Errs with TikvError RUTILE:Engine:Unavailable,
@@ -53,6 +53,17 @@ import { Writers } from "./writers.js";
  */
 export async function openLibrocksdbEngine(options: EngineOptions, lock: DirectoryLock): Promise<Engine> {
   const api = loadLibrocksdb();
+  // Their thread loads while the directory opens.
+  const writers = options.readOnly ? undefined : writersOf(api);
+  try {
+    return await openChecked(api, options, lock);
+  } catch (error) {
+    await writers?.settle();
+    throw error;
+  }
+}
+
+async function openChecked(api: Librocksdb, options: EngineOptions, lock: DirectoryLock): Promise<Engine> {
   // RocksDB verifies each block that it reads, but it does not detect gaps and lost ends.
   const { path, readOnly } = options;
   const view = readOnly && (await viewOf(lock.pinnedPath, await checkExisting(path)));
@@ -143,7 +154,8 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
   private readonly database: NativeDatabase;
   protected override readonly queue: WriteQueue;
   private readonly readers: DiskReaders;
-  private readonly writers: Writers;
+  /** Undefined for a reader. */
+  private readonly writers: Writers | undefined;
   protected readonly fetcher: Fetcher<LibrocksdbSnapshot>;
   protected readonly uncached: PointReads = {
     get: (cf, key) => this.database.get(this.readOptions, cf, key),
@@ -187,7 +199,7 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
     const port = guardedByPath(native, () => pathGuard.loss());
     this.flushesAtClose = () => flushAtClose === true && !readOnly && pathGuard.loss() === undefined;
     this.readers = new DiskReaders(database);
-    this.writers = new Writers(api);
+    this.writers = readOnly ? undefined : writersOf(api);
     this.fetcher = new Fetcher(this.readers, this.handles);
     const watched = this.cache.watch(this.locks.watch(port));
     this.queue = this.queueTo(watched);
@@ -247,7 +259,7 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
   }
 
   protected async closeDatabase(): Promise<void> {
-    await Promise.all([this.readers.close(), this.writers.close()]);
+    await Promise.all([this.readers.close(), this.writers?.settle()]);
     if (this.flushesAtClose()) await this.emptyLog();
     await this.compactor.stop();
     const { api, db } = this.database;
@@ -278,7 +290,7 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
   }
 
   private async syncLog(): Promise<void> {
-    await this.database.callAsync(this.writers, "rocksdb_flush_wal", this.database.db, 1);
+    await this.database.callAsync("rocksdb_flush_wal", this.database.db, 1);
     this.unsynced.wrote(0, true);
     this.marks.afterSync();
   }
@@ -293,7 +305,7 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
     const isSmall = representation.length <= INLINE_BYTES_MAX && records <= INLINE_RECORDS_MAX;
     try {
       const isWritten = !sync && isSmall && this.writeInline(batch);
-      if (!isWritten) await this.database.callAsync(this.writers, "rocksdb_write", db, options, batch);
+      if (!isWritten) await this.database.callAsync("rocksdb_write", db, options, batch);
       this.unsynced.wrote(records, sync);
       if (sync) this.marks.afterSync();
       // The note goes through libuv's pool, for which no write may wait.

@@ -16,7 +16,7 @@ import type { CfName } from "../types.js";
 import { addressOf, allocateFixed, type FixedBlock, type Librocksdb } from "./api.js";
 import { newIterator } from "./thread_end.js";
 import type { WriteCall } from "./writer_thread.js";
-import type { Writers } from "./writers.js";
+import { writersOf } from "./writers.js";
 
 const ERROR_AT = 0;
 const LENGTH_AT = 8;
@@ -122,8 +122,8 @@ export class NativeDatabase {
   }
 
   /** Runs a call, whose last argument is an error pointer, on another thread. One at a time. */
-  async callAsync(writers: Writers, ...call: WriteCall): Promise<void> {
-    await writers.run([...call, this.block.address + ASYNC_ERROR_AT]);
+  async callAsync(...call: WriteCall): Promise<void> {
+    await writersOf(this.api).run([...call, this.block.address + ASYNC_ERROR_AT]);
     if (loadU64(this.block.words, ASYNC_ERROR_AT) !== 0) throw this.takeError(ASYNC_ERROR_AT);
   }
 

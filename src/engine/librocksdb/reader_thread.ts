@@ -1,7 +1,6 @@
 /** A thread of readers.ts. It answers one job at a time, from snapshots that the event loop keeps open. */
 
-import { parentPort, workerData } from "node:worker_threads";
-import { assert } from "../../base/index.js";
+import { starter } from "../../base/os/index.js";
 import { LOADED } from "../thread_pool.js";
 import { allocateFixed, loadLibrocksdb } from "./api.js";
 import { answerJob } from "./fetch_job.js";
@@ -9,10 +8,9 @@ import { BLOCK_BYTES, NativeDatabase } from "./native.js";
 
 export type ReaderJob = readonly [db: number, path: string, needs: Uint8Array];
 
-const port = parentPort;
-assert(port !== null, "this program is a thread");
+const { data: library, port } = starter<string>();
 // Before the first job, whose time is taken for that of the disk.
-const api = loadLibrocksdb(workerData as string);
+const api = loadLibrocksdb(library);
 const block = allocateFixed(BLOCK_BYTES);
 
 port.on("message", ([db, path, needs]: ReaderJob) => {

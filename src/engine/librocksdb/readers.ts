@@ -39,7 +39,7 @@ export class DiskReaders implements DiskPort<LibrocksdbSnapshot> {
     const { file } = database.api;
     DiskReaders.pool ??= new ThreadPool(() => {
       const program = new URL("./reader_thread.js", import.meta.url);
-      return startWorker(program, { workerData: file, resourceLimits: RESOURCE_LIMITS });
+      return startWorker(program, { data: file, resourceLimits: RESOURCE_LIMITS });
     });
     this.pool = DiskReaders.pool;
     this.close = this.pool.share();

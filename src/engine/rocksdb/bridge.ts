@@ -9,8 +9,9 @@
  */
 
 import { randomBytes } from "node:crypto";
-import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { assert, errorMessage, reportedElsewhere, TikvError, utf8, utf8Decode } from "../../base/index.js";
+import type { Thread } from "../../base/os/index.js";
 import { AwakeTimeouts, raiseAssertion } from "../../base/timers/index.js";
 import type { BatchRecords } from "../batch_records.js";
 import type { Frames } from "../cold/need.js";
@@ -68,7 +69,7 @@ export type Call = Awaited extends infer M ? (M extends { id: number } ? Omit<M,
 export class RocksdbBridge {
   /** The number before that of the first batch; see markers.ts. */
   readonly firstMarker = randomBytes(4).readUInt32LE();
-  private readonly worker: Worker;
+  private readonly worker: Thread;
   private readonly port: MessagePort;
   private readonly shared: SharedArrayBuffer;
   private readonly options: BridgeOptions;

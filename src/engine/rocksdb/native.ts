@@ -16,9 +16,8 @@
  * - an empty value passed as a Buffer leaks its copy; a number stands for an empty value and does not.
  */
 
-import { workerData } from "node:worker_threads";
 import { rethrowAssertion } from "../../base/index.js";
-import { syncDirectory } from "../../base/os/index.js";
+import { starter, syncDirectory } from "../../base/os/index.js";
 import { LogMarks } from "../check/log_marks.js";
 import type { Need } from "../cold/need.js";
 import { isCorrected, loadBinding, makesLatin1 } from "./binary.js";
@@ -77,7 +76,7 @@ interface Native {
   batch_write(batch: NativeHandle, options: { readonly sync: boolean }, done: Done): void;
 }
 
-const { binding } = workerData as WorkerStart;
+const { binding } = starter<WorkerStart>().data;
 const native = loadBinding(binding) as Native;
 
 const readable = (error: Error): Error => (makesLatin1(binding) ? withUtf8Message(error) : error);

@@ -3,8 +3,7 @@
  * starts with the first engine and then stays, so that the next one opens at once. It never keeps the process alive:
  * the port of an engine does that while a call is in flight.
  */
-import type { Worker } from "node:worker_threads";
-import { startWorker } from "../../base/os/index.js";
+import { startWorker, type Thread } from "../../base/os/index.js";
 import { holdBinding } from "./binary.js";
 import type { WorkerStart } from "./protocol.js";
 
@@ -12,17 +11,17 @@ import type { WorkerStart } from "./protocol.js";
 const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 12 };
 
 /** By the URL of their program. Only tests have more than one. */
-const workers = new Map<string, Worker>();
+const workers = new Map<string, Thread>();
 
 /**
  * Returns the worker that runs `program`, which starts unless it runs already. Throws RUTILE:Engine:Unavailable if
  * the binding has no build for this platform.
  */
-export function sharedWorker(program: URL): Worker {
+export function sharedWorker(program: URL): Thread {
   const running = workers.get(program.href);
   if (running !== undefined) return running;
-  const workerData: WorkerStart = { binding: holdBinding() };
-  const worker = startWorker(program, { workerData, resourceLimits: RESOURCE_LIMITS });
+  const data: WorkerStart = { binding: holdBinding() };
+  const worker = startWorker(program, { data, resourceLimits: RESOURCE_LIMITS });
   const forget = (): void => {
     if (workers.get(program.href) === worker) workers.delete(program.href);
   };

@@ -5,9 +5,9 @@
  * An error of a database concerns only its engine. A bug ends the worker, and with it all its engines. Hot path.
  */
 
-import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
 import { assert, compareBytes, errorMessage, rethrowAssertion, TikvError, utf8, utf8Decode } from "../../base/index.js";
-import { lacksFiles, noteUse } from "../../base/os/index.js";
+import { lacksFiles, noteUse, starter } from "../../base/os/index.js";
 import { raiseAssertion, sleep } from "../../base/timers/index.js";
 import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
@@ -65,7 +65,7 @@ const RECOVERY_POLL_MS = 100;
 /** On a disk that stays full, the binding repeats its work without end. */
 const RECOVERY_POLLS_MAX = 50;
 
-const { binding } = workerData as WorkerStart;
+const { binding } = starter<WorkerStart>().data;
 /** The engines that have not closed. */
 const engines = new Set<ServedEngine>();
 
@@ -515,8 +515,7 @@ function described(error: unknown, directory: string): { code: string; message: 
   return { code: "KV:Engine:Engine", message };
 }
 
-assert(parentPort !== null, "this program runs in a worker thread");
-parentPort.on("message", (start: EngineStart) => engines.add(new ServedEngine(start)));
+starter().port.on("message", (start: EngineStart) => engines.add(new ServedEngine(start)));
 process.on("uncaughtExceptionMonitor", (error) => {
   for (const engine of engines) engine.die(errorMessage(error));
 });

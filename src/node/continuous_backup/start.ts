@@ -12,12 +12,10 @@ import type { Environment } from "../process/environment.js";
 import { ContinuousBackup, type WriterThread } from "./supervisor.js";
 
 function startThread(
-  workerData: { readonly source: BackupSource; readonly plan: ContinuousPlan },
+  data: { readonly source: BackupSource; readonly plan: ContinuousPlan },
   tell: (news: ContinuousNews) => void,
 ): WriterThread {
-  const thread = startWorker(new URL("../../tools/backup/thread/main.js", import.meta.url), {
-    workerData,
-  });
+  const thread = startWorker<ContinuousNews>(new URL("../../tools/backup/thread/main.js", import.meta.url), { data });
   const onEnd = (cause: unknown): void =>
     tell({ kind: "ended", failure: `its thread has exited: ${errorMessage(cause)}` });
   thread.on("message", tell).on("error", onEnd).on("exit", onEnd);

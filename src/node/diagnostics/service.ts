@@ -5,7 +5,6 @@
  * Source: tikv src/server/service/diagnostics.
  */
 import { once } from "node:events";
-import type { Worker } from "node:worker_threads";
 import {
   type ServerUnaryCall,
   type ServerWritableStream,
@@ -15,7 +14,7 @@ import {
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/index.js";
-import { startWorker } from "../../base/os/index.js";
+import { startWorker, type Thread } from "../../base/os/index.js";
 import { diagnosticspb, toBigInt, type Wire64 } from "../../format/pb/index.js";
 import { pacedWrite } from "../../rpc/net/index.js";
 import type { DiagnosticsTask, FoundLine, InfoItem, InfoKind, OwnLog, ThreadReply } from "./tasks.js";
@@ -69,10 +68,10 @@ class Threads {
     const { signal } = request;
     this.running.add(request);
     call.once("cancelled", () => request.abort());
-    let worker: Worker | undefined;
+    let worker: Thread | undefined;
     try {
       worker = startWorker(new URL("./thread.js", import.meta.url), {
-        workerData: task,
+        data: task,
         resourceLimits: { maxOldGenerationSizeMb: THREAD_HEAP_MIB },
       });
       // `once` below reports an error while a part is awaited; at other times nobody needs it.

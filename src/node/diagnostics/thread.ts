@@ -1,5 +1,5 @@
 /** The program of a thread that works on one request, and makes each part of the answer when it is asked. */
-import { parentPort, workerData } from "node:worker_threads";
+import { starter } from "../../base/os/index.js";
 import { type DiagnosticsTask, InvalidTask, type ThreadReply } from "./tasks.js";
 
 async function* partsOf(task: DiagnosticsTask): AsyncGenerator<unknown, undefined> {
@@ -7,7 +7,8 @@ async function* partsOf(task: DiagnosticsTask): AsyncGenerator<unknown, undefine
   else yield await (await import("./server_info.js")).serverInfo(task);
 }
 
-const parts = partsOf(workerData as DiagnosticsTask);
+const { data, port } = starter<DiagnosticsTask>();
+const parts = partsOf(data);
 
 async function reply(): Promise<ThreadReply<unknown>> {
   try {
@@ -18,4 +19,4 @@ async function reply(): Promise<ThreadReply<unknown>> {
   }
 }
 
-parentPort?.on("message", async () => parentPort?.postMessage(await reply()));
+port.on("message", async () => port.postMessage(await reply()));

@@ -80,13 +80,13 @@ function unlessTaken(dirs: NodeDirs): (error: unknown) => void {
 
 async function inThread(task: RestoreTask, { logger, signal }: Starting): Promise<void> {
   guardExit();
-  const worker = startWorker(new URL("./thread/main.js", import.meta.url), { workerData: task });
+  const worker = startWorker<RestoreNews>(new URL("./thread/main.js", import.meta.url), { data: task });
   const fields = { component: "backup", dir: task.dirs.base };
   const failure = await new Promise<string | undefined>((settle) => {
     const onEnd = (cause: unknown): void =>
       settle(`the thread that restores ${task.dirs.base} has exited: ${errorMessage(cause)}`);
     worker.on("error", onEnd).on("exit", onEnd);
-    worker.on("message", (news: RestoreNews) => {
+    worker.on("message", (news) => {
       if (news.kind === "ended") settle(news.failure);
       else logger[news.level](news.text, fields);
     });

@@ -1,6 +1,5 @@
 /** The program of the thread in which open() runs its stores. src/open/thread.ts is the other side. */
-import { parentPort } from "node:worker_threads";
-import { noteUse } from "../../base/os/index.js";
+import { noteUse, starter } from "../../base/os/index.js";
 import { sleep } from "../../base/timers/index.js";
 import { PortPipe } from "../../rpc/link/index.js";
 import { failNodes, joinNode } from "./nodes.js";
@@ -72,4 +71,4 @@ async function serveClient({ makesWay, port, wantsLog, ...wanted }: LeaseRequest
 // These handlers belong to this thread; the program sees nothing of them.
 process.on("uncaughtException", failNodes);
 process.on("unhandledRejection", failNodes);
-parentPort?.on("message", serveClient);
+starter().port.on("message", serveClient);

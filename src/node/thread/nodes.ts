@@ -16,7 +16,7 @@ import { type LineSink, sendingLogger } from "./sent_log.js";
 export interface NodeClient extends Pick<LeaseRequest, "clock" | "isReadOnly" | "keys" | "path"> {
   /** The oldest client that has one gets the node's log. */
   readonly log: LineSink | undefined;
-  /** If none has a log, the oldest client that has this gets the warnings of backup and engine. */
+  /** If none has a log, the oldest client that has this gets the warnings and errors of backup and engine. */
   readonly warn: LineSink | undefined;
   /** Counts for the client that starts the node. */
   readonly makeWay: EmbeddedHooks["makeWay"];
@@ -78,7 +78,7 @@ class SharedNode {
 
   private sinkFor(level: SentLine["level"], component: unknown): LineSink | undefined {
     const clients = [...this.clients];
-    const isDanger = level === "warn" && (component === "backup" || component === "engine");
+    const isDanger = (level === "warn" || level === "error") && (component === "backup" || component === "engine");
     const { log } = clients.find((it) => it.log) ?? {};
     return log ?? (isDanger ? clients.find((it) => it.warn)?.warn : undefined);
   }

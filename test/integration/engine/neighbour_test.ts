@@ -5,10 +5,10 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Worker } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../src/base/index.js";
+import { startWorker } from "../../../src/base/os/index.js";
 import { librocksdbPresent } from "../../../src/engine/librocksdb/api.js";
 import { ThreadPool } from "../../../src/engine/thread_pool.js";
 import { ClientError, open } from "../../../src/open/index.js";
@@ -198,12 +198,15 @@ test("a thread that the system refuses ends its task, and another is tried later
 test("a thread that is still loading is not terminated, because koffi would abort the process", async () => {
   const stage = new Int32Array(new SharedArrayBuffer(4));
   const program = `
-    const { parentPort, workerData: stage } = require("node:worker_threads");
+    import { workerData } from "node:worker_threads";
+    const { data: stage, port } = workerData;
     Atomics.store(stage, 0, 1);
     Atomics.wait(stage, 0, 1, 500);
     Atomics.store(stage, 0, 2);
-    parentPort.on("message", () => {}).postMessage(null);`;
-  const pool = new ThreadPool(() => new Worker(program, { eval: true, execArgv: [], workerData: stage }));
+    port.on("message", () => {}).postMessage(null);`;
+  const pool = new ThreadPool(() =>
+    startWorker(new URL(`data:text/javascript,${encodeURIComponent(program)}`), { data: stage }),
+  );
   pool.prepare();
   await eventually("it loads", () => Atomics.load(stage, 0) > 0);
   await pool.close();

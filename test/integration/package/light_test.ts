@@ -48,9 +48,11 @@ const WATCHED_THREAD = `
 /** Returns what the stores' thread compiles while `code` runs. */
 async function compiledBy(code: string): Promise<string[]> {
   const program = new UserProgram(
-    `const { Worker } = await import("node:worker_threads");
-    const thread = new Worker(args[1], { eval: true, execArgv: [] });
-    Worker[Symbol.for("rutile ${VERSION} thread")] = thread;
+    `const { MessageChannel, Worker } = await import("node:worker_threads");
+    const { port1, port2: port } = new MessageChannel();
+    const thread = new Worker(args[1], { eval: true, execArgv: [], workerData: { port }, transferList: [port] });
+    const postMessage = port1.postMessage.bind(port1);
+    Worker[Symbol.for("rutile ${VERSION} thread")] = Object.assign(thread, { postMessage });
     thread.unref();
     ${code}`,
     tmpDir("light"),

@@ -2,9 +2,9 @@
  * A worker in place of engine/rocksdb/worker.ts that answers nothing. With RUTILE_TEST_WORKER=throw
  * in its environment it ends with an error at the first message.
  */
-import { parentPort } from "node:worker_threads";
+import { starter } from "../../../src/base/os/index.js";
 
-parentPort?.on("message", () => {
+starter().port.on("message", () => {
   if (process.env.RUTILE_TEST_WORKER === "throw") {
     throw new Error("thrown by the test's worker");
   }

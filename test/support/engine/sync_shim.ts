@@ -6,11 +6,20 @@ import { hasProgram } from "../requires.js";
 import { tmpDir } from "../tmp.js";
 
 /** The size of the switch file is the delay of each sync in ms. While it is empty, syncs hang. */
-const SOURCE = `#include <stdlib.h>
+const SOURCE = `#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-static void hold(void) {
+static int is_on_disk(int fd) {
+  const char *folder = getenv("SYNC_SHIM_FOLDER");
+  char link[32], target[4096] = {0};
+  sprintf(link, "/proc/self/fd/%d", fd);
+  return !folder || (readlink(link, target, sizeof target - 1) > 0 && !strncmp(target, folder, strlen(folder)));
+}
+static void hold(int fd) {
+  if (!is_on_disk(fd)) return;
   const char *path = getenv("SYNC_SHIM_SWITCH");
   struct stat file;
   while (path && stat(path, &file) == 0) {
@@ -18,8 +27,8 @@ static void hold(void) {
     if (file.st_size) return;
   }
 }
-int fsync(int fd) { hold(); return syscall(SYS_fsync, fd); }
-int fdatasync(int fd) { hold(); return syscall(SYS_fdatasync, fd); }`;
+int fsync(int fd) { hold(fd); return syscall(SYS_fsync, fd); }
+int fdatasync(int fd) { hold(fd); return syscall(SYS_fdatasync, fd); }`;
 
 let library: string | undefined;
 
@@ -40,9 +49,10 @@ export class SyncShim {
   readonly env: Readonly<Record<string, string>>;
   private readonly file = join(tmpDir("shim"), "switch");
 
-  constructor() {
+  /** With `folder`, only the files below it are on this disk. */
+  constructor(folder?: string) {
     library ??= compileShim(SOURCE);
-    this.env = { LD_PRELOAD: library, SYNC_SHIM_SWITCH: this.file };
+    this.env = { LD_PRELOAD: library, SYNC_SHIM_SWITCH: this.file, ...(folder && { SYNC_SHIM_FOLDER: folder }) };
   }
 
   hang(): void {

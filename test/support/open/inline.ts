@@ -17,15 +17,19 @@ export interface InlineOptions {
   readonly openFilesMax?: number;
 }
 
-/** Returns what it has printed; rejects if it fails. The code finds `values` as constants. */
+/** Returns a module in which `code` finds `open`, and `values` as constants. */
+export function inlineText(code: string, values: Readonly<Record<string, unknown>>): string {
+  return `${PRELUDE}const { ${Object.keys(values)} } = ${JSON.stringify(values)};\n${code}`;
+}
+
+/** Returns what it has printed; rejects if it fails. */
 export async function runInline(
   code: string,
   values: Readonly<Record<string, unknown>>,
   { env, openFilesMax }: InlineOptions = {},
 ): Promise<string> {
-  const constants = `const { ${Object.keys(values)} } = ${JSON.stringify(values)};\n`;
   const limit = openFilesMax === undefined ? "" : `ulimit -n ${openFilesMax}; `;
-  const node = [process.execPath, "--input-type=module", "-e", PRELUDE + constants + code];
+  const node = [process.execPath, "--input-type=module", "-e", inlineText(code, values)];
   const line = ["-c", `${limit}exec "$@"`, "sh", ...node];
   return (await promisify(execFile)("sh", line, { env: { ...process.env, ...env } })).stdout;
 }

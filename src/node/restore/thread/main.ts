@@ -4,8 +4,8 @@
  */
 
 import { join } from "node:path";
-import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage, NULL_LOGGER, ToolError, withoutSecrets } from "../../../base/index.js";
+import { starter } from "../../../base/os/index.js";
 import { sleep } from "../../../base/timers/index.js";
 import { backupLocation, readBackupKey } from "../../../engine/external_storage/index.js";
 import { newestPoint, type RestorePoint, restoreAt } from "../../../tools/backup/index.js";
@@ -18,13 +18,14 @@ import { RESTORE_IF_EMPTY } from "../keys.js";
 import { hasMark } from "../mark.js";
 import type { RestoreNews, RestoreTask } from "./protocol.js";
 
-const { dirs, given, values } = workerData as RestoreTask;
+const { data: task, port } = starter<RestoreTask>();
+const { dirs, given, values } = task;
 const from = values["backup.continuous"].trim();
 const keyFile = values["backup.key-path"] || undefined;
 /** A process has one RocksDB library, so the restore takes that of the store. */
 const engine = { binding: values["engine.binding"], library: values["engine.library"] };
 
-const tell = (news: RestoreNews): void => parentPort?.postMessage(news);
+const tell = (news: RestoreNews): void => port.postMessage(news);
 const note = (text: string): void => tell({ kind: "log", level: "warn", text });
 
 /** Returns undefined if the target can be read and has no backup. */

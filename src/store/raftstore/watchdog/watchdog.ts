@@ -255,7 +255,7 @@ export class DiskWatchdog implements DiskHealth {
     if (isStalled) {
       this.stalledAtMs = nowMs;
       const waitedMs = Math.round(Math.max(this.forDisk.ms, this.forWrite.ms));
-      logger.error("the disk is stalled: a synced write hangs", { path, waited_ms: waitedMs });
+      logger.error("the disk is stalled: a synced write hangs", { component: "engine", path, waited_ms: waitedMs });
     } else {
       const stalledMs = Math.round(nowMs - this.stalledAtMs);
       logger.info("the disk works again", { path, stalled_ms: stalledMs });

@@ -2,9 +2,9 @@
  * A thread's side of jobs with files. It backs up ranges and reads downloads. It knows nothing of leaders,
  * locks in memory or the log: the store checks those before, and replicates what the thread has read.
  */
-import { parentPort } from "node:worker_threads";
-import { assert, err, errorMessage, ok } from "../../../base/index.js";
+import { err, errorMessage, ok } from "../../../base/index.js";
 import { checksumWith, type Kernels } from "../../../base/kernel/index.js";
+import { starter } from "../../../base/os/index.js";
 import { type ExternalStorage, openStorage } from "../../../engine/external_storage/index.js";
 import { WriteBatchBuilder } from "../../../engine/index.js";
 import {
@@ -22,8 +22,7 @@ import { addModifies } from "../region/modifies.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import type { BackupJob, DownloadJob, FromThread, JobHost, ToThread } from "./file_jobs.js";
 
-assert(parentPort !== null, "this program is a thread");
-const port = parentPort;
+const { port } = starter();
 let aborter = new AbortController();
 let waiter: { resolve(value: unknown): void; reject(reason: unknown): void } | undefined;
 

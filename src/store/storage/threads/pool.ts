@@ -9,6 +9,6 @@ const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 16 };
 export function newThreadPool(): ThreadPool {
   return new ThreadPool((stop) => {
     const program = new URL("./thread.js", import.meta.url);
-    return startWorker(program, { workerData: stop, resourceLimits: RESOURCE_LIMITS });
+    return startWorker(program, { data: stop, resourceLimits: RESOURCE_LIMITS });
   });
 }

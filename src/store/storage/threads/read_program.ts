@@ -3,9 +3,10 @@
  * a time, from where the event loop has left them. It knows nothing of Regions and of locks in memory: the
  * store has checked them before.
  */
-import { type MessagePort, workerData } from "node:worker_threads";
+import type { MessagePort } from "node:worker_threads";
 import { assert, MIB } from "../../../base/index.js";
 import { checksumWith, type Kernels } from "../../../base/kernel/index.js";
+import { starter } from "../../../base/os/index.js";
 import { REAL_CLOCK } from "../../../base/timers/index.js";
 import { openKernelScan, openVersionScan, Scanner, Statistics } from "../../mvcc/index.js";
 import { RawChecksumScan, RawRangesScan, rawFormat, SkippingScan } from "../../raw/index.js";
@@ -138,7 +139,7 @@ function open(read: LongRead, region: RegionSnapshot, kernels: Kernels): Reading
 }
 
 /** Whether the client has gone, or its deadline has passed. */
-const mustStop = (): boolean => Atomics.load(workerData as Int32Array, 0) !== 0;
+const mustStop = (): boolean => Atomics.load(starter<Int32Array>().data, 0) !== 0;
 
 function run(task: ReadTask, kernels: Kernels): ReadAnswer {
   const region = openLentRegion(task.region);

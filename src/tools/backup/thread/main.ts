@@ -4,8 +4,8 @@
  * ContinuousNews, and obeys each WriterOrder. It closes nothing: its starter ends it.
  */
 import { randomUUID } from "node:crypto";
-import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage, TikvError, ToolError, withoutSecrets } from "../../../base/index.js";
+import { starter } from "../../../base/os/index.js";
 import { poll, startTimer } from "../../../base/timers/index.js";
 import type { BackupResult } from "../../../client/index.js";
 import { type BackupOutcome, type BackupSource, type BackupTask, openTls } from "../../../client/internal.js";
@@ -23,8 +23,9 @@ const VISIT_PACE = { pauseMs: 100, triesMax: 300 };
 /** The writer repeats a request by itself, and meanwhile tells why it waits. */
 const S3_TRIES = 2;
 
+const { data: task, port } = starter<BackupTask | { readonly source: BackupSource; readonly plan: ContinuousPlan }>();
 const asked = new AbortController();
-parentPort?.once("message", () => asked.abort());
+port.once("message", () => asked.abort());
 
 /** Shows nothing. It is called after each batch, where a backup can stop cleanly. */
 class Cancellation extends ProgressLine {
@@ -81,9 +82,9 @@ function failureOf(error: unknown): BackupOutcome {
 }
 
 async function keepLog(from: BackupSource, plan: ContinuousPlan): Promise<void> {
-  const tell: TellNews = (news) => parentPort?.postMessage(news);
+  const tell: TellNews = (news) => port.postMessage(news);
   let [order, writer]: [WriterOrder, LogWriter | undefined] = ["run", undefined];
-  parentPort?.on("message", (given: WriterOrder) => {
+  port.on("message", (given: WriterOrder) => {
     order = given;
     writer?.obey(order);
   });
@@ -106,11 +107,10 @@ async function keepLog(from: BackupSource, plan: ContinuousPlan): Promise<void> 
   }
 }
 
-const task = workerData as BackupTask | { readonly source: BackupSource; readonly plan: ContinuousPlan };
 if ("plan" in task) void keepLog(task.source, task.plan);
 else {
   void backUpOnce(task)
     // Assertions: the work of this thread ends, and its owner reports the message.
     .catch(failureOf)
-    .then((outcome) => parentPort?.postMessage(outcome));
+    .then((outcome) => port.postMessage(outcome));
 }

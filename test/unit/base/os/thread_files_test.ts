@@ -7,10 +7,9 @@ import { once } from "node:events";
 import { closeSync, openSync, readdirSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { Worker } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { startWorker } from "../../../../src/base/os/index.js";
+import { startWorker, type Thread } from "../../../../src/base/os/index.js";
 import { requires } from "../../../support/requires.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -30,14 +29,14 @@ function openBelow(folder: string): string[] {
 }
 
 /** Starts `body` in a thread, and waits until it calls `ready()`. It has `fs`, and `file` beside itself. */
-async function started(folder: string, body: string): Promise<Worker> {
+async function started(folder: string, body: string): Promise<Thread> {
   const program = join(folder, "program.mjs");
   writeFileSync(
     program,
     `import fs from "node:fs";
     import { open, opendir, readFile, writeFile } from "node:fs/promises";
-    import { parentPort } from "node:worker_threads";
-    const file = (name) => new URL(name, import.meta.url), ready = () => parentPort.postMessage(0);
+    import { workerData } from "node:worker_threads";
+    const file = (name) => new URL(name, import.meta.url), ready = () => workerData.port.postMessage(0);
     setInterval(() => {}, 1000);
     ${body}`,
   );
@@ -94,12 +93,27 @@ onLinux("while the disk holds an open back", async () => {
 
 test("a thread that never yields, or has ended in the middle of a call, is terminated too", async () => {
   await (await started(tmpDir("thread"), "ready(); for (;;);")).terminate();
-  const body = 'ready(); parentPort.on("message", () => { readFile(file("program.mjs")); process.exit(); });';
+  const body = 'ready(); workerData.port.on("message", () => { readFile(file("program.mjs")); process.exit(); });';
   const worker = await started(tmpDir("thread"), body);
   worker.postMessage(0);
-  await once(worker, "exit");
+  assert.equal(await once(worker, "exit"), [0]);
   await worker.terminate();
-  assert.is(worker.threadId, -1);
 });
+
+for (const [end, code] of Object.entries({ exit: "process.exit()", error: "throw new Error()" })) {
+  test(`all that a thread has posted on its port arrives before its ${end}, and nothing of parentPort`, async () => {
+    const body = `const { parentPort } = await import("node:worker_threads");
+      ready();
+      workerData.port.on("message", () => {
+        for (let i = 0; i < 5000; i++) parentPort.postMessage("foreign"), workerData.port.postMessage(i);
+        ${code};
+      });`;
+    const worker = await started(tmpDir("thread"), body);
+    const got: unknown[] = [];
+    worker.on("message", (message) => got.push(message)).postMessage(0);
+    const atEnd = await new Promise((resolve) => worker.once(end as "exit", () => resolve([...got])));
+    assert.equal(atEnd, [...Array(5000).keys()]);
+  });
+}
 
 test.run();

@@ -6,8 +6,8 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { tmpDir } from "../../support/tmp.js";
-import { ROOT } from "../../tidy/sources.js";
+import { tmpDir } from "../../../support/tmp.js";
+import { ROOT } from "../../../tidy/sources.js";
 
 const THREADS = `import { open } from "rutile";
   const db = await open(process.argv[1] + "/data", { config: { "engine.binding": "rocksdb" } });
@@ -40,11 +40,13 @@ for (const [what, code] of Object.entries({ threads: THREADS, processes: PROCESS
   });
 }
 
-test("all threads start in one place", () => {
-  const starting = readdirSync(join(ROOT, "src"), { recursive: true, encoding: "utf8" }).filter(
-    (name) => name.endsWith(".ts") && readFileSync(join(ROOT, "src", name)).includes("new Worker("),
-  );
-  assert.equal(starting, ["base/os/worker.ts"]);
+test("all threads start in one place, and none talks on the port that Node uses too", () => {
+  const having = (text: RegExp): string[] =>
+    readdirSync(join(ROOT, "src"), { recursive: true, encoding: "utf8" }).filter(
+      (name) => name.endsWith(".ts") && text.test(readFileSync(join(ROOT, "src", name), "utf8")),
+    );
+  assert.equal(having(/new Worker\(/), ["base/os/worker.ts"]);
+  assert.equal(having(/\bparentPort\b(?!`)/), []);
 });
 
 test.run();
