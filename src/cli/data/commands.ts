@@ -12,7 +12,6 @@ import {
   ProgressLine,
   patiently,
   type RangeBounds,
-  RangeSet,
   savedTotals,
   totalsText,
 } from "../../tools/import_export/index.js";
@@ -125,7 +124,7 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
     const selected = await selectedBy(context, flags, at);
     const identity = (isTxn: boolean): Promise<string> =>
       identityOf(context, pd, format, { ...flags, txn: isTxn }, selected, at);
-    const order = { path, format, keys: new RangeSet(selected), txn, at, ttl, identity, progress };
+    const order = { path, format, selected, txn, at, ttl, identity, progress };
     try {
       const done = await exportFromCluster(context, pd, order);
       progress.end();

@@ -1,5 +1,5 @@
 /** What `rutile ctl export` does with its flags: which kind of keys it reads, and through what. */
-import type { KeyRange } from "../../base/index.js";
+import { type KeyRange, ToolError } from "../../base/index.js";
 import type { RawClientConfig } from "../../client/index.js";
 import { SAVE_MS } from "../../engine/external_storage/index.js";
 import type { PdClient } from "../../pd_client/index.js";
@@ -12,7 +12,8 @@ import {
   type ExportPlan,
   exportPairs,
   patiently,
-  type RangeSet,
+  type RangeBounds,
+  RangeSet,
   type Reader,
   RegionShare,
   rawReader,
@@ -28,7 +29,8 @@ import type { CtlContext } from "../ctl/context.js";
 export interface ExportOrder {
   readonly path: string;
   readonly format: FormatName;
-  readonly keys: RangeSet;
+  /** The bounds of each prefix. */
+  readonly selected: readonly RangeBounds[];
   /** True with --txn, false with --no-txn, undefined without either. */
   readonly txn: boolean | undefined;
   readonly at: bigint | undefined;
@@ -39,15 +41,32 @@ export interface ExportOrder {
   readonly progress: ProgressLine;
 }
 
+/** Throws if an export of one kind of keys would skip a whole prefix, because that has only the other kind. */
+async function checkEachPrefix(kinds: ClusterKinds, selected: readonly RangeBounds[], isTxn: boolean): Promise<void> {
+  for (const bounds of selected) {
+    const keys = new RangeSet([bounds]);
+    const [hasTxn, hasRaw] = [
+      await keys.some((range) => kinds.hasTransactional(range)),
+      await keys.some((range) => kinds.hasRaw(range)),
+    ];
+    if (hasTxn === hasRaw || hasTxn === isTxn) continue;
+    const [own, other] = hasTxn ? ["transactional", "raw"] : ["raw", "transactional"];
+    const fix = "run one export with --txn, and another with --no-txn";
+    throw new ToolError(`one --prefix has only ${own} keys, and another has ${other} keys; ${fix}`);
+  }
+}
+
 /** Without a flag, an export takes transactional keys if its range has no others, or only strays. */
-async function chooseTxn(context: CtlContext, kinds: ClusterKinds, { keys, txn }: ExportOrder): Promise<boolean> {
+async function chooseTxn(context: CtlContext, kinds: ClusterKinds, { selected, txn }: ExportOrder): Promise<boolean> {
   if (txn !== undefined) return txn;
+  const keys = new RangeSet(selected);
   if (context.options.cf !== "" || !(await keys.some((range) => kinds.hasTransactional(range)))) return false;
   if (!(await keys.some((range) => kinds.hasRaw(range)))) {
     context.note("there are only transactional keys, so they are exported, as with --txn");
     return true;
   }
   const isTxn = await kinds.isTransactional(Infinity);
+  if (selected.length > 1) await checkEachPrefix(kinds, selected, isTxn);
   context.note(
     isTxn
       ? "this export contains the transactional keys; there are also a few " +
@@ -76,7 +95,8 @@ async function shares(
 }
 
 export async function exportFromCluster(context: CtlContext, pd: PdClient, order: ExportOrder): Promise<Exported> {
-  const { at, format, keys, path, progress, ttl } = order;
+  const { at, format, path, progress, ttl } = order;
+  const keys = new RangeSet(order.selected);
   const config = await context.patientOptions();
   const kinds = await ClusterKinds.of(config);
   const isTxn = await chooseTxn(context, kinds, order);

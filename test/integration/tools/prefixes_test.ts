@@ -116,6 +116,11 @@ for (const mode of ["V1", "V2"] as const) {
       const waiting = await Promise.all(queues.map(async (name) => (await db.queue(name).counts()).waiting));
       assert.equal(waiting, [1, 2, 1], "the jobs between the prefixes stay");
 
+      await output("put", "--no-txn", "raw/1", "value");
+      const mixed = ["export", join(folder, "mixed.jsonl"), ...flagsOf("raw/", "a/")];
+      assert.match(await refused(...base, ...mixed), /one --prefix has only .* keys, and another has/);
+      assert.match(await output(...mixed, "--txn"), /^2 pairs/);
+
       const txn = await db.begin({ pessimistic: true });
       for (const key of KEYS) await txn.put(key, "locked");
       assertSelected(keysOf(await rows("locks", ...FLAGS)), order);

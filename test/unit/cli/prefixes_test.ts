@@ -2,10 +2,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { compareBytes, keyInRange, Prng, startsWith, utf8, utf8Decode } from "../../../src/base/index.js";
+import { compareBytes, EMPTY_BYTES, keyInRange, Prng, startsWith, utf8, utf8Decode } from "../../../src/base/index.js";
 import { mergedChanges } from "../../../src/cli/ctl/watch/merge.js";
 import type { Change } from "../../../src/client/index.js";
-import { RangeSet } from "../../../src/tools/import_export/index.js";
+import { confinedReader, type RangeBounds, RangeSet } from "../../../src/tools/import_export/index.js";
 import { seedsFrom, testPrng } from "../../support/seeds.js";
 
 test("a set has each selected key in exactly one of its ascending ranges", () => {
@@ -24,6 +24,25 @@ test("a set has each selected key in exactly one of its ascending ranges", () =>
       const holders = keys.ranges.filter((range) => keyInRange(probe, range.start, range.end));
       assert.equal([keys.has(probe), holders.length], [isSelected, Number(isSelected)], `round ${round}`);
     }
+  }
+});
+
+test("an export that resumes within, between or after its prefixes reads only what is left of them", async () => {
+  const keys = new RangeSet(["e", "a", "c"].map((prefix) => ({ prefix: utf8(prefix) })));
+  for (const [next, left] of [
+    ["", "a-b c-d e-f"],
+    ["b", "c-d e-f"],
+    ["c5", "c5-d e-f"],
+    ["f", ""],
+  ] as const) {
+    const asked: string[] = [];
+    const read = async function* ({ end = EMPTY_BYTES, start = EMPTY_BYTES }: RangeBounds) {
+      asked.push(`${utf8Decode(start)}-${utf8Decode(end)}`);
+      yield [];
+    };
+    const reader = confinedReader({ timestamp: undefined, read }, keys);
+    for await (const _ of reader.read({ ...keys.hull, start: utf8(next) }));
+    assert.is(asked.join(" "), left);
   }
 });
 
