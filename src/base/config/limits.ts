@@ -10,7 +10,7 @@ export const LIMIT_FIELDS = {
     10_000,
     1,
     1_000_000,
-    "Maximum open connections; further connections are refused. " + "A low open-file limit reduces this maximum.",
+    "Maximum open connections; further connections are refused. A low open-file limit reduces this maximum.",
   ),
   "limits.sniff-timeout": duration("10s", "10ms", "1m", "Timeout for the first bytes of a connection."),
   "limits.header-list-size": size("16KiB", "1KiB", "1MiB", "Maximum header size of a request."),

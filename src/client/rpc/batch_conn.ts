@@ -13,6 +13,9 @@ import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options/client.js";
 import type { Arrivals } from "./arrivals.js";
 import type { AnyResponse } from "./commands.js";
 
+/** The second is grpc-js's text for REFUSED_STREAM, which ends a stream that was opened while its connection closed. */
+const REFUSALS: readonly string[] = [PORT_FULL_TEXT, "Stream refused by server"];
+
 /** While so many messages have not left the process, further requests wait here, where their outcome is known. */
 const UNSENT_MESSAGES_MAX = 16;
 
@@ -258,8 +261,9 @@ export class BatchConn<Q, A> {
   #onEnd(code: status, details: string): void {
     this.#stream = undefined;
     this.#target.onEnd?.(code, this.#hasAnswered);
-    // A server that lacks the method, or room for the connection, has read none of its messages.
-    const mayHaveRun = code !== status.UNIMPLEMENTED && details !== PORT_FULL_TEXT;
+    // A server that lacks the method, or refuses the connection or the stream, has read none of its messages.
+    const isRefused = code === status.UNIMPLEMENTED || REFUSALS.includes(details);
+    const mayHaveRun = this.#hasAnswered || !isRefused;
     this.#failAll(code === status.OK ? "the store ended the stream" : details, mayHaveRun);
   }
 

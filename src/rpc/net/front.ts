@@ -2,18 +2,18 @@
  * A TCP listener that reads the first bytes of each connection and hands the socket to the server
  * for that protocol: h2 (gRPC over prior-knowledge HTTP/2) or HTTP/1.1. It owns sockets until they
  * are handed over and counts them until they close; it speaks neither protocol. Connections that
- * send nothing or garbage, or exceed the cap, are closed, with one log line per peer per minute.
+ * send nothing or garbage are closed, and those beyond the cap refused, with one log line per peer per minute.
  * With TLS, the same happens to what the handshake yields, so the servers behind it notice nothing.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { assert, type Clock, errorMessage, type Logger, type MetricsRegistry, TikvError } from "../../base/index.js";
 import { startAwakeTimer } from "../../base/timers/index.js";
 import { isPortless, listenPortless } from "../tls/index.js";
-import { connectionName, PROCESS_CONNECTIONS } from "./connection_budget.js";
+import { PROCESS_CONNECTIONS } from "./connection_budget.js";
 import { FULL_PORT_HANDLERS } from "./full_port.js";
 import { PeerLogLimit } from "./peer_log_limit.js";
 import { SNIFF_BYTES_MAX, type Sniffed, sniff } from "./sniff.js";
-import { type ServerTls, TlsAcceptor } from "./tls_acceptor.js";
+import { acceptedSocket, type ServerTls, TlsAcceptor } from "./tls_acceptor.js";
 
 /** The address that only processes on the same machine can reach. */
 export const LOOPBACK = "127.0.0.1";
@@ -108,8 +108,8 @@ class FrontListener implements Front {
   private readonly deps: FrontDeps;
   private readonly server: Server;
   private readonly sockets = new Set<Socket>();
-  /** The connections that are being turned away, by name. */
-  private readonly surplus = new Map<string, Socket>();
+  /** The connections that are being turned away. */
+  private readonly surplus = new Set<Socket>();
   private readonly share = PROCESS_CONNECTIONS.openPort();
   private readonly logLimit = new PeerLogLimit(LOG_INTERVAL_MS, LOG_PEERS_MAX);
   private readonly refused;
@@ -185,7 +185,7 @@ class FrontListener implements Front {
     await this.stopListening();
     // A socket emits "close" after the listener does. Wait for it, so that no connection is left
     // after this call.
-    const all = [...this.sockets, ...this.surplus.values()];
+    const all = [...this.sockets, ...this.surplus];
     const closed = all.map((socket) => new Promise((resolve) => socket.once("close", resolve)));
     for (const socket of all) socket.destroy();
     await Promise.all([this.closing, ...closed]);
@@ -215,20 +215,16 @@ class FrontListener implements Front {
 
   /** A connection that is just closed would look to its client like one with the wrong TLS settings. */
   private turnAway(socket: Socket, reason: Refusal): void {
-    const name = connectionName(socket);
-    if (
-      this.surplus.size >= (reason === "open_files" ? SURPLUS_FILES_MAX : SURPLUS_MAX) ||
-      socket.remotePort === undefined
-    ) {
+    if (this.surplus.size >= (reason === "open_files" ? SURPLUS_FILES_MAX : SURPLUS_MAX)) {
       this.refuse(socket, reason);
       return;
     }
     this.noteRefusal(socket, reason);
-    this.surplus.set(name, socket);
+    this.surplus.add(socket);
     const timer = startAwakeTimer(() => socket.destroy(), SURPLUS_MS);
     socket.once("close", () => {
       timer.stop();
-      this.surplus.delete(name);
+      this.surplus.delete(socket);
     });
     this.awaitProtocol(socket, false);
   }
@@ -276,8 +272,7 @@ class FrontListener implements Front {
   }
 
   private dispatch(socket: Socket, sniffed: Exclude<Sniffed, "more">, head: Buffer): void {
-    const isSurplus = this.surplus.size > 0 && this.surplus.has(connectionName(socket));
-    const handlers = isSurplus ? FULL_PORT_HANDLERS : this.handlers;
+    const handlers = this.surplus.has(acceptedSocket(socket)) ? FULL_PORT_HANDLERS : this.handlers;
     const handler = sniffed === "h2" ? handlers.h2 : sniffed === "http1" ? handlers.http1 : undefined;
     if (handler === undefined) {
       this.refuse(socket, sniffed as Refusal);

@@ -1,6 +1,7 @@
 /** Tells a client that a port has no room for its connection, in the client's protocol, and closes the connection. */
 import { createServer } from "node:http2";
 import type { Socket } from "node:net";
+import { startTimer } from "../../base/timers/index.js";
 import { PORT_FULL_TEXT } from "../tls/index.js";
 
 /** gRPC's UNAVAILABLE: every client retries, and so rides out a brief excess. */
@@ -16,14 +17,22 @@ const HTTP1_ANSWER =
   "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain\r\nConnection: close\r\n" +
   `Content-Length: ${PORT_FULL_TEXT.length}\r\n\r\n${PORT_FULL_TEXT}`;
 
+/**
+ * How long a connection stays open after its first call. A gRPC client reconnects without a pause after an orderly
+ * close, so each of its retries would otherwise cost the server a connection and a TLS handshake.
+ */
+const LINGER_MS = 200;
+
 function refuseCalls(socket: Socket): void {
   const server = createServer();
+  server.once("stream", ({ session }) => {
+    const timer = startTimer(() => session?.close(), LINGER_MS);
+    session?.once("close", () => timer.stop());
+  });
   server.on("stream", (stream) => {
-    const { session } = stream;
     stream.on("error", () => {});
     if (!stream.closed) stream.respond(GRPC_HEADERS, { endStream: true });
     stream.resume();
-    session?.close();
   });
   server.emit("connection", socket);
 }

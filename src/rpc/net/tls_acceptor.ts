@@ -52,7 +52,7 @@ export class TlsAcceptor {
     });
     this.server.on("tlsClientError", (error, socket) => {
       const reason = explainServerError(socket.authorizationError ?? error);
-      events.onRefused(below(socket), reason);
+      events.onRefused(acceptedSocket(socket), reason);
     });
   }
 
@@ -76,8 +76,8 @@ export function peerName(socket: TLSSocket): string | undefined {
   return typeof name === "string" ? name : undefined;
 }
 
-/** Returns the socket that was accepted: the one of a failed handshake no longer knows its peer. */
-function below(socket: TLSSocket): Socket {
+/** Returns the socket below a TLS socket, which still knows its peer after a failed handshake; any other as it is. */
+export function acceptedSocket(socket: Socket): Socket {
   return (socket as { readonly _parent?: Socket })._parent ?? socket;
 }
 

@@ -40,16 +40,19 @@ export function explainClientError(error: unknown, server: string, isSecure: boo
   return `${errorMessage(error)}${code === "" ? "" : ` (${code})`}`;
 }
 
+/** A full port tells only a few clients at a time why it refuses, and servers of earlier versions tell none. */
+const MAY_BE_FULL = "it may have too many connections, or";
+
 /** Returns why a server may have closed a TLS connection without an answer. */
 export function explainCut(server: string, isSecure: boolean): string {
   return isSecure
     ? `${server} closed the connection after the TLS handshake; it may not accept this client's certificate`
-    : `${server} closed the connection during the TLS handshake; it may not use TLS on this port`;
+    : `${server} closed the connection during the TLS handshake; ${MAY_BE_FULL} it may not use TLS on this port`;
 }
 
 /** Returns why a server may have closed a connection without TLS that it never answered. */
 export function explainPlaintextCut(server: string): string {
-  return `${server} closed the connection without an answer; it may expect TLS on this port`;
+  return `${server} closed the connection without an answer; ${MAY_BE_FULL} it may expect TLS on this port`;
 }
 
 /** Returns why a server refused a client's TLS connection. */

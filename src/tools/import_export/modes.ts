@@ -26,12 +26,16 @@ export function checkTransactional(mode: ApiVersionName, fix: string): void {
   throw new ToolError(`stores of API V1 with TTLs have no transactional keys; ${fix}`);
 }
 
-/** Returns what `ask` returns; `otherwise` if the cluster refuses or does not answer. */
+/**
+ * Returns what `ask` returns; `otherwise` if the cluster refuses or does not answer. A server without room for the
+ * question's connection may have room for the command's next one, which would then read the wrong kind of keys.
+ */
 async function unlessRefused<T>(ask: Promise<T>, otherwise: T): Promise<T> {
   try {
     return await ask;
   } catch (error) {
-    if (error instanceof TikvError) return otherwise;
+    const { PORT_FULL_TEXT } = await import("../../rpc/tls/index.js");
+    if (error instanceof TikvError && !error.message.includes(PORT_FULL_TEXT)) return otherwise;
     throw error;
   }
 }
