@@ -11,9 +11,9 @@ export const BEATS_PER_TIMEOUT = 5;
 /** The share of a timeout that a leader relies on. The rest is for clocks that run at different speeds. */
 const TRUSTED_SHARE = 0.9;
 /**
- * A store takes over once it has been better off for so many beats in a row. Stores notice a fault of all, and its
- * end, some beats apart (workers/checkup.ts), and no leader should move for that: a new one could do less without PD
- * than the old one.
+ * A store takes over once it has been better off for so many beats in a row, of the store that beats more slowly.
+ * Stores notice a fault of all, and its end, some beats apart (workers/checkup.ts), and no leader should move for that:
+ * a new one could do less without PD than the old one.
  */
 const RELIEF_BEATS = 2 * BEATS_PER_TIMEOUT;
 
@@ -46,6 +46,7 @@ export class Neighbour {
   private _leaseMaxMs = Number.POSITIVE_INFINITY;
   /** This store's ticks in a row at which the other one was better off. */
   private betterTicks = 0;
+  private _canRelieve = false;
 
   constructor(
     readonly storeId: number,
@@ -78,15 +79,16 @@ export class Neighbour {
 
   /** Whether the leaders of this store should move there. */
   get canRelieve(): boolean {
-    return this.betterTicks >= RELIEF_BEATS;
+    return this._canRelieve;
   }
 
   /** Called after each `tick`. Returns whether it has just become able to relieve this store. */
   compare(): boolean {
-    const { ailments } = this;
+    const { ailments, canRelieve, counted } = this;
     const isBetter = ailments !== undefined && isBetterOff(this.own.ailments() ?? 0, ailments);
     this.betterTicks = isBetter ? this.betterTicks + 1 : 0;
-    return this.betterTicks === RELIEF_BEATS;
+    this._canRelieve = counted !== undefined && this.betterTicks >= RELIEF_BEATS * this.ticksPerBeat(counted);
+    return this._canRelieve && !canRelieve;
   }
 
   /** The longest lease that an answer of a peer there may give. */
@@ -182,8 +184,12 @@ export class Neighbour {
 
   /** The longer of the two stores' timeouts holds. The first tick may have come right after the beat. */
   private outlastsTimeout(ticks: number, beat: Beat): boolean {
-    const timeouts = Math.max(1, beat.timeoutMs / this.own.timeoutMs);
-    return ticks - 1 >= timeouts * BEATS_PER_TIMEOUT;
+    return ticks - 1 >= this.ticksPerBeat(beat) * BEATS_PER_TIMEOUT;
+  }
+
+  /** Returns this store's ticks in one beat of the slower of the two stores. */
+  private ticksPerBeat(beat: Beat): number {
+    return Math.max(1, beat.timeoutMs / this.own.timeoutMs);
   }
 
   private stampOf(nowMs: number): number {

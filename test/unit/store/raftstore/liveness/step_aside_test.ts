@@ -86,6 +86,17 @@ for (const sickness of SICKNESSES) {
   });
 }
 
+test("no leader moves to a store that notices the loss of PD later, because its timeout is longer", async () => {
+  const cluster = await led();
+  cluster.store(3).ownOptions = { storeLivenessTimeoutMs: 4 * REPLICATION_DEFAULTS.storeLivenessTimeoutMs };
+  await cluster.restart(3);
+  await pass(cluster, LONG_MS);
+  const term = termOf(cluster);
+  for (const store of cluster.stores) store.isCutFromPd = true;
+  await pass(cluster, LONG_MS);
+  assert.equal([leaderId(cluster), termOf(cluster)], [1, term]);
+});
+
 test("a leader moves only where it gains something and loses nothing", async () => {
   const cluster = await led();
   const term = termOf(cluster);
