@@ -15,9 +15,9 @@ const EXCHANGE = methodInfo("rutilepb.PdMarks", "Exchange");
 
 export async function exchangeMarks(
   caller: PdCaller,
-  { address, isChecked = false, memory, storeId }: MarksReport,
+  { address, memory, storeId }: MarksReport,
 ): Promise<PdReply<MarksAnswer>> {
-  const message = { storeId, address, isChecked, memory: storeMemoryToPb(memory) };
+  const message = { storeId, address, memory: storeMemoryToPb(memory) };
   const reply = await caller.call(EXCHANGE, (header) => ({ header, ...message }));
   if (!reply.ok) return reply;
   const { generation, marks } = reply.value;

@@ -65,8 +65,6 @@ export interface MarksReport {
   readonly storeId: number;
   readonly address: string;
   readonly memory: StoreMemory;
-  /** The process has passed the check of its generation, with which it starts. */
-  readonly isChecked?: boolean;
 }
 
 export interface MarksAnswer {

@@ -97,7 +97,7 @@ export class StoreRegistry {
   }
 
   /** Answers the report by which a store begins its registration, and repeats later. */
-  async exchangeMarks({ address, isChecked = false, memory, storeId }: MarksReport): Promise<MarksAnswer | Refusal> {
+  async exchangeMarks({ address, memory, storeId }: MarksReport): Promise<MarksAnswer | Refusal> {
     const known = this.cluster.basic.getStore(storeId);
     // The marks name it as removed. If it has served in a fork, it would take them to the PD of its side.
     if (known !== undefined && isRemoved(known.meta)) {
@@ -111,13 +111,8 @@ export class StoreRegistry {
     // An old copy may also be that of a store that runs elsewhere; then the way out is another.
     const store = { ...known.meta, address };
     const wrong = isMove(store, known) ? await this.askOldAddress(store, known) : undefined;
-    if (wrong !== undefined) return this.refused(store, wrong);
-    // A report that a partition has held back arrives after newer ones. PD cannot tell that from a running store that
-    // was turned back with its machine, but the store can, by this answer.
-    if (isChecked) return answer;
-    const fields = { store_id: storeId, generation: memory.generation, seen: answer.generation };
-    this.deps.logger.warn("a store reports from an old copy of its directory", fields);
-    return answer;
+    // PD cannot tell an old copy from a report that a partition has held back. The store can, by this answer.
+    return wrong === undefined ? answer : this.refused(store, wrong);
   }
 
   /** Returns the ids of the stores that run. It asks them, because silence shows only after 20 s. */

@@ -142,7 +142,7 @@ class Starter {
     const { pd } = this.deps;
     const reports = new MarkReports(info, { ...this.deps, marks, regions: () => [], writesCount: () => 0 });
     const { generation } = marks.memory;
-    const known = await this.retry.must("exchange marks", () => reports.exchange(false));
+    const known = await this.retry.must("exchange marks", () => reports.exchange());
     if (known.generation > generation) {
       const proof = `it is of generation ${generation}, and PD has seen ${known.generation}`;
       throw oldCopyError(info.id, proof);

@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import {
   EMPTY_BYTES,
   err,
+  type Logger,
   MIB,
   NULL_LOGGER,
   NULL_METRICS,
@@ -232,6 +233,7 @@ export interface ClusterOptions {
   readonly kernels?: Kernels;
   /** The stores that say nothing of their ailments. */
   readonly older?: readonly number[];
+  readonly logger?: Logger;
 }
 
 const KERNELS = loadKernels({ memoryBytes: MIB });
@@ -252,7 +254,7 @@ export class RaftCluster {
   readonly stores: readonly TestStore[];
   readonly seed: number;
   readonly older: readonly number[];
-  readonly logger = NULL_LOGGER;
+  readonly logger: Logger;
   /** False: the message is lost. */
   filter: (from: number, to: number, message: RaftMessage) => boolean = () => true;
   /** Sees the end of each engine write; `number` counts its batches from 1. */
@@ -266,6 +268,7 @@ export class RaftCluster {
     this.kernels = given.kernels ?? KERNELS;
     this.seed = given.seed ?? 1;
     this.older = given.older ?? [];
+    this.logger = given.logger ?? NULL_LOGGER;
     this.options = {
       ...REPLICATION_DEFAULTS,
       // Time moves in whole ticks, which is too coarse for the default. Raft's own timers come first.

@@ -413,15 +413,15 @@ test("a loss of raw history counts until the first feed, and an old copy learns 
   assert.is(await lostAfter(50n), 30n);
 });
 
-test("a lower generation shows an old copy at the start of a store, and not in a report that comes late", async () => {
+test("a report that comes late gets the newest generation, and causes no warning", async () => {
   const world = await World.open(1);
   const [storeId = 0] = world.stores.keys();
   const { address } = scheduleStore(storeId, {}).meta;
-  const warningsAfter = async (generation: number, isChecked: boolean): Promise<number> => {
-    await world.pd.exchangeMarks({ storeId, address, isChecked, memory: { ...NO_MEMORY, generation } });
-    return world.logs.lines.filter(({ message }) => message.includes("reports from an old copy")).length;
-  };
-  assert.equal([await warningsAfter(9, true), await warningsAfter(8, true), await warningsAfter(8, false)], [0, 0, 1]);
+  const report = (generation: number) =>
+    world.pd.exchangeMarks({ storeId, address, memory: { ...NO_MEMORY, generation } });
+  const newest = await report(9);
+  const logged = world.logs.lines.length;
+  assert.equal([await report(8), world.logs.lines.slice(logged)], [newest, []]);
 });
 
 test.run();

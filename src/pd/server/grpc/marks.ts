@@ -12,8 +12,7 @@ export function marksHandlers(cluster: RaftCluster, messenger: MarkMessenger): H
     Exchange: checked(cluster, async (request: rutilepb.ExchangeRequest): Promise<rutilepb.IExchangeResponse> => {
       const storeId = idFromPb(request.storeId);
       const memory = storeMemoryFromPb(request.memory);
-      const { address, isChecked } = request;
-      const answer = await cluster.exchangeMarks({ storeId, address, isChecked, memory });
+      const answer = await cluster.exchangeMarks({ storeId, address: request.address, memory });
       if ("message" in answer) return { header: refusalHeader(cluster.id, answer) };
       const { generation, marks } = answer;
       messenger.noteTold(storeId, marks);

@@ -95,18 +95,15 @@ export class MarkReports {
     return new Promise((resolve) => this.deps.marks.advance(resolve));
   }
 
-  /** Reports to PD, and keeps the marks of its answer. `isChecked`: see MarksReport. */
-  async exchange(isChecked = true): Promise<PdReply<MarksAnswer>> {
-    const { logger, marks, pd } = this.deps;
+  /** Reports to PD, and keeps the marks of its answer. */
+  async exchange(): Promise<PdReply<MarksAnswer>> {
+    const { marks, pd } = this.deps;
     if (pd.exchangeMarks === undefined || this.isStopped) {
       return ok({ marks: NO_MARKS, generation: 0 });
     }
     const { address, id: storeId } = this.info;
-    const reply = await pd.exchangeMarks({ storeId, address, isChecked, memory: this.memory() });
-    if (!reply.ok || this.isStopped) return reply;
-    marks.keep(reply.value.marks);
-    const fields = { generation: marks.memory.generation, seen: reply.value.generation };
-    if (isChecked && fields.seen > fields.generation) logger.warn("this store runs on an old copy of its data", fields);
+    const reply = await pd.exchangeMarks({ storeId, address, memory: this.memory() });
+    if (reply.ok && !this.isStopped) marks.keep(reply.value.marks);
     return reply;
   }
 
@@ -162,9 +159,17 @@ export class MarkReports {
     this.isHurried = false;
     this.isReporting = true;
     if (hasChanged) await this.advance();
-    await this.exchange();
+    const reply = await this.exchange();
+    if (reply.ok) this.checkGeneration(reply.value.generation);
     this.isReporting = false;
     this.schedule();
+  }
+
+  /** The start has refused an old copy, but a running store can be turned back together with its machine. */
+  private checkGeneration(seen: number): void {
+    const { logger, marks } = this.deps;
+    const { generation } = marks.memory;
+    if (seen > generation) logger.warn("this store runs on an old copy of its data", { generation, seen });
   }
 
   private memory(): StoreMemory {

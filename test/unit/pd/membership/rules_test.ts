@@ -192,4 +192,36 @@ test("a host without a vote bears with a slow leader for as long as its lease, w
   assert.equal([0, 8000, 2 ** 32 - 1].map(keptMs), [3000, 11_000, 33_000]);
 });
 
+test("a joining host advises a recovery only if its cluster stays without a leader for longer than an election", () => {
+  const setup = {
+    id: "id4",
+    join: ["h1:2379"],
+    initialMembers: new Map(),
+    peerAddress: () => "h4:2380",
+    whyNotKeyMode: () => undefined,
+  };
+  const machine = new HostMachine(
+    setup as unknown as HostSetup,
+    withoutAssignment({ id: "id4", peerPort: 0 }, NO_ROSTER),
+  );
+  const advisesAt = (monotonicMs: number, leader: string): boolean => {
+    const meeting = { report: report(host(1), THREE, leader), admission: { isAdmitted: false } } as const;
+    const inputs = { monotonicMs, address: "h4:2379", member: {} } as Inputs;
+    machine.onAnswer("h1:2379", { ok: true, value: meeting }, inputs);
+    return machine.obstacle.includes("host recover");
+  };
+  const answers = [
+    [0, ""],
+    [10_000, ""],
+    [11_000, "h1:2379"],
+    [20_000, ""],
+    [34_000, ""],
+    [35_000, ""],
+  ] as const;
+  assert.equal(
+    answers.map(([ms, leader]) => advisesAt(ms, leader)),
+    [false, false, false, false, false, true],
+  );
+});
+
 test.run();

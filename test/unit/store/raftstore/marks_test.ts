@@ -6,6 +6,7 @@ import { STORE_MEMORY_KEY } from "../../../../src/format/codec/index.js";
 import { NO_MARKS } from "../../../../src/format/region/index.js";
 import { type CommandResult, enginePort, type PdPort, readStoreMemory } from "../../../../src/store/raftstore/index.js";
 import { StoreMarks } from "../../../../src/store/raftstore/shared/marks.js";
+import { LogLines } from "../../../support/log_lines.js";
 import { RaftCluster } from "../../../support/raft/cluster.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
 
@@ -111,6 +112,25 @@ test("PD hears of a new, durable generation soon after a split, and when the sto
   const last = heard.at(-1) as number;
   await store.live.stop();
   assert.is(heard.at(-1), last + 1);
+});
+
+test("a running store warns of an old copy only if PD has seen a later generation", async () => {
+  const logger = new LogLines();
+  const cluster = await RaftCluster.open({ stores: 1, logger });
+  const warningsIf = async (ahead: number): Promise<number> => {
+    let isAnswered = false;
+    const exchangeMarks: PdPort["exchangeMarks"] = async ({ memory }) => {
+      isAnswered = true;
+      return { ok: true, value: { marks: NO_MARKS, generation: memory.generation + ahead } };
+    };
+    Object.assign(cluster.pd, { exchangeMarks });
+    cluster.store(1).live.markReports.start(3_600_000);
+    cluster.store(1).live.markReports.hurry();
+    await cluster.until("a report", () => isAnswered);
+    await cluster.settle();
+    return logger.lines.filter(({ message }) => message.includes("old copy")).length;
+  };
+  assert.equal([await warningsIf(0), await warningsIf(1)], [0, 1]);
 });
 
 test("a replica that has forgotten entries ends its store with the cause, and stays refusable", async () => {
