@@ -227,7 +227,8 @@ export class RaftCluster {
 
   /** Whether there is at most one store, apart from removed ones. */
   get hasOneStore(): boolean {
-    return this.basic.getStores().filter(({ meta }) => !isRemoved(meta)).length <= 1;
+    const { basic } = this;
+    return basic.storeCount <= 1 || basic.getStores().filter(({ meta }) => !isRemoved(meta)).length <= 1;
   }
 
   /** Whether ticks have almost nothing to do: one store with few regions, and no operator or temporary setting. */
