@@ -43,7 +43,7 @@ export const BACKOFFS = {
   regionScheduling: { baseMs: 2, capMs: 500, earlyMs: 100, jitter: "none", code: REGION },
   tikvServerBusy: { baseMs: 2000, capMs: 10_000, jitter: "equal", code: STORE, excluded: true },
   storeWithoutPd: { baseMs: 50, capMs: 300, jitter: "equal", code: STORE, excluded: true },
-  tikvDiskFull: { baseMs: 500, capMs: 5000, jitter: "none", code: "RUTILE:Client:DiskFull" },
+  tikvDiskFull: { baseMs: 500, capMs: 5000, earlyMs: 500, jitter: "none", code: "RUTILE:Client:DiskFull" },
   regionRecoveryInProgress: { baseMs: 100, capMs: 10_000, jitter: "equal", code: REGION },
   staleCommand: { baseMs: 2, capMs: 1000, earlyMs: 100, jitter: "none", code: REGION },
   maxTsNotSynced: { baseMs: 2, capMs: 500, earlyMs: 100, jitter: "none", code: REGION },

@@ -93,6 +93,12 @@ test("the budget is never exceeded, and its end carries the kind's code", async 
   assert.ok(time.slept.length >= 3);
 });
 
+test("a full store is asked twice a second while it may be passing its leaders on", async () => {
+  const op = new Backoffer({ budgetMs: 40_000, timeoutMs: 60_000 }, fakeTime());
+  for (let i = 0; i < 20; i++) await op.wait("tikvDiskFull", "full");
+  assert.is(op.spentMs, 10_000);
+});
+
 test("a disk that stays full is reported as such, a busy store with its reason", async () => {
   const op = new Backoffer({ budgetMs: 2000, timeoutMs: 60_000 }, fakeTime());
   let code = "ok";
