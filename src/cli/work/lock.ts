@@ -10,7 +10,8 @@ import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 
 const HELP = `
-A holder renews its lock at least every 10 s. For the locks that transactions put on keys, see ctl locks.
+A holder renews its lock at least every 10 s. Of the calls that wait in one client, only the earliest is listed.
+For the locks that transactions put on keys, see ctl locks.
 
 Examples:
   rutile ctl lock                                    list all holders and waiters

@@ -4,9 +4,9 @@ import { decodeArrayKey, keysOfLock, keysOfLocks, tsPhysical } from "../../forma
 import { nameIn } from "../records/presence.js";
 import { lockNameOf, parsed } from "../records/recognize.js";
 import type { Transaction } from "../txn/transaction.js";
-import { LockLayout, leaseIn, processIn } from "./layout.js";
+import { LockLayout, leaseIn, processIn, timestampIn } from "./layout.js";
 
-/** A holder or a waiter. Times are PD's. */
+/** A holder, or the first waiting call of a client. Times are PD's. */
 export interface LockUser {
   readonly name: Uint8Array;
   readonly role: "holder" | "waiter";
@@ -20,8 +20,9 @@ export interface LockUser {
   readonly ttlSeconds?: number | undefined;
 }
 
-function msOf(ts: unknown): number | undefined {
-  return /^\d{1,20}$/.test(`${ts}`) ? Number(tsPhysical(BigInt(`${ts}`))) : undefined;
+function msOf(value: unknown): number | undefined {
+  const ts = timestampIn(value);
+  return ts === undefined ? undefined : Number(tsPhysical(ts));
 }
 
 async function tokenOf(txn: Transaction, name: Uint8Array): Promise<string | undefined> {

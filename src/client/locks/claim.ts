@@ -3,18 +3,19 @@
  * be repeated after an unknown outcome, because the ticket tells what this call has written.
  */
 
-import type { KeyPart } from "../../format/codec/index.js";
 import { JSON_TEXT, type JsonForm } from "../coding.js";
 import { leaseTimeOf } from "../lease_time.js";
 import type { ClientTime } from "../ports.js";
 import { isGone, type Presence } from "../records/presence.js";
+import { isRetryable } from "../txn/errors.js";
 import type { Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { WatchOptions } from "../watch/arguments.js";
-import { type Lease, type LockLayout, placeValue, readLease } from "./layout.js";
+import { type Lease, type LockLayout, readLease } from "./layout.js";
 import { WaitingLine } from "./line.js";
 import type { Sightings } from "./sightings.js";
-import { ANSWER_SECONDS, LEAP_MAX_SECONDS, retryMs, TAKE_MS } from "./times.js";
+import { LEAP_MAX_SECONDS, placeSeconds, retryMs } from "./times.js";
+import type { Turns } from "./turns.js";
 
 type Txn = Transaction<JsonForm>;
 
@@ -27,17 +28,15 @@ export interface Taken {
 
 /** What stands in the way: the holder's lease, or the place of the waiter just ahead. */
 export interface Obstacle {
-  readonly kind: "holder" | "waiter";
+  readonly kind: "obstacle";
   /** The keys whose change may end the wait. */
   readonly keys: WatchOptions;
   readonly seenTs: bigint;
   /** When to look again, though nothing has changed. */
   readonly endMs: number;
-  /** Whether the own place is there, and owes no answer to a roll call. */
+  /** Whether the own place is there. */
   readonly isPlaced: boolean;
-  /** Whether this call has just called the roll, or found its own place called. */
-  readonly isRollCalled: boolean;
-  /** Returns whether the holder's process has ended. */
+  /** Returns whether the process that stands in the way has ended. */
   readonly isDead: () => boolean;
 }
 
@@ -47,48 +46,55 @@ export class LockClaim {
   readonly time: ClientTime;
   readonly #transactions: Transactions;
   readonly #presence: Presence;
-  /** start_ts of the first transaction: it is unique, and orders the line. */
+  readonly #turns: Turns<LockClaim>;
+  /** The first timestamp of the call: it is unique, and orders the line. 0 until then. */
   #ticket = 0n;
+  /** Whether a place with the ticket may have been written, by this call or by an earlier one of the client. */
   #mayWait = false;
   #mayHold = false;
-  /**
-   * Until then, the waiters ahead have time to answer a roll call. A further one would reach only those who have
-   * answered, and each answer would set off more, until living waiters miss their time among the conflicts.
-   */
-  #answersDueMs = -Infinity;
+  /** Whether the latest attempt has taken the lock, and so has placed the next call. */
+  #hasTaken = false;
 
-  constructor(transactions: Transactions, keys: LockLayout, ttlSeconds: number, presence: Presence) {
+  /** `turns`: the calls of this client that wait for the same lock. */
+  constructor(
+    transactions: Transactions,
+    keys: LockLayout,
+    ttlSeconds: number,
+    presence: Presence,
+    turns: Turns<LockClaim>,
+  ) {
     this.keys = keys;
     this.ttlSeconds = ttlSeconds;
     this.time = transactions.machinery.context.parts.time;
     this.#transactions = transactions;
     this.#presence = presence;
+    this.#turns = turns;
+  }
+
+  /** Waits until this is the first call of its client, or the signal fires. Its ticket keeps its position meanwhile. */
+  async awaitTurn(signal: AbortSignal): Promise<void> {
+    if (!this.#turns.isBehind(this)) return;
+    this.#ticket ||= await this.#transactions.timestamp({ signal });
+    await this.#turns.reached(this, signal);
   }
 
   /** Enters the line, or stays in it. A place that has expired comes back where it was. */
   enter(signal: AbortSignal): Promise<void> {
-    return this.#run(signal, (txn) => {
-      this.#mayWait = true;
-      return txn.put(this.#place, placeValue(this.#presence.mark()), {
-        ttlSeconds: this.ttlSeconds,
-      });
-    });
+    return this.#run(signal, (txn) => this.#putPlace(txn));
   }
 
   /** Takes the lock, unless another holds it or waits ahead. */
   async take(sightings: Sightings, signal: AbortSignal): Promise<Taken | Obstacle> {
-    const found = await this.#run<Taken | Obstacle>(signal, async (txn) => {
-      const obstacle = await this.#obstacle(txn, sightings);
-      if (obstacle !== undefined) return obstacle;
-      this.#mayHold = true;
-      if (this.#mayWait) await txn.delete(this.#place);
-      // This write is a conflict unless start_ts is above the commit of the holder before.
-      const token = txn.startTs;
-      await txn.put(this.keys.token, `${token}`);
-      return { kind: "taken", token, sentMs: await this.#putLease(txn) };
-    });
-    if (found.kind !== "taken" && found.isRollCalled) this.#answersDueMs = this.time.nowMs() + ANSWER_SECONDS * 1000;
-    return found;
+    const mayHaveHeld = this.#mayHold;
+    try {
+      const found = await this.#run(signal, async (txn) => (await this.#obstacle(txn, sightings)) ?? this.#seize(txn));
+      this.#hasTaken = found.kind === "taken";
+      return found;
+    } catch (error) {
+      // The loser of a race has written nothing. If all losers fenced the lease when they give up, they would conflict.
+      if (isRetryable(error)) this.#mayHold = mayHaveHeld;
+      throw error;
+    }
   }
 
   /** Returns the time from which the new lease counts; undefined if the lock is no longer ours. */
@@ -103,7 +109,11 @@ export class LockClaim {
     if (!this.#mayWait && !this.#mayHold) return;
     await this.#run(signal, async (txn) => {
       const { keys } = this;
-      if (this.#mayWait) await txn.delete(this.#place);
+      if (this.#mayWait) {
+        await txn.delete(keys.place(this.#ticket));
+        if (!this.#hasTaken) await this.#placeNext(txn);
+        await this.#line(txn).endIfLast();
+      }
       if (!this.#mayHold) return;
       await txn.lockKeys([keys.lease]);
       if (!this.#owns(await readLease(txn, keys.lease))) return;
@@ -117,8 +127,23 @@ export class LockClaim {
     return this.time.sleep(retryMs(this.ttlSeconds, failures, this.time.random()), [signal]);
   }
 
-  get #place(): KeyPart[] {
-    return this.keys.place(this.#ticket);
+  #line(txn: Txn): WaitingLine {
+    return new WaitingLine(txn, this.keys, this.#ticket, this.#presence);
+  }
+
+  #putPlace(txn: Txn): Promise<void> {
+    this.#mayWait = true;
+    return this.#line(txn).enter(placeSeconds(this.ttlSeconds));
+  }
+
+  /**
+   * Puts the client's next call in the line, in the commit in which this one leaves it. So the line always has the
+   * least ticket of each client, and its first place is the first of all calls. If the next call gives up meanwhile, it
+   * deletes the place in a later transaction, which either follows this commit or makes it conflict.
+   */
+  async #placeNext(txn: Txn): Promise<void> {
+    const next = this.#turns.firstBesides(this);
+    if (next !== undefined && next.#ticket !== 0n) await next.#putPlace(txn);
   }
 
   #owns(lease: Lease | undefined): boolean {
@@ -127,33 +152,30 @@ export class LockClaim {
 
   async #obstacle(txn: Txn, sightings: Sightings): Promise<Obstacle | undefined> {
     const { keys, time } = this;
-    const line = new WaitingLine(txn, keys, this.#ticket, this.#presence);
-    const [lease, { ahead, isCalled, isPlaced }] = await Promise.all([readLease(txn, keys.lease), line.neighbours()]);
+    const line = this.#line(txn);
+    const [lease, { ahead, isPlaced }] = await Promise.all([readLease(txn, keys.lease), line.neighbours()]);
     if (this.#owns(lease)) return undefined;
-    const isDead = (): boolean => isGone(this.#presence, lease?.process);
-    const freeMs = lease && !isDead() ? sightings.endMs(lease, time.nowMs()) : -Infinity;
-    const isFree = time.nowMs() >= freeMs;
-    const seen = { seenTs: txn.startTs, isPlaced, isRollCalled: isCalled, isDead };
-    if (ahead === undefined)
-      return isFree ? undefined : { kind: "holder", keys: { key: keys.lease }, endMs: freeMs, ...seen };
-    const hurried = isFree && !isCalled ? await this.#hurry(line, sightings) : { endMs: Infinity };
-    return {
-      kind: "waiter",
-      keys: { start: ahead, end: keys.place(this.#ticket + 1n) },
-      ...seen,
-      ...hurried,
-    };
+    // The lease is sighted from further back too, so that its time runs while the waiters ahead give up.
+    const freeMs = lease ? sightings.endMs(lease, time.nowMs()) : -Infinity;
+    const isFree = time.nowMs() >= freeMs || isGone(this.#presence, lease?.process);
+    const isDead = (): boolean => isGone(this.#presence, (ahead ?? lease)?.process);
+    const seen = { kind: "obstacle", seenTs: txn.startTs, isPlaced, isDead } as const;
+    if (ahead === undefined) return isFree ? undefined : { keys: { key: keys.lease }, endMs: freeMs, ...seen };
+    if (isFree) await line.shortenAhead();
+    return { keys: { start: ahead.key, end: keys.place(this.#ticket + 1n) }, endMs: Infinity, ...seen };
   }
 
-  /** Calls the roll if the first in line is late to take the free lock. If that is not due yet, `endMs` says when. */
-  async #hurry(line: WaitingLine, sightings: Sightings): Promise<{ endMs: number; isRollCalled?: true }> {
-    const front = await line.front();
-    const nowMs = this.time.nowMs();
-    const overMs = sightings.firstSinceMs(`${front[0]?.key.at(-1)}`, nowMs) + TAKE_MS;
-    const endMs = Math.max(overMs, this.#answersDueMs);
-    if (nowMs < endMs) return { endMs };
-    await line.callRoll(front);
-    return { endMs: Infinity, isRollCalled: true };
+  async #seize(txn: Txn): Promise<Taken> {
+    this.#mayHold = true;
+    if (this.#mayWait) {
+      await txn.delete(this.keys.place(this.#ticket));
+      await this.#line(txn).moveFront();
+    }
+    await this.#placeNext(txn);
+    // This write is a conflict unless start_ts is above the commit of the holder before.
+    const token = txn.startTs;
+    await txn.put(this.keys.token, `${token}`);
+    return { kind: "taken", token, sentMs: await this.#putLease(txn) };
   }
 
   async #putLease(txn: Txn): Promise<number> {

@@ -1,5 +1,5 @@
 /** PERSISTED: the keys and values of a lock (docs/reference/formats.md). Timestamps in JSON are decimal texts. */
-import { encodeArrayKey, type KeyPart, LOCK_PREFIX, quoteKey } from "../../format/codec/index.js";
+import { arrayPrefixRange, encodeArrayKey, type KeyPart, LOCK_PREFIX, quoteKey } from "../../format/codec/index.js";
 import { type JsonForm, UndecodableError } from "../coding.js";
 import type { Transaction } from "../txn/transaction.js";
 
@@ -13,12 +13,17 @@ export interface Lease {
   readonly process?: string | undefined;
 }
 
-/** The value of a place whose waiter must answer a roll call. */
-export const CALLED = false;
+/** Clients of 0.7.0 give this value, and two seconds, to the places ahead of them when the line stands still. */
+export const EXPIRING = false;
 
 /** Returns the value of a place in the line. */
 export function placeValue(process: string | undefined): object | true {
   return process === undefined ? true : { process };
+}
+
+/** Returns undefined for a value that is no timestamp. */
+export function timestampIn(value: unknown): bigint | undefined {
+  return /^\d{1,20}$/.test(`${value}`) ? BigInt(`${value}`) : undefined;
 }
 
 /** Returns the mark in a lease or a place. Takes any value. */
@@ -33,6 +38,8 @@ export class LockLayout {
   /** Guarded transactions read it. Renewals leave it alone, so neither waits for the other. */
   readonly token: Uint8Array;
   readonly lease: Uint8Array;
+  /** Where the line begins (line.ts). */
+  readonly front: Uint8Array;
   readonly #line: readonly KeyPart[];
 
   /** The name is one part, so that the keys of no lock lie among those of another. */
@@ -41,12 +48,18 @@ export class LockLayout {
     this.shown = quoteKey(name);
     this.token = encodeArrayKey([...prefix, "token"]);
     this.lease = encodeArrayKey([...prefix, "lease"]);
+    this.front = encodeArrayKey([...prefix, "front"]);
     this.#line = [...prefix, "line"];
   }
 
   /** Returns the key of a waiter. */
   place(ticket: bigint): KeyPart[] {
     return [...this.#line, ticket];
+  }
+
+  /** Returns the range of the waiters that arrived later. */
+  behind(ticket: bigint): { readonly start: KeyPart[]; readonly end: Uint8Array } {
+    return { start: this.place(ticket + 1n), end: arrayPrefixRange(this.#line).end };
   }
 }
 

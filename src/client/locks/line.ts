@@ -1,27 +1,25 @@
 /**
- * The waiters ahead of one call, as a transaction sees them, and how dead ones lose their places. If the first does
- * not take a free lock, a later one calls the roll: it lets the places ahead expire soon. Living waiters see that,
- * and write theirs again, so they keep their order.
+ * The stored line of a lock, as one transaction of one call sees it. Each place expires unless its client renews it,
+ * so dead waiters leave by themselves, all at the same time, and nobody has to ask who is alive.
+ *
+ * Deleted places stay in the store until GC, and a scan steps over each of them. So the key `front` tells where the
+ * line begins: at the ticket of the last waiter that took the lock, which found nobody ahead of it.
  */
 import type { KeyPart } from "../../format/codec/index.js";
 import type { JsonForm } from "../coding.js";
 import { isGone, type Presence } from "../records/presence.js";
 import type { Transaction } from "../txn/transaction.js";
-import type { KvPair } from "../types.js";
-import { CALLED, type LockLayout, processIn } from "./layout.js";
-import { ANSWER_SECONDS } from "./times.js";
+import { EXPIRING, type LockLayout, placeValue, processIn, timestampIn } from "./layout.js";
+import { PLACE_MAX_SECONDS } from "./times.js";
 
-/** The most places that one transaction calls or removes. */
+/** The most places that one transaction removes or shortens. */
 const PLACES_MAX = 256;
 
-type Place = KvPair<KeyPart[], unknown>;
-
 export interface Neighbours {
-  readonly ahead: KeyPart[] | undefined;
-  /** Whether the own place is there, and owes no answer. */
+  /** The place just ahead, and the mark of its process. */
+  readonly ahead: { readonly key: KeyPart[]; readonly process: string | undefined } | undefined;
+  /** Whether the own place is there, as its client wrote it. */
   readonly isPlaced: boolean;
-  /** Whether it owes an answer. */
-  readonly isCalled: boolean;
 }
 
 export class WaitingLine {
@@ -37,31 +35,57 @@ export class WaitingLine {
     this.#presence = presence;
   }
 
+  /** Writes the own place. */
+  enter(ttlSeconds: number): Promise<void> {
+    return this.#txn.put(this.#keys.place(this.#ticket), placeValue(this.#presence.mark()), { ttlSeconds });
+  }
+
   /** Finds the waiter just ahead. It removes those in between whose processes have ended. */
   async neighbours(): Promise<Neighbours> {
-    const range = { start: this.#keys.place(0n), end: this.#keys.place(this.#ticket + 1n) };
-    let [isPlaced, isCalled, removed] = [false, false, 0];
+    const range = { start: this.#keys.place(await this.#front()), end: this.#keys.place(this.#ticket + 1n) };
+    let [isPlaced, removed] = [false, 0];
     for await (const { key, value } of this.#txn.reverseScan(range, { pageSize: 2 })) {
-      if (key.at(-1) === this.#ticket) [isPlaced, isCalled] = [value !== CALLED, value === CALLED];
-      else if (removed++ < PLACES_MAX && this.#isDead(value)) await this.#txn.delete(key);
-      else return { ahead: key, isCalled, isPlaced };
+      const process = processIn(value);
+      if (key.at(-1) === this.#ticket) isPlaced = value !== EXPIRING;
+      else if (removed++ < PLACES_MAX && isGone(this.#presence, process)) await this.#txn.delete(key);
+      else return { ahead: { key, process }, isPlaced };
     }
-    return { ahead: undefined, isCalled, isPlaced };
+    return { ahead: undefined, isPlaced };
   }
 
-  /** Returns the first places ahead. */
-  front(): Promise<Place[]> {
+  /**
+   * Gives the usual expiry to the places just ahead that would last longer: 0.7.0 stored them for up to a day. Its
+   * clients renew a place every 10 s, so only dead ones lose theirs.
+   */
+  async shortenAhead(): Promise<void> {
     const range = { start: this.#keys.place(0n), end: this.#keys.place(this.#ticket) };
-    return this.#txn.scan(range, { limit: PLACES_MAX }).toArray();
-  }
-
-  async callRoll(places: readonly Place[]): Promise<void> {
-    for (const { key, value } of places) {
-      if (value !== CALLED) await this.#txn.put(key, CALLED, { ttlSeconds: ANSWER_SECONDS });
+    for await (const { key, value } of this.#txn.reverseScan(range, { limit: PLACES_MAX, pageSize: 1 })) {
+      if (((await this.#txn.ttl(key)) ?? 0) <= PLACE_MAX_SECONDS) return;
+      await this.#txn.put(key, value, { ttlSeconds: PLACE_MAX_SECONDS });
     }
   }
 
-  #isDead(place: unknown): boolean {
-    return isGone(this.#presence, processIn(place));
+  /** Notes that nobody waits ahead of this call. */
+  moveFront(): Promise<void> {
+    return this.#txn.put(this.#keys.front, `${this.#ticket}`, { ttlSeconds: PLACE_MAX_SECONDS });
+  }
+
+  /** Removes the front if nobody waits behind this call, so that a released lock leaves no key. */
+  async endIfLast(): Promise<void> {
+    const behind = await this.#txn.scan(this.#keys.behind(this.#ticket), { limit: 1 }).toArray();
+    if (behind.length > 0 || (await this.#txn.get(this.#keys.front)) === undefined) return;
+    await this.#txn.delete(this.#keys.front);
+  }
+
+  /**
+   * Returns the ticket at which the line begins. A call can be ahead of the front: it was slow to enter, or its place
+   * had expired. It then removes the front, or later waiters would not see it. If a holder's commit puts the front
+   * back, the new lease wakes the first of such calls, which removes it again.
+   */
+  async #front(): Promise<bigint> {
+    const front = timestampIn(await this.#txn.get(this.#keys.front)) ?? 0n;
+    if (front <= this.#ticket) return front;
+    await this.#txn.delete(this.#keys.front);
+    return 0n;
   }
 }

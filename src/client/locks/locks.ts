@@ -1,5 +1,4 @@
 /** The locks of one client: leads each from the wait to the release, and ends them with the client. */
-import { setMaxListeners } from "node:events";
 import { logAssertion, numberFrom, optionsProblem } from "../../base/index.js";
 import { mapKey, toKeyBytes } from "../arguments.js";
 import { ClientError, invalidArgument } from "../errors.js";
@@ -18,6 +17,7 @@ import { Holder } from "./holder.js";
 import { LockLayout } from "./layout.js";
 import { Sightings } from "./sightings.js";
 import { TTL_DEFAULT_SECONDS, TTL_MAX_SECONDS } from "./times.js";
+import { Turns } from "./turns.js";
 import { Waiter } from "./waiter.js";
 
 /** The encoding can double a name, and the keys must still fit. */
@@ -48,7 +48,7 @@ export class Locks {
   readonly #presence: Presence;
   readonly #sightings = new Sightings();
   /** The claims that wait, by the lock's name and in the order of their calls. */
-  readonly #waiting = new Map<string, Set<LockClaim>>();
+  readonly #waiting = new Map<string, Turns<LockClaim>>();
   /** The claims that wait, hold or leave, each with the way to end it. */
   readonly #open = new Map<LockClaim, ((reason: ClientError) => void) | undefined>();
   /** Fires when the client is closing and the last claim has left. */
@@ -78,12 +78,11 @@ export class Locks {
       const text = `this client holds or waits for ${this.#open.size} locks`;
       throw new ClientError("RUTILE:Client:TooManyPending", text);
     }
-    const { signal, timeoutMs, ttlSeconds } = options;
-    if (signal instanceof EventTarget) setMaxListeners(0, signal);
-    const seconds = ttlSeconds ?? TTL_DEFAULT_SECONDS;
-    const claim = new LockClaim(this.#transactions, keys, seconds, this.#presence);
+    const { signal, timeoutMs = Infinity, ttlSeconds = TTL_DEFAULT_SECONDS } = options;
+    const turns = this.#waiting.get(mapKey(keys.lease)) ?? new Turns();
+    const claim = new LockClaim(this.#transactions, keys, ttlSeconds, this.#presence, turns);
     try {
-      const taken = await this.#wait(claim, timeoutMs ?? Infinity, signal);
+      const taken = await this.#wait(claim, turns, timeoutMs, signal);
       this.#checkOpen();
       return this.#hold(claim, taken);
     } catch (error) {
@@ -99,18 +98,18 @@ export class Locks {
     if (!this.isIdle) await parts.time.sleep(options.closeTimeoutMs, [this.#drained.signal]);
   }
 
-  async #wait(claim: LockClaim, timeoutMs: number, signal?: AbortSignal): Promise<Taken> {
-    const name = mapKey(claim.keys.lease);
-    const others = this.#waiting.get(name) ?? new Set();
-    this.#waiting.set(name, others.add(claim));
-    const isFirst = (): boolean => others.values().next().value === claim;
-    const waiter = new Waiter(claim, this.#watches, this.#sightings, isFirst);
+  async #wait(claim: LockClaim, turns: Turns<LockClaim>, timeoutMs: number, signal?: AbortSignal): Promise<Taken> {
+    const waiter = new Waiter(claim, this.#watches, this.#sightings);
     this.#open.set(claim, (reason) => waiter.end(reason));
+    if (timeoutMs === 0) return waiter.wait(0, signal);
+    const name = mapKey(claim.keys.lease);
+    turns.add(claim);
+    this.#waiting.set(name, turns);
     try {
       return await waiter.wait(timeoutMs, signal);
     } finally {
-      others.delete(claim);
-      if (others.size === 0) this.#waiting.delete(name);
+      turns.delete(claim);
+      if (turns.isEmpty) this.#waiting.delete(name);
     }
   }
 

@@ -1,4 +1,4 @@
-/** Since when a client has seen what others have written. It outlives calls, so that short waits add up. Pure. */
+/** Since when a client has seen the leases of others. It outlives calls, so that short waits add up. Pure. */
 import { RecentMap } from "../../base/index.js";
 import type { Lease } from "./layout.js";
 
@@ -10,17 +10,8 @@ export class Sightings {
 
   /** Returns the time from which the holder of a lease, which was read before `nowMs`, has given it up. */
   endMs({ renewed, ttlSeconds }: Lease, nowMs: number): number {
-    return this.#firstMs(renewed, nowMs) + ttlSeconds * 1000;
-  }
-
-  /** Returns since when the waiter of a ticket has been first in the line of a free lock. */
-  firstSinceMs(ticket: string, nowMs: number): number {
-    return this.#firstMs(`first: ${ticket}`, nowMs);
-  }
-
-  #firstMs(what: string, nowMs: number): number {
-    const sinceMs = this.#sinceMs.get(what) ?? nowMs;
-    this.#sinceMs.set(what, sinceMs);
-    return sinceMs;
+    const sinceMs = this.#sinceMs.get(renewed) ?? nowMs;
+    this.#sinceMs.set(renewed, sinceMs);
+    return sinceMs + ttlSeconds * 1000;
   }
 }

@@ -10,12 +10,14 @@ export const TTL_MAX_SECONDS = 86_400;
  */
 export const LEAP_MAX_SECONDS = 120;
 
-/** The first waiter of each client looks so often whether those ahead, or the holder's process, are gone. */
+/**
+ * The longest that a dead waiter keeps its place. It leaves a living waiter 22 s for a renewal, which outlasts the
+ * election of a leader, or several backoffs after ServerIsBusy.
+ */
+export const PLACE_MAX_SECONDS = 30;
+
+/** A waiter asks so often whether the process that it waits for has ended. That sends no request. */
 export const LOOK_MS = 1000;
-/** The first in line has so long to take a free lock, before the roll is called. */
-export const TAKE_MS = 500;
-/** A waiter has so long to answer a roll call. */
-export const ANSWER_SECONDS = 2;
 
 /** The rest allows for clocks that run at different rates, and for timers that fire late. */
 const TRUSTED_SHARE = 0.9;
@@ -24,6 +26,11 @@ const RENEWAL_MAX_MS = 10_000;
 /** Returns how long a holder trusts a lease, from before it has sent it. */
 export function trustMs(ttlSeconds: number): number {
   return ttlSeconds * 1000 * TRUSTED_SHARE;
+}
+
+/** Returns how long a place in the line lasts without a renewal. */
+export function placeSeconds(ttlSeconds: number): number {
+  return Math.min(ttlSeconds, PLACE_MAX_SECONDS);
 }
 
 /** Returns the time between two writes of a lease, or of a place in the line. */

@@ -1,33 +1,29 @@
 /** Waits for a lock. Each waiter watches only what is just ahead of it, so a release wakes one of them. */
 
-import { rethrowAssertion } from "../../base/index.js";
+import { equalBytes, rethrowAssertion } from "../../base/index.js";
+import { offAbort, onAbort } from "../../base/timers/index.js";
 import { BYTES } from "../coding.js";
 import { ClientError } from "../errors.js";
 import { leaseTimeOf } from "../lease_time.js";
-import { parsed } from "../records/recognize.js";
 import { CommitUndeterminedError, isRetryable } from "../txn/errors.js";
-import { beginWatch } from "../watch/watch.js";
+import { beginWatch, type Watch } from "../watch/watch.js";
 import type { Watches } from "../watch/watches.js";
 import type { LockClaim, Obstacle, Taken } from "./claim.js";
 import { forCaller, isPassing } from "./errors.js";
-import { CALLED } from "./layout.js";
 import type { Sightings } from "./sightings.js";
-import { LOOK_MS, renewalMs, trustMs } from "./times.js";
+import { LOOK_MS, placeSeconds, renewalMs, trustMs } from "./times.js";
 
 export class Waiter {
   readonly #claim: LockClaim;
   readonly #watches: Watches;
   readonly #sightings: Sightings;
-  readonly #isFirst: () => boolean;
   readonly #ended = new AbortController();
-  /** When the place in the line must be written again. */
-  #placeDueMs = -Infinity;
+  /** When the place in the line must be written again. Undefined until the first attempt has ended. */
+  #placeDueMs: number | undefined;
   /** Of the latest attempt, if that has failed. */
   #failure: unknown;
 
-  /** `isFirst`: whether no earlier call of this client waits for the same lock. */
-  constructor(claim: LockClaim, watches: Watches, sightings: Sightings, isFirst: () => boolean) {
-    this.#isFirst = isFirst;
+  constructor(claim: LockClaim, watches: Watches, sightings: Sightings) {
     this.#claim = claim;
     this.#watches = watches;
     this.#sightings = sightings;
@@ -41,29 +37,29 @@ export class Waiter {
   /** Resolves once the lock is taken. After it has thrown, the claim must leave. */
   async wait(timeoutMs: number, signal: AbortSignal | undefined): Promise<Taken> {
     const { keys, time } = this.#claim;
-    const onAbort = (): void => {
+    const abort = (): void => {
       const text = `the wait for the lock ${keys.shown} was aborted`;
       this.end(new ClientError("RUTILE:Client:Aborted", text, { cause: signal?.reason }));
     };
     const hasTimer = timeoutMs > 0 && timeoutMs < Infinity;
     const cancel = hasTimer ? time.after(timeoutMs, () => this.#timeOut()) : undefined;
-    if (signal?.aborted) onAbort();
-    signal?.addEventListener("abort", onAbort);
+    if (signal?.aborted) abort();
+    else if (signal) onAbort(signal, abort);
     try {
       return await this.#persist(timeoutMs > 0);
     } finally {
       cancel?.();
-      signal?.removeEventListener("abort", onAbort);
+      if (signal) offAbort(signal, abort);
     }
   }
 
   async #persist(mayWait: boolean): Promise<Taken> {
     const { signal } = this.#ended;
-    for (let attempts = 0, failures = 0; ; attempts++) {
+    for (let failures = 0; ; ) {
       try {
+        await this.#claim.awaitTurn(signal);
         signal.throwIfAborted();
-        // One that has lost a race enters the line too, or quicker clients could win each time.
-        const taken = await this.#attempt(mayWait, mayWait && attempts > 0);
+        const taken = await this.#attempt(mayWait);
         signal.throwIfAborted();
         if (taken !== undefined) return taken;
         failures = 0;
@@ -73,17 +69,21 @@ export class Waiter {
         const isOpen = isRetryable(error) || error instanceof CommitUndeterminedError;
         if (!(mayWait ? isPassing(error) : isOpen)) throw forCaller(error, this.#claim.keys.shown);
         this.#failure = error;
+        // One that has lost a race enters the line too, or quicker clients could win each time.
+        this.#placeDueMs ??= -Infinity;
         await this.#claim.pause(failures++, signal);
       }
     }
   }
 
-  async #attempt(mayWait: boolean, isInLine: boolean): Promise<Taken | undefined> {
+  async #attempt(mayWait: boolean): Promise<Taken | undefined> {
     const { time, ttlSeconds } = this.#claim;
     const { signal } = this.#ended;
-    if (isInLine && time.nowMs() >= this.#placeDueMs) {
+    const nextDueMs = (): number => time.nowMs() + renewalMs(placeSeconds(ttlSeconds));
+    if (mayWait && time.nowMs() >= (this.#placeDueMs ?? Infinity)) {
+      const dueMs = nextDueMs();
       await this.#claim.enter(signal);
-      this.#placeDueMs = time.nowMs() + renewalMs(ttlSeconds);
+      this.#placeDueMs = dueMs;
     }
     const found = await this.#claim.take(this.#sightings, signal);
     this.#failure = undefined;
@@ -91,29 +91,28 @@ export class Waiter {
       // After a late answer the lease may be nearly over. The next attempt writes a new one.
       return leaseTimeOf(time) - found.sentMs < trustMs(ttlSeconds) / 2 ? found : undefined;
     }
+    // A place that the first attempt finds was just written by the call before it.
+    this.#placeDueMs = found.isPlaced ? (this.#placeDueMs ?? nextDueMs()) : -Infinity;
     if (!mayWait) this.#timeOut();
-    else if (isInLine && found.isPlaced) await this.#watch(found);
-    else this.#placeDueMs = -Infinity;
+    else if (found.isPlaced) await this.#watch(found, Math.min(found.endMs, this.#placeDueMs));
     return undefined;
   }
 
-  /** Returns when the obstacle may have gone, a lease is renewed, the roll is called, or the own place is due. */
-  async #watch({ endMs, isDead, keys, kind, seenTs }: Obstacle): Promise<void> {
+  /** Returns when the obstacle may have changed, and at `dueMs` at the latest. */
+  async #watch({ isDead, keys, seenTs }: Obstacle, dueMs: number): Promise<void> {
     const { time } = this.#claim;
     const options = { since: seenTs, signal: this.#ended.signal };
-    const watch = beginWatch(this.#watches, BYTES, [keys, options]);
-    const dueMs = Math.min(endMs, this.#placeDueMs);
+    const watch = beginWatch(this.#watches, BYTES, [keys, options]) as Watch;
     const lookLater = (): (() => void) =>
       time.after(Math.max(0, Math.min(dueMs - time.nowMs(), LOOK_MS)), () => {
-        // A dead waiter passes no release on, and a dead holder writes nothing.
-        const isWorthIt = kind === "waiter" ? this.#isFirst() : isDead();
-        if (isWorthIt || time.nowMs() >= dueMs) void watch.return();
+        if (isDead() || time.nowMs() >= dueMs) void watch.return();
         else cancel = lookLater();
       });
     let cancel = lookLater();
     try {
-      for await (const { value } of watch) {
-        if (kind === "holder" || value === undefined || parsed(value as Uint8Array) === CALLED) return;
+      // Only the renewal of a place writes the same value again.
+      for await (const { previous, value } of watch) {
+        if (previous === undefined || value === undefined || !equalBytes(previous, value)) return;
       }
     } finally {
       cancel();

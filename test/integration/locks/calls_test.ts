@@ -45,18 +45,16 @@ withDb("holders take turns in order with growing tokens, and leave no key", asyn
   };
   const stopping = new AbortController();
   const aborted = rejection(db.lock("l", { signal: stopping.signal }));
-  const turns = [];
-  for (let i = 0; i < 20; i++) {
-    if (i < 5) await untilWaiting(db, "l", i + 1);
-    turns.push(turn(i));
-  }
+  const numbers = Array.from({ length: 20 }, (_, i) => i);
+  const turns = numbers.map(turn);
+  await untilWaiting(db, "l", 1);
   stopping.abort();
   assert.match(await aborted, "Client:Aborted");
   for (const timeoutMs of [0, 20]) {
     assert.match(await rejection(db.lock("l", { timeoutMs })), /Timeout: the lock "l"/);
   }
   await Promise.all([first.release(), first.release(), ...turns]);
-  assert.equal([served.slice(0, 4), await db.get("sum")], [[0, 1, 2, 3], 20]);
+  assert.equal([served, await db.get("sum")], [numbers, 20]);
   await eventually("no key is left", async () => (await db.count(ALL)) === 0);
 });
 
@@ -124,22 +122,25 @@ if (place !== "memory") {
   each("waiters that have died or stopped lose their turns, and the living keep their order", async () => {
     await using db = (await open(target(), shared())).json;
     const held = await db.lock("t", FOR_A_DAY);
+    await using other = (await open(target(), shared())).json;
     const served: number[] = [];
-    const turn = async (number: number): Promise<void> => {
-      await using _ = await db.lock("t", FOR_A_DAY);
+    const turn = async (client: Db, number: number): Promise<void> => {
+      await using _ = await client.lock("t", FOR_A_DAY);
       served.push(number);
     };
     const [absent, turns]: [UserProgram[], Promise<void>[]] = [[], []];
-    for (const number of [0, 1, 2, 3, 4]) {
-      if (number % 2 === 0 && number < 4) absent.push(start(`await db.lock("t", ${JSON.stringify(FOR_A_DAY)});`));
-      else turns.push(turn(number));
-      await untilWaiting(db, "t", number + 1);
+    for (const [ahead, client] of [db, other].entries()) {
+      absent.push(start('await db.lock("t", { ttlSeconds: 2 });'));
+      await untilWaiting(db, "t", 2 * ahead + 1);
+      turns.push(turn(client, ahead));
+      await untilWaiting(db, "t", 2 * ahead + 2);
     }
+    turns.push(turn(db, 2));
     absent[0]?.child.kill("SIGSTOP");
     absent[1]?.child.kill("SIGKILL");
     await Promise.all([held.release(), ...turns]);
     absent[0]?.child.kill("SIGKILL");
-    assert.equal(served, [1, 3, 4]);
+    assert.equal(served, [0, 1, 2]);
   });
 
   each("a stopped process wakes without its lock, and cannot commit", async () => {
@@ -201,7 +202,7 @@ if (isDirectory) {
     const pairs = rows
       .map((row) => row.split("\t"))
       .map(([key = "", value = ""]) => ({ key: Buffer.from(key, "hex"), value }));
-    // The last waiter has a moment to answer a roll call.
+    // The last place is about to expire.
     await db.batchPut(pairs.slice(0, -1));
     await db.batchPut(pairs.slice(-1), { ttlSeconds: 0.5 });
     await db.lock("leader");

@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { TEXT } from "../../../src/client/coding.js";
 import { assembleParts, connectParts } from "../../../src/client/connect.js";
 import { Locks } from "../../../src/client/locks/locks.js";
+import { PLACE_MAX_SECONDS } from "../../../src/client/locks/times.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { WINDOW_CALLS } from "../../../src/client/txn/order/window.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
@@ -137,36 +138,84 @@ test("a release wakes a waiter whose timers never fire", async () => {
   assert.is(looks(), 3);
 });
 
-test("waiters that have called the roll, or were called, give those ahead time to answer", async () => {
-  const prefix = keysOf("roll", "line");
-  const line = () => db.json.scan({ prefix }).toArray();
-  const values = async () => `${(await line()).map(({ value }) => value)}`;
-  const lineIs = (expected: string) => eventually(expected, async () => (await values()) === expected);
-  await db.json.put([...prefix, await db.timestamp()], true);
-  await using first = await newUser();
-  await using second = await newUser();
-  await using third = await newUser();
-  for (const [ahead, { locks }] of [first, second, third].entries()) {
-    void rejection(locks.acquire("roll", {}));
-    await lineIs(`${Array(ahead + 2).fill(true)}`);
+test("a hand-over wakes only the next two of many clients", async () => {
+  const held = await db.lock("many");
+  const users = await Promise.all(Array.from({ length: 12 }, () => newUser()));
+  const looks = (wire: Wire): number => wire.of("Scan").filter(({ reverse }) => reverse).length;
+  try {
+    const [turns, tokens]: [Promise<void>[], bigint[]] = [[], []];
+    for (const [number, { locks, wire }] of users.entries()) {
+      const turn = locks.acquire("many", {}).then((lock) => {
+        tokens[number] = lock.token;
+        return lock.release();
+      });
+      turns.push(turn);
+      await eventually("it waits", () => looks(wire) >= 2);
+    }
+    await Promise.all([held.release(), ...turns]);
+    assert.ok(tokens.every((token, at) => token > (tokens[at - 1] ?? held.token)));
+    // Before and after it enters, when it becomes the first, and when the lock is free.
+    assert.ok(users.every(({ wire }) => looks(wire) <= 4));
+    assert.is(await db.count({ prefix: keysOf("many") }), 0);
+  } finally {
+    await Promise.all(users.map((user) => user[Symbol.asyncDispose]()));
   }
-  const since = await db.timestamp();
-  await eventually("the roll is called", async () => {
-    third.pass(0.1);
-    return (await values()).startsWith("false");
-  });
-  await lineIs("false,true,true,true");
-  for (const user of [second, third]) user.pass(1);
-  // A waiter looks at the line before it restores its place.
-  for (const { key } of (await line()).slice(2)) await db.delete(key);
-  await lineIs("false,true,true,true");
-  await db.json.put([...prefix, "end"], "end");
-  let calls = 0;
-  for await (const { value } of db.json.watch({ prefix, since })) {
-    if (value === "end") break;
-    if (value === false) calls++;
-  }
-  assert.is(calls, 3);
+});
+
+test("a client stays in the line between two of its calls, however slow the second is", async () => {
+  await using user = await newUser();
+  const held = await db.lock("next");
+  const [first, second] = [user.locks.acquire("next", {}), user.locks.acquire("next", {})];
+  await eventually("it waits", () => user.wire.sent("Scan") >= 2);
+  let resume = (): void => {};
+  const stalled = new Promise<void>((resolve) => (resume = resolve));
+  user.wire.before = (command) => {
+    if (command === "Prewrite") user.wire.before = (later) => (later === "Scan" ? stalled : undefined);
+  };
+  await held.release();
+  const lock = await first;
+  const places = await db.count({ prefix: keysOf("next", "line") }).finally(resume);
+  await lock.release();
+  await second;
+  assert.is(places, 1);
+});
+
+test("the places of many dead waiters expire together, though they were stored for a day", async () => {
+  const prefix = keysOf("dead", "line");
+  const places = Array.from({ length: 100 }, (_, i) => ({ key: [...prefix, BigInt(i + 1)], value: true }));
+  await db.json.batchPut(places, { ttlSeconds: 86_400 });
+  await using user = await newUser();
+  const waiting = user.locks.acquire("dead", {});
+  await eventually("it waits", async () => (await db.count({ prefix })) > places.length);
+  await leap(PLACE_MAX_SECONDS + 1);
+  await waiting;
+});
+
+test("a call that enters ahead of the stored front is not overtaken", async () => {
+  const held = await db.lock("front");
+  const [key = "", value = ""] = readFileSync("test/fixtures/locks/layout_3.tsv", "utf8").trim().split("\t");
+  const front = Buffer.from(key, "hex");
+  await using slow = await newUser();
+  await using quick = await newUser();
+  let resume = (): void => {};
+  const stalled = new Promise<void>((resolve) => (resume = resolve));
+  slow.wire.before = (command) => (command === "Prewrite" ? stalled : undefined);
+  const late = slow.locks.acquire("front", {});
+  await eventually("it has a ticket", () => slow.wire.sent("Scan") > 0);
+  const early = quick.locks.acquire("front", {});
+  const prefix = keysOf("front", "line");
+  const place = await eventually("it waits", async () => (await db.scan({ prefix }).toArray())[0]);
+  await held.release();
+  const second = await early;
+  assert.is(await db.text.get(front), value.replace("2", `${place.key.at(-1)}`));
+  resume();
+  await eventually("the front is removed", async () => (await db.get(front)) === undefined);
+  const last = db.lock("front");
+  await eventually("both wait", async () => (await db.count({ prefix })) === 2);
+  await second.release();
+  const third = await late;
+  await third.release();
+  assert.ok((await last).token > third.token);
 });
 
 test("a renewal passes guarded commits that fill the client's window", async () => {
@@ -201,13 +250,17 @@ test("a call that has given up is not made the holder by its late request", asyn
   await using user = await newUser();
   const stopping = new AbortController();
   user.wire.lost.add("Prewrite");
+  let resume = (): void => {};
+  const stalled = new Promise<void>((resolve) => (resume = resolve));
   user.wire.before = (command) => {
     if (stopping.signal.aborted) user.wire.lost.clear();
     else if (command === "Prewrite") stopping.abort();
+    // The commit's own cleanup would refuse the late request too.
+    return command === "CheckSecondaryLocks" || command === "BatchRollback" ? stalled : undefined;
   };
   assert.match(await rejection(user.locks.acquire("late", { signal: stopping.signal })), "Aborted");
   await eventually("it has left", () => user.locks.isIdle);
-  assert.is((await Promise.all(user.wire.late.map((deliver) => deliver()))).length, 1);
+  assert.is((await Promise.all(user.wire.late.map((deliver) => deliver())).finally(resume)).length, 1);
   assert.is(await db.count({ prefix: keysOf("late") }), 0);
 });
 

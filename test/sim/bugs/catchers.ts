@@ -35,6 +35,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   ...inFile("integration/locks/faults", {
     lock_counts_from_answer: "the default outlasts a renewal of 60 s",
     lock_leaves_without_fence: "a call that has given up",
+    lock_next_call_not_placed: "a client stays in the line between two of its calls",
     lock_trusts_pd_time: "a leap of PD's time frees no lock",
   }),
   ...inFile("integration/client/key_modes", {

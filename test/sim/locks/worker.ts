@@ -3,6 +3,7 @@ import type { Prng } from "../../../src/base/index.js";
 import { TEXT } from "../../../src/client/coding.js";
 import { partsOver } from "../../../src/client/connect.js";
 import {
+  type AcquireOptions,
   ClientError,
   type ClientTime,
   CommitUndeterminedError,
@@ -13,7 +14,6 @@ import {
 } from "../../../src/client/index.js";
 import { Locks } from "../../../src/client/locks/locks.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
-import type { StoreRpc } from "../../../src/client/ports.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { withOpenFeed } from "../feed/watchers.js";
@@ -41,8 +41,6 @@ export class LockWorker implements StepWorker {
   process: LockProcess;
   readonly spawn: () => LockProcess;
   readonly sleep: (ms: number) => Promise<void>;
-  /** Whether a store has answered ServerIsBusy since the workload has cleared this. */
-  wasRefused = false;
   /** While it is set, the clock shows this time and nothing is renewed, as on a suspended machine. */
   private frozenMs: number | undefined;
 
@@ -70,15 +68,8 @@ export class LockWorker implements StepWorker {
       retryBudgetMs: prng.pick([100, 15_000]),
     };
     const mode = { ...ports.mode, arrayKeys: "found" } as const;
-    const send: StoreRpc["send"] = (...call) => {
-      const reply = ports.rpc.send(...call);
-      void reply.then((it) => {
-        if (it.ok && it.value.regionError?.serverIsBusy) this.wasRefused = true;
-      });
-      return reply;
-    };
     this.spawn = () => {
-      const { kill, presence, rpc } = mortals.spawn(withOpenFeed({ ...ports.rpc, send }, cluster, host));
+      const { kill, presence, rpc } = mortals.spawn(withOpenFeed(ports.rpc, cluster, host));
       const transactions = new Transactions(partsOver({ ...ports, mode, rpc, time }, options), options);
       const end = (): void => {
         kill();
@@ -99,29 +90,54 @@ export class LockWorker implements StepWorker {
     if (prng.ratio(1, 8)) host.pauseAtRead(prng.below(100), ttlSeconds * 1_200_000);
     const { process } = this;
     const cancelKill = prng.ratio(1, 6) ? host.after(prng.below(1500), () => this.restart()) : undefined;
-    try {
-      const lock = await process.locks.acquire(name, { timeoutMs, ttlSeconds });
-      await this.hold(process, name, lock, ttlSeconds * 1000);
-      return true;
-    } catch (error) {
-      // A full disk needs an operator, so lock() reports it as every write does.
-      const isExpected =
-        error instanceof ClientError &&
-        (timeoutMs === 0 || process !== this.process || /:(Timeout|DiskFull)$/.test(error.code));
-      if (isExpected) model.counts.gaveUp++;
-      else model.problem ??= error;
-      return false;
-    } finally {
-      cancelKill?.();
-      // An event that throws ends the run at once.
-      host.afterUs(0, () => model.check());
-    }
+    const main = this.call(process, name, { timeoutMs, ttlSeconds }, (lock) =>
+      this.hold(process, name, lock, ttlSeconds * 1000),
+    );
+    // Further calls of the process wait behind it, and inherit its place.
+    const further = Array.from({ length: prng.pick([0, 0, 1, 3]) }, () =>
+      this.call(process, name, { timeoutMs: prng.pick([prng.range(1, 100), 5_000]), ttlSeconds }, (lock) => {
+        this.noteTenure(name, lock, () => this.frozenMs === undefined);
+        return lock.release();
+      }),
+    );
+    const [isServed] = await Promise.all([main, ...further]);
+    cancelKill?.();
+    // An event that throws ends the run at once.
+    host.afterUs(0, () => model.check());
+    return isServed;
   }
 
   /** Every lock can be had again, whatever its users have left behind. */
   async readAll(): Promise<boolean> {
     for (const name of NAMES) await (await this.process.locks.acquire(name, {})).release();
     return true;
+  }
+
+  private async call(
+    process: LockProcess,
+    name: string,
+    options: AcquireOptions,
+    use: (lock: Lock) => Promise<void>,
+  ): Promise<boolean> {
+    try {
+      await use(await process.locks.acquire(name, options));
+      return true;
+    } catch (error) {
+      // A full disk needs an operator, so lock() reports it as every write does.
+      const isExpected =
+        error instanceof ClientError &&
+        (options.timeoutMs === 0 || process !== this.process || /:(Timeout|DiskFull)$/.test(error.code));
+      if (isExpected) this.model.counts.gaveUp++;
+      else this.model.problem ??= error;
+      return false;
+    }
+  }
+
+  private noteTenure(name: string, lock: Lock, hasClock: () => boolean): Tenure {
+    const believes = (): boolean => hasClock() && !this.host.peek(() => lock.signal.aborted);
+    const tenure = { token: lock.token, fromTs: this.cluster.timestamps.newest, commits: [], believes };
+    this.model.onTaken(name, tenure);
+    return tenure;
   }
 
   private restart(): void {
@@ -133,9 +149,7 @@ export class LockWorker implements StepWorker {
   private async hold(process: LockProcess, name: string, lock: Lock, ttlMs: number): Promise<void> {
     const { cluster, host, model, prng } = this;
     const fate = prng.pick(FATES);
-    const believes = (): boolean => fate !== "suspended" && !host.peek(() => lock.signal.aborted);
-    const tenure = { token: lock.token, fromTs: cluster.timestamps.newest, commits: [], believes };
-    model.onTaken(name, tenure);
+    const tenure = this.noteTenure(name, lock, () => fate !== "suspended");
     if (fate === "suspended") this.frozenMs = host.monotonicMs();
     if (fate === "paused") for (const pd of cluster.pds) pd.host.setWallSkewMs(PD_LEAP_MS);
     if (fate === "paused") host.pauseAtRead(prng.below(40), prng.range(700, 1500) * ttlMs);

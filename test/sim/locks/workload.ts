@@ -34,11 +34,8 @@ export class LockWorkload extends StepWorkload {
       isDone = true;
     });
     await runUntil(QUEUE_MAX_US, () => isDone);
-    // The backoff after ServerIsBusy can outlast the time to answer a roll call, so others may overtake that waiter.
-    const isInTurn = (number: number, at: number): boolean =>
-      this.workers[number]?.wasRefused || served.slice(0, at).every((earlier) => earlier < number);
-    if (isDone && served.every(isInTurn)) return;
-    throw new CheckFailed("waiters take turns", `of ${this.clients}, served were ${served}`);
+    if (isDone && served.every((number, at) => number === at)) return;
+    throw new CheckFailed("waiters take turns", `of ${2 * this.clients}, served were ${served}`);
   }
 
   check(): void {
@@ -51,33 +48,49 @@ export class LockWorkload extends StepWorkload {
     return { acknowledged, acknowledgedHottest: commits, open, staleReads: 0, feed };
   }
 
-  /** Each client asks once the one before it is in the line. Every third has one ahead that dies. */
+  /**
+   * The clients ask one after the other, in two rounds, so each has a call that waits without a place. Every third has
+   * two ahead of it that die, and every other one has an earlier call that gives up.
+   */
   private async queueUp(served: number[]): Promise<void> {
     const [first] = this.workers as [LockWorker];
     const prefix = ["rutile", "lock", utf8(QUEUED), "line"];
     const line = () =>
       first.process.transactions.run(TEXT, (txn) => txn.scan({ prefix }).toArray(), {}).catch(() => []);
-    for (const worker of this.workers) worker.wasRefused = false;
     const holder = first.spawn();
     const held = await holder.locks.acquire(QUEUED, LONG);
     const [turns, doomed]: [Promise<unknown>[], LockProcess[]] = [[], []];
+    const givingUp = new AbortController();
+    let places = 0;
     const enter = async (turn: Promise<unknown>): Promise<void> => {
       turns.push(turn);
-      while ((await line()).length < turns.length) await first.sleep(100);
+      places++;
+      while ((await line()).length < places) await first.sleep(100);
     };
-    for (const [number, worker] of this.workers.entries()) {
-      if (number % 3 === 1) {
-        const ghost = worker.spawn();
-        doomed.push(ghost);
-        await enter(ghost.locks.acquire(QUEUED, LONG).catch(() => {}));
-      }
-      const turn = worker.process.locks.acquire(QUEUED, LONG).then((lock) => {
+    const ask = ({ locks }: LockProcess, number: number): Promise<void> =>
+      locks.acquire(QUEUED, LONG).then((lock) => {
         served.push(number);
         return lock.release();
       });
-      await enter(turn);
+    // The call has its ticket when a later request of its client has a timestamp.
+    const follow = async (process: LockProcess, number: number): Promise<void> => {
+      turns.push(ask(process, number));
+      await first.sleep(10);
+      await process.transactions.timestamp({});
+    };
+    for (const [number, { process, spawn }] of this.workers.entries()) {
+      for (const ghost of number % 3 === 1 ? [spawn(), spawn()] : []) {
+        doomed.push(ghost);
+        await enter(ghost.locks.acquire(QUEUED, LONG).catch(() => {}));
+      }
+      if (number % 2 === 0) {
+        await enter(process.locks.acquire(QUEUED, { ...LONG, signal: givingUp.signal }).catch(() => {}));
+        await follow(process, number);
+      } else await enter(ask(process, number));
     }
+    for (const [number, { process }] of this.workers.entries()) await follow(process, this.clients + number);
     for (const { kill } of doomed) kill();
+    givingUp.abort();
     await Promise.all([this.mortals.seeDeaths ? holder.kill() : held.release(), ...turns]);
   }
 }

@@ -35,6 +35,7 @@ export const LOCKS: View = {
         "p",
         { class: "muted small" },
         !isComplete && "These are only the first. ",
+        "Of the calls that wait in one client, only the earliest is shown. ",
         h("code", {}, "rutile ctl lock"),
         " lists all locks, and frees one.",
       ),
