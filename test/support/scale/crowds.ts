@@ -113,4 +113,5 @@ export const ON_TRANSACTIONS: Readonly<Record<string, Crowd>> = {
     await queue.cancel({ key });
   }),
   lock: apart(async (db, name) => (await db.lock(name)).release()),
+  "lock of one name": onOneKey(async (db, name) => (await db.lock(name)).release()),
 };
