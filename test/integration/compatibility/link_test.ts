@@ -4,8 +4,6 @@
  * @full
  */
 
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { sleep } from "../../../src/base/timers/index.js";
@@ -14,7 +12,7 @@ import { PATIENT } from "../../support/client/cluster.js";
 import { historyOf } from "../../support/open/call_history.js";
 import { besideQueue, HOT_KEY } from "../../support/open/hot_counter.js";
 import type { Program } from "../../support/procedures/host.js";
-import { programOf } from "../../support/procedures/old_builds.js";
+import { openOf, programOf } from "../../support/procedures/old_builds.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { seedOf } from "../../support/seeds.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -27,10 +25,6 @@ const old = await programOf("acddc42e");
 const linked = await programOf("beb3ad37");
 /** Its retries ask the store to reserve keys. */
 const reserving = await programOf("514c5127");
-
-async function openOf({ main }: Program): Promise<typeof open> {
-  return (await import(pathToFileURL(join(main, "../../open/index.js")).href)).open;
-}
 
 async function historyAt(opening: typeof open, place: string): Promise<unknown[]> {
   const db = await opening(place, PATIENT);

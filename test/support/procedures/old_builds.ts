@@ -3,7 +3,9 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { buildSync } from "esbuild";
+import type { open } from "../../../src/open/index.js";
 import { ROOT, textOf } from "../../tidy/sources.js";
 import { cached } from "../cache.js";
 import { requires } from "../requires.js";
@@ -59,4 +61,9 @@ export async function programOf(commit: string): Promise<Program | undefined> {
   const inputs = [packages, String(build)];
   const folder = await cached(commit, inputs, (into) => build(commit, into, packages));
   return { main: join(folder, MAIN), env: { KERNEL: "js" } };
+}
+
+/** Loads the `open` of a program into this process. */
+export async function openOf({ main }: Program): Promise<typeof open> {
+  return (await import(pathToFileURL(join(main, "../../open/index.js")).href)).open;
 }
