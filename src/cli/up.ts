@@ -96,7 +96,7 @@ async function up(command: Command): Promise<void> {
   };
   const { CHOSEN_KEYS, checkDemands, checkUpDir, dataState, runUp, stderrLines, wantsOthers, writeCertificates } =
     await import("../node/index.js");
-  if (!inMemory) checkUpDir(options.dataDir);
+  if (!inMemory) checkUpDir(options.dataDir, config.values["etcd.endpoints"].length > 0);
   const state = dataState("up", options.dataDir);
   const error = (text: string): void => console.error(`rutile: error: ${text}`);
   const text = "up runs its own cluster; remove join and initial-cluster, or use rutile start";

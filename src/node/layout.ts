@@ -189,24 +189,30 @@ export function checkStoreDir(dir: string): void {
   refuseCluster(dir);
 }
 
-/** Throws RUTILE:Start:Directory if `up` would not find the data of `dir`, and RUTILE:Start:Restore. */
-export function checkUpDir(dir: string): void {
+/**
+ * Throws RUTILE:Start:Directory if `up` would not find the data of `dir`, and RUTILE:Start:Restore. `hasOtherEtcd` says
+ * that the configuration names an etcd, which has PD's data.
+ */
+export function checkUpDir(dir: string, hasOtherEtcd = false): void {
   refuseUnfinished(dir);
   refuseHost(join(dir, "pd"));
-  if (has(dir, "pd") || hasSeveralPds(dir)) return;
-  refuseMember(dir);
-  // Its PD is elsewhere, and a new one would not take it.
-  refuseStore(join(dir, SOLE_STORE));
+  if (!has(dir, "pd") && !hasSeveralPds(dir)) {
+    refuseMember(dir);
+    // Its PD is elsewhere, and a new one would not take it.
+    refuseStore(join(dir, SOLE_STORE));
+  } else if (hasOtherEtcd) return;
   refuseUpWithoutPd(dir);
 }
 
 /** Without this, a new and empty cluster would arise beside the data. */
 function refuseUpWithoutPd(dir: string): void {
   // In this order: a first start in another process makes its PD before its stores.
-  if (hasEngine(dir, SOLE_STORE, ENGINE_DIR) || dataState("up", dir) === "new" || !lacksData("pd", join(dir, "pd")))
-    return;
-  const advice = `put ${join(dir, "pd")} back, or run rutile ctl pd recover`;
-  throw refusal(dir, "the stores of rutile up, but not their PD", advice);
+  if (dataState("up", dir) === "new") return;
+  const pd = join(dir, hasSeveralPds(dir) ? ETCD_NAME : "pd");
+  if (!lacksData("pd", pd)) return;
+  const isSole = hasEngine(dir, SOLE_STORE, ENGINE_DIR);
+  const content = isSole ? "a store, but not its PD" : "the stores of rutile up, but not their PD";
+  throw refusal(dir, content, `put ${pd} back, or run rutile ctl pd recover`);
 }
 
 /**
@@ -223,7 +229,7 @@ export function nodeDirs(wanted: NodeDirs): NodeDirs {
   if (!has(pd)) refuseMember(base);
   if (hasSeveralPds(base)) throw refusal(base, "a cluster of several PDs", upAdvice(base));
   if (!isOfUp(base)) {
-    refuseUpWithoutPd(base);
+    if (!hasEngine(store, ENGINE_DIR)) refuseUpWithoutPd(base);
     return wanted;
   }
   const [only = SOLE_STORE, ...others] = storesIn(base);
