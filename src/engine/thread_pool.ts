@@ -1,5 +1,5 @@
 /**
- * Thread threads that use a store's database. They start when they are needed, and end when they have been
+ * Worker threads that use a store's database. They start when they are needed, and end when they have been
  * idle for a while. Each has one task at a time. The users of a pool bound how many they take.
  */
 

@@ -21,6 +21,28 @@ export function markedLogsIn(names: readonly string[]): number[] {
   return numbersIn(names, /^RUTILE_LOG-(\d+)$/);
 }
 
+function markPath(directory: string, log: number): string {
+  return join(directory, `RUTILE_LOG-${paddedNumber(log)}`);
+}
+
+function dropSpentMarks(directory: string, names: readonly string[]): void {
+  const logs = logsIn(names);
+  for (const log of markedLogsIn(names)) if (!logs.includes(log)) rmSync(markPath(directory, log), { force: true });
+}
+
+/**
+ * Must be called when RocksDB has closed a directory that it could write. If an older copy is written over the
+ * directory, its MANIFEST has not passed the logs that were flushed since, so their marks would count again.
+ */
+export function dropMarksAfterClose(directory: string): void {
+  try {
+    dropSpentMarks(directory, readdirSync(directory));
+  } catch (error) {
+    rethrowAssertion(error);
+    // The MANIFEST has passed these marks, and the next sync drops them.
+  }
+}
+
 export class LogMarks {
   /** RocksDB's count of its changes of memtables and tables, when all logs were last found marked. */
   private markedAt: string | undefined;
@@ -49,12 +71,8 @@ export class LogMarks {
     const [logs, marked] = [logsIn(names), markedLogsIn(names)];
     // The name of an empty log may not be durable. RocksDB may delete a flushed log at any moment.
     const filled = logs.filter((log) => statSync(logPath(this.directory, log), { throwIfNoEntry: false })?.size);
-    for (const log of marked) if (!logs.includes(log)) rmSync(this.markPath(log), { force: true });
-    for (const log of filled) if (!marked.includes(log)) writeFileSync(this.markPath(log), "");
+    dropSpentMarks(this.directory, names);
+    for (const log of filled) if (!marked.includes(log)) writeFileSync(markPath(this.directory, log), "");
     return filled.at(-1) === logs.at(-1);
-  }
-
-  private markPath(log: number): string {
-    return join(this.directory, `RUTILE_LOG-${paddedNumber(log)}`);
   }
 }

@@ -12,7 +12,7 @@ import { raiseAssertion } from "../../base/timers/index.js";
 import { representationCount } from "../batch_index.js";
 import { cfKey, cfUpperBound } from "../cf.js";
 import { checkExisting, recoverDirectory } from "../check/directory_check.js";
-import { LogMarks } from "../check/log_marks.js";
+import { dropMarksAfterClose, LogMarks } from "../check/log_marks.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { UnsyncedRecords } from "../check/unsynced.js";
 import { Fetcher } from "../cold/fetcher.js";
@@ -272,6 +272,7 @@ class LibrocksdbEngine extends DiskEngine implements Engine {
     await new Promise<void>((resolve, reject) => {
       api.rocksdb_close.async(db, (error) => (error === null ? resolve() : reject(error)));
     });
+    if (this.writers !== undefined) dropMarksAfterClose(this.lock.pinnedPath);
     await this.note?.update();
     if (this.flushesAtClose() && this.locks.count === 0) noteUnlocked(this.path);
     this.keepLocked?.();

@@ -12,6 +12,7 @@ import { raiseAssertion, sleep } from "../../base/timers/index.js";
 import { BatchIndex } from "../batch_index.js";
 import { DamageWatch } from "../check/damage_watch.js";
 import { checkAllTables, checkExisting, recoverDirectory } from "../check/directory_check.js";
+import { dropMarksAfterClose } from "../check/log_marks.js";
 import { ManifestNote } from "../check/manifest_seen.js";
 import { withPath } from "../directory/lock.js";
 import { FrameReader, FrameWriter } from "../frame.js";
@@ -438,6 +439,7 @@ class ServedEngine {
     }
     // The log still has everything if this fails, and the next start replays it or reports why it cannot.
     if (work === "flush") await this.flushByOpening().catch(rethrowAssertion);
+    if (this.opened !== undefined && !this.opened.options.readOnly) dropMarksAfterClose(this.opened.pinnedPath);
     await this.note?.update();
   }
 
