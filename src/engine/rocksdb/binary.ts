@@ -7,7 +7,7 @@
  * std::bad_alloc while it loads the library (nodejs/node#52436, Level/rocksdb#228; seen with Node
  * 22 and 24). So this module loads a copy in which these symbols are hidden, which changes one byte
  * each in the ELF symbol table: then the library's references bind to its own functions. The copy's
- * iterators are corrected too (edits.ts).
+ * iterators and its close are corrected too (edits.ts).
  */
 
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -17,7 +17,7 @@ import { dirname, join, toNamespacedPath } from "node:path";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { installCommand } from "../install_hint.js";
 import { checkExecutable, findCopy, firstPlaced, IN_MEMORY, keepCopy, nameOfCopy } from "./copies.js";
-import { correctIterators } from "./edits.js";
+import { correctClose, correctIterators } from "./edits.js";
 import { damagedBinary, hideSymbols, renameImport } from "./elf.js";
 import { hasCrcInstruction, useCrcInstruction } from "./fast_crc.js";
 import { packedFile, packedLibrary, prebuildFor } from "./packed.js";
@@ -27,7 +27,7 @@ const CONFLICTING = /regex|St8__detail/;
  * Part of a copy's name. Increase it with every change to the copy, so that old copies are not
  * used.
  */
-const COPY_VERSION = 4;
+const COPY_VERSION = 5;
 /** Ends the name of a copy whose iterators are corrected, so that a start need not search its bytes. */
 const CORRECTED = "-corrected.node";
 
@@ -194,6 +194,7 @@ function adaptedCopy(name: string, read: () => Buffer): string {
     throw damagedBinary("no symbols");
   }
   if (hasCrc) useCrcInstruction(bytes);
+  correctClose(bytes);
   const file = stem + (correctIterators(bytes) ? CORRECTED : ".node");
   if (makesLatin1(file)) renameImport(bytes, "napi_create_string_utf8", "napi_create_string_latin1");
   return keepCopy(file, bytes);

@@ -10,6 +10,13 @@
  *   and `iterator_next` returns the error. Reverse seeks beyond the last key would need the move, but
  *   there are none (END_MARKER_KEY).
  * - `BaseIterator::BaseIterator`: sets `verify_checksums`, as for point reads.
+ *
+ * And two of its RocksDB 6.17 (db/error_handler.cc):
+ * - `RecoverFromRetryableBGIOError` repeats a flush each second after a full disk has refused a file. When a close
+ *   ends it, it leaves `recovery_in_prog_` set, and the close waits for that flag for ever. Corrected, it leaves as
+ *   after its last attempt, which clears the flag. On Windows, RocksDB does not run it.
+ * - `StartRecoverFromRetryableBGIOError` starts that thread even during a close, which then never joins it. Corrected,
+ *   it tests `end_recovery_` in place of the number of attempts, which the binding leaves unlimited.
  */
 
 /** Bytes that occur once in the binary, and their replacement; in hex. */
@@ -40,6 +47,27 @@ const BUILDS: readonly (readonly Edit[])[] = [
 /** Corrects `bytes` in place. Returns false, and changes nothing, if the build is unknown. */
 export function correctIterators(bytes: Buffer): boolean {
   return BUILDS.some((edits) => applyEdits(bytes, edits));
+}
+
+/** For each build: the test of `end_recovery_` before the loop, the one in the loop, and the one at the start. */
+const CLOSE_BUILDS: readonly (readonly Edit[])[] = [
+  // linux-x64, glibc
+  [
+    ["80bb98000000000f853b030000", "80bb98000000000f8525050000"],
+    ["80bb98000000000f85c2000000", "80bb98000000000f85ac020000"],
+    ["488b43088b809c01000085c00f8e1f010000", "80bb98000000000f1f4400000f851f010000"],
+  ],
+  // linux-x64, musl. A shorter jump at the end of the attempts makes room for the new one.
+  [
+    ["80bb98000000000f85c7040000", "80bb98000000000f8587070000"],
+    ["0f84ce02000080bb98000000000f8471fbffff90", "740d80bb98000000000f8475fbffffe9c0020000"],
+    ["488b43088b88cc01000085c90f8e74010000", "80bb98000000000f1f4400000f8574010000"],
+  ],
+];
+
+/** As `correctIterators`, for the close. */
+export function correctClose(bytes: Buffer): boolean {
+  return CLOSE_BUILDS.some((edits) => applyEdits(bytes, edits));
 }
 
 /** Applies all edits or none, and returns which. */

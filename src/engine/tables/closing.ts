@@ -4,9 +4,9 @@
  */
 import { statfsSync } from "node:fs";
 import { MIB, rethrowAssertion } from "../../base/index.js";
-import { hasSpareFiles } from "../../base/os/index.js";
 import type { WriteQueue } from "../write_queue.js";
 import { pressureOf } from "./pressure.js";
+import { fileShortage } from "./shortage.js";
 
 /** "compact" flushes too, and then merges all table files, which drops deleted locks and log entries. */
 export type ClosingWork = "nothing" | "flush" | "compact";
@@ -18,8 +18,6 @@ const COMPACT_BYTES_MAX = 64 * MIB;
 const REWRITE_FACTOR_MAX = 4;
 /** From 20 files in level 0 on RocksDB delays writes, and a flush would wait for a compaction. */
 const LEVEL0_FILES_MAX = 16;
-/** Enough for a log, a MANIFEST and the notes, and for the merged table files even if each has only 2 MiB. */
-const FREE_INODES_MIN = 64;
 
 export interface ClosingState {
   /** Reads a number among RocksDB's properties. */
@@ -27,14 +25,13 @@ export interface ClosingState {
   /** Since the engine was opened. */
   readonly bytesWritten: number;
   readonly freeBytes: number;
-  readonly freeInodes: number;
 }
 
-export function chooseClosingWork({ bytesWritten, freeBytes, freeInodes, property }: ClosingState): ClosingWork {
+export function chooseClosingWork({ bytesWritten, freeBytes, property }: ClosingState): ClosingWork {
   if (bytesWritten === 0 || pressureOf(property).level0Files > LEVEL0_FILES_MAX) return "nothing";
   // The bundled engine would repeat a flush that finds no room for ever.
   const room = freeBytes - 2 * property("rocksdb.cur-size-all-mem-tables") - MIB;
-  if (room < 0 || freeInodes < FREE_INODES_MIN) return "nothing";
+  if (room < 0) return "nothing";
   const earned = Math.max(REWRITE_FACTOR_MAX * bytesWritten, COMPACT_ALWAYS_BYTES);
   const worth = Math.min(earned, COMPACT_BYTES_MAX, room);
   return property("rocksdb.total-sst-files-size") <= worth ? "compact" : "flush";
@@ -42,14 +39,11 @@ export function chooseClosingWork({ bytesWritten, freeBytes, freeInodes, propert
 
 /** Returns the work for the engine in `path`, whose queue is closed. One that has failed writes no more. */
 export function closingWork(path: string, queue: WriteQueue, property: ClosingState["property"]): ClosingWork {
-  // The bundled engine never returns from a compaction whose flush could not create its file.
-  if (queue.hasFailed || !hasSpareFiles()) return "nothing";
+  if (queue.hasFailed || fileShortage(path) !== undefined) return "nothing";
   try {
-    const { bavail, bsize, ffree, files } = statfsSync(path);
+    const { bavail, bsize } = statfsSync(path);
     const { bytesWritten } = queue.stats();
-    // A file system without a fixed number of inodes, such as btrfs, reports none at all.
-    const freeInodes = files === 0 ? Number.POSITIVE_INFINITY : ffree;
-    return chooseClosingWork({ property, bytesWritten, freeInodes, freeBytes: bavail * bsize });
+    return chooseClosingWork({ property, bytesWritten, freeBytes: bavail * bsize });
   } catch (error) {
     rethrowAssertion(error);
     return "nothing";

@@ -1,10 +1,10 @@
 /** The table files of both RocksDB bindings; see TableFiles. */
 import { join } from "node:path";
 import { EMPTY_BYTES, reportedElsewhere, TikvError } from "../../base/index.js";
-import { hasSpareFiles } from "../../base/os/index.js";
 import type { OpenHandles } from "../open_handles.js";
 import type { Engine, TableFile, TableFiles, TableSample, TableSpan } from "../types.js";
 import { sampleTable } from "./sample.js";
+import { fileShortage } from "./shortage.js";
 
 /** Every key in RocksDB: their first bytes lie between these. */
 export const ALL_KEYS: TableSpan = { first: Uint8Array.of(0), last: Uint8Array.of(0xff) };
@@ -19,8 +19,6 @@ export interface TablePort extends Pick<TableFiles, "compact" | "flush"> {
  * time, because each occupies one of the four threads that also carry the writes.
  */
 let lastCompaction: Promise<unknown> = Promise.resolve();
-
-const SHORTAGE_TEXT = "this process has too many open files for a compaction; close some, or raise ulimit -n";
 
 const LEVEL_LINE = /^--- level (\d+) /;
 /** For example: ` 17:123[1 .. 124]['647A61' seq:1, type:1 .. '647A64' seq:124, type:1](0)`. */
@@ -77,9 +75,8 @@ export class RocksdbTables implements TableFiles {
   private async serialized(run: () => Promise<void>): Promise<void> {
     const ended = lastCompaction.then(() => {
       this.handles.mustBeOpen();
-      // Both begin with a flush. If RocksDB cannot create its next log, it takes no write ever again. If it cannot
-      // create the table file, the bundled engine never returns, and so never closes.
-      if (!hasSpareFiles()) throw new TikvError("RUTILE:Engine:Io", SHORTAGE_TEXT);
+      const shortage = fileShortage(this.engine.path);
+      if (shortage !== undefined) throw new TikvError("RUTILE:Engine:Io", shortage);
       return run();
     });
     lastCompaction = ended.catch(reportedElsewhere);

@@ -6,7 +6,7 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -92,6 +92,20 @@ async function damagedDirectory(): Promise<string> {
   writeFileSync(file, bytes.fill(0, at, at + 16));
   return path;
 }
+
+each("an older copy that is written over a closed directory opens", async () => {
+  const [path, copy] = [tmpDirInMemory("closing"), tmpDirInMemory("copy")];
+  for (const i of [0, 1, 2]) {
+    await using(path, async (engine) => {
+      const batch = engine.newWriteBatch();
+      batch.put("write", keyOf(i), values[i] as Uint8Array);
+      await engine.write(batch, { sync: true });
+    });
+    if (i === 0) cpSync(path, copy, { recursive: true });
+  }
+  cpSync(copy, path, { recursive: true });
+  await using(path, (engine) => assert.equal([has(engine, 0), has(engine, 2)], [true, false]));
+});
 
 each("a start reads no block of data, and the merge of a close does not hide a damaged one", async () => {
   const path = await damagedDirectory();
@@ -191,7 +205,6 @@ test("a close does no work that could take long, or that may not fit on the disk
       property,
       bytesWritten: writtenMib * MIB,
       freeBytes: freeMib * MIB,
-      freeInodes: 1000,
     });
   };
   assert.is(work(40, 100, 1000), "compact");

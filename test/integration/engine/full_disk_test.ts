@@ -107,6 +107,38 @@ function fullDiskTests(): void {
     });
   }
 
+  test("a close ends and loses nothing after writes have needed more inodes than were free", async () => {
+    for (const free of [0, 1, 2]) {
+      await withSmallDisk(16 * MIB, async (disk) => {
+        const path = join(disk.dir, "db");
+        const sizes = { blockCacheBytes: MIB, writeBufferBytes: 2 * MIB };
+        const engine = await openEngine({ path, binding, flushAtClose: true, onFatal: () => {}, ...sizes });
+        for (let i = 0; i < KEYS; i++) await put(engine, i, VALUE);
+        disk.fillInodes(free);
+        await put(engine, KEYS, new Uint8Array(2 * MIB));
+        // This write needs the next log.
+        const failure = await put(engine, KEYS, VALUE).catch(String);
+        if (free === 0) assert.match(`${failure}`, /No space left/);
+        await engine.close();
+        disk.makeRoom();
+        assert.is(await refusal(path), undefined, `${free} free`);
+      });
+    }
+  });
+
+  test("a compaction is refused while the disk is short of inodes, and writes continue", () =>
+    withSmallDisk(16 * MIB, async (disk) => {
+      const engine = await openDiskEngine(binding, join(disk.dir, "db"));
+      await put(engine, 0, VALUE);
+      disk.fillInodes(1);
+      assert.match(`${await engine.tables?.flush().catch(String)}`, "too few free inodes for a compaction");
+      await put(engine, 1, VALUE);
+      disk.makeRoom();
+      await engine.tables?.flush();
+      assert.is(engine.tables?.list().length, 1);
+      await engine.close();
+    }));
+
   if (binding !== "librocksdb") return;
   test("small writes continue after another program has filled the disk", () =>
     withSmallDisk(16 * MIB, async (disk) => {

@@ -7,7 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { TikvError } from "../../../src/base/index.js";
 import { bindingFile, bindingWarning, isCorrected, loadBinding } from "../../../src/engine/rocksdb/binary.js";
-import { correctIterators } from "../../../src/engine/rocksdb/edits.js";
+import { correctClose, correctIterators } from "../../../src/engine/rocksdb/edits.js";
 import { hideSymbols, renameImport } from "../../../src/engine/rocksdb/elf.js";
 import { hasCrcInstruction, useCrcInstruction } from "../../../src/engine/rocksdb/fast_crc.js";
 import { PREBUILDS, packedLibrary, prebuildFor } from "../../../src/engine/rocksdb/packed.js";
@@ -58,6 +58,13 @@ test("the iterators of the binaries for Linux and Windows are corrected, in a fe
     other.every((byte) => byte === 7),
     "an unknown binary stays as it is",
   );
+});
+
+test("the close of both libraries for Linux is corrected, once", () => {
+  for (const build of ["linux-x64-glibc", "linux-x64-musl"] as const) {
+    const bytes = readFileSync(require.resolve(`rocksdb/prebuilds/${PREBUILDS[build]}`));
+    assert.equal([correctClose(bytes), correctClose(bytes)], [true, false], build);
+  }
 });
 
 test("both libraries for Linux can import another function, by a change of one name", () => {
