@@ -11,7 +11,7 @@
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { TikvError, VERSION } from "../base/index.js";
-import { makeDirectory, replaceFileSync, syncParents } from "../base/os/index.js";
+import { makeDirectory, replaceFile, replaceFileSync, syncParentsLater } from "../base/os/index.js";
 
 const FORMAT_FILE = "RUTILE_FORMAT";
 /** CF prefixes in one RocksDB column family; CRC32c, table format 4, Snappy. */
@@ -32,7 +32,7 @@ export function prepareDirectory(path: string): void {
  * RUTILE:Engine:Format for a format that this version does not know, and for a RocksDB directory without a marker;
  * RUTILE:Engine:Corruption for a damaged marker; or what the file system throws.
  */
-export function prepareMarker(path: string, isReadOnly = false): void {
+export async function prepareMarker(path: string, isReadOnly = false): Promise<void> {
   const marker = readMarker(path);
   if (marker !== undefined) {
     checkMarker(path, marker);
@@ -40,8 +40,9 @@ export function prepareMarker(path: string, isReadOnly = false): void {
     const what = `${path} holds a RocksDB database without ${FORMAT_FILE}`;
     throw new TikvError("RUTILE:Engine:Format", `${what}: Rutile did not write it, or that file is lost`);
   } else if (!isReadOnly) {
-    syncParents(path);
-    writeMarker(path, FORMAT_FIRST);
+    // Not in this thread: it serves other databases, which a disk that hangs must not stop.
+    await syncParentsLater(path);
+    await replaceFile(join(path, FORMAT_FILE), markerOf(FORMAT_FIRST));
   }
 }
 
@@ -52,7 +53,7 @@ export function prepareMarker(path: string, isReadOnly = false): void {
  */
 export function markExpiryFormat(path: string): void {
   const isMarked = readMarker(path)?.startsWith(`rutile-engine-format ${FORMAT_EXPIRY}\n`);
-  if (isMarked !== true) writeMarker(path, FORMAT_EXPIRY);
+  if (isMarked !== true) replaceFileSync(join(path, FORMAT_FILE), markerOf(FORMAT_EXPIRY));
 }
 
 function checkMarker(path: string, marker: string): void {
@@ -79,7 +80,6 @@ function readMarker(path: string): string | undefined {
   }
 }
 
-/** Writes the marker atomically: after a crash it is either whole or absent. */
-function writeMarker(path: string, format: number): void {
-  replaceFileSync(join(path, FORMAT_FILE), `rutile-engine-format ${format}\nwritten-by ${VERSION}\n`);
+function markerOf(format: number): string {
+  return `rutile-engine-format ${format}\nwritten-by ${VERSION}\n`;
 }

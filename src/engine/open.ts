@@ -63,7 +63,7 @@ async function openOnce(options: EngineOptions): Promise<Engine> {
     // When a worker thread ends, the bundled engine closes its databases. Those of librocksdb may run on.
     const outlivesThread = binding === "librocksdb";
     lock = readOnly ? lockForReading(path, outlivesThread, readOnly) : await lockAfterReaders(path, outlivesThread);
-    prepareMarker(path, readOnly !== undefined);
+    await prepareMarker(path, readOnly !== undefined);
     const previous = lastOpeningOf(lock.pinnedPath);
     const engine = await (binding === "librocksdb"
       ? openLibrocksdbEngine(onDisk, lock)

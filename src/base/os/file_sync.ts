@@ -50,14 +50,24 @@ export function throwIfDiskFault(error: unknown): void {
   if (["EIO", "ENOSPC", "EDQUOT"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
 }
 
+function* parentsOf(path: string): Generator<string> {
+  for (let child = realpathSync(path); dirname(child) !== child; child = dirname(child)) yield dirname(child);
+}
+
 /** Makes the names that lead to a directory durable: each of them may be as new as the directory. */
 export function syncParents(path: string): void {
-  for (let child = realpathSync(path); dirname(child) !== child; child = dirname(child)) {
+  for (const parent of parentsOf(path)) {
     try {
-      syncNames(dirname(child));
+      syncNames(parent);
     } catch (error) {
       rethrowAssertion(error);
       throwIfDiskFault(error);
     }
   }
+}
+
+/** As syncParents, on the thread pool. */
+export async function syncParentsLater(path: string): Promise<void> {
+  // Assertions: none, only Node runs here.
+  for (const parent of parentsOf(path)) await syncDirectory(parent).catch(throwIfDiskFault);
 }

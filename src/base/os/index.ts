@@ -2,7 +2,7 @@ export { isClutter } from "./clutter.js";
 export { noteUse, onUse } from "./code_use.js";
 export { hasSpareFiles, lacksFiles, onceWithFiles } from "./descriptors.js";
 export { guardExit, throughExitGate } from "./exit_gate.js";
-export { syncDirectory, syncFileData, syncParents, syncPath, syncPathLater } from "./file_sync.js";
+export { syncDirectory, syncFileData, syncParents, syncParentsLater, syncPathLater } from "./file_sync.js";
 export { makeDirectory } from "./make_dir.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
 export { IS_NODE } from "./runtime.js";

@@ -9,7 +9,7 @@ import { existsSync, readdirSync, statSync, truncateSync, writeFileSync } from "
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { TikvError } from "../../base/index.js";
-import { syncPath, syncPathLater } from "../../base/os/index.js";
+import { syncDirectory, syncPathLater } from "../../base/os/index.js";
 import { damaged } from "../../format/sst/index.js";
 import { isNotedUnlocked } from "../locks/unlocked_note.js";
 import { tablePath } from "../tables/files.js";
@@ -45,9 +45,9 @@ export async function recoverDirectory(directory: string): Promise<void> {
   // any more that the missing log was empty.
   if (!state.hasLiveLog) {
     writeFileSync(logPath(directory, nextFileNumber), "");
-    syncPath(directory);
+    await syncDirectory(directory);
   }
-  if (failedBytes > 0) recordSeen(directory, { name, sizeBytes });
+  if (failedBytes > 0) await recordSeen(directory, { name, sizeBytes });
   // The last log first, so that after another power cut the logs end at the same record.
   for (const { file, offset } of tornEndsOf(state).reverse()) {
     truncateSync(file, offset);

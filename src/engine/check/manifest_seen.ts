@@ -11,7 +11,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { MIB, rethrowAssertion, utf8, utf8Decode } from "../../base/index.js";
-import { replaceFile, replaceFileSync, syncPathLater } from "../../base/os/index.js";
+import { replaceFile, syncPathLater } from "../../base/os/index.js";
 import { crc32c, damaged } from "../../format/sst/index.js";
 import { endOfRecords, LOG_BLOCK } from "./log_reader.js";
 
@@ -48,8 +48,8 @@ export function checkSeen(directory: string, name: string, sizeBytes: number): S
 }
 
 /** Records a length that the disk has already. Throws what the file system throws. */
-export function recordSeen(directory: string, seen: Seen): void {
-  replaceFileSync(join(directory, SEEN_FILE), textOf(seen));
+export function recordSeen(directory: string, seen: Seen): Promise<void> {
+  return replaceFile(join(directory, SEEN_FILE), textOf(seen));
 }
 
 /**
@@ -90,7 +90,7 @@ export class ManifestNote {
     const seen = { name, sizeBytes: await wholeBytes(file, from, size) };
     // RocksDB may be between an append and its sync, and the record must not promise more than the disk has.
     await syncPathLater(file);
-    await replaceFile(join(this.directory, SEEN_FILE), textOf(seen));
+    await recordSeen(this.directory, seen);
     this.noted = seen;
   }
 }

@@ -71,6 +71,22 @@ for (const [when, puts] of Object.entries({ "at its first write": 0, "after a pa
   });
 }
 
+withLibrary("a disk that hangs while a database is created stops no other database", async () => {
+  const sickDir = tmpDir("sick");
+  const program = `
+    const well = await open(wellDir, { config });
+    fs.writeFileSync(process.env.SYNC_SHIM_SWITCH, "");
+    const opening = open(sickDir, { config });
+    try {
+      while (!fs.existsSync(sickDir + "/pd")) await sleep(10);
+      for (let i = 0; i < 20; i++) await well.put("k", "v");
+    } finally {
+      fs.rmSync(process.env.SYNC_SHIM_SWITCH);
+    }
+    await Promise.all([(await opening).close(), well.close()]);`;
+  await runInline(program, { config, sickDir, wellDir: tmpDir("well") }, { env: new SyncShim(sickDir).env });
+});
+
 withLibrary("threads that have ended leave no memory mappings, descriptors or threads behind", async () => {
   const THREADS = 20;
   const program = `

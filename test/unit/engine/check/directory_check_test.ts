@@ -100,7 +100,7 @@ test("a log that the MANIFEST has passed is no substitute, unless a crash can ha
   assert.match(`${await checked(opened)}`, NO_LOG);
 
   const flushed = make({ logs: { "000004.log": logOf([first]) }, logNumber: 8 });
-  recordSeen(flushed, { name: "MANIFEST-000003", sizeBytes: 12 });
+  await recordSeen(flushed, { name: "MANIFEST-000003", sizeBytes: 12 });
   assert.is(await checked(flushed), 10, "the name of the log after a flush may not have been synced");
   await new ManifestNote(flushed).update();
   assert.match(`${await checked(flushed)}`, NO_LOG);
@@ -273,12 +273,12 @@ test("an edit of the MANIFEST that failed at any byte is cut off, also if its le
     }
     if (kept < 4 || kept > edit - 4) continue;
     writeFileSync(file, failedWrites(whole, good.length, kept)[1] as Buffer);
-    recordSeen(path, { name: "MANIFEST-000003", sizeBytes: whole.length });
+    await recordSeen(path, { name: "MANIFEST-000003", sizeBytes: whole.length });
     await recoverDirectory(path);
     assert.equal(readFileSync(file), good);
     assert.is(await checked(path), 10, "the note fits what is left");
   }
-  recordSeen(path, { name: "MANIFEST-000003", sizeBytes: whole.length });
+  await recordSeen(path, { name: "MANIFEST-000003", sizeBytes: whole.length });
   for (const byte of [0, 1, 2, 0xff]) {
     writeFileSync(file, Buffer.from(whole).fill(byte, good.length));
     assert.type(await checked(path), "string", `overwritten with ${byte}`);
