@@ -18,6 +18,7 @@ import { PrefetchedTimestamps } from "./direct/prefetched_timestamps.js";
 import { GcHold } from "./gc_hold.js";
 import { HistoryCheck } from "./history.js";
 import { fence, fenceStamped } from "./lock/fence.js";
+import { LargeWrites } from "./order/large_writes.js";
 import { OwnHolders } from "./order/own_calls.js";
 import { UndeterminedWrites } from "./order/undetermined.js";
 import { CallWindow } from "./order/window.js";
@@ -54,6 +55,10 @@ export class TxnClientContext {
     startTs === 0n ? fenceStamped(this, op) : fence({ startTs, keys, minCommitTs: 0n }, this, op),
   );
   readonly window: CallWindow;
+  /** A write enters it before `window`. */
+  readonly largeWrites: LargeWrites;
+  /** For transactions that hold locks: the writes in `largeWrites` may be waiting for those locks. */
+  readonly largeWritesOfHolders: LargeWrites;
   readonly gcHold: GcHold;
   readonly history: HistoryCheck;
   readonly expirySupport: ExpirySupport;
@@ -70,6 +75,8 @@ export class TxnClientContext {
     this.background = new Background(options.backgroundMax, parts.time, options.log);
     this.retrying = new RetryPlaces(options.pendingMax);
     this.window = new CallWindow(options.pendingMax, parts.time);
+    this.largeWrites = new LargeWrites(options.pendingMax, parts.time);
+    this.largeWritesOfHolders = new LargeWrites(options.pendingMax, parts.time);
     this.gcHold = new GcHold(options.gcHoldMaxMs, { ...parts, log: options.log });
     this.history = new HistoryCheck(parts.pd, this.gcHold);
     this.expirySupport = new ExpirySupport(parts.sender);

@@ -390,9 +390,8 @@ export class OpenTransaction {
         heartbeat.start(input.primary, LOCK_TTL_MS / 2);
         return commitTwoPhase(input, this.#context, this.#resolver, op);
       };
-      // A single call is in the window already, and those in it may wait for this transaction's locks.
-      const passes = isSingleCall || this.#locks !== undefined;
-      const commitTs = await (passes ? commit() : this.#context.window.run(op, commit));
+      // A single call is in the windows already.
+      const commitTs = await (isSingleCall ? commit() : this.#inWindows(input.mutations, op, commit));
       committed = input.mutations;
       this.#state = "committed";
       onEnd(this.#begun);
@@ -410,6 +409,14 @@ export class OpenTransaction {
       if (this.#locks !== undefined) await this.#locks.release(committed);
       this.#context.commits.end();
     }
+  }
+
+  #inWindows<T>(mutations: readonly CommitMutation[], op: Backoffer, commit: () => Promise<T>): Promise<T> {
+    const { largeWrites, largeWritesOfHolders, window } = this.#context;
+    const bytes = mutations.reduce((sum, { value }) => sum + value.length, 0);
+    // The calls in the other windows may be waiting for this transaction's locks.
+    if (this.#locks !== undefined) return largeWritesOfHolders.run(op, bytes, commit);
+    return largeWrites.run(op, bytes, () => window.run(op, commit));
   }
 
   /** Discards all writes and releases all locks. Has no effect on a transaction that has ended. */

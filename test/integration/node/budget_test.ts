@@ -6,6 +6,7 @@
  */
 
 import { randomBytes } from "node:crypto";
+import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
@@ -85,18 +86,51 @@ onLinux("a continuous backup that is behind by large values", async () => {
   assertFits("backup that is behind", 1024 * Number(printed));
 });
 
+/** Returns code in which each writer runs `write` three times, with a `key` and a `value`. */
+function writers(count: number, valueBytes: number, write: string): string {
+  return `await Promise.all(Array.from({ length: ${count} }, async (_, writer) => {
+    for (let i = 0; i < 3; i++) {
+      const [key, value, options] = [[writer, i], crypto.randomBytes(${valueBytes}), { timeoutMs: 120_000 }];
+      await ${write};
+    }
+  }));`;
+}
+
 for (const binding of ["rocksdb", "librocksdb"] as const) {
-  (bindingPresent(binding) ? onLinux : test.skip)(
-    `16 writers of large values, and scans of them: ${binding}`,
-    async () => {
-      const [dir, config] = [tmpDir("large"), { "engine.binding": binding }];
-      const write = `await Promise.all(Array.from({ length: 16 }, async (_, writer) => {
-      for (let i = 0; i < 4; i++) await db.put([writer, i], crypto.randomBytes(5_000_000), { timeoutMs: 120_000 });
-    }));`;
-      await assertProgramFits("writers", config, write, dir);
-      const scan = "for (const reverse of [false, true]) for await (const _ of db.scan({ reverse })) break;";
-      await assertProgramFits("first pairs", config, scan, dir);
-    },
+  (bindingPresent(binding) ? onLinux : test.skip)(`16 writers of large values, and readers: ${binding}`, async () => {
+    const [dir, config] = [tmpDir("large"), { "engine.binding": binding }];
+    await assertProgramFits("writers", config, writers(16, 5_000_000, "db.put(key, value, options)"), dir);
+    const read = `for (const reverse of [false, true]) for await (const _ of db.scan({ reverse })) break;
+      for await (const _ of db.watch({ initial: true })) break;
+      assert.equal(await db.count({}), 48);`;
+    await assertProgramFits("first pairs", config, read, dir);
+
+    const file = join(tmpDir("export"), "pairs.bin");
+    const report = `process.on("exit", () => console.error("peak", process.resourceUsage().maxRSS))`;
+    const command = new Rutile(["ctl", "--data-dir", dir, "--engine-binding", binding, "export", file], {
+      isServer: false,
+      env: containerEnv(LIMIT_BYTES, 1),
+      nodeFlags: ["--import", `data:text/javascript,${report}`],
+    });
+    assert.is((await command.exited).code, 0, command.stderr);
+    assert.match(command.stdout, "48 pairs");
+    assertFits("export", 1024 * Number(/peak (\d+)\s*$/.exec(command.stderr)?.[1]));
+  });
+}
+
+for (const [what, count, valueBytes, write] of [
+  ["transactions", 16, 5_000_000, "db.transaction((txn) => txn.put(key, value), options)"],
+  [
+    "pessimistic ones",
+    16,
+    5_000_000,
+    "db.transaction((txn) => txn.put(key, value), { ...options, pessimistic: true })",
+  ],
+  ["swaps", 16, 5_000_000, "db.compareAndSwap(key, undefined, value, options)"],
+  ["batches", 80, 1_000_000, "db.batchPut([{ key, value }], options)"],
+] as const) {
+  onLinux(`many writers of large values: ${what}`, () =>
+    assertProgramFits(what, {}, writers(count, valueBytes, write)),
   );
 }
 

@@ -24,52 +24,64 @@ type Call = () => void;
 export class CallWindow {
   readonly #pendingMax: number;
   readonly #time: ClientTime;
-  readonly #callsMax: number;
-  /** Invariant: calls wait only while this is full. */
-  readonly #running = new Set<Call>();
-  readonly #waiting = new Set<Call>();
+  readonly #capacity: number;
+  /** Each call with its weight. */
+  readonly #running = new Map<Call, number>();
+  readonly #waiting = new Map<Call, number>();
+  /** The weight of the running calls. Invariant: calls wait only while it has reached the capacity. */
+  #load = 0;
   /** Never reaches its end. A new iterator would step over all deleted calls again. */
-  readonly #heads = this.#waiting.values();
+  readonly #heads = this.#waiting.entries();
   #cancel: (() => void) | undefined;
 
-  constructor(pendingMax: number, time: ClientTime, callsMax = WINDOW_CALLS) {
-    this.#callsMax = callsMax;
+  constructor(pendingMax: number, time: ClientTime, capacity = WINDOW_CALLS) {
+    this.#capacity = capacity;
     this.#pendingMax = pendingMax;
     this.#time = time;
   }
 
   /** Runs `work` when there is room. Throws TooManyPending, and what ends `op` while it waits. */
-  async run<T>(op: Backoffer, work: () => Promise<T>): Promise<T> {
+  async run<T>(op: Backoffer, work: () => Promise<T>, weight = 1): Promise<T> {
     let call: Call = () => {};
     try {
-      if (this.#running.size < this.#callsMax) {
-        this.#running.add(call);
+      if (this.#load < this.#capacity) {
+        this.#count(call, weight);
       } else {
         checkPending(this.#waiting.size, this.#pendingMax);
         const room = new Promise<void>((resolve) => {
           call = resolve;
         });
-        this.#waiting.add(call);
+        this.#waiting.set(call, weight);
         this.#fill();
         await beforeEnd(op, this.#time, room);
       }
       return await work();
     } finally {
-      this.#running.delete(call);
+      this.#forget(call);
       this.#waiting.delete(call);
       this.#fill();
     }
   }
 
+  #count(call: Call, weight: number): void {
+    this.#running.set(call, weight);
+    this.#load += weight;
+  }
+
+  #forget(call: Call): void {
+    this.#load -= this.#running.get(call) ?? 0;
+    this.#running.delete(call);
+  }
+
   #fill(): void {
     while (this.#waiting.size > 0) {
-      if (this.#running.size >= this.#callsMax) {
+      if (this.#load >= this.#capacity) {
         this.#cancel ??= this.#watch();
         return;
       }
-      const call = this.#heads.next().value as Call;
+      const [call, weight] = this.#heads.next().value as [Call, number];
       this.#waiting.delete(call);
-      this.#running.add(call);
+      this.#count(call, weight);
       call();
     }
     this.#cancel?.();
@@ -78,12 +90,12 @@ export class CallWindow {
 
   /** Forgets the calls that run now and still do after WINDOW_PATIENCE_MS. Returns what cancels that. */
   #watch(): () => void {
-    const calls = [...this.#running];
+    const calls = [...this.#running.keys()];
     const dueMs = this.#time.nowMs() + WINDOW_PATIENCE_MS;
     return this.#time.after(WINDOW_PATIENCE_MS, () => {
       this.#cancel = undefined;
       const isBusy = this.#time.nowMs() - dueMs > BUSY_MS;
-      if (!isBusy) for (const call of calls) this.#running.delete(call);
+      if (!isBusy) for (const call of calls) this.#forget(call);
       this.#fill();
     });
   }

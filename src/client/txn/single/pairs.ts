@@ -28,7 +28,7 @@ import { sumRange } from "../sums/range_sum.js";
 import { TxnCounters } from "./counters.js";
 import { GetGroups } from "./get_groups.js";
 import { OneTrip } from "./one_trip.js";
-import { type Commit, LARGE_WRITE_BYTES, type Shortcut, SingleWriter, type WriteWork } from "./writer.js";
+import { type Commit, type Shortcut, SingleWriter, type WriteWork } from "./writer.js";
 
 /** Keys of a range that one request asks for, and that one transaction deletes. */
 const KEYS_AT_ONCE = 1024;
@@ -106,7 +106,14 @@ export class TxnPairs implements PairAccess {
       if (swapped) await (value ? txn.put(key, value, {}, expiry) : txn.delete(key, {}));
       return { result: { swapped, previous }, isChanged: swapped };
     };
-    return this.#write("CompareAndSwap", [key], options, work, (op) => this.#oneTrip?.swap(swap, ttl, op));
+    return this.#write(
+      "CompareAndSwap",
+      [key],
+      options,
+      work,
+      (op) => this.#oneTrip?.swap(swap, ttl, op),
+      value?.length,
+    );
   }
 
   ttl(key: Uint8Array, options: OperationOptions): Promise<number | undefined> {
@@ -264,8 +271,7 @@ export class TxnPairs implements PairAccess {
     bytes = 0,
   ): Promise<T> {
     for (const key of keys) this.#counters.endRound(key);
-    const run = bytes > LARGE_WRITE_BYTES ? "runLarge" : "run";
-    return this.#traced(operation, () => this.#writer[run](keys, options, work, shortcut));
+    return this.#traced(operation, () => this.#writer.run(keys, options, work, shortcut, bytes));
   }
 
   async #writeAll(

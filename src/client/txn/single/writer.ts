@@ -9,8 +9,6 @@
  * Invariant: an attempt is repeated only if it is known not to be committed. Otherwise the caller gets
  * CommitUndetermined.
  */
-import { usableMemoryBytes } from "../../../base/config/machine/index.js";
-import { MIB } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
 import { ClientError } from "../../errors.js";
 import type { BeginOptions } from "../../options/txn.js";
@@ -21,13 +19,7 @@ import type { LockResolver } from "../lock/resolver.js";
 import { OpenTransaction } from "../open_transaction.js";
 import { checkPending, KeyLatches, type KeySpan, type QueuedCall } from "../order/latches.js";
 import { onBegin, onEnd, onOwnWrite, onQueued } from "../order/own_calls.js";
-import { CallWindow } from "../order/window.js";
 import { type LockedStart, lockThenBegin } from "../retry/locked_start.js";
-
-/** A write of more bytes is large. It is copied several times on its way to the disk, but only once while it waits. */
-export const LARGE_WRITE_BYTES = MIB;
-/** The memory of the process for each large write that runs. */
-const MEMORY_PER_LARGE_WRITE = 512 * MIB;
 
 /** The result of a write's work. Unless `isChanged`, nothing is committed. */
 export interface WorkResult<T> {
@@ -59,30 +51,27 @@ export class SingleWriter {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #latches: KeyLatches;
-  readonly #largeWrites: CallWindow;
   #isClosing = false;
 
   constructor(context: TxnClientContext, resolver: LockResolver) {
     this.#context = context;
     this.#resolver = resolver;
     this.#latches = new KeyLatches(context.options.pendingMax);
-    const largeMax = Math.ceil(usableMemoryBytes() / MEMORY_PER_LARGE_WRITE);
-    this.#largeWrites = new CallWindow(context.options.pendingMax, context.parts.time, largeMax);
   }
 
-  /** Runs a write of one commit. `shortcut` is tried first, and returns undefined if it has written nothing. */
-  run<T>(keys: readonly Uint8Array[], options: BeginOptions, work: WriteWork<T>, shortcut?: Shortcut<T>): Promise<T> {
-    return this.latched(keys, options, (commit) => commit(keys, work, shortcut));
-  }
-
-  /** As `run`, for a large write. It waits with its latches, so the writes of a key keep their order. */
-  runLarge<T>(
+  /**
+   * Runs a write of one commit. `shortcut` is tried first, and returns undefined if it has written nothing. The write
+   * waits for room for its `bytes` with its latches, so the writes of a key keep their order.
+   */
+  run<T>(
     keys: readonly Uint8Array[],
     options: BeginOptions,
     work: WriteWork<T>,
     shortcut?: Shortcut<T>,
+    bytes = 0,
   ): Promise<T> {
-    return this.latched(keys, options, (commit, op) => this.#largeWrites.run(op, () => commit(keys, work, shortcut)));
+    const { largeWrites } = this.#context;
+    return this.latched(keys, options, (commit, op) => largeWrites.run(op, bytes, () => commit(keys, work, shortcut)));
   }
 
   /** Runs a write of any number of commits within `span`; no other write of this client comes between them. */

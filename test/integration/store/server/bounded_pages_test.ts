@@ -21,7 +21,9 @@ import { eventually } from "../../../support/eventually.js";
 import { MetricValues } from "../../../support/metrics/values.js";
 import { requires } from "../../../support/requires.js";
 import { startServed, unary } from "../../../support/store/tikv_server.js";
+import { HeldClock } from "../../../support/time/held_clock.js";
 import { tmpDir } from "../../../support/tmp.js";
+import { onTxnCluster, splitAt, Wire } from "../../../support/txn/cluster.js";
 
 const pairsOf = (prefix: string, count: number, bytes: number): KvPair[] =>
   Array.from({ length: count }, (_, i) => ({
@@ -236,5 +238,53 @@ test("the client goes on after a page that the store has cut", async () => {
     await cluster.stop();
   }
 });
+
+const clock = new HeldClock();
+const run = onTxnCluster(test, { clock });
+
+test("cut pages lose and repeat no pair at locks, expired keys, own writes and the ends of Regions", () =>
+  run(async ({ cluster, connect }) => {
+    const [wire, stuckWire] = [new Wire(), new Wire()];
+    const [client, stuck] = [await connect({}, wire), await connect({ closeTimeoutMs: 1 }, stuckWire)];
+    const all = pairsOf("k", 36, 900_000).map((it, i) => (i % 7 === 3 ? { ...it, value: utf8("short") } : it));
+    await splitAt(cluster, "k1005");
+    await splitAt(cluster, "k1030");
+    const isLocked = (i: number): boolean => i % 9 === 4 || (i >= 14 && i < 22);
+    const expires = (i: number): boolean => !isLocked(i) && i % 5 === 0;
+    await client.transaction(async (txn) => {
+      for (const [i, { key, value }] of all.entries())
+        await txn.put(key, isLocked(i) ? "old" : value, { ttlSeconds: expires(i) ? 1 : 1000 * (i % 2) });
+    });
+    await clock.runUntil(eventually("the expiry", async () => !(await (await client.snapshot()).get("k1000"))));
+
+    for (const reverse of [false, true]) {
+      // Only the primary is committed. The other locks remain until the scan has met them.
+      let release = (): void => {};
+      const released = new Promise<void>((resolve) => (release = resolve));
+      const commits = stuckWire.sent("Commit");
+      stuckWire.before = (command) =>
+        command === "Commit" && stuckWire.sent("Commit") > commits + 1 ? released : undefined;
+      const writer = await stuck.begin({ onePc: false, asyncCommit: false });
+      for (const [i, { key, value }] of all.entries()) if (isLocked(i)) await writer.put(key, value);
+      const committed = writer.commit();
+      await eventually("the primary is committed", () => stuckWire.sent("Commit") > commits + 1);
+      const reader = await client.begin();
+      await reader.delete("k1008");
+      await reader.put("k1009", "own");
+      let locks = 0;
+      wire.answer("Scan", ({ pairs }) => {
+        locks += pairs.filter(({ error }) => error !== null).length;
+      });
+      const found = await reader.scan({ reverse }).toArray();
+      release();
+      await committed;
+      await reader.rollback();
+      assert.ok(locks > 0);
+      const expected = all
+        .map((it, i) => (i === 9 ? { ...it, value: utf8("own") } : it))
+        .filter((_, i) => i !== 8 && !expires(i));
+      assert.is(digestOf(reverse ? found.reverse() : found), digestOf(expected));
+    }
+  }));
 
 test.run();

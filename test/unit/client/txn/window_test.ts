@@ -33,4 +33,26 @@ test("calls beyond the window wait in order and within a bound, and slow calls s
   assert.equal(await later(), ["b", "c"]);
 });
 
+test("calls count with their weights, and one that has stopped counting frees no room when it ends", async () => {
+  const clock = new FakeClock();
+  const timers = new FakeTimers(clock);
+  const time = { ...REAL_TIME, nowMs: () => clock.monotonicMs(), after: timers.after.bind(timers) };
+  const window = new CallWindow(10, time, 100);
+  const ends: ((it?: unknown) => void)[] = [];
+  for (const weight of [500, 60, 60, 30, 30, 30]) {
+    const op = new Backoffer({ budgetMs: 0, timeoutMs: Infinity }, time);
+    void window.run(op, () => new Promise((end) => ends.push(end)), weight);
+  }
+  const begun = () => turn().then(() => ends.length);
+  assert.is(await begun(), 1);
+  timers.advance(WINDOW_PATIENCE_MS);
+  assert.is(await begun(), 3);
+  ends[0]?.();
+  assert.is(await begun(), 3);
+  ends[1]?.();
+  assert.is(await begun(), 5);
+  ends[2]?.();
+  assert.is(await begun(), 6);
+});
+
 test.run();
