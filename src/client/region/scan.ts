@@ -139,7 +139,7 @@ function countOf({ encoded, pairs, sum }: Page): number {
 }
 
 /**
- * Returns how many pairs like those of `page` fill an answer. A store that cuts its pages reads a few values ahead,
+ * Returns how many pairs like those of `page` fit in a page. A store that cuts its pages reads a few values ahead,
  * which a greater limit would waste. TiKV cuts none, nor does a store of 0.7.0 in reverse; without this limit, each of
  * their pages would be as large as the first.
  */
@@ -147,7 +147,7 @@ function pairsThatFit(page: Page): number {
   if (page.isCut === true) return Math.max(1, countOf(page));
   let bytes = page.sum ? Number(toBigInt(page.sum.totalBytes)) : (page.encoded?.bytes.length ?? 0);
   for (const { key, value } of page.pairs) bytes += key.length + value.length;
-  return bytes === 0 ? Infinity : Math.ceil((countOf(page) * ANSWER_BYTES) / bytes);
+  return bytes === 0 ? Infinity : Math.max(1, Math.floor((countOf(page) * ANSWER_BYTES) / bytes));
 }
 
 /**

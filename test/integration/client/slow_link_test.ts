@@ -124,6 +124,7 @@ test("pages and batches of large values are smaller", () =>
     };
     const batchGet = async (): Promise<number> => (await client.batchGet(keys)).length;
     assert.is(await read(() => scan(false)), 1 + 20 / 4 + 1, "one page of 20, then of 4");
+    assert.is(await read(batchGet), 1, "only batch reads tell the size of a batch");
     assert.is(await read(batchGet), 10);
     assert.is(await read(() => scan(true)), 3, "keys alone are small");
   }));
