@@ -54,19 +54,21 @@ export const ON_PAIRS: Readonly<Record<string, Crowd>> = {
   }),
   compareAndSwap: apart((db, key) => db.compareAndSwap(key, undefined, "v")),
   "compareAndSwap on one key": onOneKey((db, key) => db.compareAndSwap(key, undefined, "v")),
+  "compareAndDelete, getAndDelete": apart((db, key) => db.compareAndDelete(key, "v").then(() => db.getAndDelete(key))),
   increment: apart((db, key) => db.increment(key)),
   "increment on one key": onOneKey((db, key) => db.increment(key)),
-  "batchPut, batchGet": apart((db, key) => batchPut(db, key).then(() => db.batchGet(threeKeys(key)))),
-  "scan, count": apart(async (db, prefix) => {
+  "batches and ranges": apart(async (db, prefix) => {
     await batchPut(db, prefix);
+    await db.batchGet(threeKeys(prefix));
     await db.scan({ prefix }).toArray();
+    await db.reverseScan({ prefix }).toArray();
     await db.count({ prefix });
+    await db.checksum({ prefix });
+    await db.batchDelete(threeKeys(prefix));
   }),
   "put, deleteRange": apart((db, prefix) => Promise.all([db.put(prefix, "v"), db.deleteRange({ prefix })])),
-  watch: watching(async () => {}),
   "watch with a get": watching((db, key) => db.get(key)),
-  "watch with a put": watching(putAndSee),
-  "watch with initial": watching(putAndSee, true),
+  "watch with initial and a put": watching(putAndSee, true),
   "watch of one key": async (db, count, at) => {
     const watches = Array.from({ length: count }, () => db.watch(at));
     await db.put(at, "v");
@@ -86,6 +88,13 @@ export const ON_TRANSACTIONS: Readonly<Record<string, Crowd>> = {
     using snapshot = await db.snapshot();
     await snapshot.get(key);
   }),
+  "snapshot in the past": async (db, count, at) => {
+    // So old that each must hold GC back before it reads.
+    const time = new Date(Date.now() - 10_000);
+    const snapshots = await all(count, () => db.snapshot(time));
+    await Promise.all(snapshots.map((snapshot) => snapshot.scan({ prefix: at }).toArray()));
+    for (const snapshot of snapshots) snapshot.close();
+  },
   transaction: apart((db, key) => db.transaction((txn) => txn.increment(key))),
   "serializable transaction": apart((db, key) =>
     db.transaction(async (txn) => txn.put(key, `${await txn.get(`${key}other`)}`), { isolation: "serializable" }),
