@@ -10,10 +10,12 @@ import { ClientError } from "./errors.js";
 
 /**
  * The part of the bound up to which a call is admitted. A call that leads to further calls leaves room for those: a
- * crowd of transactions must not refuse their own reads, nor the waiters of a lock the writes of its holder. The last
- * part is left to the steps of transactions that have begun.
+ * crowd of transactions must not refuse their own reads, nor the waiters of a lock the transactions of its holder. The
+ * last part is left to the steps of transactions that have begun.
  */
-const SHARES = { leading: 0.6, single: 0.85, step: 1 } as const;
+const SHARES = { lock: 0.5, leading: 0.6, single: 0.85, step: 1 } as const;
+/** One call counts for no more of the bound, so that a large batch does not refuse all calls beside it. Two do. */
+const CALL_SHARE_MAX = 0.45;
 
 /** The heap that a call takes while it waits, as measured on Node 20 and rounded up. */
 const CALLS = {
@@ -28,7 +30,11 @@ const CALLS = {
   rangeStep: { heapBytes: 10 * KIB, share: SHARES.step },
   transaction: { heapBytes: 12 * KIB, share: SHARES.leading },
   watch: { heapBytes: 16 * KIB, share: SHARES.leading },
-  lock: { heapBytes: 24 * KIB, share: SHARES.leading },
+  lock: { heapBytes: 24 * KIB, share: SHARES.lock },
+  /** Adds its keys and values to a transaction that is counted already. */
+  commit: { heapBytes: 0, share: Infinity },
+  /** The commit of a transaction from begin(), which does not count while it is idle, because it need never end. */
+  manualCommit: { heapBytes: 12 * KIB, share: Infinity },
 } as const;
 const KEY_HEAP_BYTES = 640;
 
@@ -41,6 +47,9 @@ const MEMORY_SHARE = 1 / 4;
 const ALWAYS_BYTES = 4 * MIB;
 
 const REMEDY = "Await some calls before making more, or give the process more memory.";
+
+/** A transaction never settles if its function awaits what never comes. It counts until its promise is collected. */
+const ABANDONED = new FinalizationRegistry<() => void>((leave) => leave());
 
 export interface MemoryLimits {
   readonly heapBytes: number;
@@ -56,9 +65,21 @@ function limitsOfProcess(): MemoryLimits {
   return { heapBytes, memoryBytes: usableMemoryBytes() };
 }
 
+function countedUntilSettled<T>(call: () => Promise<T>, leave: () => void): Promise<T> {
+  try {
+    const result = call();
+    // Assertions: the caller gets the same promise.
+    result.then(leave, leave);
+    return result;
+  } catch (error) {
+    leave();
+    throw error;
+  }
+}
+
 export class Admission {
   readonly #findLimits: () => MemoryLimits;
-  #limits: MemoryLimits | undefined;
+  #foundLimits: MemoryLimits | undefined;
   #count = 0;
   #heapBytes = 0;
   #bytes = 0;
@@ -76,37 +97,48 @@ export class Admission {
   enter(kind: CallKind, keysCount = 0, dataBytes = 0): () => void {
     const call = CALLS[kind];
     if (this.#bytes > ALWAYS_BYTES) this.#check(call.share);
-    const heapBytes = call.heapBytes + keysCount * KEY_HEAP_BYTES;
+    let heapBytes = call.heapBytes + keysCount * KEY_HEAP_BYTES;
+    let bytes = heapBytes + dataBytes;
+    if (bytes > ALWAYS_BYTES) {
+      heapBytes = Math.min(heapBytes, Math.floor(CALL_SHARE_MAX * HEAP_SHARE * this.#limits.heapBytes));
+      bytes = Math.min(bytes, Math.floor(CALL_SHARE_MAX * MEMORY_SHARE * this.#limits.memoryBytes));
+    }
     let isCounted = true;
     this.#count++;
     this.#heapBytes += heapBytes;
-    this.#bytes += heapBytes + dataBytes;
+    this.#bytes += bytes;
     return () => {
       if (!isCounted) return;
       isCounted = false;
       this.#count--;
       this.#heapBytes -= heapBytes;
-      this.#bytes -= heapBytes + dataBytes;
+      this.#bytes -= bytes;
       this.#refusal = undefined;
     };
   }
 
   /** Counts a call until its promise settles. Throws TooManyPending before it returns. */
   run<T>(kind: CallKind, call: () => Promise<T>, keysCount = 0, dataBytes = 0): Promise<T> {
-    const leave = this.enter(kind, keysCount, dataBytes);
-    try {
-      const result = call();
-      // Assertions: the caller gets the same promise.
-      result.then(leave, leave);
-      return result;
-    } catch (error) {
+    return countedUntilSettled(call, this.enter(kind, keysCount, dataBytes));
+  }
+
+  /** As `run`, for a transaction that runs a function of the program. */
+  runTransaction<T>(call: () => Promise<T>): Promise<T> {
+    const leave = this.enter("transaction");
+    const result = countedUntilSettled(call, () => {
+      ABANDONED.unregister(leave);
       leave();
-      throw error;
-    }
+    });
+    ABANDONED.register(result, leave, leave);
+    return result;
+  }
+
+  get #limits(): MemoryLimits {
+    this.#foundLimits ??= this.#findLimits();
+    return this.#foundLimits;
   }
 
   #check(share: number): void {
-    this.#limits ??= this.#findLimits();
     const { heapBytes, memoryBytes } = this.#limits;
     const isHeapFull = this.#heapBytes >= share * HEAP_SHARE * heapBytes;
     if (!isHeapFull && this.#bytes < share * MEMORY_SHARE * memoryBytes) return;
@@ -115,7 +147,7 @@ export class Admission {
   }
 
   #refusalFor(limit: string, limitBytes: number): ClientError {
-    const waiting = `${this.#count} calls of about ${Math.round(this.#bytes / MIB)} MiB are waiting`;
+    const waiting = `${this.#count} calls are waiting and count as ${Math.round(this.#bytes / MIB)} MiB`;
     const text = `${waiting}, which is the most for ${limit} of ${Math.round(limitBytes / MIB)} MiB`;
     return new ClientError("RUTILE:Client:TooManyPending", text, { remedy: REMEDY });
   }

@@ -121,12 +121,12 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
    * retried; the call throws CommitUndetermined instead.
    */
   async transaction<T>(work: (txn: Transaction<F>) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
-    return ADMISSION.run("transaction", () => this.#transactions().run(this.#coding, work, options));
+    return ADMISSION.runTransaction(() => this.#transactions().run(this.#coding, work, options));
   }
 
   /** Begins a transaction. End it with commit() or rollback(); see also transaction(). */
   async begin(options: BeginOptions = {}): Promise<Transaction<F>> {
-    return ADMISSION.run("read", () => this.#transactions().begin(this.#coding, options));
+    return ADMISSION.run("transaction", () => this.#transactions().begin(this.#coding, options));
   }
 
   /**

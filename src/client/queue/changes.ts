@@ -19,6 +19,11 @@ export interface NewJob {
   readonly replaces: boolean;
 }
 
+/** Returns whether the add of a job may share a commit with others. */
+export function isGrouped({ bytes, delayMs, key }: NewJob, { operation }: CallScope): boolean {
+  return key === undefined && delayMs === 0 && Object.keys(operation).length === 0 && bytes.length <= GROUPED_BYTES_MAX;
+}
+
 export class JobChanges {
   readonly #jobs: Jobs;
   readonly #groups: AddGroups;
@@ -34,8 +39,7 @@ export class JobChanges {
     const { bytes, key } = job;
     const add = (txn: Transaction): Promise<string> => this.#enqueue(txn, job, scope);
     if (given !== undefined && key === undefined) return add(given);
-    const isPlain = key === undefined && job.delayMs === 0 && Object.keys(operation).length === 0;
-    if (isPlain && bytes.length <= GROUPED_BYTES_MAX) return this.#groups.run(add, bytes, job.atMs === undefined);
+    if (isGrouped(job, scope)) return this.#groups.run(add, bytes, job.atMs === undefined);
     if (key === undefined) {
       const addAtStart = (txn: Transaction): Promise<string> => {
         innerOf(txn).followOnlyStart();

@@ -7,7 +7,7 @@ import { isGiven } from "../options/rules.js";
 import { JOB_ID } from "../records/recognize.js";
 import type { Transaction } from "../txn/transaction.js";
 import type { BytesLike, KeyLike, OperationOptions } from "../types.js";
-import { JobChanges } from "./changes.js";
+import { isGrouped, JobChanges } from "./changes.js";
 import { JobFinder, type Located } from "./finder.js";
 import type { CallScope, Jobs } from "./jobs.js";
 import { Listing } from "./listing.js";
@@ -77,7 +77,7 @@ export class Queue<V = Uint8Array> {
     const scope = this.#scope(options, KINDS.add);
     const bytes = this.#bytesOf(value);
     const job = toNewJob(bytes, options);
-    const kind = scope.txn ? "rangeStep" : isGiven(options.key) ? "transaction" : "joined";
+    const kind = scope.txn ? "rangeStep" : isGrouped(job, scope) ? "joined" : "transaction";
     return ADMISSION.run(kind, () => this.#changes.add(job, scope), 0, bytes.length);
   }
 

@@ -61,6 +61,8 @@ export interface Opening {
   readonly guard?: Guard | undefined;
   /** Counts its calls; by default, the bound of the thread. */
   readonly admission?: Admission | undefined;
+  /** Whether it is from begin(), so that the program ends it. */
+  readonly isManual?: boolean;
   /** Whether the work runs again after a conflict, and then waits for its keys. */
   readonly mayRetry?: boolean;
   /** Of a retry. The transaction reads at the for_update_ts of these locks. */
@@ -74,6 +76,7 @@ export class OpenTransaction {
   readonly lockTs: bigint;
   readonly isPessimistic: boolean;
   readonly mayRetry: boolean;
+  readonly isManual: boolean;
   readonly admission: Admission;
   /** Refuses options of a call that ask for another way to read or lock. */
   readonly rule: OptionRule;
@@ -115,7 +118,7 @@ export class OpenTransaction {
     options: BeginOptions,
     context: TxnClientContext,
     resolver: LockResolver,
-    { admission = ADMISSION, guard, mayRetry = false, start }: Opening = {},
+    { admission = ADMISSION, guard, isManual = false, mayRetry = false, start }: Opening = {},
   ) {
     assert(start === undefined || start.locks.forUpdateTs === startTs, "a retry reads after its locks");
     this.startTs = startTs;
@@ -127,6 +130,7 @@ export class OpenTransaction {
     const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
     this.#reads = checksReads ? new ReadSet() : undefined;
     this.mayRetry = mayRetry;
+    this.isManual = isManual;
     this.admission = admission;
     this.#guard = guard;
     // A copy: the caller may change its object for the next transaction.

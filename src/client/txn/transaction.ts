@@ -256,11 +256,15 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    */
   async commit(options: CommitOptions = {}): Promise<bigint | undefined> {
     checkOptions(options, this.#open.rule, NO_EXPIRY, NO_RANGE, COMMIT_NAMES);
+    const { admission, isManual, own } = this.#open;
+    const leave = admission.enter(isManual ? "manualCommit" : "commit", own.size, own.sizeBytes);
     try {
       return await traced(this.#parts.spans, "Commit", () => this.#open.commit(options));
     } catch (error) {
       // A stack costs as much as a round trip, and nobody reads that of a conflict which is retried.
       throw this.#open.mayRetry && isRetryable(error) ? error : withCaller(error);
+    } finally {
+      leave();
     }
   }
 
@@ -286,7 +290,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return toCoveredKey(this.#mode, key, options);
   }
 
-  /** Runs a call that may wait for a store. A commit does not pass here, because it is never refused. */
+  /** Runs a call that may wait for a store. */
   #step<T>(operation: string, run: () => Promise<T>): Promise<T> {
     return this.#open.admission.run("step", () => traced(this.#parts.spans, operation, run));
   }

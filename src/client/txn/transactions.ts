@@ -100,7 +100,7 @@ export class Transactions {
   /** Begins a transaction. */
   async begin<F extends Form>(coding: Coding<F>, given: BeginOptions): Promise<Transaction<F>> {
     const { guard, options } = splitGuard(given, this.guards);
-    return new Transaction(await this.#open(options, { guard }), this.#context.parts, coding);
+    return new Transaction(await this.#open(options, { guard, isManual: true }), this.#context.parts, coding);
   }
 
   async #open(options: BeginOptions, opening: Opening = {}): Promise<OpenTransaction> {

@@ -68,7 +68,7 @@ export class TxnClient {
 
   /** Begins a transaction. End it with commit() or rollback(); see also transaction(). */
   async begin(options: BeginOptions = {}): Promise<Transaction> {
-    return ADMISSION.run("read", () => this.#transactions.begin(BYTES, options));
+    return ADMISSION.run("transaction", () => this.#transactions.begin(BYTES, options));
   }
 
   /**
@@ -78,7 +78,7 @@ export class TxnClient {
    * outcome is unknown is never retried; the call throws CommitUndetermined instead.
    */
   async transaction<T>(work: (txn: Transaction) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
-    return ADMISSION.run("transaction", () => this.#transactions.run(BYTES, work, options));
+    return ADMISSION.runTransaction(() => this.#transactions.run(BYTES, work, options));
   }
 
   /**

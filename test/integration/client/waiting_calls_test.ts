@@ -22,8 +22,10 @@ const CROWDS: Readonly<Record<string, readonly [number, string]>> = {
   increment: [50_000, "db.increment(key)"],
   scan: [50_000, "db.scan({ prefix: key }).toArray()"],
   transaction: [50_000, "db.transaction((txn) => txn.increment(key))"],
+  begin: [50_000, "db.begin().then((txn) => txn.increment(key).then(() => txn.commit()))"],
   "get of a snapshot": [100_000, "snapshot.get(key)"],
   "job with a key": [50_000, 'queue.add("job", { key })'],
+  "job with a delay": [50_000, 'queue.add("job", { delayMs: 1000 })'],
   watch: [50_000, "db.watch(key).ready"],
   lock: [50_000, "db.lock(key).then((lock) => lock.release())"],
 };
@@ -61,12 +63,39 @@ test("5,000 watches with a get each fit into a heap of 512 MiB", async () => {
   assert.equal(ends, { done: 5000 });
 });
 
+test("transactions that the program has abandoned do not refuse later ones", async () => {
+  const code = `const db = await open(":memory:");
+    const hang = () => new Promise((begun, failed) => db.transaction(() => new Promise(() => begun())).catch(failed));
+    for (let round = 0; round < 4; round++) {
+      await Promise.all(Array.from({ length: 500 }, hang));
+      await Promise.all(Array.from({ length: 500 }, () => db.begin()));
+      gc();
+      await sleep(0);
+    }
+    await db.close();
+    console.log("admitted");`;
+  const env = { NODE_OPTIONS: "--max-old-space-size=64 --expose-gc" };
+  assert.is(await runInline(code, {}, { env }), "admitted\n");
+});
+
+test("commits that wait refuse further transactions by the size of their writes", async () => {
+  const code = `const db = await open(":memory:");
+    const txns = await Promise.all(Array.from({ length: 20 }, () => db.begin()));
+    for (const [i, txn] of txns.entries()) await txn.put("k" + i, new Uint8Array(2 ** 21));
+    const commits = txns.map((txn) => txn.commit());
+    console.log(await db.begin().catch(({ code }) => code));
+    await Promise.all(commits);
+    await db.begin();
+    await db.close();`;
+  assert.is(await runInline(code, {}, { env: containerEnv(256 * MIB, 2) }), "RUTILE:Client:TooManyPending\n");
+});
+
 test("while every call is refused, commits, workers and the holders of locks continue", async () => {
   await using db = await open(":memory:", NO_DEADLINES);
   const [lock, txn, queue] = [await db.lock("name", { ttlSeconds: 3600 }), await db.begin(), db.queue("jobs")];
   await txn.put("key", "v");
   await queue.add("job");
-  const leave = ADMISSION.enter("write", 0, 2 ** 50);
+  const leaves = [1, 2, 3].map(() => ADMISSION.enter("step", 0, 2 ** 50));
   try {
     const calls = [db.get("key"), txn.get("other"), db.lock("other"), db.watch("key").ready, queue.add("job")];
     for (const end of await Promise.all(calls.map(rejection))) assert.match(end, /^RUTILE:Client:TooManyPending/);
@@ -76,7 +105,7 @@ test("while every call is refused, commits, workers and the holders of locks con
       const worker = queue.work(() => void setImmediate(() => resolve(worker.close())));
     });
   } finally {
-    leave();
+    for (const leave of leaves) leave();
   }
   assert.is(await db.text.get("key"), "v");
   await db.lock("name");

@@ -14,11 +14,11 @@ function fill(admission: Admission, kind: CallKind, dataBytes = 0) {
   }
 }
 
-test("a crowd of locks leaves room for single calls, and those for the steps of transactions", () => {
+test("a crowd of locks leaves room for transactions, those for single calls, and those for steps", () => {
   const admission = new Admission(() => ({ heapBytes: 128 * MIB, memoryBytes: Infinity }));
-  const crowds = (["lock", "write", "step"] as const).map((kind) => fill(admission, kind));
+  const crowds = (["lock", "transaction", "write", "step"] as const).map((kind) => fill(admission, kind));
   for (const { error, leaves } of crowds) {
-    assert.ok(leaves.length > 1000);
+    assert.ok(leaves.length > 500);
     assert.is(error.code, "RUTILE:Client:TooManyPending");
     assert.match(error.message, "a heap limit of 128 MiB");
   }
@@ -31,7 +31,21 @@ test("values count against the memory but not the heap, and one call may have an
   admission.enter("write", 0, 1024 * MIB)();
   const { error, leaves } = fill(admission, "write", 5 * MIB);
   assert.is(leaves.length, 22);
-  assert.match(error.message, /^22 calls of about 110 MiB are waiting, which is the most for a memory of 512 MiB/);
+  assert.match(error.message, /^22 calls are waiting and count as 110 MiB, which is the most for a memory of 512 MiB/);
+});
+
+test("one large call leaves room for calls of every kind, and two leave none for a third", () => {
+  const admission = new Admission(() => ({ heapBytes: 256 * MIB, memoryBytes: 512 * MIB }));
+  for (const [keysCount, dataBytes] of [
+    [1e6, 0],
+    [1, 1024 * MIB],
+  ]) {
+    const leaves = [admission.enter("write", keysCount, dataBytes)];
+    for (const kind of ["lock", "transaction", "read"] as const) admission.enter(kind)();
+    leaves.push(admission.enter("write", keysCount, dataBytes));
+    assert.throws(() => admission.enter("write", keysCount, dataBytes), /2 calls are waiting/);
+    for (const leave of leaves) leave();
+  }
 });
 
 test("a call that fails no longer counts", async () => {
@@ -41,7 +55,7 @@ test("a call that fails no longer counts", async () => {
   };
   assert.throws(() => admission.run("write", fail, 0, 64 * MIB), /expected/);
   await admission.run("write", () => Promise.reject(new Error()), 0, 64 * MIB).catch(() => {});
-  admission.enter("write")();
+  assert.is(fill(admission, "write", 64 * MIB).leaves.length, 2);
 });
 
 test.run();
