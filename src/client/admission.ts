@@ -26,7 +26,7 @@ const CALLS = {
   counter: { heapBytes: 10 * KIB, share: SHARES.single },
   /** A call that shares the write of an earlier one. */
   joined: { heapBytes: 1.5 * KIB, share: SHARES.single },
-  step: { heapBytes: 4.5 * KIB, share: SHARES.step },
+  step: { heapBytes: 6 * KIB, share: SHARES.step },
   rangeStep: { heapBytes: 10 * KIB, share: SHARES.step },
   transaction: { heapBytes: 12 * KIB, share: SHARES.leading },
   watch: { heapBytes: 16 * KIB, share: SHARES.leading },

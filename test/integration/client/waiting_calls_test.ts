@@ -1,5 +1,5 @@
 /**
- * Crowds of calls in a container of 512 MiB: the program lives, each call succeeds or is refused, and later calls work.
+ * Crowds of calls in little memory: the program lives, each call succeeds or is refused, and later calls work.
  * @full
  * @timeout 1800
  */
@@ -15,20 +15,24 @@ import { tmpDir } from "../../support/tmp.js";
 
 const MEMORY_BYTES = 512 * MIB;
 
-/** How many callers there are, and what each does. */
-const CROWDS: Readonly<Record<string, readonly [number, string]>> = {
-  get: [200_000, "db.get(key)"],
-  put: [50_000, 'db.put(key, "v")'],
-  increment: [50_000, "db.increment(key)"],
-  scan: [50_000, "db.scan({ prefix: key }).toArray()"],
-  transaction: [50_000, "db.transaction((txn) => txn.increment(key))"],
-  begin: [50_000, "db.begin().then((txn) => txn.increment(key).then(() => txn.commit()))"],
-  "get of a snapshot": [100_000, "snapshot.get(key)"],
-  "job with a key": [50_000, 'queue.add("job", { key })'],
-  "job with a delay": [50_000, 'queue.add("job", { delayMs: 1000 })'],
-  watch: [50_000, "db.watch(key).ready"],
-  lock: [50_000, "db.lock(key).then((lock) => lock.release())"],
+/** The bound is half of this heap, as it is in the container, but a quarter of the calls fill it. */
+const SMALL_HEAP = "--max-old-space-size=64";
+
+/** What each caller does. These also take memory outside of the program's heap, so they run in the container. */
+const IN_CONTAINER: Readonly<Record<string, string>> = { put: 'db.put(key, "v")', watch: "db.watch(key).ready" };
+const IN_SMALL_HEAP: Readonly<Record<string, string>> = {
+  get: "db.get(key)",
+  put: 'db.put(key, "v")',
+  increment: "db.increment(key)",
+  scan: "db.scan({ prefix: key }).toArray()",
+  transaction: "db.transaction((txn) => txn.increment(key))",
+  begin: "db.begin().then((txn) => txn.increment(key).then(() => txn.commit()))",
+  "get of a snapshot": "snapshot.get(key)",
+  "job with a key": 'queue.add("job", { key })',
+  "job with a delay": 'queue.add("job", { delayMs: 1000 })',
+  lock: "db.lock(key).then((lock) => lock.release())",
 };
+const SOME_REFUSED = ["RUTILE:Client:TooManyPending", "done"];
 
 async function outcomeOf(count: number, call: string, env: Record<string, string>) {
   const code = `const db = (await open(dir, { timeoutMs: Infinity, requestTimeoutMs: Infinity })).text;
@@ -44,18 +48,20 @@ async function outcomeOf(count: number, call: string, env: Record<string, string
   return JSON.parse(printed) as { ends: Record<string, number>; peakBytes: number };
 }
 
-for (const [name, [count, call]] of Object.entries(CROWDS)) {
-  test(`${count} times ${name}`, async () => {
-    const { ends, peakBytes } = await outcomeOf(count, call, containerEnv(MEMORY_BYTES, 2));
-    assert.equal(Object.keys(ends).sort(), ["RUTILE:Client:TooManyPending", "done"], JSON.stringify(ends));
+for (const [name, call] of Object.entries(IN_CONTAINER)) {
+  test(`in a container of 512 MiB: 50,000 times ${name}`, async () => {
+    const { ends, peakBytes } = await outcomeOf(50_000, call, containerEnv(MEMORY_BYTES, 2));
+    assert.equal(Object.keys(ends).sort(), SOME_REFUSED, JSON.stringify(ends));
     assert.ok(peakBytes < MEMORY_BYTES, `the peak is ${peakBytes / MIB} MiB`);
   });
 }
 
-test("the bound follows a small heap", async () => {
-  const { ends } = await outcomeOf(50_000, 'db.put(key, "v")', { NODE_OPTIONS: "--max-old-space-size=128" });
-  assert.equal(Object.keys(ends).sort(), ["RUTILE:Client:TooManyPending", "done"]);
-});
+for (const [name, call] of Object.entries(IN_SMALL_HEAP)) {
+  test(`in a small heap: 10,000 times ${name}`, async () => {
+    const { ends } = await outcomeOf(10_000, call, { NODE_OPTIONS: SMALL_HEAP });
+    assert.equal(Object.keys(ends).sort(), SOME_REFUSED, JSON.stringify(ends));
+  });
+}
 
 test("5,000 watches with a get each fit into a heap of 512 MiB", async () => {
   const call = "Promise.all([db.watch(key).ready, db.get(key)])";
@@ -74,7 +80,7 @@ test("transactions that the program has abandoned do not refuse later ones", asy
     }
     await db.close();
     console.log("admitted");`;
-  const env = { NODE_OPTIONS: "--max-old-space-size=64 --expose-gc" };
+  const env = { NODE_OPTIONS: `${SMALL_HEAP} --expose-gc` };
   assert.is(await runInline(code, {}, { env }), "admitted\n");
 });
 
