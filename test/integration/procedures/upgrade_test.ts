@@ -3,7 +3,7 @@
  * with the stores first. In between, stores of both versions lead, send snapshots and are asked to merge.
  * Raw keys of API V2 are left out, because old stores lose writes to them when leaders change.
  * @full
- * @variants UPGRADE_FROM=74b8804,f8c8a979,f509179c,b517c8b1,acddc42e,beb3ad37,514c5127,dde6ba7c
+ * @variants UPGRADE_FROM=74b8804,f8c8a979,f509179c,b517c8b1,acddc42e,beb3ad37,514c5127,dde6ba7c,789c2482
  * @timeout 1200
  * @cluster
  */
