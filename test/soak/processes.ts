@@ -37,6 +37,7 @@ const CONFIG = {
   ...QUICK,
   ...BUSY_TTL_PASS,
   "storage.block-cache.capacity": "8MiB",
+  "in-memory-engine.capacity": "4MiB",
   "rocksdb.defaultcf.write-buffer-size": "4MiB",
   "raftstore.raft-log-gc-count-limit": 100,
   "gc.run-interval": "1m",
