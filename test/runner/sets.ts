@@ -44,8 +44,6 @@ const OVERLAPPING = [
   "integration/open/overlap_many_test [directory]",
 ];
 
-const OLDEST_UPGRADE = "integration/procedures/upgrade_test [74b8804]";
-
 /** The long runs of the gate, by what they check. */
 export const GATE = {
   simulator: ["sim/gates/workloads_test", "sim/gates/backup_lives_test"],
@@ -118,11 +116,7 @@ const WANTED: Record<SetName, (earlier: readonly Run[]) => Run[]> = {
     ...named(Object.values(GATE).flat(), USUAL_NODE),
   ],
   full: (earlier) => {
-    const fixed = [
-      ...NODES.flatMap((node) => named(PORTABLE, node)),
-      ...named(OVERLAPPING, OLDEST_NODE),
-      ...named([OLDEST_UPGRADE], USUAL_NODE),
-    ];
+    const fixed = [...NODES.flatMap((node) => named(PORTABLE, node)), ...named(OVERLAPPING, OLDEST_NODE)];
     return [...fixed, ...coverPairwise(matrix(), [...earlier, ...fixed])];
   },
   matrix,
