@@ -25,9 +25,13 @@ function markPath(directory: string, log: number): string {
   return join(directory, `RUTILE_LOG-${paddedNumber(log)}`);
 }
 
+/** RocksDB deletes a log only after it has created the next. Another program may delete any, and that must show. */
 function dropSpentMarks(directory: string, names: readonly string[]): void {
   const logs = logsIn(names);
-  for (const log of markedLogsIn(names)) if (!logs.includes(log)) rmSync(markPath(directory, log), { force: true });
+  const newest = logs.at(-1) ?? 0;
+  for (const log of markedLogsIn(names)) {
+    if (log < newest && !logs.includes(log)) rmSync(markPath(directory, log), { force: true });
+  }
 }
 
 /**

@@ -6,7 +6,7 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -105,6 +105,22 @@ each("an older copy that is written over a closed directory opens", async () => 
   }
   cpSync(copy, path, { recursive: true });
   await using(path, (engine) => assert.equal([has(engine, 0), has(engine, 2)], [true, false]));
+});
+
+each("a close does not hide that a log was deleted while the directory was open", async () => {
+  const path = tmpDirInMemory("closing");
+  // The next close flushes, because a compaction would rewrite too much.
+  await using(path, (engine) => put(engine, 1, values.length));
+  await using(path, async (engine) => {
+    const batch = engine.newWriteBatch();
+    batch.put("write", keyOf(0), values[0] as Uint8Array);
+    await engine.write(batch, { sync: true });
+    for (const log of filesIn(path, ".log")) rmSync(log);
+  });
+  const reopened = using(path, (engine) => assert.ok(has(engine, 0), "an acknowledged write is lost"));
+  // Only librocksdb flushes from its memory.
+  if (binding === "librocksdb") await reopened;
+  else assert.match(`${await reopened.catch(String)}`, "the write-ahead log is missing");
 });
 
 each("a start reads no block of data, and the merge of a close does not hide a damaged one", async () => {

@@ -148,6 +148,9 @@ test("marks follow the logs, also one that was empty when its memtable began", (
   assert.is(marked().length, 2, "without a change of memtables or tables, a sync lists nothing");
   version++;
   assert.equal(marked(), ["RUTILE_LOG-000009"]);
+  rmSync(join(path, "000009.log"));
+  version++;
+  assert.equal(marked(), ["RUTILE_LOG-000009"], "RocksDB never deletes its newest log");
 });
 
 test("a batch that is missing shows as a gap: inside a log, between logs, before the first", async () => {
