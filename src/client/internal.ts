@@ -5,6 +5,7 @@ export { VALUES } from "./coding.js";
 export { invalidArgument, WARNING_NAME } from "./errors.js";
 export { keyModeOf } from "./key_mode.js";
 export { freeLock, type LockUser, lockUsers } from "./locks/catalog.js";
+export { isPassing } from "./locks/errors.js";
 export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
 export { CLIENT_DEFAULTS, FOR_BACKUPS } from "./options/client.js";
 export { connectOptions } from "./options/connect.js";

@@ -145,7 +145,7 @@ async function selectedBy(context: CtlContext, flags: DataFlags, at: bigint | un
   const selected: RangeBounds[] = [];
   for (const given of boundsOf(flags)) {
     const named = await rangeNamed(given, flags, async (range) => {
-      kinds ??= await ClusterKinds.of(await context.patientOptions(), at);
+      kinds ??= await ClusterKinds.of(await context.patientOptions(), at, "certain");
       // Only texts speak against the arrays: a question that fails must not lead to an empty export.
       return range.prefix.length === 0 || kinds.hasTexts(range, txn);
     });

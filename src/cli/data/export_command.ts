@@ -98,7 +98,7 @@ export async function exportFromCluster(context: CtlContext, pd: PdClient, order
   const { at, format, path, progress, ttl } = order;
   const keys = new RangeSet(order.selected);
   const config = await context.patientOptions();
-  const kinds = await ClusterKinds.of(config);
+  const kinds = await ClusterKinds.of(config, undefined, "certain");
   const isTxn = await chooseTxn(context, kinds, order);
   const plan: Omit<ExportPlan, "open"> = {
     path,

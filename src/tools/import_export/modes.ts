@@ -27,16 +27,24 @@ export function checkTransactional(mode: ApiVersionName, fix: string): void {
 }
 
 /**
- * Returns what `ask` returns; `otherwise` if the cluster refuses or does not answer. A server without room for the
- * question's connection may have room for the command's next one, which would then read the wrong kind of keys.
+ * "hint": a question that gets no answer soon counts as a no, so that a command on one key does not depend on other
+ * Regions. "certain": it waits as long as its client does, and then throws. Only a refusal counts as a no.
  */
-async function unlessRefused<T>(ask: Promise<T>, otherwise: T): Promise<T> {
+type Certainty = "hint" | "certain";
+
+/**
+ * Returns what `ask` returns, or `otherwise` as `certainty` says. A server without room for the question's connection
+ * may have room for the command's next one, which would then read the wrong kind of keys, so even a hint throws then.
+ */
+async function unlessRefused<T>(certainty: Certainty, ask: Promise<T>, otherwise: T): Promise<T> {
   try {
     return await ask;
   } catch (error) {
     const { PORT_FULL_TEXT } = await import("../../rpc/tls/index.js");
-    if (error instanceof TikvError && !error.message.includes(PORT_FULL_TEXT)) return otherwise;
-    throw error;
+    if (!(error instanceof TikvError) || error.message.includes(PORT_FULL_TEXT)) throw error;
+    const { isPassing } = await import("../../client/internal.js");
+    if (certainty === "certain" && isPassing(error)) throw error;
+    return otherwise;
   }
 }
 
@@ -57,21 +65,22 @@ export class ClusterKinds {
      */
     readonly showsVersions: boolean,
     private readonly at: bigint | undefined,
+    private readonly certainty: Certainty,
   ) {}
 
   /** Transactional keys count as of `at`, or now. Throws ClientError when no store answers. */
-  static async of(given: RawClientConfig, at?: bigint): Promise<ClusterKinds> {
+  static async of(given: RawClientConfig, at?: bigint, certainty: Certainty = "hint"): Promise<ClusterKinds> {
     const { apiVersion = "auto", cf = "" } = given;
     // A client of V1 also serves stores with TTLs, and TiDB's keys on stores of V2.
     const mode = apiVersion === "auto" || apiVersion === "V1" ? await storeMode(given) : apiVersion;
     const config = { ...given, apiVersion: apiVersion === "auto" ? mode : apiVersion };
     const mayShow = mode === "V1" && cf === "";
-    const showsVersions = mayShow && (await unlessRefused(hasRecords(config, PROBED_PAIRS), false));
-    return new ClusterKinds(config, mode, showsVersions, at);
+    const showsVersions = mayShow && (await unlessRefused(certainty, hasRecords(config, PROBED_PAIRS), false));
+    return new ClusterKinds(config, mode, showsVersions, at, certainty);
   }
 
   /**
-   * Returns whether `range` is seen to have a transactional key. If the question fails, as it does
+   * Returns whether `range` is seen to have a transactional key. If the question is refused, as it is
    * for a client without the right to it, only the records of API V1 count.
    */
   async hasTransactional(range: KeyRange<Uint8Array>): Promise<boolean> {
@@ -100,7 +109,7 @@ export class ClusterKinds {
     const { isPortless } = await import("../../rpc/tls/index.js");
     const isDirectory = [this.config.pdEndpoints ?? []].flat().some(isPortless);
     const limit = this.mode === "V2" && !isDirectory ? 1 : STRAY_PAIRS_LIMIT;
-    const raw = await unlessRefused(this.countRaw({}, limit, passedMax), limit);
+    const raw = await unlessRefused(this.certainty, this.countRaw({}, limit, passedMax), limit);
     if (raw === limit) return false;
     return isMainlyTransactional(await this.countTransactional({}, raw + 1), raw, isDirectory);
   }
@@ -110,13 +119,14 @@ export class ClusterKinds {
   }
 
   private countTransactional(range: KeyRange<Uint8Array>, limit: number): Promise<number> {
+    const patience = this.certainty === "hint" ? { timeoutMs: HINT_MS } : {};
     // A call of its own: a server without transactions then answers UNIMPLEMENTED.
-    const config = { ...this.config, cf: "", timeoutMs: HINT_MS, batchCommands: false };
+    const config = { ...this.config, ...patience, cf: "", batchCommands: false };
     const asked = withTxnClient(config, async (client) => {
       const snapshot = await (this.at === undefined ? client.snapshot() : snapshotAt(client, this.at));
       return countUpTo(limit, snapshot.scan({ ...range, keyOnly: true, limit }));
     });
-    return unlessRefused(asked, this.showsVersions ? limit : 0);
+    return unlessRefused(this.certainty, asked, this.showsVersions ? limit : 0);
   }
 
   /**
@@ -137,8 +147,8 @@ export class ClusterKinds {
     });
   }
 
-  /** As hasRaw, for a hint: it gives up early, and a failed question counts as no. */
+  /** As hasRaw, for a hint: it gives up early, and a refused question counts as no. */
   seemsToHaveRaw(range: KeyRange<Uint8Array>, passedMax = PROBED_PAIRS): Promise<boolean> {
-    return unlessRefused(this.hasRaw(range, passedMax), false);
+    return unlessRefused(this.certainty, this.hasRaw(range, passedMax), false);
   }
 }

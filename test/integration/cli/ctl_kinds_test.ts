@@ -7,6 +7,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { ClusterKinds } from "../../../src/tools/import_export/index.js";
+import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { type Ran, runCtl } from "../../support/client/ctl.js";
 import { tmpDir } from "../../support/tmp.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
@@ -105,5 +107,23 @@ test("V1 with TTLs: raw keys need no flag, and transactional ones are refused wi
     for (const args of [["get", "a"], ["put", "a", "2"], ["scan"], ["export", file]])
       assert.match((await ctl(...args, "--txn")).error, /no transactional keys; omit --txn/);
   }));
+
+test("an export waits for the answer about the kinds of keys, or fails, and never guesses", async () => {
+  const { cluster, stop } = await startTxnCluster({ config: MODES.V2 });
+  const ctl: Ctl = (...args) => runCtl("--pd", cluster.pdEndpoints[0] as string, "--timeout", "60", ...args);
+  try {
+    succeeded(await ctl("put", "--txn", "k", "v"));
+    // Longer than the wait for a hint.
+    cluster.delayRequests(5500, { method: "KvScan", count: 1 });
+    assert.match((await ctl("export", join(folder, "slow.jsonl"))).out, /^1 pair/);
+
+    cluster.dropRequests(1, { method: "KvScan" });
+    const hasty = { ...PATIENT, pdEndpoints: cluster.pdEndpoints, apiVersion: "V2", timeoutMs: 300 } as const;
+    const kinds = await ClusterKinds.of(hasty, undefined, "certain");
+    assert.match(await rejection(kinds.hasTransactional({})), "RUTILE:Client:Timeout");
+  } finally {
+    await stop();
+  }
+});
 
 test.run();
