@@ -68,17 +68,16 @@ test("timestamps end with the window when it cannot be saved", async () => {
   });
   assert.ok((await pd.client.timestamp()) > 0n);
   broken.now = true;
-  // PD saves only for requests. If one has come after a pause and after the window, it and all later ones are refused.
+  // PD saves only for requests.
   const physicalMs = (): Promise<bigint | undefined> =>
     pd.client.timestamp().then(
       (ts) => ts >> 18n,
       () => undefined,
     );
   await eventually("the save failed", () => physicalMs().then(() => fatal === 1));
-  const last = await physicalMs();
   const failedMs = performance.now();
-  await eventually("some ticks", () => performance.now() - failedMs > 200);
-  assert.is(await physicalMs(), last, "physical time stands still below the saved end");
+  await eventually("the window has ended", () => performance.now() - failedMs > 250);
+  assert.is(await physicalMs(), undefined, "a timestamp from the window would be old");
   await pd.stop();
 });
 

@@ -1,4 +1,7 @@
-/** The timestamps of a server's PD when its disk is slow or its process is paused, in virtual time. */
+/**
+ * The timestamps of a server's PD when its disk is slow or its process is paused, in virtual time.
+ * @alone
+ */
 import "../../support/time/virtual_clocks.js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";

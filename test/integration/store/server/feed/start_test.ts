@@ -84,6 +84,8 @@ for (const isRaw of [false, true]) {
       await write(rig, [0]);
       await write(rig, [1], true);
       const ts = rig.ts();
+      // A store stamps raw writes from a batch of timestamps. Only the start of a watch moves that batch above `ts`.
+      await keysOf(watch(rig, ts, [[0, 1]]));
       await write(rig, [20]);
       const cursors = mock.method(TxnSnapshot.prototype, "cursor");
       const keys = await keysOf(watch(rig, ts)).finally(() => cursors.mock.restore());

@@ -164,7 +164,7 @@ test("KvBatchGet and KvScan: pairs, errors of pairs, and of the whole in both pl
     check(got);
     const [range] = storage.last.args;
     const encoded = { startKey: enc("a"), endKey: enc("c"), version: 9n, limit: 4, sampleStep: 2 };
-    assert.equal(range, { ...encoded, keyOnly: true, reverse: true, bytesMax: undefined });
+    assert.equal(range, { ...encoded, keyOnly: true, reverse: true, bound: undefined, isPass: false });
   });
   await each("scan", { version: 9, limit: 1 }, () => {
     const [range] = storage.last.args as [{ startKey: Uint8Array; endKey: Uint8Array }];
