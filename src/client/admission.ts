@@ -65,12 +65,19 @@ function limitsOfProcess(): MemoryLimits {
   return { heapBytes, memoryBytes: usableMemoryBytes() };
 }
 
+/** A second listener on the promise would cut the caller out of stack traces, and hide an unhandled rejection. */
 function countedUntilSettled<T>(call: () => Promise<T>, leave: () => void): Promise<T> {
   try {
-    const result = call();
-    // Assertions: the caller gets the same promise.
-    result.then(leave, leave);
-    return result;
+    return call().then(
+      (result) => {
+        leave();
+        return result;
+      },
+      (error: unknown) => {
+        leave();
+        throw error;
+      },
+    );
   } catch (error) {
     leave();
     throw error;

@@ -36,11 +36,8 @@ export function admittedPairs(pairs: PairAccess): PairAccess {
       const add = (): Promise<number> => pairs.increment(key, by, options);
       if (incremented.has(name)) return ADMISSION.run("joined", add, 0, key.length);
       const sum = ADMISSION.run("counter", add, 0, key.length);
-      const forget = (): void => void incremented.delete(name);
       incremented.add(name);
-      // Assertions: the caller gets the same promise.
-      sum.then(forget, forget);
-      return sum;
+      return sum.finally(() => incremented.delete(name));
     },
     scan: (plan, options, reverse) => admittedPages(ADMISSION.enter("range"), () => pairs.scan(plan, options, reverse)),
     deleteRange: (...given) => ADMISSION.run("transaction", () => pairs.deleteRange(...given)),
