@@ -169,7 +169,7 @@ export class LockClaim {
     this.#mayHold = true;
     if (this.#mayWait) {
       await txn.delete(this.keys.place(this.#ticket));
-      await this.#line(txn).moveFront();
+      await this.#line(txn).markFront();
     }
     await this.#placeNext(txn);
     // This write is a conflict unless start_ts is above the commit of the holder before.

@@ -3,14 +3,18 @@
  * so dead waiters leave by themselves, all at the same time, and nobody has to ask who is alive.
  *
  * Deleted places stay in the store until GC, and a scan steps over each of them. So the key `front` tells where the
- * line begins: at the ticket of the last waiter that took the lock, which found nobody ahead of it.
+ * line begins: at the ticket of a waiter that took the lock, having read the line from its start.
+ *
+ * A call can be ahead of the front: it was slow to enter, or its place had expired. Later waiters do not see it until
+ * it has removed the front, or the front has expired; clients of 0.7.0 rely on the expiry. So the front is never
+ * moved or prolonged. A write at each hand-over would conflict with every removal by a slower client.
  */
 import type { KeyPart } from "../../format/codec/index.js";
 import type { JsonForm } from "../coding.js";
 import { isGone, type Presence } from "../records/presence.js";
 import type { Transaction } from "../txn/transaction.js";
 import { EXPIRING, type LockLayout, placeValue, processIn, timestampIn } from "./layout.js";
-import { PLACE_MAX_SECONDS } from "./times.js";
+import { FRONT_SECONDS, PLACE_MAX_SECONDS } from "./times.js";
 
 /** The most places that one transaction removes or shortens. */
 const PLACES_MAX = 256;
@@ -40,14 +44,21 @@ export class WaitingLine {
     return this.#txn.put(this.#keys.place(this.#ticket), placeValue(this.#presence.mark()), { ttlSeconds });
   }
 
-  /** Finds the waiter just ahead. It removes those in between whose processes have ended. */
+  /**
+   * Finds the waiter just ahead. It removes those in between whose processes have ended, and a front that hides the own
+   * place. If a holder's commit writes such a front later, the new lease wakes the first hidden call, which removes it.
+   */
   async neighbours(): Promise<Neighbours> {
-    const range = { start: this.#keys.place(await this.#front()), end: this.#keys.place(this.#ticket + 1n) };
+    const front = timestampIn(await this.#txn.get(this.#keys.front)) ?? 0n;
+    const isHidden = front > this.#ticket;
+    const range = { start: this.#keys.place(isHidden ? 0n : front), end: this.#keys.place(this.#ticket + 1n) };
     let [isPlaced, removed] = [false, 0];
     for await (const { key, value } of this.#txn.reverseScan(range, { pageSize: 2 })) {
       const process = processIn(value);
-      if (key.at(-1) === this.#ticket) isPlaced = value !== EXPIRING;
-      else if (removed++ < PLACES_MAX && isGone(this.#presence, process)) await this.#txn.delete(key);
+      if (key.at(-1) === this.#ticket) {
+        isPlaced = value !== EXPIRING;
+        if (isHidden) await this.#txn.delete(this.#keys.front);
+      } else if (removed++ < PLACES_MAX && isGone(this.#presence, process)) await this.#txn.delete(key);
       else return { ahead: { key, process }, isPlaced };
     }
     return { ahead: undefined, isPlaced };
@@ -65,9 +76,10 @@ export class WaitingLine {
     }
   }
 
-  /** Notes that nobody waits ahead of this call. */
-  moveFront(): Promise<void> {
-    return this.#txn.put(this.#keys.front, `${this.#ticket}`, { ttlSeconds: PLACE_MAX_SECONDS });
+  /** Notes that nobody waits ahead of this call, unless there is a front. */
+  async markFront(): Promise<void> {
+    if ((await this.#txn.get(this.#keys.front)) !== undefined) return;
+    await this.#txn.put(this.#keys.front, `${this.#ticket}`, { ttlSeconds: FRONT_SECONDS });
   }
 
   /** Removes the front if nobody waits behind this call, so that a released lock leaves no key. */
@@ -75,17 +87,5 @@ export class WaitingLine {
     const behind = await this.#txn.scan(this.#keys.behind(this.#ticket), { limit: 1 }).toArray();
     if (behind.length > 0 || (await this.#txn.get(this.#keys.front)) === undefined) return;
     await this.#txn.delete(this.#keys.front);
-  }
-
-  /**
-   * Returns the ticket at which the line begins. A call can be ahead of the front: it was slow to enter, or its place
-   * had expired. It then removes the front, or later waiters would not see it. If a holder's commit puts the front
-   * back, the new lease wakes the first of such calls, which removes it again.
-   */
-  async #front(): Promise<bigint> {
-    const front = timestampIn(await this.#txn.get(this.#keys.front)) ?? 0n;
-    if (front <= this.#ticket) return front;
-    await this.#txn.delete(this.#keys.front);
-    return 0n;
   }
 }

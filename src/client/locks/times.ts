@@ -16,6 +16,12 @@ export const LEAP_MAX_SECONDS = 120;
  */
 export const PLACE_MAX_SECONDS = 30;
 
+/**
+ * How long the front of a line lasts (line.ts). The first waiter steps over the places that were deleted within this
+ * time, and over all deleted places once the front has expired.
+ */
+export const FRONT_SECONDS = 2;
+
 /** A waiter asks so often whether the process that it waits for has ended. That sends no request. */
 export const LOOK_MS = 1000;
 

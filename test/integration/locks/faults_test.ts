@@ -10,7 +10,7 @@ import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { WINDOW_CALLS } from "../../../src/client/txn/order/window.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
-import { type Client, connect, open } from "../../../src/open/index.js";
+import { type Client, connect, type Lock, open } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { setUp } from "../../support/set_up.js";
@@ -205,9 +205,14 @@ test("a call that enters ahead of the stored front is not overtaken", async () =
   const early = quick.locks.acquire("front", {});
   const prefix = keysOf("front", "line");
   const place = await eventually("it waits", async () => (await db.scan({ prefix }).toArray())[0]);
+  const fronts = db.text.watch(front);
+  await fronts.ready;
   await held.release();
   const second = await early;
-  assert.is(await db.text.get(front), value.replace("2", `${place.key.at(-1)}`));
+  assert.is((await fronts.next()).value?.value, value.replace("2", `${place.key.at(-1)}`));
+  await fronts.return();
+  // A late client of 0.7.0 does not remove the front, so it must expire soon.
+  assert.ok(((await db.ttl(front)) ?? 0) <= 2);
   resume();
   await eventually("the front is removed", async () => (await db.get(front)) === undefined);
   const last = db.lock("front");
@@ -216,6 +221,48 @@ test("a call that enters ahead of the stored front is not overtaken", async () =
   const third = await late;
   await third.release();
   assert.ok((await last).token > third.token);
+});
+
+/** Passes a lock on to a further call, which has waited in the line as one of `places`. */
+async function handOver(name: string, held: Lock, places: number): Promise<Lock> {
+  const next = db.lock(name);
+  await eventually("it waits", async () => (await db.count({ prefix: keysOf(name, "line") })) === places);
+  await held.release();
+  return next;
+}
+
+test("a client whose commits are slower than a hand-over gets its turn", async () => {
+  await using slow = await newUser();
+  const front = keysOf("far", "front");
+  let held = await db.lock("far");
+  const stalled: (() => void)[] = [];
+  slow.wire.before = (command) => (command === "Prewrite" ? new Promise((resume) => stalled.push(resume)) : undefined);
+  const waiting = slow.locks.acquire("far", {});
+  try {
+    await eventually("it enters the line", () => stalled.length === 1);
+    held = await handOver("far", held, 1);
+    // This front hides the slow client and never expires.
+    await db.json.put(front, `${held.token}`);
+    stalled[0]?.();
+    await eventually("it removes the front", () => stalled.length === 2);
+    held = await handOver("far", held, 2);
+    stalled[1]?.();
+    await eventually("that commit ends", async () => stalled.length > 2 || (await db.get(front)) === undefined);
+    assert.is(stalled.length, 2);
+  } finally {
+    slow.wire.before = () => {};
+    for (const resume of stalled) resume();
+    await held.release();
+  }
+  await waiting;
+});
+
+test("a call that does not wait leaves the front alone, so hand-overs cannot make it retry", async () => {
+  await using user = await newUser();
+  await using _ = await db.lock("once");
+  await db.json.put(keysOf("once", "front"), `${2n ** 62n}`);
+  assert.match(await rejection(user.locks.acquire("once", ONCE)), "Timeout");
+  assert.is(user.wire.sent("Prewrite"), 0);
 });
 
 test("a renewal passes guarded commits that fill the client's window", async () => {
