@@ -20,9 +20,9 @@ import { HistoryCheck } from "./history.js";
 import { fence, fenceStamped } from "./lock/fence.js";
 import { LargeWrites } from "./order/large_writes.js";
 import { OwnHolders } from "./order/own_calls.js";
+import { KeyPlaces } from "./order/places.js";
 import { UndeterminedWrites } from "./order/undetermined.js";
 import { CallWindow } from "./order/window.js";
-import { RetryPlaces } from "./retry/places.js";
 
 const KEYS_LIMIT: ChunkLimit<Keyed> = {
   itemsMax: Number.POSITIVE_INFINITY,
@@ -47,7 +47,10 @@ export class TxnClientContext {
   readonly background: Background;
   readonly commits = new RunningCommits();
   readonly holders = new OwnHolders();
-  readonly retrying: RetryPlaces;
+  /** The retries that hold a key or wait for it. */
+  readonly retrying: KeyPlaces;
+  /** The transactions that wait for their first lock. */
+  readonly locking: KeyPlaces;
   /** By map key: when a run that was not the first has lost on it. */
   readonly lostAgainMs = new RecentMap<string, number>(LOST_KEYS_MAX);
   readonly prefetched = new PrefetchedTimestamps();
@@ -57,7 +60,7 @@ export class TxnClientContext {
   readonly window: CallWindow;
   /** A write enters it before `window`. */
   readonly largeWrites: LargeWrites;
-  /** For transactions that hold locks: the writes in `largeWrites` may be waiting for those locks. */
+  /** For transactions that hold locks: the writes in `largeWrites` may be queued behind waiters for those locks. */
   readonly largeWritesOfHolders: LargeWrites;
   readonly gcHold: GcHold;
   readonly history: HistoryCheck;
@@ -73,7 +76,8 @@ export class TxnClientContext {
     this.parts = parts;
     this.options = options;
     this.background = new Background(options.backgroundMax, parts.time, options.log);
-    this.retrying = new RetryPlaces(options.pendingMax);
+    this.retrying = new KeyPlaces(options.pendingMax);
+    this.locking = new KeyPlaces(options.pendingMax);
     this.window = new CallWindow(options.pendingMax, parts.time);
     this.largeWrites = new LargeWrites(options.pendingMax, parts.time);
     this.largeWritesOfHolders = new LargeWrites(options.pendingMax, parts.time);

@@ -6,6 +6,10 @@
  * The keys of a call are locked in their order, so calls that sort them never deadlock each other. A direct call locks
  * fairly: each key as soon as it is granted (tikv#13298). A request by Region takes all its keys or none, and has to
  * ask again after each wait.
+ *
+ * A request waits in a store for at most STORE_WAIT_MS. If each of N waiters then asked again, the work would grow
+ * with N², so all but the first few wait in the client (order/places.ts). The deadlock detector does not see those, so
+ * this is only for waits that can close no cycle.
  */
 
 import { assert, keyInRange } from "../../base/index.js";
@@ -30,6 +34,7 @@ import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
 import type { QueuedCall } from "./order/latches.js";
 import { awaitersOf, patienceMs, type TracedRun } from "./order/own_calls.js";
+import type { Place } from "./order/places.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -96,6 +101,8 @@ export class PessimisticLocks {
   readonly #ahead = new Map<string, { readonly key: Uint8Array; readonly value: Uint8Array | undefined }>();
   /** The keys of the call that is running. */
   #pending: readonly Uint8Array[] = [];
+  /** Its place among the waiters for its first key, until the transaction holds a lock. */
+  #place: Place | undefined;
   #primary: Uint8Array | undefined;
   /** Runs from when the primary is locked. */
   #heartbeat: Heartbeat | undefined;
@@ -218,6 +225,7 @@ export class PessimisticLocks {
    */
   async release(committed: readonly { readonly key: Uint8Array }[] = []): Promise<void> {
     this.#isEnded = true;
+    this.#place?.leave();
     this.#releaseGc?.();
     this.#stopHeartbeat();
     for (const { key } of committed) this.#locked.delete(mapKey(key));
@@ -257,8 +265,19 @@ export class PessimisticLocks {
     this.#pending = request.keys;
     const name = mapKey(request.keys[0] as Uint8Array);
     const early = request.ahead && this.#ahead.get(name);
-    if (early === undefined) await this.#lockInOrder(call, op);
-    else {
+    if (early === undefined) {
+      // A function may come to await a single write at any time, and each client has only one of those for a key.
+      const closesNoCycle =
+        this.#heartbeat === undefined &&
+        request.write === undefined &&
+        awaitersOf(this.startTs, undefined).length === 0;
+      this.#place = closesNoCycle ? this.#context.locking.enter(primary) : undefined;
+      try {
+        await this.#lockInOrder(call, op);
+      } finally {
+        this.#place?.leave();
+      }
+    } else {
       this.#ahead.delete(name);
       values.set(name, early.value);
     }
@@ -293,6 +312,7 @@ export class PessimisticLocks {
       for (const key of early) this.#ahead.set(mapKey(key), { key, value: values.get(mapKey(key)) });
       this.#checkNotEnded();
       if (count > 0 && this.#heartbeat === undefined) {
+        this.#place?.leave();
         // Not only when the call ends: it may wait for its other keys for longer than the primary's lock lives.
         this.#heartbeat = new Heartbeat(this.#context, this.startTs, this.elapsedMs, this.#ttlMs);
         this.#heartbeat.start(primary);
@@ -307,14 +327,25 @@ export class PessimisticLocks {
       call.storeWaitMs = STORE_WAIT_MS;
       call.liveTxns = [];
       // A later request meets the error of its key itself.
-      if (response.errors.length > 0 && left.length > ahead.length)
+      if (response.errors.length > 0 && left.length > ahead.length) {
         await this.#onErrors(
           response.errors,
           call,
           { hasWaited: this.elapsedMs() - sentMs >= SERVER_WAITED_MS, liveTxns },
           op,
         );
+        await this.#awaitPlace(call, op);
+      }
     }
+  }
+
+  /** When the call's time to wait is over, it asks the store once more, to learn who holds the lock. */
+  async #awaitPlace(call: Call, op: Backoffer): Promise<void> {
+    const place = this.#place;
+    if (place?.ready === undefined) return;
+    const cancel = this.#context.parts.time.after(this.#leftMs(call), place.leave);
+    await op.join(place.ready).finally(cancel);
+    this.#checkNotEnded();
   }
 
   /** Decides which retries the next request names as waiting for it. */
@@ -347,6 +378,8 @@ export class PessimisticLocks {
       bytes += key.length;
       keys.push(key);
     }
+    // It may wait for a later key while the first is free.
+    if (keys.length > 1) this.#place?.leave();
     const forUpdateTs = this.#forUpdateTs;
     const body = this.#body(call, keys, this.#waitMs(call, op));
     const response = await sender.send(region, "PessimisticLock", body, op);

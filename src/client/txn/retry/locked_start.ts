@@ -18,9 +18,9 @@ import { shareOf, storeParts } from "../direct/routes.js";
 import { DeadlockError, isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { QueuedCall } from "../order/latches.js";
+import type { Place } from "../order/places.js";
 import { PessimisticLocks } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
-import type { Place } from "./places.js";
 
 export interface WantedLocks {
   /** Not empty. No key is in both lists, or twice in one. */

@@ -380,4 +380,33 @@ test("times without end are none: no timer wraps, no lock is dead at its birth",
     assert.equal(warnings, []);
   }));
 
+const withShortWaits = onTxnCluster(test, { config: { "pessimistic-txn.wait-for-lock-timeout": "100ms" } });
+
+test("of many waiters for a first lock only a few ask again; the others can time out, end, or get the lock", () =>
+  withShortWaits(async ({ connect }) => {
+    const wire = new Wire();
+    const client = await connect({}, wire);
+    const begin = () => client.begin({ pessimistic: true });
+    const asked = ({ startTs }: { startTs: bigint }): number =>
+      wire.of("PessimisticLock").filter(({ startVersion }) => toBigInt(startVersion ?? 0) === startTs).length;
+    const [holder, impatient, ended, crossing] = [await begin(), await begin(), await begin(), await begin()];
+    const waiters = await Promise.all(Array.from({ length: 20 }, begin));
+    await holder.put("line", "0");
+    const sums = waiters.map((txn) => txn.increment("line").finally(() => txn.commit()));
+    const endedCall = failure(ended.put("line", "0"));
+    const timeout = await failure(impatient.put("line", "0", { lockWaitMs: 300 }));
+    assert.is(timeout instanceof LockTimeoutError && timeout.heldBy, holder.startTs);
+
+    // The detector must see a waiter that holds a lock, so that one asks again however many are ahead.
+    await crossing.put("line/other", "v");
+    const crossingCall = crossing.lockKeys(["line"]).then(() => crossing.rollback());
+    await eventually("several rounds", () => asked(crossing) > 5 && waiters.every((txn) => asked(txn) > 0));
+    assert.equal(waiters.slice(8).map(asked), Array(12).fill(1));
+    await ended.rollback();
+    assert.is((await endedCall).code, "RUTILE:Client:TxnFinished");
+    await holder.commit();
+    await crossingCall;
+    assert.is(new Set(await Promise.all(sums)).size, 20);
+  }));
+
 test.run();

@@ -1,27 +1,27 @@
 /**
- * The retries of one client that hold a key or wait for it. Only the first few ask the store, which wakes the oldest
- * and so needs no more. The others wait here, where thousands cost nothing. Pure.
+ * The transactions of one client that want a key. Only the first few ask the store, which wakes the oldest and so
+ * needs no more. The others wait here, where thousands cost nothing. Pure.
  */
 import { mapKey } from "../../arguments.js";
-import { checkPending } from "../order/latches.js";
+import { checkPending } from "./latches.js";
 
 /** The holder, and enough waiters that the key never stays free while the next one is on its way. */
 const IN_STORE_MAX = 8;
 
 export interface Place {
-  /** Resolves when the retry may ask the store; undefined if it may at once. */
+  /** Resolves when the transaction may ask the store, or has left; undefined if it may at once. */
   readonly ready: Promise<void> | undefined;
   /** Idempotent. */
   readonly leave: () => void;
 }
 
-/** Invariant: retries wait only while `inStore` is full. Each is the function that admits it. */
+/** Invariant: transactions wait only while `inStore` is full. Each is the function that admits it. */
 interface Queue {
   readonly inStore: Set<() => void>;
   readonly waiting: Set<() => void>;
 }
 
-export class RetryPlaces {
+export class KeyPlaces {
   readonly #pendingMax: number;
   /** By map key. */
   readonly #queues = new Map<string, Queue>();
@@ -54,7 +54,8 @@ export class RetryPlaces {
       : undefined;
     (mustWait ? waiting : inStore).add(admit);
     const leave = (): void => {
-      if (waiting.delete(admit) || !inStore.delete(admit)) return;
+      if (waiting.delete(admit)) admit();
+      if (!inStore.delete(admit)) return;
       const [next] = waiting;
       if (next !== undefined) {
         waiting.delete(next);
