@@ -117,4 +117,32 @@ test("while every call is refused, commits, workers and the holders of locks con
   await db.lock("name");
 });
 
+test("large writes that wait for a lock leave room for the writes that its holder awaits", async () => {
+  // A process whose timers are late counts as busy, and so no write stops counting by its age.
+  const late = `import { syncBuiltinESMExports } from "node:module";
+    import timers from "node:timers";
+    const punctual = timers.setTimeout;
+    timers.setTimeout = (call, ms, ...rest) => punctual(call, ms + 50, ...rest);
+    syncBuiltinESMExports();`;
+  const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(late)}`;
+  const code = `const db = await open(":memory:");
+    const large = (byte) => new Uint8Array(5_000_000).fill(byte);
+    const txn = await db.begin({ pessimistic: true });
+    await txn.lockKeys(["put", "swap", "pessimistic"]);
+    const waiting = [
+      db.put("put", large(1)),
+      db.put("put", "last"),
+      db.compareAndSwap("swap", undefined, large(2)),
+      db.put("pessimistic", large(3), { pessimistic: true, lockWaitMs: Infinity }),
+    ];
+    await db.put("other", large(4));
+    await db.transaction((other) => other.put("other", large(5)));
+    await txn.put("own", large(6));
+    await txn.commit();
+    await Promise.all(waiting);
+    console.log(await db.text.get("put"), await db.count({}));
+    await db.close();`;
+  assert.is(await runInline(code, {}, { env: { ...containerEnv(MEMORY_BYTES, 2), NODE_OPTIONS } }), "last 5\n");
+});
+
 test.run();

@@ -1,6 +1,9 @@
 /**
  * Bounds the bytes that the writes of a client have in flight. A value is copied several times on its way to the disk,
  * but only once while it waits.
+ *
+ * Invariant: no write waits for a pessimistic lock while it has room here. One write can take all the room, and the
+ * holder of the lock may be awaiting another.
  */
 
 import { usableMemoryBytes } from "../../../base/config/machine/index.js";
@@ -26,8 +29,8 @@ export class LargeWrites {
   }
 
   /** Runs `write` when there is room. Throws as CallWindow.run does. */
-  run<T>(op: Backoffer, bytes: number, write: () => Promise<T>): Promise<T> {
-    if (bytes <= SMALL_BYTES_MAX) return write();
+  run<T>(op: Backoffer, bytes: number, write: (leave: () => void) => Promise<T>): Promise<T> {
+    if (bytes <= SMALL_BYTES_MAX) return write(() => {});
     this.#window ??= new CallWindow(this.#pendingMax, this.#time, MEMORY_SHARE * usableMemoryBytes());
     return this.#window.run(op, write, bytes);
   }

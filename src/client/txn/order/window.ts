@@ -40,9 +40,17 @@ export class CallWindow {
     this.#time = time;
   }
 
-  /** Runs `work` when there is room. Throws TooManyPending, and what ends `op` while it waits. */
-  async run<T>(op: Backoffer, work: () => Promise<T>, weight = 1): Promise<T> {
+  /**
+   * Runs `work` when there is room, which `work` may give up early with `leave`. Throws TooManyPending, and what ends
+   * `op` while it waits.
+   */
+  async run<T>(op: Backoffer, work: (leave: () => void) => Promise<T>, weight = 1): Promise<T> {
     let call: Call = () => {};
+    const leave = (): void => {
+      this.#forget(call);
+      this.#waiting.delete(call);
+      this.#fill();
+    };
     try {
       if (this.#load < this.#capacity) {
         this.#count(call, weight);
@@ -55,11 +63,9 @@ export class CallWindow {
         this.#fill();
         await beforeEnd(op, this.#time, room);
       }
-      return await work();
+      return await work(leave);
     } finally {
-      this.#forget(call);
-      this.#waiting.delete(call);
-      this.#fill();
+      leave();
     }
   }
 

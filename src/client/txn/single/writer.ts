@@ -30,12 +30,16 @@ export interface WorkResult<T> {
 /** Reads and writes in `txn`. It may run several times. */
 export type WriteWork<T> = (txn: OpenTransaction) => Promise<WorkResult<T>>;
 
-/** Runs `work`, which writes no other keys than `keys`, and commits it; within `op`, if that is given. */
+/**
+ * Runs `work`, which writes no other keys than `keys`, and commits it; within `op`, if that is given. It calls
+ * `beforeLocking` before it waits for locks.
+ */
 export type Commit = <T>(
   keys: readonly Uint8Array[],
   work: WriteWork<T>,
   shortcut?: Shortcut<T>,
   op?: Backoffer,
+  beforeLocking?: () => void,
 ) => Promise<T>;
 
 /** Has the effect of a work and its commit, without a transaction in the client. */
@@ -45,6 +49,7 @@ interface SingleCommit {
   readonly keys: readonly Uint8Array[];
   readonly options: BeginOptions;
   readonly queued: QueuedCall;
+  readonly beforeLocking: (() => void) | undefined;
 }
 
 export class SingleWriter {
@@ -61,7 +66,8 @@ export class SingleWriter {
 
   /**
    * Runs a write of one commit. `shortcut` is tried first, and returns undefined if it has written nothing. The write
-   * waits for room for its `bytes` with its latches, so the writes of a key keep their order.
+   * waits for room for its `bytes` with its latches, so the writes of a key keep their order. If it has to lock its
+   * keys, it gives the room up, and then commits like any transaction that holds locks.
    */
   run<T>(
     keys: readonly Uint8Array[],
@@ -71,7 +77,9 @@ export class SingleWriter {
     bytes = 0,
   ): Promise<T> {
     const { largeWrites } = this.#context;
-    return this.latched(keys, options, (commit, op) => largeWrites.run(op, bytes, () => commit(keys, work, shortcut)));
+    return this.latched(keys, options, (commit, op) =>
+      largeWrites.run(op, bytes, (leave) => commit(keys, work, shortcut, op, leave)),
+    );
   }
 
   /** Runs a write of any number of commits within `span`; no other write of this client comes between them. */
@@ -87,9 +95,9 @@ export class SingleWriter {
     this.admit(0);
     void onOwnWrite(span);
     const { undetermined } = this.#context;
-    const commit: Commit = (keys, work, shortcut, op = callOp) =>
+    const commit: Commit = (keys, work, shortcut, op = callOp, beforeLocking) =>
       this.#context.window.run(op, () => {
-        const complete = () => this.#commit({ keys, options, queued }, work, op.fork());
+        const complete = () => this.#commit({ keys, options, queued, beforeLocking }, work, op.fork());
         if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc)) return complete();
         return (
           shortcut?.(op)?.then(
@@ -136,11 +144,11 @@ export class SingleWriter {
 
   async #commit<T>(commit: SingleCommit, work: WriteWork<T>, op: Backoffer): Promise<T> {
     const [context, { keys, options }] = [this.#context, commit];
-    let lost: OpenTransaction | undefined;
+    let lostReads: readonly Uint8Array[] = [];
     for (let locksFirst = options.pessimistic ?? false; ; locksFirst = true) {
       let txn: OpenTransaction | undefined;
       try {
-        const start = locksFirst ? await this.#lock(commit, lost?.firstReads ?? [], op) : undefined;
+        const start = locksFirst ? await this.#lock(commit, lostReads, op) : undefined;
         txn = await this.#begin(options, start, op);
         const { isChanged, result } = await work(txn);
         if (isChanged) await txn.commit({ timeoutMs: op.leftMs() }, !locksFirst);
@@ -148,7 +156,7 @@ export class SingleWriter {
       } catch (error) {
         context.holders.explainWait(error, keys, context.parts.mode);
         if (!(error instanceof ClientError && isRetryable(error))) throw error;
-        lost = txn;
+        lostReads = txn?.firstReads ?? [];
         // Locks are lost with their leader, and a value that was read may expire before the commit.
         if (locksFirst) await op.wait("txnLockFast", error.withoutRemedy);
         else op.note(error.withoutRemedy);
@@ -158,7 +166,9 @@ export class SingleWriter {
     }
   }
 
-  #lock({ keys, options, queued }: SingleCommit, reads: readonly Uint8Array[], op: Backoffer): Promise<LockedStart> {
+  #lock(commit: SingleCommit, reads: readonly Uint8Array[], op: Backoffer): Promise<LockedStart> {
+    const { beforeLocking, keys, options, queued } = commit;
+    beforeLocking?.();
     const exclusive = [...new Map(keys.map((key) => [mapKey(key), key])).values()];
     const waitMs = options.lockWaitMs ?? Infinity;
     const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs, write: queued };
