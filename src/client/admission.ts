@@ -26,6 +26,8 @@ const CALLS = {
   counter: { heapBytes: 10 * KIB, share: SHARES.single },
   /** A call that shares the write of an earlier one. */
   joined: { heapBytes: 1.5 * KIB, share: SHARES.single },
+  /** A call of an adapter that has yet to reach its client. */
+  held: { heapBytes: 2 * KIB, share: SHARES.leading },
   step: { heapBytes: 6 * KIB, share: SHARES.step },
   rangeStep: { heapBytes: 10 * KIB, share: SHARES.step },
   transaction: { heapBytes: 12 * KIB, share: SHARES.leading },
@@ -43,6 +45,8 @@ export type CallKind = keyof typeof CALLS;
 /** Calls may take these parts of the heap, and of the memory of the process, which also holds a store. */
 const HEAP_SHARE = 1 / 2;
 const MEMORY_SHARE = 1 / 4;
+/** Of a large heap they may take all but this, so that they are not refused while gigabytes are free. */
+const HEAP_RESERVE_BYTES = 1024 * MIB;
 /** Fits anywhere, so most programs never look their limits up. */
 const ALWAYS_BYTES = 4 * MIB;
 
@@ -63,6 +67,10 @@ function limitsOfProcess(): MemoryLimits {
   const oldMib = Number([...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1]) || Infinity;
   const heapBytes = IS_NODE ? Math.min(getHeapStatistics().heap_size_limit, oldMib * MIB) : Infinity;
   return { heapBytes, memoryBytes: usableMemoryBytes() };
+}
+
+function heapBoundOf({ heapBytes }: MemoryLimits): number {
+  return Math.max(HEAP_SHARE * heapBytes, heapBytes - HEAP_RESERVE_BYTES);
 }
 
 /** A second listener on the promise would cut the caller out of stack traces, and hide an unhandled rejection. */
@@ -97,17 +105,26 @@ export class Admission {
     this.#findLimits = findLimits;
   }
 
+  hasRoom(kind: CallKind): boolean {
+    if (this.#bytes <= ALWAYS_BYTES) return true;
+    const { share } = CALLS[kind];
+    return !this.#isHeapFull(share) && this.#bytes < share * MEMORY_SHARE * this.#limits.memoryBytes;
+  }
+
   /**
    * Counts a call until the returned function is called, which is idempotent. `dataBytes` is the size of its keys and
    * values. Only earlier calls decide, so a single call may have any size. Throws TooManyPending.
    */
   enter(kind: CallKind, keysCount = 0, dataBytes = 0): () => void {
     const call = CALLS[kind];
-    if (this.#bytes > ALWAYS_BYTES) this.#check(call.share);
+    if (!this.hasRoom(kind)) {
+      this.#refusal ??= this.#refusalFor(call.share);
+      throw this.#refusal;
+    }
     let heapBytes = call.heapBytes + keysCount * KEY_HEAP_BYTES;
     let bytes = heapBytes + dataBytes;
     if (bytes > ALWAYS_BYTES) {
-      heapBytes = Math.min(heapBytes, Math.floor(CALL_SHARE_MAX * HEAP_SHARE * this.#limits.heapBytes));
+      heapBytes = Math.min(heapBytes, Math.floor(CALL_SHARE_MAX * heapBoundOf(this.#limits)));
       bytes = Math.min(bytes, Math.floor(CALL_SHARE_MAX * MEMORY_SHARE * this.#limits.memoryBytes));
     }
     let isCounted = true;
@@ -145,15 +162,13 @@ export class Admission {
     return this.#foundLimits;
   }
 
-  #check(share: number): void {
-    const { heapBytes, memoryBytes } = this.#limits;
-    const isHeapFull = this.#heapBytes >= share * HEAP_SHARE * heapBytes;
-    if (!isHeapFull && this.#bytes < share * MEMORY_SHARE * memoryBytes) return;
-    this.#refusal ??= this.#refusalFor(isHeapFull ? "a heap limit" : "a memory", isHeapFull ? heapBytes : memoryBytes);
-    throw this.#refusal;
+  #isHeapFull(share: number): boolean {
+    return this.#heapBytes >= share * heapBoundOf(this.#limits);
   }
 
-  #refusalFor(limit: string, limitBytes: number): ClientError {
+  #refusalFor(share: number): ClientError {
+    const { heapBytes, memoryBytes } = this.#limits;
+    const [limit, limitBytes] = this.#isHeapFull(share) ? ["a heap limit", heapBytes] : ["a memory", memoryBytes];
     const waiting = `${this.#count} calls are waiting and count as ${Math.round(this.#bytes / MIB)} MiB`;
     const text = `${waiting}, which is the most for ${limit} of ${Math.round(limitBytes / MIB)} MiB`;
     return new ClientError("RUTILE:Client:TooManyPending", text, { remedy: REMEDY });

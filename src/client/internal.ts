@@ -1,4 +1,5 @@
 /** The face for sister folders, wider than what is published. */
+export { ADMISSION } from "./admission.js";
 export { toKeyBytes } from "./arguments.js";
 export { connectLogFeed, type LogFeed, type LoggedChange, type LogWatch } from "./change_feed.js";
 export { VALUES } from "./coding.js";

@@ -2,6 +2,7 @@
 import { EventEmitter } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ClientError } from "../client/index.js";
+import { CallLine } from "./call_line.js";
 import { Keyv6Pairs, KeyvPairs, SharedPairs, sharedAdapter } from "./keyv_pairs.js";
 import { AdapterClient, isClient, type Source } from "./source.js";
 import type { OpenOptions } from "./target.js";
@@ -39,6 +40,7 @@ export class KeyvRutile extends EventEmitter {
   private firstListeners: number | undefined;
   /** Whether a further Keyv 6 has come and named no namespace. It would work in that of the first. */
   private hasUnnamedGuest = false;
+  private readonly line = new CallLine();
   private readonly underWay = new Set<Promise<unknown>>();
   private closing: Promise<void> | undefined;
 
@@ -151,9 +153,10 @@ export class KeyvRutile extends EventEmitter {
       throw new ClientError("RUTILE:Client:Closed", "the adapter is disconnecting", { remedy });
     }
     const Pairs = this.isOfKeyv6 ? Keyv6Pairs : KeyvPairs;
-    const working = this.client
-      .get()
-      .then(({ text }) => work(shared ? new SharedPairs(text, namespace, shared) : new Pairs(text, namespace)));
+    const working = this.client.get().then(({ text }) => {
+      const pairs = shared ? new SharedPairs(text, namespace, shared) : new Pairs(text, namespace);
+      return this.line.run(async () => work(pairs));
+    });
     this.underWay.add(working);
     return working.finally(() => this.underWay.delete(working));
   }

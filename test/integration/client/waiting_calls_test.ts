@@ -145,4 +145,21 @@ test("large writes that wait for a lock leave room for the writes that its holde
   assert.is(await runInline(code, {}, { env: { ...containerEnv(MEMORY_BYTES, 2), NODE_OPTIONS } }), "last 5\n");
 });
 
+for (const keyv of ["keyv", "keyv6"]) {
+  test(`in a small heap, no entry of a long list is refused: ${keyv}`, async () => {
+    const code = `const [{ Keyv }, { KeyvRutile }] = [await import(keyv), await import(adapter)];
+      const cache = new Keyv({ store: new KeyvRutile(":memory:", { timeoutMs: Infinity }) });
+      const keys = Array.from({ length: 8000 }, (_, i) => "k" + i);
+      await cache.setMany(keys.map((key) => ({ key, value: 1 })));
+      const count = async () => (await cache.getMany(keys)).filter(Boolean).length;
+      const stored = await count();
+      await cache.deleteMany(keys);
+      console.log(stored, await count());
+      await cache.disconnect();`;
+    const adapter = new URL("../../../../app/src/open/keyv.js", import.meta.url);
+    const env = { NODE_OPTIONS: "--max-old-space-size=128" };
+    assert.is(await runInline(code, { adapter, keyv }, { env }), "8000 0\n");
+  });
+}
+
 test.run();

@@ -3,6 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
 import { Admission, type CallKind } from "../../../src/client/admission.js";
+import { CLIENT_DEFAULTS } from "../../../src/client/options/client.js";
 
 /** Enters calls until one is refused. */
 function fill(admission: Admission, kind: CallKind, dataBytes = 0) {
@@ -56,6 +57,11 @@ test("a call that fails no longer counts", async () => {
   assert.throws(() => admission.run("write", fail, 0, 64 * MIB), /expected/);
   await admission.run("write", () => Promise.reject(new Error()), 0, 64 * MIB).catch(() => {});
   assert.is(fill(admission, "write", 64 * MIB).leaves.length, 2);
+});
+
+test("Node's usual heap of 4 GiB admits as many writes as pendingMax does", () => {
+  const admission = new Admission(() => ({ heapBytes: 4096 * MIB, memoryBytes: 16_384 * MIB }));
+  assert.ok(fill(admission, "write", 100).leaves.length > CLIENT_DEFAULTS.pendingMax);
 });
 
 test.run();

@@ -1,0 +1,61 @@
+/**
+ * Passes the calls of an adapter to its client in their order, and only so many at once. Keyv makes one call for each
+ * entry of setMany() or deleteMany(), so the program cannot pace them, and the client would refuse a part of a long
+ * list. A call that waits here takes a fraction of the memory that it takes in the client.
+ */
+import { callAfter } from "../base/timers/index.js";
+import { ADMISSION } from "../client/internal.js";
+
+/** A client runs no more writes at once. */
+export const LINE_CALLS = 1024;
+/** If no call ends for so long, the running calls wait for something, such as a lost store, and stop counting. */
+export const LINE_PATIENCE_MS = 1000;
+
+export class CallLine {
+  private readonly running = new Set<Promise<unknown>>();
+  /** Each is the function that begins a call. Invariant: calls wait only while `running` is full. */
+  private readonly waiting = new Set<() => void>();
+  /** Never reaches its end. A new iterator would step over all deleted calls again. */
+  private readonly heads = this.waiting.values();
+  private cancel: (() => void) | undefined;
+
+  constructor(private readonly after: (ms: number, then: () => void) => () => void = callAfter) {}
+
+  /** `call` must not throw before it returns. Throws TooManyPending. */
+  run<T>(call: () => Promise<T>): Promise<T> {
+    if (this.running.size < LINE_CALLS) return this.begin(call);
+    const leave = ADMISSION.enter("held");
+    return new Promise((resolve) => {
+      this.waiting.add(() => {
+        leave();
+        resolve(this.begin(call));
+      });
+      if (this.waiting.size === 1) this.fill();
+    });
+  }
+
+  private begin<T>(call: () => Promise<T>): Promise<T> {
+    const result = call();
+    this.running.add(result);
+    return result.finally(() => {
+      this.running.delete(result);
+      this.fill();
+    });
+  }
+
+  private fill(): void {
+    while (this.waiting.size > 0 && this.running.size < LINE_CALLS) {
+      const begin = this.heads.next().value as () => void;
+      this.waiting.delete(begin);
+      begin();
+    }
+    this.cancel?.();
+    this.cancel = this.waiting.size === 0 ? undefined : this.after(LINE_PATIENCE_MS, () => this.forgetRunning());
+  }
+
+  private forgetRunning(): void {
+    // Otherwise a store that is away for a few seconds would fill the client, which would refuse the next calls.
+    if (ADMISSION.hasRoom("held")) this.running.clear();
+    this.fill();
+  }
+}

@@ -1,0 +1,35 @@
+/** The pace of an adapter's calls. */
+import { setImmediate as turn } from "node:timers/promises";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { ADMISSION } from "../../../src/client/admission.js";
+import { CallLine, LINE_CALLS, LINE_PATIENCE_MS } from "../../../src/open/call_line.js";
+import { FakeClock } from "../../support/time/fake_clock.js";
+import { FakeTimers } from "../../support/time/fake_timers.js";
+
+test("calls begin in their order: when another has ended, or when none has for a while and there is room", async () => {
+  const timers = new FakeTimers(new FakeClock());
+  const line = new CallLine((ms, then) => timers.after(ms, then));
+  const begun: number[] = [];
+  const fails: ((error: Error) => void)[] = [];
+  const call = (i: number): Promise<unknown> =>
+    line.run(() => new Promise((_, fail) => void (begun.push(i) && fails.push(fail)))).catch(String);
+  const ends = Array.from({ length: LINE_CALLS + 3 }, (_, i) => call(i));
+  assert.is(begun.length, LINE_CALLS);
+  timers.advance(LINE_PATIENCE_MS - 1);
+  fails[0]?.(new Error("first"));
+  await turn();
+  void call(LINE_CALLS + 3);
+  timers.advance(LINE_PATIENCE_MS - 1);
+  assert.is(begun.length, LINE_CALLS + 1);
+  const leaves = [1, 2].map(() => ADMISSION.enter("step", 0, 2 ** 50));
+  timers.advance(1);
+  assert.is(begun.length, LINE_CALLS + 1, "the client would refuse them");
+  for (const leave of leaves) leave();
+  timers.advance(LINE_PATIENCE_MS);
+  assert.equal(begun, [...Array(LINE_CALLS + 4).keys()]);
+  fails[LINE_CALLS]?.(new Error("held"));
+  assert.is(await ends[LINE_CALLS], "Error: held");
+});
+
+test.run();
