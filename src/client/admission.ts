@@ -57,7 +57,7 @@ const ABANDONED = new FinalizationRegistry<() => void>((leave) => leave());
 
 export interface MemoryLimits {
   readonly heapBytes: number;
-  /** Includes the heap, and the keys and values outside of it. */
+  /** Includes the heap. */
   readonly memoryBytes: number;
 }
 
@@ -69,8 +69,18 @@ function limitsOfProcess(): MemoryLimits {
   return { heapBytes, memoryBytes: usableMemoryBytes() };
 }
 
-function heapBoundOf({ heapBytes }: MemoryLimits): number {
-  return Math.max(HEAP_SHARE * heapBytes, heapBytes - HEAP_RESERVE_BYTES);
+interface Bound {
+  readonly bytes: number;
+  /** The limit that sets it, for a message. */
+  readonly cause: string;
+}
+
+/** Keys and values count against the heap too, because a waiting call keeps the strings that it was given. */
+function boundOf({ heapBytes, memoryBytes }: MemoryLimits): Bound {
+  const ofHeap = Math.max(HEAP_SHARE * heapBytes, heapBytes - HEAP_RESERVE_BYTES);
+  const ofMemory = MEMORY_SHARE * memoryBytes;
+  if (ofHeap < ofMemory) return { bytes: ofHeap, cause: `a heap limit of ${Math.round(heapBytes / MIB)} MiB` };
+  return { bytes: ofMemory, cause: `a memory of ${Math.round(memoryBytes / MIB)} MiB` };
 }
 
 /** A second listener on the promise would cut the caller out of stack traces, and hide an unhandled rejection. */
@@ -94,9 +104,8 @@ function countedUntilSettled<T>(call: () => Promise<T>, leave: () => void): Prom
 
 export class Admission {
   readonly #findLimits: () => MemoryLimits;
-  #foundLimits: MemoryLimits | undefined;
+  #foundBound: Bound | undefined;
   #count = 0;
-  #heapBytes = 0;
   #bytes = 0;
   /** Thrown until a call ends. An error for each of a million refused calls would itself fill the heap. */
   #refusal: ClientError | undefined;
@@ -106,9 +115,7 @@ export class Admission {
   }
 
   hasRoom(kind: CallKind): boolean {
-    if (this.#bytes <= ALWAYS_BYTES) return true;
-    const { share } = CALLS[kind];
-    return !this.#isHeapFull(share) && this.#bytes < share * MEMORY_SHARE * this.#limits.memoryBytes;
+    return this.#bytes <= ALWAYS_BYTES || this.#bytes < CALLS[kind].share * this.#bound.bytes;
   }
 
   /**
@@ -116,26 +123,19 @@ export class Admission {
    * values. Only earlier calls decide, so a single call may have any size. Throws TooManyPending.
    */
   enter(kind: CallKind, keysCount = 0, dataBytes = 0): () => void {
-    const call = CALLS[kind];
     if (!this.hasRoom(kind)) {
-      this.#refusal ??= this.#refusalFor(call.share);
+      this.#refusal ??= this.#newRefusal();
       throw this.#refusal;
     }
-    let heapBytes = call.heapBytes + keysCount * KEY_HEAP_BYTES;
-    let bytes = heapBytes + dataBytes;
-    if (bytes > ALWAYS_BYTES) {
-      heapBytes = Math.min(heapBytes, Math.floor(CALL_SHARE_MAX * heapBoundOf(this.#limits)));
-      bytes = Math.min(bytes, Math.floor(CALL_SHARE_MAX * MEMORY_SHARE * this.#limits.memoryBytes));
-    }
+    let bytes = CALLS[kind].heapBytes + keysCount * KEY_HEAP_BYTES + dataBytes;
+    if (bytes > ALWAYS_BYTES) bytes = Math.min(bytes, Math.floor(CALL_SHARE_MAX * this.#bound.bytes));
     let isCounted = true;
     this.#count++;
-    this.#heapBytes += heapBytes;
     this.#bytes += bytes;
     return () => {
       if (!isCounted) return;
       isCounted = false;
       this.#count--;
-      this.#heapBytes -= heapBytes;
       this.#bytes -= bytes;
       this.#refusal = undefined;
     };
@@ -157,20 +157,14 @@ export class Admission {
     return result;
   }
 
-  get #limits(): MemoryLimits {
-    this.#foundLimits ??= this.#findLimits();
-    return this.#foundLimits;
+  get #bound(): Bound {
+    this.#foundBound ??= boundOf(this.#findLimits());
+    return this.#foundBound;
   }
 
-  #isHeapFull(share: number): boolean {
-    return this.#heapBytes >= share * heapBoundOf(this.#limits);
-  }
-
-  #refusalFor(share: number): ClientError {
-    const { heapBytes, memoryBytes } = this.#limits;
-    const [limit, limitBytes] = this.#isHeapFull(share) ? ["a heap limit", heapBytes] : ["a memory", memoryBytes];
+  #newRefusal(): ClientError {
     const waiting = `${this.#count} calls are waiting and count as ${Math.round(this.#bytes / MIB)} MiB`;
-    const text = `${waiting}, which is the most for ${limit} of ${Math.round(limitBytes / MIB)} MiB`;
+    const text = `${waiting}, which is the most for ${this.#bound.cause}`;
     return new ClientError("RUTILE:Client:TooManyPending", text, { remedy: REMEDY });
   }
 }

@@ -21,10 +21,10 @@ export class CallLine {
 
   constructor(private readonly after: (ms: number, then: () => void) => () => void = callAfter) {}
 
-  /** `call` must not throw before it returns. Throws TooManyPending. */
-  run<T>(call: () => Promise<T>): Promise<T> {
+  /** `call` keeps `dataBytes` alive, and must not throw before it returns. Throws TooManyPending. */
+  run<T>(call: () => Promise<T>, dataBytes = 0): Promise<T> {
     if (this.running.size < LINE_CALLS) return this.begin(call);
-    const leave = ADMISSION.enter("held");
+    const leave = ADMISSION.enter("held", 0, dataBytes);
     return new Promise((resolve) => {
       this.waiting.add(() => {
         leave();

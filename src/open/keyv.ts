@@ -96,7 +96,7 @@ export class KeyvRutile extends EventEmitter {
     const seconds = Math.ceil(ttlMs / 1000);
     // A time that is over already must not turn into 0, which means never.
     const ttlSeconds = ttlMs < 0 ? 1 : Number.isSafeInteger(seconds) ? seconds : 0;
-    await this.call((pairs) => pairs.set(key, value, ttlSeconds));
+    await this.call((pairs) => pairs.set(key, value, ttlSeconds), typeof value === "string" ? value.length : 0);
     return true;
   }
 
@@ -145,7 +145,7 @@ export class KeyvRutile extends EventEmitter {
   }
 
   /** Every method takes this way, so all reach the client in the order of their calls. */
-  private async call<T>(work: (pairs: KeyvPairs) => Promise<T>): Promise<T> {
+  private async call<T>(work: (pairs: KeyvPairs) => Promise<T>, dataBytes = 0): Promise<T> {
     const { namespace = "", shared } = this;
     if (this.hasUnnamedGuest && namespace !== "") throw sharedAdapter([namespace, ""]);
     if (this.closing !== undefined) {
@@ -155,7 +155,7 @@ export class KeyvRutile extends EventEmitter {
     const Pairs = this.isOfKeyv6 ? Keyv6Pairs : KeyvPairs;
     const working = this.client.get().then(({ text }) => {
       const pairs = shared ? new SharedPairs(text, namespace, shared) : new Pairs(text, namespace);
-      return this.line.run(async () => work(pairs));
+      return this.line.run(async () => work(pairs), dataBytes);
     });
     this.underWay.add(working);
     return working.finally(() => this.underWay.delete(working));

@@ -27,12 +27,16 @@ test("a crowd of locks leaves room for transactions, those for single calls, and
   assert.is(fill(admission, "lock").leaves.length, crowds[0]?.leaves.length);
 });
 
-test("values count against the memory but not the heap, and one call may have any size", () => {
-  const admission = new Admission(() => ({ heapBytes: 16 * MIB, memoryBytes: 512 * MIB }));
-  admission.enter("write", 0, 1024 * MIB)();
-  const { error, leaves } = fill(admission, "write", 5 * MIB);
-  assert.is(leaves.length, 22);
-  assert.match(error.message, /^22 calls are waiting and count as 110 MiB, which is the most for a memory of 512 MiB/);
+test("values count against the memory and the heap, and one call may have any size", () => {
+  for (const [limit, heapBytes, memoryBytes] of [
+    ["a memory of 512 MiB", Infinity, 512 * MIB],
+    ["a heap limit of 256 MiB", 256 * MIB, Infinity],
+  ] as const) {
+    const admission = new Admission(() => ({ heapBytes, memoryBytes }));
+    admission.enter("write", 0, 1024 * MIB)();
+    const { error } = fill(admission, "write", 5 * MIB);
+    assert.match(error.message, `22 calls are waiting and count as 110 MiB, which is the most for ${limit}`);
+  }
 });
 
 test("one large call leaves room for calls of every kind, and two leave none for a third", () => {

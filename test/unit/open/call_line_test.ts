@@ -32,4 +32,13 @@ test("calls begin in their order: when another has ended, or when none has for a
   assert.is(await ends[LINE_CALLS], "Error: held");
 });
 
+test("a call that waits in the line counts with its value", () => {
+  const timers = new FakeTimers(new FakeClock());
+  const line = new CallLine((ms, then) => timers.after(ms, then));
+  const call = (): Promise<void> => line.run(() => new Promise<void>((end) => setImmediate(end)), 2 ** 50);
+  const ends = Array.from({ length: LINE_CALLS + 2 }, call);
+  assert.throws(call, /2 calls are waiting/);
+  return Promise.all(ends).then(() => {});
+});
+
 test.run();
