@@ -67,7 +67,7 @@ export class DiskMonitor {
     if (this.options.dataDir === "") return this.inMemory();
     const now = this.deps.clock.turnMs();
     if (now - this.checkedAtMs >= CHECK_INTERVAL_MS) {
-      this.space = this.deps.statFs(this.options.dataDir);
+      this.space = this.measure();
       this.checkedAtMs = now;
       this.logState();
     }
@@ -98,6 +98,16 @@ export class DiskMonitor {
       `the store in memory holds more than storage.in-memory-capacity, ${formatSize(memoryBytes)}, with the old ` +
       "versions that GC has yet to remove; raise it, lower gc.life-time and gc.run-interval, or use a directory"
     );
+  }
+
+  private measure(): DiskSpace {
+    try {
+      return this.deps.statFs(this.options.dataDir);
+    } catch (error) {
+      // The engine's next sync finds that the directory has gone, and says what that means.
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return this.space;
+      throw error;
+    }
   }
 
   /** Looks at each call, because nothing is in reserve. */

@@ -1,9 +1,11 @@
 /** What a store says about its disk: a line a change, and a warning while writes are refused. */
+import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { DiskMonitor } from "../../../../src/store/raftstore/workers/disk.js";
+import { DiskMonitor, realStatFs } from "../../../../src/store/raftstore/workers/disk.js";
 import { LogLines } from "../../../support/log_lines.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
+import { tmpDir } from "../../../support/tmp.js";
 
 test("a disk that fills up and is emptied is reported once a change", () => {
   const clock = new FakeClock();
@@ -31,6 +33,11 @@ test("a disk that fills up and is emptied is reported once a change", () => {
     ["warn the disk is almost full", "warn the disk is full: writes are refused", "info the disk has room again"],
   );
   assert.equal(logger.lines[1]?.fields, { path: "/data", available: 40, reserve_space: 100 });
+});
+
+test("a directory that has gone is left to the engine", () => {
+  const deps = { clock: new FakeClock(), statFs: realStatFs, logger: new LogLines() };
+  assert.is(new DiskMonitor({ dataDir: join(tmpDir("disk"), "gone"), reserveBytes: 100 }, deps).usage(), "Normal");
 });
 
 test.run();
