@@ -72,13 +72,17 @@ export class ContinuousBackup implements BackupRunner {
   }
 
   onTerm({ kept, nowMs, restorableTs, sinceMs, target }: BackupTerm): void {
-    const times = kept && { retentionMs: kept["backup.retention"], gcHoldMs: kept["backup.gc-hold-time"] };
-    // A writer that has paused must not go on with values that another leader has replaced meanwhile.
-    if (times?.retentionMs !== this.kept?.retentionMs || times?.gcHoldMs !== this.kept?.gcHoldMs) void this.endThread();
-    this.kept = times;
+    this.onKept(kept);
     this.pdMs = nowMs;
     const known = target === this.plan.targetId ? restorableTs : undefined;
     this.alarm.onLead(known, sinceMs, this.deps.monotonicMs());
+  }
+
+  onKept(kept: BackupTerm["kept"]): void {
+    const times = kept && { retentionMs: kept["backup.retention"], gcHoldMs: kept["backup.gc-hold-time"] };
+    // A writer must not continue with values that a restore or another leader has replaced.
+    if (times?.retentionMs !== this.kept?.retentionMs || times?.gcHoldMs !== this.kept?.gcHoldMs) void this.endThread();
+    this.kept = times;
   }
 
   health(): BackupHealth {

@@ -1,10 +1,10 @@
 /** Safe points for PD's own GC leader, which lives in src/node because it is a client of stores. */
 import { ok, type Result } from "../../base/index.js";
 import { isExpired, readersBarrier } from "../gc/index.js";
-import type { KeptSettings } from "../storage/index.js";
 import type { RaftCluster } from "./cluster.js";
 import type { GcManager } from "./gc_manager.js";
 import type { GcReaders, OldestRead } from "./gc_readers.js";
+import type { SettingsKeeper } from "./scheduling/kept_settings.js";
 import type { TsoService } from "./tso.js";
 
 export interface PdGc {
@@ -44,7 +44,7 @@ export function pdGc(
   tso: TsoService,
   gc: GcManager,
   readers: GcReaders,
-  kept: KeptSettings | undefined,
+  kept: SettingsKeeper | undefined,
 ): PdGc {
   return {
     get isLedOutside() {
@@ -54,7 +54,7 @@ export function pdGc(
       return cluster.bootstrapped;
     },
     get lifeTimeMs() {
-      return cluster.config.gcLifeTimeMs || kept?.["gc.life-time"];
+      return cluster.config.gcLifeTimeMs || kept?.inEffect["gc.life-time"];
     },
     get createdMs() {
       return cluster.raftBootstrapTimeMs;
@@ -65,7 +65,9 @@ export function pdGc(
     get nowMs() {
       return tso.nowMs;
     },
-    isDisabled: kept?.["gc.enable"] === false,
+    get isDisabled() {
+      return kept?.inEffect["gc.enable"] === false;
+    },
     now: () => tso.next(),
     state: async () => {
       const { barriers, gcSafePoint, globalBarriers } = await gc.state();
@@ -75,7 +77,8 @@ export function pdGc(
     },
     oldestRead: (pauseMs, signal) => readers.oldest(pauseMs, signal),
     holdForReaders: async () => {
-      const lifeTimeMs = kept?.["gc.enable"] ? cluster.config.gcLifeTimeMs || kept["gc.life-time"] : undefined;
+      const settings = kept?.inEffect;
+      const lifeTimeMs = settings?.["gc.enable"] ? cluster.config.gcLifeTimeMs || settings["gc.life-time"] : undefined;
       const { outdatedId, request } = readersBarrier(await gc.state(), lifeTimeMs, gc.nowSeconds);
       const set = await gc.setBarrier(request);
       if (set.ok && outdatedId !== undefined) await gc.deleteBarrier("barriers", outdatedId);

@@ -7,7 +7,7 @@ import type { RequestListener } from "node:http";
 import { type Clock, Prng } from "../../base/index.js";
 import type { ServiceName } from "../../format/pb/index.js";
 import { newClusterId } from "../../format/region/index.js";
-import { EtcdStore, type KeptSettings, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
+import { EtcdStore, type Kv, loadClusterId, saveClusterId } from "../storage/index.js";
 import { BackupLedger } from "./backup/ledger.js";
 import { RestoringMark } from "./backup/restoring.js";
 import { backupHandlers } from "./backup/status.js";
@@ -44,7 +44,7 @@ import type { Membership } from "./member.js";
 import { bindStateMetrics, type PdMetrics, pdMetrics } from "./metrics.js";
 import { PD_VERSION, type PdOptions } from "./options.js";
 import { configSection, quotedSection } from "./scheduling/config.js";
-import { keepSettings } from "./scheduling/kept_settings.js";
+import { SettingsKeeper } from "./scheduling/kept_settings.js";
 import { TermTicks } from "./scheduling/ticks.js";
 import { loadSharedState, type SharedState } from "./shared_state.js";
 import { Inspector } from "./tolerance/inspector.js";
@@ -91,7 +91,7 @@ function agreedClock({ clock, hosts }: PdDeps): Clock {
 /** Returns the configuration in effect, under PD's names. */
 function configJson({ cluster, deps, kept, membership, options }: TermParts, section: typeof configSection): Json {
   const { clientUrls } = membership.self();
-  const settings = deps.settings?.(kept) as Readonly<Record<string, Record<string, Json>>> | undefined;
+  const settings = deps.settings?.(kept?.inEffect) as Readonly<Record<string, Record<string, Json>>> | undefined;
   return {
     ...settings,
     gc: { ...settings?.gc, ...section(cluster.config, "gc") },
@@ -113,7 +113,7 @@ export interface TermParts extends SharedState {
   readonly tso: TsoService;
   readonly ids: IdService;
   readonly gc: GcManager;
-  readonly kept: KeptSettings | undefined;
+  readonly kept: SettingsKeeper | undefined;
   readonly backupLedger: BackupLedger;
   readonly restoring: RestoringMark;
   readonly store: EtcdStore;
@@ -252,7 +252,7 @@ export async function startTerm(
   const shared = loadSharedState(cluster, { kv, kvWriter, clock, etcd: store });
   const { keyspaces } = shared;
   const gc = new GcManager(clusterId, { kv, etcd: store, keyspaces, kvWriter, clock, logger });
-  const kept = options.kept && keepSettings(clusterId, options.kept, { kv, kvWriter, logger });
+  const kept = options.kept && new SettingsKeeper(clusterId, options.kept, { kv, kvWriter, logger });
   const own = { cluster, tso, ids, gc, kept, store, lessor, kvWriter, heartbeats, metrics, ...shared };
   const messenger = new MarkMessenger(cluster, deps.tls?.client, deps.callStore);
   const backupLedger = new BackupLedger(deps.backup, { ...own, kv, clock, logger });

@@ -180,6 +180,7 @@ const CASES: readonly Case[] = [
   ["GET backup/ledger", 404],
   ["POST backup/memory", 404, { generation: "g", target: "t" }],
   ["POST backup/origin", 400, {}],
+  ["POST backup/kept", 400, { "gc.enable": 1 }],
   ["POST backup/restoring", 400, {}],
   ["POST backup/lineage", 400, { original: ["x"] }],
   ["GET backup/lineage", OWN],

@@ -17,6 +17,7 @@ import type { RaftCluster } from "../cluster.js";
 import type { GcManager } from "../gc_manager.js";
 import type { IdService } from "../id.js";
 import type { KvWriter } from "../kv_writer.js";
+import type { SettingsKeeper } from "../scheduling/kept_settings.js";
 import type { TsoService } from "../tso.js";
 
 export type SegmentClaim = { readonly number: number; readonly id: string };
@@ -70,6 +71,8 @@ export interface BackupTerm {
 /** Who runs the backup beside a PD. */
 export interface BackupRunner {
   onTerm(term: BackupTerm): void;
+  /** A restore has changed the kept settings. */
+  onKept?(kept: KeptSettings): void;
   health(): BackupHealth;
 }
 
@@ -92,7 +95,7 @@ export interface LedgerDeps {
   readonly gc: GcManager;
   readonly ids: IdService;
   readonly tso: TsoService;
-  readonly kept: KeptSettings | undefined;
+  readonly kept: SettingsKeeper | undefined;
 }
 
 const NAME = "ledger";
@@ -138,7 +141,7 @@ export class BackupLedger {
     }
     const { firstMs, sinceMs, target } = this.saved && this.canGoOn ? this.saved : this.beginAnew();
     const { restorableTs } = this;
-    runner.onTerm({ nowMs: () => tso.nowMs, sinceMs: firstMs ?? sinceMs, target, restorableTs, kept });
+    runner.onTerm({ nowMs: () => tso.nowMs, sinceMs: firstMs ?? sinceMs, target, restorableTs, kept: kept?.inEffect });
   }
 
   get demandsNotices(): boolean {
@@ -165,6 +168,14 @@ export class BackupLedger {
     const { cluster, kvWriter } = this.deps;
     this.origin = text;
     return kvWriter.save([recordChange(keyPath.backupOriginPrefix(cluster.id), ORIGIN_NAME, { text })]);
+  }
+
+  /** Takes the kept settings of a backup. Resolves when that is on disk. */
+  async restoreKept(saved: Partial<KeptSettings>): Promise<void> {
+    const { kept } = this.deps;
+    if (kept === undefined) return;
+    await kept.restore(saved);
+    this.runner?.onKept?.(kept.inEffect);
   }
 
   /** Resolves when that is on disk. */

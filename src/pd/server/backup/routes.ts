@@ -1,6 +1,8 @@
 /** PD's HTTP API for the writer of a continuous backup, and for restores. Rutile only. */
-import { U64_MAX } from "../../../base/index.js";
+import { PD_FIELDS } from "../../../base/config/index.js";
+import { type JsonObject, U64_MAX } from "../../../base/index.js";
 import { LINEAGE_MAX } from "../../../format/region/index.js";
+import { KEPT_KEYS, type KeptSettings } from "../../storage/index.js";
 import { fail, ok, type Routes } from "../http/route.js";
 
 const TEXT_LENGTH_MAX = 64;
@@ -15,6 +17,16 @@ const isTsOrNone = (given: unknown): given is string | undefined => given === un
 
 /** A text of the writer's, which PD only keeps. */
 const isRecord = (given: unknown): given is string => typeof given === "string" && given.length <= RECORD_LENGTH_MAX;
+
+/** Keys of later versions are ignored. */
+function isKept(given: JsonObject): given is JsonObject & Partial<KeptSettings> {
+  return KEPT_KEYS.every((key) => {
+    const value = given[key];
+    if (value === undefined) return true;
+    if (key === "gc.enable") return typeof value === "boolean";
+    return typeof value === "number" && PD_FIELDS[key].parse(`${value}ms`).ok;
+  });
+}
 
 export const BACKUP_ROUTES: Routes = {
   "GET backup/ledger": async ({ backupLedger }) => {
@@ -56,6 +68,11 @@ export const BACKUP_ROUTES: Routes = {
     if (!isList || original.length > LINEAGE_MAX + 1)
       return fail(400, "original: expected the id and lineage of a backup's cluster");
     await restoring.replace(original.map(BigInt), nowMs());
+    return ok("It is kept.");
+  },
+  "POST backup/kept": async ({ backupLedger }, { body }) => {
+    if (!isKept(body)) return fail(400, "expected the kept settings of a backup, with durations in milliseconds");
+    await backupLedger.restoreKept(body);
     return ok("It is kept.");
   },
   "POST backup/origin": async ({ backupLedger }, { body: { origin } }) => {

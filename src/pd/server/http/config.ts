@@ -60,7 +60,7 @@ function changeSection(section: ConfigSection): Handle {
 }
 
 /** Rutile's own: a backup must tell what lasts from what is temporary or belongs to single stores. */
-function layers({ cluster, nowMs, storeSettings }: HttpDeps): Answer {
+function layers({ cluster, kept, nowMs, storeSettings }: HttpDeps): Answer {
   const { permanent, temporary } = cluster.settings.layers();
   // It belongs to the hosts, not to the data, and an older PD would refuse a backup that has it.
   const { "avoid-two-voters": _, ...replication } = configSection(permanent, "replication");
@@ -70,6 +70,7 @@ function layers({ cluster, nowMs, storeSettings }: HttpDeps): Answer {
       replication,
       gc: configSection(permanent, "gc"),
     },
+    kept: { ...kept?.recorded },
     temporary,
     temporary_values: cluster.settings.temporaryValues().map(({ key, leftMs, value }) => {
       return { key, value, ends_at: timeText(nowMs() + leftMs) };

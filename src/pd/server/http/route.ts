@@ -17,6 +17,7 @@ import type { MarkMessenger } from "../marks/messenger.js";
 import type { Membership } from "../member.js";
 import type { LabelManager } from "../rules/label_manager.js";
 import type { PlacementManager } from "../rules/placement_manager.js";
+import type { SettingsKeeper } from "../scheduling/kept_settings.js";
 import type { SchedulerManager } from "../scheduling/scheduler_manager.js";
 import type { StoreSettings } from "../scheduling/store_settings.js";
 import type { MinResolvedTs } from "../timestamps.js";
@@ -31,6 +32,7 @@ export interface HttpDeps {
   readonly restoring: RestoringMark;
   readonly messenger: Pick<MarkMessenger, "tellAll">;
   readonly backupLedger: BackupLedger;
+  readonly kept: SettingsKeeper | undefined;
   readonly keyspaces: KeyspaceManager;
   readonly placement: PlacementManager;
   readonly labels: LabelManager;

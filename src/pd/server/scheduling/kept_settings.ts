@@ -15,29 +15,59 @@ export interface KeptOptions {
   readonly isTool: boolean;
 }
 
-/** Returns the settings in effect, and records them if they have changed. Err KV:Engine:Codec thrown for damage. */
-export function keepSettings(
-  clusterId: bigint,
-  { configured, given, isTool }: KeptOptions,
-  { kv, kvWriter, logger }: { readonly kv: Kv; readonly kvWriter: KvWriter; readonly logger: Logger },
-): KeptSettings {
-  const recorded = loadKeptSettings(kv, clusterId);
-  const choose = <K extends keyof KeptSettings>(key: K): KeptSettings[K] =>
-    (given.has(key) ? undefined : recorded[key]) ?? configured[key];
-  const settings: KeptSettings = {
-    "gc.enable": choose("gc.enable") && (!isTool || recorded["gc.life-time"] !== undefined),
-    "gc.life-time": choose("gc.life-time"),
-    "backup.retention": choose("backup.retention"),
-    "backup.gc-hold-time": choose("backup.gc-hold-time"),
-  };
-  if (isTool) return settings;
-  for (const key of KEPT_KEYS.filter((it) => settings[it] !== configured[it])) {
-    const value = PD_FIELDS[key].format(settings[key] as never);
-    logger.info("a setting that is not given keeps its recorded value", { setting: key, value });
+interface KeeperDeps {
+  readonly kv: Kv;
+  readonly kvWriter: KvWriter;
+  readonly logger: Logger;
+}
+
+function settingsOf(choose: <K extends keyof KeptSettings>(key: K) => KeptSettings[K]): KeptSettings {
+  return Object.fromEntries(KEPT_KEYS.map((key) => [key, choose(key)])) as KeptSettings;
+}
+
+export class SettingsKeeper {
+  /** What backups carry. */
+  recorded: Partial<KeptSettings>;
+
+  /** Records the settings in effect if they have changed. Err KV:Engine:Codec thrown for damage. */
+  constructor(
+    private readonly clusterId: bigint,
+    private readonly options: KeptOptions,
+    private readonly deps: KeeperDeps,
+  ) {
+    const { kv, logger } = deps;
+    this.recorded = loadKeptSettings(kv, clusterId);
+    if (options.isTool) return;
+    const settings = this.inEffect;
+    for (const key of KEPT_KEYS.filter((it) => settings[it] !== options.configured[it])) {
+      const value = PD_FIELDS[key].format(settings[key] as never);
+      logger.info("a setting that is not given keeps its recorded value", { setting: key, value });
+    }
+    this.recorded = settings;
+    const changes = keptSettingsChanges(clusterId, settings);
+    const isNew = changes.some(({ key, value }) => !equalBytes(kv.load(key) ?? EMPTY_BYTES, value ?? EMPTY_BYTES));
+    // `kvWriter` reports a failed write as fatal, and every move of a safe point waits for it.
+    if (isNew) deps.kvWriter.save(changes).catch(rethrowAssertion);
   }
-  const changes = keptSettingsChanges(clusterId, settings);
-  const isNew = changes.some(({ key, value }) => !equalBytes(kv.load(key) ?? EMPTY_BYTES, value ?? EMPTY_BYTES));
-  // `kvWriter` reports a failed write as fatal, and every move of a safe point waits for it.
-  if (isNew) kvWriter.save(changes).catch(rethrowAssertion);
-  return settings;
+
+  get inEffect(): KeptSettings {
+    const { configured, given, isTool } = this.options;
+    const settings = settingsOf((key) => (given.has(key) ? undefined : this.recorded[key]) ?? configured[key]);
+    return isTool && this.recorded["gc.life-time"] === undefined ? { ...settings, "gc.enable": false } : settings;
+  }
+
+  /**
+   * Takes the settings of a backup, except those that this cluster has chosen itself: a restore over existing keys must
+   * not shorten their history. Resolves when that is on disk.
+   */
+  restore(saved: Partial<KeptSettings>): Promise<void> {
+    const { given, isTool } = this.options;
+    const settings = settingsOf((key) => {
+      const usual = PD_FIELDS[key].defaultValue as KeptSettings[typeof key];
+      const own = this.recorded[key] ?? usual;
+      return own !== usual || (given.has(key) && !isTool) ? own : (saved[key] ?? own);
+    });
+    this.recorded = settings;
+    return this.deps.kvWriter.save(keptSettingsChanges(this.clusterId, settings));
+  }
 }

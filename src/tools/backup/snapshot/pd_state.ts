@@ -1,5 +1,5 @@
 /** What PD knows beside Regions and stores: keyspaces, configuration, schedulers, rules, labels, GC barriers. */
-import { isJsonObject, ToolError } from "../../../base/index.js";
+import { isJsonObject, type JsonObject, ToolError } from "../../../base/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import { askPd, checkOwnPd, lineageOf, PdRefusal, patiently, unlessMissing } from "../../import_export/index.js";
 import type { Attempt, LeaveOut } from "./notes.js";
@@ -33,6 +33,8 @@ export interface PdState {
   readonly keyspaces: readonly Keyspace[];
   /** The permanent values of the sections "schedule" and "replication", and a changed gc.life-time. */
   readonly config: Readonly<Record<string, unknown>>;
+  /** The settings that a directory keeps. Missing if PD has recorded none, and in the backups of older versions. */
+  readonly kept?: JsonObject;
   /** Missing in the backups of older versions. */
   readonly schedulers?: Schedulers;
   readonly placementRules: readonly unknown[];
@@ -69,12 +71,13 @@ export async function keyspacesOf(pd: PdClient): Promise<readonly Keyspace[]> {
 /** What GET config/layers answers. */
 interface ConfigLayers {
   readonly permanent: unknown;
+  readonly kept?: JsonObject;
   readonly temporary: readonly string[];
   readonly stores: readonly number[];
 }
 
 /** Returns the permanent configuration. */
-async function configOf(pd: PdClient, leaveOut: LeaveOut): Promise<Record<string, unknown>> {
+async function configOf(pd: PdClient, leaveOut: LeaveOut): Promise<Pick<PdState, "config" | "kept">> {
   const layers = (await unlessMissing(askPd(pd, "GET", "config/layers"))) as ConfigLayers | undefined;
   if (layers === undefined) {
     leaveOut("which settings are temporary (ttlSecond), since this PD does not say: all count as permanent");
@@ -92,7 +95,8 @@ async function configOf(pd: PdClient, leaveOut: LeaveOut): Promise<Record<string
   for (const key of TABLES) delete config[key];
   const gc = isJsonObject(layers?.permanent) ? layers.permanent.gc : undefined;
   if (isJsonObject(gc) && "life-time" in gc) config["gc.life-time"] = gc["life-time"];
-  return config;
+  const kept = layers?.kept ?? {};
+  return { config, ...(Object.keys(kept).length > 0 && { kept }) };
 }
 
 /** What GET gc/state answers, as far as it is used here. */
@@ -135,7 +139,7 @@ export async function readPdState(pd: PdClient, leaveOut: LeaveOut): Promise<PdS
   return {
     ...(lineage.length > 0 && { lineage }),
     keyspaces,
-    config: await configOf(pd, leaveOut),
+    ...(await configOf(pd, leaveOut)),
     schedulers: await readSchedulers(pd, leaveOut),
     placementRules: await placementRulesOf(pd, leaveOut),
     regionLabels: (await askPd(pd, "GET", "config/region-label/rules")) as unknown[],
@@ -192,7 +196,9 @@ export async function restorePdState(pd: PdClient, state: PdState): Promise<read
       problems.push(`${what}: ${error.message}`);
     }
   };
-  const now = await configOf(pd, () => {});
+  const { kept } = state;
+  if (kept !== undefined) await attempt(Object.keys(kept).join(", "), () => askPd(pd, "POST", "backup/kept", kept));
+  const { config: now } = await configOf(pd, () => {});
   for (const [key, value] of Object.entries(state.config)) {
     if (JSON.stringify(now[key]) === JSON.stringify(value)) continue;
     await attempt(`config ${key}`, () => askPd(pd, "POST", "config", { [key]: value }));
