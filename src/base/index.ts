@@ -27,5 +27,6 @@ export * from "./secrets.js";
 export * from "./size.js";
 export { SpareBuffers } from "./spare_buffers.js";
 export * from "./u64.js";
+export * from "./unexpanded.js";
 export * from "./varint.js";
 export * from "./version.js";

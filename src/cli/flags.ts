@@ -1,8 +1,10 @@
 /**
  * The flags of `start`, `store` and `pd`, with TiKV's and PD's names: what they set and their help.
  */
+import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue } from "../base/config/index.js";
+import { isUnexpanded, UNEXPANDED_TEXT } from "../base/index.js";
 import { ListOption } from "./repeats.js";
 
 /** The description of `rutile ctl`, for help that does not load it. */
@@ -226,6 +228,12 @@ function pathOf(text: string): string {
   throw new InvalidArgumentError("Expected a path.");
 }
 
+/** Parses the name of a data directory. A shell does not expand the "~" of `--data-dir=~/data`. */
+export function dataDirOf(text: string): string {
+  if (isUnexpanded(text, existsSync)) throw new InvalidArgumentError(`Expected a directory, but ${UNEXPANDED_TEXT}.`);
+  return pathOf(text);
+}
+
 /** The commands that have flags of their own. */
 export type FlagSet = keyof typeof KEY_FLAGS;
 
@@ -237,7 +245,7 @@ export function addFlags(command: Command, role: FlagSet): void {
   const base = BASE_DIRS[role];
   if (base !== undefined) {
     const help = `root data directory (default: ${base}); each member has a subdirectory`;
-    const option = new Option("-s, --data-dir <dir>", help).argParser(pathOf);
+    const option = new Option("-s, --data-dir <dir>", help).argParser(dataDirOf);
     // `up` takes no directory from a key, so the variable stands in for its flag.
     const hasVariable = role === "up" && Boolean(process.env[DATA_DIR_VARIABLE]);
     command.addOption(hasVariable ? option.env(DATA_DIR_VARIABLE) : option);

@@ -1,7 +1,7 @@
 /** Reads what open() is given: whether it names a cluster or a directory, and with which options. */
 import { statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { insideQuotes, invalidValueText, looksLikeAddresses } from "../base/index.js";
+import { insideQuotes, invalidValueText, looksLikeAddresses, looksUnexpanded, UNEXPANDED_TEXT } from "../base/index.js";
 import type { ConnectOptions, ConnectTarget } from "../client/index.js";
 import { invalidArgument, parseTarget } from "../client/internal.js";
 
@@ -74,8 +74,9 @@ export function placeOf(target: OpenTarget): Place {
   const isAddresses = looksLikeAddresses(text);
   const isMisspelt =
     HALF_SCHEME.test(text) || insideQuotes(text) !== undefined || text.trim().toLowerCase() === IN_MEMORY;
-  if (text === IN_MEMORY || !(isAddresses || isMisspelt)) return { path: text };
+  if (text === IN_MEMORY || !(isAddresses || isMisspelt || looksUnexpanded(text))) return { path: text };
   if (isDirectory(text)) return { path: text, isDoubtful: true };
+  if (looksUnexpanded(text)) throw invalidArgument(`the target: ${UNEXPANDED_TEXT}`);
   if (isAddresses) return clusterAt(text);
   const expected = `${EXPECTED}, spelled exactly so and without quotes inside the string${FOR_DIRECTORY}`;
   throw invalidArgument(invalidValueText("the target", text, expected));

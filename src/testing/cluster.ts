@@ -3,11 +3,11 @@
  * real PD and stores; faults happen in proxies between them or to their processes.
  */
 import { randomUUID } from "node:crypto";
-import { mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../base/config/index.js";
-import { Prng, reportedElsewhere } from "../base/index.js";
+import { isUnexpanded, Prng, reportedElsewhere, UNEXPANDED_TEXT } from "../base/index.js";
 import type { ApiVersionName, Client, ConnectOptions, KeyLike, RawClient } from "../client/index.js";
 import { connectLikeRaw } from "../client/internal.js";
 import { kindOfBoundaries } from "../format/codec/index.js";
@@ -86,6 +86,7 @@ export class Cluster {
     if (given === "" && options.memory !== true) {
       throw new ClusterError("dataDir is empty; memory: true keeps everything in memory");
     }
+    if (isUnexpanded(given ?? "", existsSync)) throw new ClusterError(`dataDir: ${UNEXPANDED_TEXT}`);
     this.#ownDir = given === undefined;
     this.#dataDir = given ?? join(tmpdir(), `rutile-cluster-${randomUUID()}`);
     const hooks: BackendHooks = {

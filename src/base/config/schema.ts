@@ -2,16 +2,19 @@
  * Field kinds of the configuration: how a value is read from TOML or from a flag, what is legal,
  * and how it is written back. A field is data; which fields exist is in tikv.ts and pd.ts.
  */
+import { existsSync } from "node:fs";
 import {
   distinctAddresses,
   err,
   formatDuration,
   formatSize,
+  isUnexpanded,
   ok,
   parseAddresses,
   parseDuration,
   parseSize,
   type Result,
+  UNEXPANDED_TEXT,
 } from "../index.js";
 
 /** What smol-toml gives, with integers as BigInt so that 1 and 1.0 differ. */
@@ -121,10 +124,12 @@ export function text(defaultValue: string, doc: string): Field<string> {
 
 /** A directory. Blank text is refused, because it would mean the current directory. */
 export function directory(defaultValue: string, doc: string): Field<string> {
-  const parse = (value: TomlValue): Result<string, string> =>
-    typeof value === "string" && value.trim() !== "" && !/\p{Cc}/u.test(value)
-      ? ok(value)
-      : err('a directory in quotes, such as "/var/lib/rutile"');
+  const parse = (value: TomlValue): Result<string, string> => {
+    if (typeof value !== "string" || value.trim() === "" || /\p{Cc}/u.test(value)) {
+      return err('a directory in quotes, such as "/var/lib/rutile"');
+    }
+    return isUnexpanded(value, existsSync) ? err(`a directory, but ${UNEXPANDED_TEXT}`) : ok(value);
+  };
   return field({ parse, format: quote }, defaultValue, doc);
 }
 

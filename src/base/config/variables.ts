@@ -2,8 +2,8 @@
  * Keys that environment variables set: RUTILE_SERVER_ADDR for server.addr. A variable wins over the
  * file, and a flag wins over a variable.
  */
-import { join } from "node:path";
-import { nearestName } from "../index.js";
+import { join, resolve } from "node:path";
+import { looksUnexpanded, nearestName } from "../index.js";
 import { PD_FIELDS } from "./pd.js";
 import type { Field, Fields, TomlValue } from "./schema.js";
 import { TIKV_FIELDS } from "./tikv.js";
@@ -56,9 +56,11 @@ function dataDirValues(fields: Fields, given: TomlValue): FlagValue[] {
   const [hasPd, hasStore] = ["data-dir" in fields, "storage.data-dir" in fields];
   const isBase = hasPd && hasStore && PD_FIELDS["data-dir"].parse(given).ok;
   if (!isBase) return [{ flag, key: hasPd ? "data-dir" : "storage.data-dir", value: given }];
+  // The base is accepted, so its subdirectories must be too. join() drops the "./" of "./~".
+  const base = looksUnexpanded(join(String(given))) ? resolve(String(given)) : String(given);
   return [
-    { flag, key: "data-dir", value: join(String(given), "pd") },
-    { flag, key: "storage.data-dir", value: join(String(given), "store") },
+    { flag, key: "data-dir", value: join(base, "pd") },
+    { flag, key: "storage.data-dir", value: join(base, "store") },
   ];
 }
 

@@ -28,6 +28,7 @@ import {
 import { markRestoring, pointInTimeText, timeOf } from "../../tools/import_export/index.js";
 import { POINT_IN_TIME_HELP, type PointInTime, parsePointInTime, timestampAt } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
+import { dataDirOf } from "../flags.js";
 import {
   addRangeFlags,
   GENERATION_FLAG,
@@ -77,7 +78,7 @@ export function addRestoreCommand(ctl: Command, context: CtlContext): void {
       parsePointInTime,
     )
     .option(...GENERATION_FLAG)
-    .option("--pd-data-dir <dir>", "only prepare the data directory of a PD that has never run")
+    .option("--pd-data-dir <dir>", "only prepare the data directory of a PD that has never run", dataDirOf)
     .option("--force", "restore into a non-empty cluster, overwriting the keys that are in the backup")
     .option(...KEY_FLAG);
   addRangeFlags(command)

@@ -7,7 +7,7 @@ import { addBackupCommands } from "../backup/commands.js";
 import { addDataCommands } from "../data/commands.js";
 import { addPageCommand } from "../directory/page.js";
 import { onlyReads } from "../directory/reading.js";
-import { CTL_DESCRIPTION } from "../flags.js";
+import { CTL_DESCRIPTION, dataDirOf } from "../flags.js";
 import { addHostCommands } from "../host/command.js";
 import { addRecoverCommand } from "../recover/command.js";
 import { ListOption, listOf, repeatText } from "../repeats.js";
@@ -93,7 +93,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
         .argParser((text, before: readonly string[]) => endpointsOf(text, before === PD_DEFAULT ? [] : before))
         .default(PD_DEFAULT, PD_DEFAULT.join()),
     )
-    .option("--data-dir <dir>", "use a data directory instead of --pd, whether or not it is open")
+    .option("--data-dir <dir>", "use a data directory instead of --pd, whether or not it is open", dataDirOf)
     .addOption(
       new Option("--engine-binding <name>", "engine.binding, for directories that ctl opens").env(
         "RUTILE_ENGINE_BINDING",

@@ -100,7 +100,6 @@ export class CtlContext {
   /** Returns the path of --data-dir. Throws if --pd names a cluster too. */
   dataPath(): string | undefined {
     const { dataDir } = this.options;
-    if (dataDir === "") throw new InvalidArgumentError("--data-dir is empty; specify a directory");
     const hasBoth = dataDir !== undefined && this.ctl.getOptionValueSource("pdEndpoints") === "cli";
     if (hasBoth) throw new InvalidArgumentError("specify --data-dir or --pd, not both");
     return dataDir;

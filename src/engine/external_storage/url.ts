@@ -1,6 +1,6 @@
 /** The places of backups as people write them, in BR's syntax. */
 import { existsSync } from "node:fs";
-import { namesSecret, nearestName } from "../../base/index.js";
+import { isUnexpanded, namesSecret, nearestName, UNEXPANDED_TEXT } from "../../base/index.js";
 import { notAllowed } from "./errors.js";
 import type { S3Location, StorageLocation } from "./types.js";
 
@@ -26,8 +26,6 @@ const STRAY_PARAMETER = new RegExp(`[?&;#\\s](?:${NAMES.join("|")})=`, "i");
 const BROKEN_SCHEME = /^[\s"']*(?:s3(?:[:;]|\/\/)|[a-z0-9]{2,}:[/\\])/i;
 const FORM = "s3://BUCKET/PREFIX with parameters such as ?NAME=VALUE&NAME=VALUE";
 
-/** Such as "~/b", "~me/b", "$HOME/b" and "%APPDATA%\b", which only a shell reads as another place. */
-const UNEXPANDED = /^(?:~|\$[{(a-z_]|%\w+%)/i;
 /** Such as "me@host:b", "nas.local:/b" and rclone's "remote:b". A colon before a digit may be in a time of day. */
 const OTHER_HOST = /^(?:[\w.-]+@(?:[a-z][\w.-]*|[\d.]+|\[[\w:]+\]):|[\w.-]{2,}:(?!\d))/i;
 
@@ -38,13 +36,10 @@ const OTHER_HOST = /^(?:[\w.-]+@(?:[a-z][\w.-]*|[\d.]+|\[[\w:]+\]):|[\w.-]{2,}:(
 export function checkIsPath(path: string): void {
   const mistyped = `the directory name looks like a mistyped URL; choose another name, or write ${FORM}`;
   if (STRAY_PARAMETER.test(path) || namesSecret(path)) throw notAllowed(mistyped);
+  if (isUnexpanded(path, existsSync)) throw notAllowed(UNEXPANDED_TEXT);
   const literal = 'for a directory with that name, prefix it with "./"';
   const refusals = [
     [BROKEN_SCHEME, mistyped],
-    [
-      UNEXPANDED,
-      `the path begins with "~" or a variable, which only a shell expands; write the full path, or ${literal}`,
-    ],
     [
       OTHER_HOST,
       "the path looks like HOST:PATH, but other hosts can be reached only " +

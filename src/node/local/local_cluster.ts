@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { extname, join } from "node:path";
+import { extname, join, resolve } from "node:path";
 import {
   type Loaded,
   MEMBERSHIP_FIELDS,
@@ -301,7 +301,7 @@ export class LocalCluster {
     const role = name.startsWith("store") ? "store" : "pd";
     const args = ["--config", join(this.ensureRunDir(), configFile(role))];
     if (dataDir === "") args.push("--memory");
-    else args.push("--data-dir", dataDir);
+    else args.push("--data-dir", resolve(dataDir));
     if (portRetry) args.push("--port-retry");
     const logFile = config.values["log.file.filename"];
     if (logFile !== "") args.push("--log-file", memberFile(logFile, name));

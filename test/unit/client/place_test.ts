@@ -57,6 +57,8 @@ test("paths stay paths", () => {
     "./10.0.0.1,10.0.0.2",
     "/srv/host:2379/shop",
     "data/a,b",
+    "./~/data",
+    "data~",
     "C:\\data",
     "C://data",
   ])
@@ -67,7 +69,7 @@ test("a directory that exists opens, unless its name ends in a port", () => {
   const before = process.cwd();
   process.chdir(tmpDir("place"));
   try {
-    for (const path of ["10.0.0.1,10.0.0.2", "host:2379/shop", "rutile:10.0.0.1", "rutile//host"]) {
+    for (const path of ["10.0.0.1,10.0.0.2", "host:2379/shop", "rutile:10.0.0.1", "rutile//host", "~/data"]) {
       mkdirSync(path, { recursive: true });
       assert.equal(placeOf(path), { path, isDoubtful: true });
     }

@@ -7,7 +7,10 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { loadConfig } from "../../../../src/base/config/index.js";
 import { open } from "../../../../src/open/index.js";
+import { Cluster } from "../../../../src/testing/index.js";
+import { runCtl } from "../../../support/client/ctl.js";
 import { ANY_PORTS, runRutile } from "../../../support/process/rutile.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -58,6 +61,38 @@ test("a program makes no folder of a name that means another place, but uses one
     assert.ok(readdirSync(join(dir, "~/backups")).length > 0);
   } finally {
     await db.close();
+    process.chdir(before);
+  }
+});
+
+test("a data directory that only a shell expands is refused, unless it exists", async () => {
+  const [before, dir, file] = [process.cwd(), tmpDir("targets"), join(tmpDir("targets"), "rutile.toml")];
+  const message = /only a shell expands/;
+  const start = (given: string) => loadConfig("start", undefined, [], { RUTILE_DATA_DIR: given });
+  process.chdir(dir);
+  try {
+    for (const path of ["~", "~/data", "$HOME/data", "%APPDATA%\\data"]) {
+      await rejects(open(path), { code: "RUTILE:Client:InvalidArgument", message });
+      assert.throws(() => new Cluster({ dataDir: path }), message);
+      assert.match(JSON.stringify(start(path)), message);
+    }
+    for (const text of ['data-dir = "~/pd"', 'storage.data-dir = "~/store"']) {
+      writeFileSync(file, text);
+      assert.match(JSON.stringify(loadConfig("start", file, [], {})), message);
+    }
+    for (const args of [["start"], ["up"], ["pd"], ["store"]].map((it) => [...it, "--config-check"])) {
+      const { code, stderr } = await runRutile([...args, "--data-dir=~/data"]);
+      assert.equal([code !== 0, message.test(stderr)], [true, true], stderr);
+    }
+    for (const flag of ["--data-dir", "--pd-data-dir"])
+      assert.match((await runCtl("restore", dir, flag, "~/data")).error, message);
+    assert.equal(readdirSync(dir), []);
+    assert.ok(start("./~/data").ok);
+    mkdirSync("~/data", { recursive: true });
+    assert.ok(start("~/data").ok);
+    await (await open("~/data")).close();
+    assert.ok(readdirSync(join(dir, "~/data")).includes("store"));
+  } finally {
     process.chdir(before);
   }
 });
