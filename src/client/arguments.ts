@@ -173,9 +173,22 @@ export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8A
   return mode.toWire(bytes);
 }
 
+/** Throws InvalidArgument for a bound that omits the parts of its prefix: it would select all of them, or nothing. */
+function checkBound(mode: KeyMode, what: string, bound: KeyLike | undefined, prefix: KeyLike | undefined): void {
+  if (!isArrayKey(bound) || !isArrayKey(prefix) || bound.length === 0 || prefix.length === 0) return;
+  const [key, { end, start }] = [toKeyBytes(mode, what, bound), toPrefixRange(mode, prefix)];
+  if (keyInRange(key, start, end)) return;
+  throw invalidArgument(
+    `${what}: ${quoteKey(key)} does not begin with the prefix ${quoteKey(toKeyBytes(mode, "prefix", prefix))}; ` +
+      "a bound is a whole key, so repeat the parts of the prefix in it",
+  );
+}
+
 /** Returns a range as requests carry it: the keys of `[start, end)` that begin with `prefix`. */
 export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange {
   const { end, prefix, start, startsWith } = range;
+  checkBound(mode, "start", start, prefix);
+  checkBound(mode, "end", end, prefix);
   let from = start === undefined ? EMPTY_BYTES : toKeyBytes(mode, "start", start);
   let to = end === undefined ? EMPTY_BYTES : toKeyBytes(mode, "end", end);
   if (prefix !== undefined || isGiven(startsWith)) {

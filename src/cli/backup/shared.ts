@@ -2,11 +2,11 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { type KeyRange, toHex } from "../../base/index.js";
 import { type BackupLocation, backupLocation, readBackupKey } from "../../engine/external_storage/index.js";
-import { parseArrayKey } from "../../format/codec/index.js";
+import { arrayKeyText, parseArrayKey } from "../../format/codec/index.js";
 import { filesByPart, type Manifest, type Session } from "../../tools/backup/index.js";
 import { ProgressLine, RangeSet, summedTotals } from "../../tools/import_export/index.js";
 import { bytesOf, countFrom, spelledKeyOf, spelledPrefixOf } from "../ctl/arguments.js";
-import { unionOfNonEmpty } from "../ctl/array_keys.js";
+import { checkBounds, unionOfNonEmpty } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
 import { listOption } from "../repeats.js";
 
@@ -67,6 +67,10 @@ export function addRangeFlags(command: Command): Command {
 /** Returns undefined if no flag names a range. */
 export function keysOfFlags({ end, prefix, start }: RangeFlags): RangeSet | undefined {
   if ((end ?? prefix ?? start) === undefined) return undefined;
+  checkBounds(
+    [start, end].flatMap((bound) => (bound && arrayKeyText(bound)) ?? []),
+    prefix?.map(({ word }) => word) ?? [],
+  );
   const sets = (prefix ?? [{ range: {} }]).map(({ range }) => new RangeSet([range]).within({ start, end }));
   return unionOfNonEmpty(sets);
 }

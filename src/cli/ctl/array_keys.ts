@@ -3,7 +3,7 @@
  * too. With --array the argument is the array. Without it, it is the text, unless only the array exists.
  */
 import { InvalidArgumentError, type Option } from "commander";
-import { compareBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, keyInRange, utf8, utf8Decode } from "../../base/index.js";
 import { arrayPrefixRange, encodeArrayKey, type KeyPart, parseArrayKey } from "../../format/codec/index.js";
 import { RangeSet } from "../../tools/import_export/index.js";
 import { listOption } from "../repeats.js";
@@ -50,8 +50,24 @@ export interface RangeArguments {
 
 export const prefixOption = (): Option => listOption("--prefix <key>", "only keys with this prefix", bytesOf);
 
+/** Throws if a bound is an array that omits the parts of the prefixes: it would select all of them, or nothing. */
+export function checkBounds(bounds: readonly string[], prefixes: readonly string[]): void {
+  const arrays = prefixes.map(parseArrayKey).filter((parts) => parts !== undefined);
+  const ranges = arrays.map(arrayPrefixRange);
+  for (const bound of arrays.length > 0 ? bounds : []) {
+    const key = encodeArrayKey(parseArrayKey(bound) ?? []);
+    if (key.length === 0 || ranges.some(({ end, start }) => keyInRange(key, start, end))) continue;
+    throw new InvalidArgumentError(
+      `the bound ${bound} does not begin with ${prefixes.length > 1 ? "any --prefix" : `--prefix ${prefixes[0]}`}; ` +
+        "a start or an end is a whole key, so repeat the parts of the prefix in it",
+    );
+  }
+}
+
 /** Returns the bounds of each prefix. Several prefixes select what each of them would select alone. */
 export function boundsOf({ end = EMPTY_BYTES, prefix = [EMPTY_BYTES], start = EMPTY_BYTES }: RangeArguments): Bounds[] {
+  const texts = (given: readonly Uint8Array[]): string[] => given.map((it) => utf8Decode(it));
+  checkBounds(texts([start, end]), texts(prefix));
   return prefix.map((each) => ({ start, end, prefix: each }));
 }
 

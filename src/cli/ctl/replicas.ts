@@ -8,6 +8,7 @@ import type { LocatedRegion } from "../../pd_client/index.js";
 import { RangeSet } from "../../tools/import_export/index.js";
 import { listOption } from "../repeats.js";
 import { countFrom, idOf } from "./arguments.js";
+import { checkBounds } from "./array_keys.js";
 import { wireKeyNamed, wirePrefixNamed } from "./boundaries.js";
 import { allRegions } from "./cluster.js";
 import type { CtlContext } from "./context.js";
@@ -129,6 +130,7 @@ export function addReplicaCommands(ctl: Command, context: CtlContext): void {
     .option("--limit <count>", "most keys", countFrom(1), 100)
     .action((storeId: number, from = "", to = "", { limit, prefix = [""] }: { limit: number; prefix?: string[] }) =>
       withDebug(context, async (debug, pd) => {
+        checkBounds([from, to], prefix);
         const bounds = { start: await wireKeyNamed(context, pd, from), end: await wireKeyNamed(context, pd, to) };
         const prefixes = await Promise.all(prefix.map((text) => wirePrefixNamed(context, pd, text)));
         let found: debugpb.ScanMvccResponse[] = [];

@@ -326,6 +326,59 @@ test("pages that go on after their last key add up to the scan, in both directio
   for (const prefix of [["p"], "p/"]) await raw.deleteRange({ prefix });
 });
 
+test("an array bound must begin with the array prefix, and no cursor leaves the prefix", async () => {
+  const [prefix, keys] = [
+    ["in"],
+    [
+      ["im", 1],
+      ["in", 1],
+      ["in", 2],
+      ["in\0", 1],
+      ["io", 1],
+    ],
+  ];
+  const refusal = /InvalidArgument: (start|end): .* does not begin with the prefix \["in"\]/;
+  for (const client of [db, raw]) await client.batchPut(keys.map((key) => ({ key, value: "1" })));
+  const [txn, snapshot] = [await db.begin(), await db.snapshot()];
+  for (const reader of [db, raw, txn, snapshot] as Client[]) {
+    for (const bound of [["2026"], [1], ["i"], ["in\0"], ["io"]]) {
+      for (const range of [
+        { prefix, start: bound },
+        { prefix, end: bound },
+      ]) {
+        const calls: (() => Promise<unknown>)[] = [
+          () => reader.scan(range).next(),
+          () => reader.reverseScan(range).next(),
+          () => reader.count(range),
+        ];
+        if ("deleteRange" in (reader as object)) calls.push(() => reader.deleteRange(range));
+        if (reader instanceof Client)
+          calls.push(
+            () => reader.checksum(range),
+            async () => reader.watch(range).ready,
+          );
+        for (const call of calls) assert.match(await rejection(call()), refusal);
+      }
+    }
+    assert.equal(await keysOf(reader.scan({ prefix, start: prefix, end: ["in", 2] })), [["in", 1]]);
+    assert.is(await reader.count({ prefix, start: [], end: [] }), 2);
+    for (const [after, forward, backward] of [
+      [["a"], 2, 0],
+      [["z"], 0, 2],
+      ["z", 0, 2],
+    ] as const) {
+      const found = [reader.scan({ prefix, after }), reader.reverseScan({ prefix, after })].map(keysOf);
+      assert.equal(
+        (await Promise.all(found)).map(({ length }) => length),
+        [forward, backward],
+      );
+    }
+  }
+  snapshot.close();
+  await txn.rollback();
+  for (const client of [db, raw]) await client.batchDelete(keys);
+});
+
 test("each key comes back in the form in which it was written", async () => {
   const own = await open(":memory:");
   const bytes = Uint8Array.of(0x15, 0x01);

@@ -101,6 +101,21 @@ for (const mode of ["V1", "V2"] as const) {
       const outside = await runCtl(...base, "undo", "--at", at, "--end", "b", ...flagsOf("a/", "c/"));
       assert.equal([outside.code, /one --prefix lies outside/.test(outside.error)], [2, true]);
 
+      const arrays = flagsOf('["order"]', '["user"]');
+      assert.equal(keysOf(await rows("scan", '["user",2]', ...arrays)), ['["user",2]']);
+      for (const args of [
+        ["scan", "[2]"],
+        ["locks", "", "[2]"],
+        ["mvcc-scan", `${storeId}`, "[2]"],
+        ["watch", "--start", '["a"]'],
+        ["export", join(folder, "none.jsonl"), "--end", "[2]"],
+        ["undo", "--at", at, "--start", '["a"]'],
+        ["restore", backup, "--end", "[2]"],
+      ]) {
+        const { code, error } = await runCtl(...base, ...args, ...arrays);
+        assert.equal([code, /does not begin with any --prefix/.test(error)], [2, true], `${args}: ${error}`);
+      }
+
       const queues = ["q1", "q2", "q3"];
       const add = () => Promise.all(queues.map((name) => db.queue(name).add("job")));
       await add();
