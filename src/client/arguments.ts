@@ -21,11 +21,12 @@ import {
   type KeyPart,
   quoteKey,
 } from "../format/codec/index.js";
-import { invalidArgument, WARNING_NAME } from "./errors.js";
+import { invalidArgument } from "./errors.js";
 import type { KeyMode, WireRange } from "./key_mode.js";
 import { KEY_SIZE_MAX_BYTES, SCAN_PAGE_DEFAULT } from "./options/client.js";
-import { type CallOptions, TTL_SECONDS } from "./options/kinds.js";
+import type { CallOptions } from "./options/kinds.js";
 import { checkOptions, isGiven, joinOptions, type OptionRule, takes } from "./options/rules.js";
+import { TTL_SECONDS, toWireTtl } from "./options/ttl.js";
 import { earlierEnd } from "./region/locator.js";
 import type { ScanPlan } from "./region/scan.js";
 import type { ArrayKey, BytesLike, KeyLike, KeyRange, OperationOptions, OrNull, ScanOptions } from "./types.js";
@@ -148,18 +149,10 @@ export function givesArrays(mode: KeyMode, { end, prefix, start, startsWith }: K
   return mode.arrayKeys === "found" && !bounds.some((bound) => typeof bound === "object");
 }
 
-let hasWarnedOfZero = false;
-
 /** Returns the argument of expire() in seconds; 0: never. */
 export function toExpirySeconds(seconds: number | null): number {
-  if (seconds === 0 && !hasWarnedOfZero) {
-    hasWarnedOfZero = true;
-    const advice = "Use expire(key, null) to keep a key, or delete(key) to remove it";
-    const text = `expire(key, 0) keeps the key forever, whereas Redis deletes it. ${advice}`;
-    process.emitWarning(text, WARNING_NAME);
-  }
-  if (seconds === null || TTL_SECONDS.accepts(seconds)) return seconds ?? 0;
-  const expected = `${TTL_SECONDS.expected}, or null to remove the expiry`;
+  if (seconds === null || TTL_SECONDS.accepts(seconds)) return toWireTtl(seconds);
+  const expected = `${TTL_SECONDS.expected}; to remove the key now, use delete()`;
   throw invalidArgument(invalidValueText("seconds", seconds, expected));
 }
 

@@ -12,6 +12,7 @@ export { CLIENT_DEFAULTS, FOR_BACKUPS } from "./options/client.js";
 export { connectOptions } from "./options/connect.js";
 export { CALL_KINDS, CONNECT_OPTIONS, checkClientOptions } from "./options/kinds.js";
 export { parseTarget } from "./options/target.js";
+export { toWireTtl } from "./options/ttl.js";
 export { type CarriedJob, carried } from "./queue/carried.js";
 export { findQueues } from "./queue/catalog.js";
 export { stampOf } from "./queue/layout.js";

@@ -98,8 +98,8 @@ export interface ScanOptions<B extends KeyLike = Bytes> extends OperationOptions
 
 export interface PutOptions extends OperationOptions {
   /**
-   * Number of seconds until the pair expires. With 0, the pair never expires. If omitted, the pair never expires,
-   * except that increment keeps the existing expiry. For raw pairs, the number is rounded up.
+   * Number of seconds until the pair expires, above 0. With Infinity, the pair never expires. If omitted, the pair
+   * never expires, except that increment keeps the existing expiry. For raw pairs, the number is rounded up.
    */
   readonly ttlSeconds?: number | undefined;
 }

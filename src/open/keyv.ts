@@ -94,8 +94,8 @@ export class KeyvRutile extends EventEmitter {
   /** The store deletes the pair within a second after `ttlMs`. */
   async set(key: string, value: string, ttlMs = 0): Promise<boolean> {
     const seconds = Math.ceil(ttlMs / 1000);
-    // A time that is over already must not turn into 0, which means never.
-    const ttlSeconds = ttlMs < 0 ? 1 : Number.isSafeInteger(seconds) ? seconds : 0;
+    // For Keyv, 0 means never, and a negative time is over already.
+    const ttlSeconds = ttlMs < 0 ? 1 : Number.isSafeInteger(seconds) && seconds > 0 ? seconds : Infinity;
     await this.call((pairs) => pairs.set(key, value, ttlSeconds), typeof value === "string" ? value.length : 0);
     return true;
   }

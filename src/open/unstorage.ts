@@ -76,8 +76,8 @@ class Items {
     const given = options?.ttl ?? this.ttl ?? 0;
     // A setting from the environment is a text. One that is no number stays as it is, for the client's message.
     const seconds = typeof given === "string" && !Number.isNaN(Number(given)) ? Number(given) : given;
-    if (seconds === Infinity) return { ttlSeconds: 0 };
-    // A time that is over already must not turn into 0, which means never.
+    // For unstorage, 0 means never, and a negative time is over already.
+    if (seconds === 0) return { ttlSeconds: Infinity };
     return { ttlSeconds: seconds < 0 ? Number.MIN_VALUE : seconds };
   }
 
@@ -143,7 +143,7 @@ export function rutileDriver(options: RutileDriverOptions): Driver<RutileDriverO
     },
     getMeta: async (key): Promise<StorageMeta | null> => {
       const ttl = await ttlOf(key);
-      return ttl ? { ttl } : null;
+      return ttl === undefined || ttl === Infinity ? null : { ttl };
     },
     setItem: (key, value, given) => items.put(key, value, given),
     setItemRaw: (key, value, given) => items.put(key, value, given),

@@ -14,6 +14,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../src/base/index.js";
 import { keyFromRaw } from "../../src/format/codec/index.js";
 import { NO_DEADLINES } from "../support/client/cluster.js";
+import { finite } from "../support/client/ttl.js";
 import { eventually } from "../support/eventually.js";
 import { fetchJavaClient, hasJava, ROOT } from "../support/interop.js";
 import { KEY_MODES } from "../support/key_modes.js";
@@ -135,7 +136,7 @@ function loadWithTtl(pd: string) {
       pairs.map(({ key, value }) => `${key}=${value}`),
       wanted,
     );
-    assert.ok(Number(await client.getKeyTtl("k11999")) > 90_000);
+    assert.ok(finite(await client.getKeyTtl("k11999")) > 90_000);
   } finally {
     await stop();
   }

@@ -49,7 +49,7 @@ interface GetFlags extends ReadFlags {
 }
 
 interface PutFlags extends SideFlags {
-  readonly ttl: number;
+  readonly ttl?: number;
   readonly view?: ViewName;
   readonly raw?: boolean;
 }
@@ -307,7 +307,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .description("writes a pair")
     .argument("<key>", "a string, or 0x… for hex", keyOf)
     .argument("[value]", "a string, or 0x… for hex", bytesOf)
-    .option("--ttl <seconds>", "time to live; for a raw key, the stores must have TTL enabled", countFrom(0), 0)
+    .option("--ttl <seconds>", "time to live; for a raw key, the stores must have TTL enabled", countFrom(1))
     .option("--raw", "read the value from standard input, byte for byte")
     .addOption(
       new Option("--view <view>", "values: store JSON as db.values does; bytes: store the value unchanged").choices(

@@ -22,6 +22,7 @@ import { LOGGER, loggerOver } from "../logger.js";
 import type { KeyLike, PutOptions, ScanOptions } from "../types.js";
 import { type ClientOptions, FOR_BACKUPS, type GivenOptions, SCAN_PAGE_MAX } from "./client.js";
 import type { ConnectOptions } from "./connect.js";
+import { TTL_SECONDS } from "./ttl.js";
 import type { LockKeysOptions, TransactionOptions } from "./txn.js";
 
 /** The options of all calls. */
@@ -35,8 +36,6 @@ const SIGNAL: OptionKind = {
 };
 const ISOLATION = oneOf("snapshot", "readCommitted", "serializable");
 const ASSERTIONS = oneOf("off", "fast", "strict");
-
-export const TTL_SECONDS: OptionKind = numberFrom(0, Number.MAX_SAFE_INTEGER);
 
 /** Complete, like CONFIG_KINDS: an option that is missing here is refused. */
 export const CALL_KINDS: Readonly<Record<keyof CallOptions, OptionKind>> = {

@@ -5,6 +5,7 @@
  */
 import { invalidArgument } from "../errors.js";
 import { type CallOptions, checkKinds } from "./kinds.js";
+import { toWireTtl } from "./ttl.js";
 import type { IsolationName } from "./txn.js";
 
 /** Returns why a call cannot obey these options; undefined if it can. */
@@ -36,7 +37,9 @@ export function isGiven<T>(option: T | null | undefined): option is T {
 
 /** For calls of transactions that could be taken to set the expiry of the pairs that they write. */
 export const NO_EXPIRY: OptionRule = ({ ttlSeconds }) =>
-  ttlSeconds ? "ttlSeconds: this option does not apply to this call; pass it to each put or insert" : undefined;
+  toWireTtl(ttlSeconds) > 0
+    ? "ttlSeconds: this option does not apply to this call; pass it to each put or insert"
+    : undefined;
 
 /** For calls that always read values. */
 export const WITH_VALUES: OptionRule = ({ keyOnly }) =>
@@ -60,7 +63,7 @@ export const NO_AFTER: OptionRule = ({ after }) =>
 
 /** For expire(), whose seconds are an argument. */
 export const NO_TTL_OPTION: OptionRule = ({ ttlSeconds }) =>
-  ttlSeconds ? "ttlSeconds: expire takes the seconds as its second argument" : undefined;
+  toWireTtl(ttlSeconds) > 0 ? "ttlSeconds: expire takes the seconds as its second argument" : undefined;
 
 /** For calls that name no keys, and that begin or end other calls. */
 export const NO_RANGE: OptionRule = (options) => {

@@ -162,7 +162,7 @@ export interface LockOptions extends OperationOptions {
 
 /** Options of put and insert. */
 export interface TxnPutOptions extends LockOptions {
-  /** Number of seconds from the commit until the pair expires. If 0 or omitted, the pair never expires. */
+  /** Number of seconds from the commit until the pair expires, above 0. If Infinity or omitted, it never expires. */
   readonly ttlSeconds?: number | undefined;
 }
 

@@ -14,8 +14,8 @@ import {
 import type { Coding, Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
-import { TTL_SECONDS } from "../options/kinds.js";
 import { checkOptions, isGiven, joinOptions, NO_AFTER, type OptionRule, TAKES_RANGE, takes } from "../options/rules.js";
+import { TTL_SECONDS } from "../options/ttl.js";
 import type { Keyed } from "../region/chunks.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";
@@ -23,7 +23,7 @@ import type { RangeOptions, RawPair, SummedRange } from "./types.js";
 /** A pair as requests carry it. */
 export interface WirePair extends Keyed {
   readonly value: Uint8Array;
-  /** Seconds; 0: never expires; undefined: as the call says. */
+  /** Seconds; Infinity: never expires; undefined: as the call says. */
   readonly ttl: number | undefined;
 }
 
@@ -92,7 +92,7 @@ export function checkIncrement(by: number, options: IncrementOptions, ...rules: 
   const { initialTtlSeconds, ...shared } = hasOwn ? options : {};
   checkOptions(hasOwn ? shared : options, INCREMENT_NAMES, ...rules);
   const problem =
-    problemOf("by", by, SAFE_INTEGER) ?? problemOf("initialTtlSeconds", initialTtlSeconds ?? 0, TTL_SECONDS);
+    problemOf("by", by, SAFE_INTEGER) ?? problemOf("initialTtlSeconds", initialTtlSeconds ?? Infinity, TTL_SECONDS);
   if (problem !== undefined) throw invalidArgument(problem);
   if (isGiven(initialTtlSeconds) && isGiven(options.ttlSeconds)) {
     throw invalidArgument("initialTtlSeconds applies to a new key, and ttlSeconds to every key; pass only one of them");

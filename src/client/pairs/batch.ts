@@ -20,7 +20,7 @@ export class Batch<F extends Form> {
   /** Not for applications: batch() of a client returns batches. */
   constructor(pairs: PairAccess, coding: Coding<F>, options: Pick<RawPair, "ttlSeconds">) {
     checkOptions(options, NO_RANGE, TAKES_TTL);
-    this.#ttlSeconds = options.ttlSeconds ?? 0;
+    this.#ttlSeconds = options.ttlSeconds ?? Infinity;
     this.#pairs = pairs;
     this.#coding = coding;
   }

@@ -20,6 +20,7 @@ import {
 import { type BytesForm, type Coding, type Form, type Named, pairReader } from "../coding.js";
 import { throwToCaller } from "../errors.js";
 import { checkOptions, FROM_FIRST, NO_TTL_OPTION, TAKES_TTL, WITH_VALUES } from "../options/rules.js";
+import { fromWireTtl } from "../options/ttl.js";
 import type { PagePair } from "../region/scan.js";
 import { Scans } from "../scans.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull, PutOptions, Scan } from "../types.js";
@@ -169,7 +170,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     checkOptions(options, WITH_VALUES);
     const wire = this.#key(key, options);
     const swap = { key: wire, value: undefined, ...this.#ifEqual(expected, wire) };
-    const { previous, swapped } = await this.#swap(swap, { ...options, ttlSeconds: 0 });
+    const { previous, swapped } = await this.#swap(swap, { ...options, ttlSeconds: Infinity });
     return { deleted: swapped, previous };
   }
 
@@ -189,15 +190,16 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
       return present !== undefined;
     };
     const swap = { key: wire, matches, expected: READABLE, value: undefined };
-    return (await this.#swap(swap, { ...options, ttlSeconds: 0 })).previous as V | undefined;
+    return (await this.#swap(swap, { ...options, ttlSeconds: Infinity })).previous as V | undefined;
   }
 
   /**
-   * Returns the number of seconds until a key expires, 0 if it never expires, or undefined if the key does not exist.
+   * Returns the number of seconds until a key expires, Infinity if it never expires, or undefined if the key does not
+   * exist.
    */
   async ttl(key: KeyLike, options: OperationOptions = {}): Promise<number | undefined> {
     checkOptions(options);
-    return this.#pairs.ttl(this.#key(key, options), options);
+    return fromWireTtl(await this.#pairs.ttl(this.#key(key, options), options));
   }
 
   /** An alias of ttl(), under the name that TiKV's clients use. */
@@ -206,8 +208,8 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Sets a key to expire after `seconds`. With null, the key never expires; 0 has the same effect, but causes a
-   * warning. Returns whether the key exists. The call has the same atomicity as compareAndSwap.
+   * Sets a key to expire after `seconds`, which must be above 0. With Infinity or null, the key never expires. Returns
+   * whether the key exists. The call has the same atomicity as compareAndSwap.
    */
   async expire(key: KeyLike, seconds: number | null, options: OperationOptions = {}): Promise<boolean> {
     checkOptions(options, NO_TTL_OPTION);

@@ -1,5 +1,7 @@
 /** The arithmetic of increments that are written together, on numbers in decimal text. Pure. */
 import { ClientError } from "../errors.js";
+import { isGiven } from "../options/rules.js";
+import { toWireTtl } from "../options/ttl.js";
 import type { IncrementOptions } from "../types.js";
 import { counterIn } from "../values/read.js";
 
@@ -31,7 +33,9 @@ export interface Sums {
 }
 
 export function lifetimesOf({ initialTtlSeconds, ttlSeconds }: IncrementOptions): Lifetimes {
-  return { ttl: ttlSeconds ?? undefined, initialTtl: initialTtlSeconds ?? undefined };
+  const given = (seconds: number | undefined): number | undefined =>
+    isGiven(seconds) ? toWireTtl(seconds) : undefined;
+  return { ttl: given(ttlSeconds), initialTtl: given(initialTtlSeconds) };
 }
 
 /** Returns the TTL that an increment gives its key; undefined: the key keeps its expiry. */

@@ -7,6 +7,7 @@ import { type ClientParts, newBackoffer } from "../connect.js";
 import { refusal } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
 import { ANSWER_BYTES, type RawClientOptions } from "../options/client.js";
+import { toWireTtl } from "../options/ttl.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, type SendChunk, sendChunks } from "../region/chunks.js";
@@ -30,7 +31,7 @@ interface ScanExtras {
 
 /** Returns a TTL as raw requests carry it: in whole seconds, with 0 for never. */
 export function rawTtl(seconds: number | undefined): number {
-  return Math.ceil(seconds ?? 0);
+  return Math.ceil(toWireTtl(seconds));
 }
 
 export class RawRequests {

@@ -3,6 +3,7 @@
  * timestamp, and a read at that timestamp or later does not see the value. Pure.
  */
 import { expiresTsAfter, tsPhysical } from "../../format/codec/index.js";
+import { toWireTtl } from "../options/ttl.js";
 
 /** When a value expires; undefined: never. */
 export type Expiry =
@@ -15,9 +16,10 @@ export interface Entry {
   readonly expiry: Expiry;
 }
 
-/** Returns the expiry that the option `ttlSeconds` asks for; 0, null and undefined: never. */
+/** Returns the expiry that the option `ttlSeconds` asks for; also takes the 0 that requests have for never. */
 export function expiryAfter(seconds: number | null | undefined): Expiry {
-  return seconds ? { afterSeconds: seconds } : undefined;
+  const afterSeconds = toWireTtl(seconds);
+  return afterSeconds > 0 ? { afterSeconds } : undefined;
 }
 
 /** Returns the expiry that a store has told; 0n: never. */

@@ -3,6 +3,7 @@
 import { limitOf, type ScanCall, toCoveredKey, toCoveredKeys, toReadRange } from "../arguments.js";
 import type { BytesForm, Coding, Form, Named } from "../coding.js";
 import { checkOptions, type OptionRule, WITH_VALUES } from "../options/rules.js";
+import { fromWireTtl } from "../options/ttl.js";
 import { checkNoSingleKey, rangeCall } from "../pairs/arguments.js";
 import type { RangeArguments, SummedRange } from "../pairs/types.js";
 import { Scans, scanOf } from "../scans.js";
@@ -48,15 +49,15 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
   }
 
   /**
-   * Returns the number of seconds until a key expires, rounded up; 0 if it never expires; undefined if the key does not
-   * exist. The seconds are measured from the timestamp of the read. A value that the transaction itself has written has
-   * its full TTL left, because that TTL starts at the commit.
+   * Returns the number of seconds until a key expires, rounded up; Infinity if it never expires; undefined if the key
+   * does not exist. The seconds are measured from the timestamp of the read. A value that the transaction itself has
+   * written has its full TTL left, because that TTL starts at the commit.
    */
   async ttl(key: KeyLike, options: OperationOptions = {}): Promise<number | undefined> {
     checkOptions(options, this.#rule);
     const view = this.readView(options);
     const wire = toCoveredKey(view.mode, key, options);
-    return (await this.#step(view, "Get", () => readEntry(view, wire)))?.ttlSeconds;
+    return fromWireTtl((await this.#step(view, "Get", () => readEntry(view, wire)))?.ttlSeconds);
   }
 
   /** Returns one value for each key, in the order of the keys. The entry for a missing key is undefined. */

@@ -156,9 +156,8 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Sets a key to expire `seconds` after the commit. With null, the key never expires; 0 has the same effect, but
-   * causes a warning. Returns whether the key exists. The call reads the key as getForUpdate does, and writes its value
-   * again.
+   * Sets a key to expire `seconds` after the commit. They must be above 0; with Infinity or null, the key never
+   * expires. Returns whether the key exists. The call reads the key as getForUpdate does, and writes its value again.
    */
   expire(key: KeyLike, seconds: number | null, options: LockOptions = {}): Promise<boolean> {
     return this.#open.change(async () => {

@@ -12,6 +12,7 @@ import {
   secondsLeft,
   type TxnAdmin,
   tlsOptionOf,
+  toWireTtl,
 } from "../../client/internal.js";
 import {
   arrayKeyText,
@@ -245,7 +246,7 @@ function arrayOf(key: Uint8Array): { array?: string } {
 /** Returns how long a raw key has left; nothing where keys cannot expire, or if it is gone. */
 async function ttlOf(client: Client, key: Uint8Array): Promise<{ ttlSeconds?: number }> {
   const ttlSeconds = client.apiVersion === "V1" ? undefined : await client.getKeyTtl(key);
-  return ttlSeconds === undefined ? {} : { ttlSeconds };
+  return ttlSeconds === undefined ? {} : { ttlSeconds: toWireTtl(ttlSeconds) };
 }
 
 /** Returns a page of transactional pairs. It shows expiries only if one of its pairs has one. */

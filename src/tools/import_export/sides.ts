@@ -11,7 +11,7 @@ import type {
   TxnClient,
   TxnClientConfig,
 } from "../../client/index.js";
-import type { ExportPage, ExportScanner, PairWithTtl } from "../../client/internal.js";
+import { type ExportPage, type ExportScanner, type PairWithTtl, toWireTtl } from "../../client/internal.js";
 import { expiresTsAfter, hasExpired, tsPhysical } from "../../format/codec/index.js";
 import { type Batch, blocksOf } from "./batch.js";
 import { type DataPair, EXPIRES_MAX } from "./format/index.js";
@@ -135,7 +135,7 @@ async function withExpiry(client: Pick<RawClient, "getKeyTtl">, pairs: readonly 
     for (let at = untold.pop(); at !== undefined; at = untold.pop()) {
       const { key, value } = pairs[at] as KvPair;
       const ttl = await client.getKeyTtl(key);
-      if (ttl !== undefined) found[at] = { key, value, expires: expiryOf(ttl) };
+      if (ttl !== undefined) found[at] = { key, value, expires: expiryOf(toWireTtl(ttl)) };
     }
   };
   await Promise.all(Array.from({ length: Math.min(untold.length, TTLS_ASKED_MAX) }, ask));
@@ -199,7 +199,7 @@ export function rawWriter(client: RawClient): Writer {
     const now = nowSeconds();
     const alive = pairs.filter(({ expires }) => expires === 0 || expires > now);
     expired += pairs.length - alive.length;
-    const ttlOf = (expires: number): number => (expires === 0 ? 0 : expires - now);
+    const ttlOf = (expires: number): number => (expires === 0 ? Infinity : expires - now);
     const puts = alive.map(({ expires, key, value }) => ({
       key,
       value,

@@ -12,6 +12,7 @@ import { Prng } from "../../../src/base/index.js";
 import { type Client, open } from "../../../src/open/index.js";
 import { KeyvRutile } from "../../../src/open/keyv.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
+import { finite } from "../../support/client/ttl.js";
 import { eventually } from "../../support/eventually.js";
 import { ROOT } from "../../support/interop.js";
 import { seedsFrom, testPrng } from "../../support/seeds.js";
@@ -104,7 +105,7 @@ for (const version of [5, 6]) {
     await keyv.set("j", 1, 86_400_000);
     await keyv.setMany([{ key: "k", value: 1, ttl: 86_400_000 }]);
     for (const key of ["j", "k"]) {
-      const seconds = (await db.ttl(["keyv", "a", version === 5 ? `a:${key}` : key])) ?? 0;
+      const seconds = finite(await db.ttl(["keyv", "a", version === 5 ? `a:${key}` : key]));
       ok(seconds > 80_000 && seconds < 90_000, `${seconds}`);
     }
     await keyv.set("k", 1, 5);

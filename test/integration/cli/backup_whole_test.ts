@@ -14,6 +14,7 @@ import type { Cluster } from "../../../src/testing/index.js";
 import { openEtcd } from "../../../src/tools/backup/snapshot/etcd.js";
 import { verifiedBackup } from "../../../src/tools/backup/snapshot/manifest.js";
 import { runCtl } from "../../support/client/ctl.js";
+import { finite } from "../../support/client/ttl.js";
 import { patientPd } from "../../support/pd/patient.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -177,7 +178,7 @@ test("PD: what lasts comes back, and what is temporary or names a store is named
         names.map((name) => `${name}-scheduler`),
       );
       assert.equal(await settings(pd), before);
-      assert.ok(((await withRaw(pd, "", (raw) => raw.getKeyTtl("late"))) ?? 0) > 1e10);
+      assert.ok(finite(await withRaw(pd, "", (raw) => raw.getKeyTtl("late"))) > 1e10);
       assert.is((await verifiedBackup(folder)).files.at(-1)?.pairs, 2, "PD's own etcd key, and ours");
       for (const named of [
         /temporary value \(ttlSecond\) of schedule\.leader-schedule-limit/,

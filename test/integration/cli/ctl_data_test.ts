@@ -9,6 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RawClient } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
+import { finite } from "../../support/client/ttl.js";
 import { eventually } from "../../support/eventually.js";
 import { runAsync } from "../../support/process/run_async.js";
 import { MAIN } from "../../support/process/rutile.js";
@@ -75,9 +76,9 @@ test("raw pairs survive each format, with any bytes and their expiry times", asy
     await client.deleteRange({ prefix: "r/" });
     summaries.add(summaryOf(await ctl("import", file)));
     assert.is(await ctl("--json", "scan", "--prefix", "r/", "--limit", "2000"), before, name);
-    const ttl = (await client.getKeyTtl("r/session")) ?? 0;
+    const ttl = finite(await client.getKeyTtl("r/session"));
     assert.ok(ttl > 4000 && ttl <= 5000, `${ttl}`);
-    assert.is(await client.getKeyTtl("r/a"), 0);
+    assert.is(await client.getKeyTtl("r/a"), Infinity);
   }
   assert.is(summaries.size, 1, [...summaries].join("\n"));
   assert.equal(readdirSync(folder).sort(), [...FILES].sort());

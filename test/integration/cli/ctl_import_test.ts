@@ -16,6 +16,7 @@ import { importPairs } from "../../../src/tools/import_export/import.js";
 import { ProgressLine } from "../../../src/tools/import_export/progress.js";
 import { rawWriter } from "../../../src/tools/import_export/sides.js";
 import { type Ran, runCtl } from "../../support/client/ctl.js";
+import { finite } from "../../support/client/ttl.js";
 import { KEY_MODES } from "../../support/key_modes.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -77,10 +78,11 @@ async function assertBoth({ ctl }: Rig, row: string, flags: string[], expected?:
 }
 
 async function assertSizes(rig: Rig, isTxn: boolean, ttlSeconds: number): Promise<void> {
+  const options = { ttlSeconds: ttlSeconds || Infinity };
   const { cluster } = rig;
   const client = await cluster.client();
   const put = (key: string, value: string): Promise<void> =>
-    isTxn ? client.transaction((txn) => txn.put(key, value, { ttlSeconds })) : client.put(key, value, { ttlSeconds });
+    isTxn ? client.transaction((txn) => txn.put(key, value, options)) : client.put(key, value, options);
   const flags = isTxn ? ["--txn"] : [];
   const key = "k".repeat(await greatest(KEY_BYTES, (length) => put("k".repeat(length), "v")));
   await assertBoth(rig, `${key},v,${ttlSeconds}`, flags);
@@ -123,7 +125,7 @@ test("API V2: sizes, flags for columns, and an expiry after the year 9999", asyn
       Name: "Ada",
       Life: "400000000000",
     });
-    assert.ok(((await client.getKeyTtl("far/1")) ?? 0) > 399_999_000_000);
+    assert.ok(finite(await client.getKeyTtl("far/1")) > 399_999_000_000);
     await assertSizes(rig, true, 0);
     await assertSizes(rig, true, 600);
     await assertBoth(rig, "a,1,", ["--keyspace", "none"], /keyspace/i);

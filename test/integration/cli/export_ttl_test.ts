@@ -16,9 +16,9 @@ const MODES = { V1TTL: {}, V2: { "storage.api-version": 2 } };
 const HOUR = 3600;
 /** Values as long as an expiry and shorter, and one that ends like the flags of API V2. */
 const PAIRS = [
-  { key: "a", value: "", ttlSeconds: 0 },
+  { key: "a", value: "", ttlSeconds: Infinity },
   { key: "b", value: "", ttlSeconds: HOUR },
-  { key: "c", value: "12345678", ttlSeconds: 0 },
+  { key: "c", value: "12345678", ttlSeconds: Infinity },
   { key: "d", value: "12345678\u0001", ttlSeconds: 24 * HOUR },
 ];
 
@@ -29,7 +29,7 @@ async function checkExport(pd: string): Promise<void> {
   const lines = readFileSync(file, "utf8").trim().split("\n");
   const found = lines.map((line) => {
     const { expires, key, value } = JSON.parse(line);
-    const hours = expires === undefined ? 0 : Math.round((expires - Date.now() / 1000) / HOUR);
+    const hours = expires === undefined ? Infinity : Math.round((expires - Date.now() / 1000) / HOUR);
     return { key, value, ttlSeconds: hours * HOUR };
   });
   assert.equal(found, PAIRS);

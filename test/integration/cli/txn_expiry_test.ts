@@ -91,7 +91,7 @@ for (const mode of ["V1", "V2"] as const) {
         await ctl("export", "--txn", file);
         await clear();
         await ctl("import", file);
-        assert.equal(await ttls(), [0, 2, 9], file);
+        assert.equal(await ttls(), [Infinity, 2, 9], file);
       }
       const lasting = join(folder, "lasting.jsonl");
       await ctl("export", "--txn", "--no-ttl", lasting);
@@ -99,9 +99,9 @@ for (const mode of ["V1", "V2"] as const) {
       await clear();
       await passSeconds(clock, client, 2002);
       assert.match(await ctl("import", files[0] as string), "1 of the pairs have expired");
-      assert.equal(await ttls(), [0, undefined, 7]);
+      assert.equal(await ttls(), [Infinity, undefined, 7]);
       await ctl("import", "--no-ttl", files[0] as string);
-      assert.equal(await ttls(), [0, 0, 0]);
+      assert.equal(await ttls(), [Infinity, Infinity, Infinity]);
     }));
 
   test(`${mode}: a backup has format 3 only with such keys, and a restore keeps their expiry`, async () => {
@@ -117,7 +117,7 @@ for (const mode of ["V1", "V2"] as const) {
     await withSite(mode, async ({ client, clock, ctl, ttls }) => {
       await passSeconds(clock, client, 2002);
       await ctl("restore", folder);
-      assert.equal(await ttls(), [0, undefined, 7]);
+      assert.equal(await ttls(), [Infinity, undefined, 7]);
     });
   });
 }

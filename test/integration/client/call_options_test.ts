@@ -219,7 +219,7 @@ async function stateOf(prefix: string, isRaw: boolean): Promise<string> {
     : await text.transaction((txn) => listOf(txn.scan({ prefix })));
   const shown = found.map(async ({ key: name, value }) => {
     const ttl = isRaw ? text.getKeyTtl(name) : text.transaction((txn) => txn.ttl(name));
-    const expires = (await ttl) !== 0;
+    const expires = (await ttl) !== Infinity;
     return `${name.slice(prefix.length)}=${value}${expires ? " expires" : ""}`;
   });
   return (await Promise.all(shown)).join();
@@ -342,7 +342,7 @@ test("calls share an object whose range covers their keys", async () => {
   const ofTxn = {
     pessimistic: true,
     isolation: "readCommitted",
-    ttlSeconds: 0,
+    ttlSeconds: Infinity,
     timeoutMs: 60_000,
   } as const;
   await client.transaction((txn) => txn.put("shared/1", "2", ofTxn), ofTxn);
@@ -360,19 +360,19 @@ test("raw reads of many keys refuse to pass for a snapshot", async () => {
 });
 
 test("the TTL of a pair takes precedence over that of its call, and that over the batch's", async () => {
-  const own = [undefined, 0, 50_000].map((ttlSeconds, i) => ({
+  const own = [undefined, Infinity, 50_000].map((ttlSeconds, i) => ({
     key: `ttl/${i}`,
     value: "",
     ...(ttlSeconds !== undefined && { ttlSeconds }),
   }));
   await client.batchPut(own, { ttlSeconds: 20_000 });
   const batch = client.batch({ ttlSeconds: 10_000 });
-  await batch.put("ttl/3", "").put("ttl/4", "", { ttlSeconds: 0 }).write({ ttlSeconds: 30_000 });
+  await batch.put("ttl/3", "").put("ttl/4", "", { ttlSeconds: Infinity }).write({ ttlSeconds: 30_000 });
   await batch.put("ttl/5", "").write();
   const ttls = await Promise.all([0, 1, 2, 3, 4, 5].map((i) => client.getKeyTtl(`ttl/${i}`)));
   assert.equal(
     ttls.map((ttl) => Math.round(Number(ttl) / 10_000)),
-    [2, 0, 5, 3, 0, 1],
+    [2, Infinity, 5, 3, Infinity, 1],
   );
 });
 

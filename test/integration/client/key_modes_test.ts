@@ -8,6 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, connect, RawClient, TxnClient } from "../../../src/client/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
+import { finite } from "../../support/client/ttl.js";
 import { KEY_MODES } from "../../support/key_modes.js";
 import { setUp } from "../../support/set_up.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
@@ -66,15 +67,15 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
       await Promise.all([client.increment("visits"), other.increment("visits")]);
       started.cluster.clearRequestFaults();
       const asked = nowSeconds();
-      const ttl = (await client.getKeyTtl("visits")) ?? 0;
+      const ttl = finite(await client.getKeyTtl("visits"));
       assert.ok(ttl > 0 && asked + ttl <= latest, `${ttl} s are left of ${latest - asked}`);
       await Promise.all([other.increment("visits", 1, { ttlSeconds: 9000 }), other.increment("visits")]);
-      assert.ok(((await client.getKeyTtl("visits")) ?? 0) > 8000);
-      await other.increment("visits", 1, { ttlSeconds: 0 });
-      assert.is(await client.getKeyTtl("visits"), 0);
+      assert.ok(finite(await client.getKeyTtl("visits")) > 8000);
+      await other.increment("visits", 1, { ttlSeconds: Infinity });
+      assert.is(await client.getKeyTtl("visits"), Infinity);
       await client.put("visits", "5", { ttlSeconds: 600 });
       await client.delete("visits");
-      assert.equal([await other.increment("visits"), await client.getKeyTtl("visits")], [1, 0]);
+      assert.equal([await other.increment("visits"), await client.getKeyTtl("visits")], [1, Infinity]);
       other.close();
     });
   }

@@ -135,13 +135,13 @@ test("TTL and compare-and-swap", () =>
     await client.put("t", "1", { ttlSeconds: 60 });
     await client.put("u", "1");
     assert.is(await client.getKeyTtl("t"), 60);
-    assert.is(await client.getKeyTtl("u"), 0);
+    assert.is(await client.getKeyTtl("u"), Infinity);
     assert.is(await client.getKeyTtl("none"), undefined);
     await client.batchPut([
       { key: "v", value: "1", ttlSeconds: 9 },
       { key: "w", value: "1" },
     ]);
-    assert.equal([await client.getKeyTtl("v"), await client.getKeyTtl("w")], [9, 0]);
+    assert.equal([await client.getKeyTtl("v"), await client.getKeyTtl("w")], [9, Infinity]);
     assert.equal(await client.compareAndSwap("c", undefined, "1"), {
       swapped: true,
       previous: undefined,
@@ -160,7 +160,7 @@ test("bad arguments are refused before anything is sent", () =>
     const long = new Uint8Array(70_000);
     assert.match(await rejection(client.put(long, "")), `${code}: the key has 70000 bytes`);
     assert.match(await rejection(client.put("a", "b", { ttlSeconds: -1 })), `${code}: ttlSeconds`);
-    assert.match(await rejection(client.put("a", "b", { ttlSeconds: Infinity })), `${code}: ttlSeconds`);
+    assert.match(await rejection(client.put("a", "b", { ttlSeconds: 0 })), `${code}: ttlSeconds`);
     assert.match(await rejection(client.scan({ pageSize: 0 }).next()), `${code}: pageSize`);
     assert.match(await rejection(client.scan({ limit: Number.NaN }).next()), `${code}: limit`);
     assert.equal(stores[0]?.log, []);

@@ -101,7 +101,7 @@ test("TTLs are kept where stores keep them", () =>
     const left = (await client.getKeyTtl("a")) as number;
     assert.ok(left > 50 && left <= 100, `${left} s`);
     await client.put("b", "1");
-    assert.is(await client.getKeyTtl("b"), 0);
+    assert.is(await client.getKeyTtl("b"), Infinity);
     assert.is(await client.getKeyTtl("none"), undefined);
   }));
 

@@ -8,6 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, connect, UndecodableError } from "../../../src/client/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
+import { finite } from "../../support/client/ttl.js";
 import { setUp } from "../../support/set_up.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
@@ -125,7 +126,7 @@ test("what is no number, or becomes too large, is refused and changes nothing", 
 
 test("a counter can expire", async () => {
   await client.increment("visits", 1, { ttlSeconds: 600 });
-  assert.ok(((await client.getKeyTtl("visits")) ?? 0) > 500);
+  assert.ok(finite(await client.getKeyTtl("visits")) > 500);
 });
 
 test("a batch sends the last write of each key; count counts a range", async () => {
@@ -139,7 +140,7 @@ test("a batch sends the last write of each key; count counts a range", async () 
   assert.is(await client.count({ prefix: "b/" }), 2);
   assert.ok((await client.count()) > 2);
   assert.is(await client.text.get("b/1"), "one");
-  assert.ok(((await client.getKeyTtl("b/2")) ?? 0) > 500);
+  assert.ok(finite(await client.getKeyTtl("b/2")) > 500);
 });
 
 test("a signal ends operations, iterators and transactions", async () => {

@@ -74,7 +74,8 @@ if (binding === "rocksdb" || requires("librocksdb", librocksdbPresent)) {
         // "gone" has expired above a lasting value. "locked" is committed, but still has its lock.
         const read = await client.text.transaction(async (txn) => {
           const found: [string, number, boolean][] = [];
-          for await (const { key, value } of txn.scan({})) found.push([key, value.length, (await txn.ttl(key)) !== 0]);
+          for await (const { key, value } of txn.scan({}))
+            found.push([key, value.length, (await txn.ttl(key)) !== Infinity]);
           return found;
         });
         assert.equal(read, [

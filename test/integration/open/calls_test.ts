@@ -16,6 +16,7 @@ import { Transactions } from "../../../src/client/txn/transactions.js";
 import { Watches } from "../../../src/client/watch/watches.js";
 import { CommitUndeterminedError, connect, open, RawClient } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
+import { finite } from "../../support/client/ttl.js";
 import { eventually } from "../../support/eventually.js";
 import { setUp } from "../../support/set_up.js";
 import { failure, startTxnCluster, Wire } from "../../support/txn/cluster.js";
@@ -409,8 +410,8 @@ test("raw pairs are deleted by comparison, and their expiry is set and removed",
   await text.put("r", "1");
   assert.equal(await text.compareAndDelete("r", "2"), { deleted: false, previous: "1" });
   assert.equal([await text.expire("r", 100_000), await text.expire("none", 1)], [true, false]);
-  assert.ok(((await text.ttl("r")) ?? 0) > 90_000);
-  assert.equal([await text.expire("r", null), await text.ttl("r")], [true, 0]);
+  assert.ok(finite(await text.ttl("r")) > 90_000);
+  assert.equal([await text.expire("r", null), await text.ttl("r")], [true, Infinity]);
   assert.equal(await text.compareAndDelete("r", "1"), { deleted: true, previous: "1" });
   assert.equal(await text.compareAndDelete("r", "1"), { deleted: false, previous: undefined });
 });
@@ -437,7 +438,7 @@ test("what is no key or no range is refused, and errors name array keys", async 
     [db.reverseScan({ reverse: false }).toArray(), /always goes backward/],
     [db.json.compareAndDelete("k", undefined), /the expected value/],
     [db.expire("k", wrong(undefined)), /seconds: given undefined/],
-    [db.expire("k", -1), /or null to remove the expiry/],
+    [db.expire("k", -1), /or Infinity for no expiry/],
     [db.json.get(["taken", 1]), /the value of \["taken",1\] is not valid JSON/],
   ];
   const ends = await Promise.all(cases.map(([call]) => rejection(call)));

@@ -48,7 +48,7 @@ procedure(["PD and stores as separate processes"], async () => {
   const db = await open(`rutile://${site.pd.address}`, PATIENCE);
   try {
     assert.equal(await db.text.scan({ prefix: ["user"] }).toArray(), USERS);
-    assert.ok(await db.ttl(["user", 0]), "the expiry is kept");
+    assert.ok(Number.isFinite(await db.ttl(["user", 0])), "the expiry is kept");
     await site.load.goesOn();
   } finally {
     await db.close();

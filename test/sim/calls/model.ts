@@ -45,8 +45,8 @@ export class CallsModel {
   /** Returns a value that no other write has. Where keys can expire, some values do so soon. */
   fresh(prng: Prng, mayExpire = true): Fresh {
     const value = `v${this.values++}`;
-    const ttlSeconds = mayExpire && this.hasTtl && prng.ratio(1, 4) ? prng.pick([1, 1, 2, 5]) : 0;
-    if (ttlSeconds > 0) this.lives.set(value, this.lifeOf(ttlSeconds));
+    const ttlSeconds = mayExpire && this.hasTtl && prng.ratio(1, 4) ? prng.pick([1, 1, 2, 5]) : Infinity;
+    if (ttlSeconds < Infinity) this.lives.set(value, this.lifeOf(ttlSeconds));
     return { value, ttlSeconds };
   }
 
@@ -110,5 +110,5 @@ export function stillChecksum(keys: readonly string[], mode: KeyMode): RawChecks
 }
 
 function show(value: unknown): string {
-  return JSON.stringify(value, (_key, item) => (typeof item === "bigint" ? `${item}` : item));
+  return JSON.stringify(value, (_key, item) => (typeof item === "bigint" || item === Infinity ? `${item}` : item));
 }

@@ -152,9 +152,9 @@ export class SingleWorker extends CallsWorker {
   private expire(): Promise<boolean> {
     const { model, prng } = this.deps;
     return this.attempt(async () => {
-      await this.plain.expire(this.someKey(), prng.pick([0, LONG_TTL_SECONDS]));
+      await this.plain.expire(this.someKey(), prng.pick([Infinity, LONG_TTL_SECONDS]));
       const key = prng.pick(STILL);
-      model.expect(`ttl(${key})`, await this.plain.ttl(key), 0);
+      model.expect(`ttl(${key})`, await this.plain.ttl(key), Infinity);
     });
   }
 }

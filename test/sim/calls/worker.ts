@@ -104,11 +104,11 @@ export abstract class CallsWorker {
 
   /** Writes the keys that never change. Where keys can expire, the first one does so after the run. */
   writeStill(): Promise<boolean> {
-    const ttlSeconds = this.deps.model.hasTtl ? LONG_TTL_SECONDS : 0;
+    const ttlSeconds = this.deps.model.hasTtl ? LONG_TTL_SECONDS : Infinity;
     const pairs = STILL.map((key, i) => ({
       key,
       value: stillValue(key),
-      ttlSeconds: i === 0 ? ttlSeconds : 0,
+      ttlSeconds: i === 0 ? ttlSeconds : Infinity,
     }));
     return this.attempt(() => this.plain.batchPut(pairs));
   }
@@ -245,7 +245,7 @@ export abstract class CallsWorker {
     const readTtl = async (): Promise<void> => {
       const seconds = await plain.getKeyTtl(first);
       if (first === STILL[0]) model.expectLongTtl(first, seconds, host.localUs);
-      else model.expect(`getKeyTtl(${first})`, seconds, 0);
+      else model.expect(`getKeyTtl(${first})`, seconds, Infinity);
     };
     return this.attempt(prng.pick(model.hasTtl ? [...calls, readTtl] : calls));
   }

@@ -48,7 +48,7 @@ function fitting({ expiries, value }: ModelWrite, read: ModelRead): bigint[] {
     if (read.value === undefined) return isGone(read.toTs);
     if (isGone(read.fromTs) || (read.value !== SOME_VALUE && read.value !== value)) return false;
     const leftMs = Number(tsPhysical(expiresTs) - tsPhysical(read.toTs));
-    const seconds = expiresTs === 0n ? 0 : Math.ceil(leftMs / 1000);
+    const seconds = expiresTs === 0n ? Infinity : Math.ceil(leftMs / 1000);
     return read.ttlSeconds === undefined || read.ttlSeconds === seconds;
   });
 }
@@ -68,11 +68,11 @@ export class ExpiryModel {
   private readonly writes = new Map<string, ModelWrite[]>();
   private readonly wrongExpiries: string[] = [];
 
-  /** Notes a write that was asked to live for `ttlSeconds` (0: for ever), by a transaction of `startTs`. */
+  /** Notes a write that was asked to live for `ttlSeconds` (Infinity: for ever), by a transaction of `startTs`. */
   write(write: ModelWrite, ttlSeconds: number, startTs: bigint): void {
     const { commitTs, key } = write;
     const expiries = write.expiries.filter((expiresTs) => {
-      if (ttlSeconds === 0) return expiresTs === 0n;
+      if (ttlSeconds === Infinity) return expiresTs === 0n;
       const countedFromMs = tsPhysical(expiresTs) - BigInt(ttlSeconds * 1000);
       return countedFromMs >= tsPhysical(startTs) && (commitTs === undefined || countedFromMs <= tsPhysical(commitTs));
     });

@@ -27,8 +27,8 @@ export const KEYS = PREFIXES.flatMap((prefix) => [..."0123"].map((name) => prefi
 /** Few write it, so that its values grow old enough for GC. */
 const COLD = KEYS.at(-1) as string;
 const WARM = KEYS.slice(0, -1);
-const TTLS = [0, 1, 1, 1, 2, 3];
-const COLD_TTLS = [0, 1, 30, 30];
+const TTLS = [Infinity, 1, 1, 1, 2, 3];
+const COLD_TTLS = [Infinity, 1, 30, 30];
 /** Too long to lie beside its version in the write CF. */
 const LONG_BYTES = 300;
 const PAST_MAX_MS = 6000;
@@ -183,7 +183,7 @@ export class ExpiryWorker {
         const deletes = this.prng.ratio(1, 10);
         if (deletes) await txn.delete(key);
         else await txn.put(key, intent.value, { ttlSeconds: intent.ttlSeconds });
-        intents.push(deletes ? { key, value: undefined, ttlSeconds: 0 } : intent);
+        intents.push(deletes ? { key, value: undefined, ttlSeconds: Infinity } : intent);
       }
       return intents;
     });
@@ -206,7 +206,7 @@ export class ExpiryWorker {
       const value = await txn.getForUpdate(key);
       if (txn.isPessimistic) time.toTs = await this.client.timestamp();
       this.saw("getForUpdate", key, value, time);
-      const exists = await txn.expire(key, ttlSeconds || null);
+      const exists = await txn.expire(key, ttlSeconds);
       // `expire` reads the present again, so the value may have expired between the two calls.
       if (txn.isPessimistic && value !== undefined && !exists) time.toTs = await this.client.timestamp();
       this.saw("expire", key, exists ? SOME_VALUE : undefined, time);

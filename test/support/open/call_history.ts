@@ -38,7 +38,7 @@ export async function historyOf(db: Client["text"], seed: bigint, steps = 200): 
   const prng = new Prng(seed);
   const key = (): string => prng.pick([..."abc"]);
   const value = (): string => prng.pick(["", "1", "1", "1.0", "-7", "007", "9007199254740990"]);
-  const life = () => prng.pick([{}, {}, LONG, { ttlSeconds: 0 }, { ttlSeconds: 3e6 }]);
+  const life = () => prng.pick([{}, {}, LONG, { ttlSeconds: Infinity }, { ttlSeconds: 3e6 }]);
   const seen: unknown[] = [];
   for (let i = 0; i < steps; i++) {
     // It begins before the snapshot, which must not see its commit.

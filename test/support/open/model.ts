@@ -102,7 +102,7 @@ export class OpenModel {
       },
       increment: async () => {
         const [key, by] = [this.key(), this.below(9) - 4];
-        const { ttl = 0, value = "0" } = this.find(key) ?? {};
+        const { ttl = Infinity, value = "0" } = this.find(key) ?? {};
         if (!/^-?\d+$/.test(value)) {
           return rejects(db.increment(key, by), { code: "RUTILE:Client:NotANumber" });
         }
@@ -134,7 +134,7 @@ export class OpenModel {
       expire: async () => {
         const [key, ttl] = [this.key(), this.ttl()];
         const entry = this.find(key);
-        same(await db.expire(key, ttl || null), entry !== undefined);
+        same(await db.expire(key, ttl), entry !== undefined);
         if (entry !== undefined) this.set({ ...entry, ttl });
       },
       ttl: async () => {
@@ -245,7 +245,7 @@ export class OpenModel {
   }
 
   private ttl(): number {
-    return this.below(3) * TTL_STEP;
+    return this.below(3) * TTL_STEP || Infinity;
   }
 
   private entry(): Entry {

@@ -7,6 +7,7 @@ import { nextKey } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import type { OptionRule } from "../../options/rules.js";
+import { toWireTtl } from "../../options/ttl.js";
 import type { PairAccess, Swap } from "../../pairs/access.js";
 import type { WirePair } from "../../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../../pairs/types.js";
@@ -98,7 +99,7 @@ export class TxnPairs implements PairAccess {
 
   swap(swap: Swap, options: PutOptions): Promise<CasResult> {
     const { key, matches, value } = swap;
-    const ttl = options.ttlSeconds ?? 0;
+    const ttl = toWireTtl(options.ttlSeconds);
     const expiry = expiryAfter(ttl);
     const work: WriteWork<CasResult> = async (txn) => {
       const previous = (await txn.entryForUpdate(key))?.value;

@@ -54,7 +54,7 @@ for (const pessimistic of [false, true]) {
               wire.unanswered.clear();
               await collect(key, other, parts);
             };
-            const options = { pessimistic, ttlSeconds: 0 };
+            const options = { pessimistic, ttlSeconds: Infinity };
             assert.is((await failure(calls.increment(utf8(key), 1, options))).code, UNDETERMINED);
           },
         );

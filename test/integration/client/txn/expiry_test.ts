@@ -8,6 +8,7 @@ import * as assert from "uvu/assert";
 import { KeyExistsError, type TxnClient, WriteConflictError } from "../../../../src/client/index.js";
 import { TS_MAX } from "../../../../src/format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
+import { finite } from "../../../support/client/ttl.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
@@ -78,7 +79,7 @@ function suiteOf(mode: "V1" | "V2") {
         for (const ts of [undefined, TS_MAX]) {
           const snapshot = await client.snapshot(ts);
           const ttls = await Promise.all([..."abd"].map((name) => snapshot.ttl(p + name)));
-          assert.equal(ttls.map(about), [0, undefined, 4], p);
+          assert.equal(ttls.map(about), [Infinity, undefined, 4], p);
         }
       }
     }));
@@ -95,7 +96,7 @@ function suiteOf(mode: "V1" | "V2") {
         await own.put(`${p}a`, LONG);
         for (const name of "bcd") await own.put(p + name, "1", TTL);
         await own.put(`${p}e`, "1");
-        assert.equal([await own.ttl(`${p}a`), await own.ttl(`${p}b`)], [0, 1000]);
+        assert.equal([await own.ttl(`${p}a`), await own.ttl(`${p}b`)], [Infinity, 1000]);
         assert.is(await own.expire(`${p}e`, 3000), true);
         await own.put(`${p}f`, "1", TTL);
         await own.delete(`${p}f`);
@@ -162,15 +163,15 @@ function suiteOf(mode: "V1" | "V2") {
       const client = await connect(config);
       await client.transaction((txn) => txn.put("both", "1"));
       const txn = await client.begin();
-      for (const wrong of [-1, Infinity, "5", undefined, Number.NaN]) {
+      for (const wrong of [-1, 0, "5", undefined, Number.NaN]) {
         const { message } = await failure(txn.expire("both", wrong as number));
-        assert.match(message, /^seconds\b.*or null to remove the expiry/);
+        assert.match(message, /^seconds\b.*or Infinity for no expiry/);
       }
       await txn.expire("both", 1000);
       await client.transaction((other) => other.put("both", "2"));
       assert.instance(await failure(txn.commit()), WriteConflictError);
       await client.transaction((other) => other.expire("both", Number.MAX_SAFE_INTEGER));
-      assert.ok(((await (await client.snapshot()).ttl("both")) ?? 0) > 1e10);
+      assert.ok(finite(await (await client.snapshot()).ttl("both")) > 1e10);
     }));
 
   test("a store that does not keep expiries gets none, and the commit is refused", () =>

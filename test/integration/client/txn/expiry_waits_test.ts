@@ -38,7 +38,7 @@ function disturb(wire: Wire, other: TxnClient, [command, how]: Fault): void {
 
 async function originOf(client: TxnClient, key: string): Promise<"before" | "after"> {
   const left = await client.transaction((txn) => txn.ttl(key));
-  assert.ok(left, `${key} has a value that expires`);
+  assert.ok(left !== undefined && left < Infinity, `${key} has a value that expires`);
   return left > TTL.ttlSeconds - WAIT_SECONDS ? "after" : "before";
 }
 

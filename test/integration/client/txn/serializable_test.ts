@@ -31,7 +31,7 @@ const READS: readonly (readonly [Call, string])[] = [
 
 let cases = 0;
 
-async function filled(client: TxnClient, ttlSeconds = 0): Promise<string> {
+async function filled(client: TxnClient, ttlSeconds = Infinity): Promise<string> {
   const p = `read/${cases++}/`;
   await client.transaction((txn) => Promise.all([..."bdf"].map((it) => txn.put(p + it, "1", { ttlSeconds }))));
   return p;

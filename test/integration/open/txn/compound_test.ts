@@ -61,7 +61,7 @@ for (const pessimistic of [false, true]) {
     await db.batchPut(pairs("long", upTo(1100)));
     const txn = await db.begin({ pessimistic });
     await txn.increment(["ttl", 0]);
-    await txn.increment(["ttl", 1], 1, { ttlSeconds: 0 });
+    await txn.increment(["ttl", 1], 1, { ttlSeconds: Infinity });
     await txn.increment(["ttl", 2], 1, { ttlSeconds: 20_000 });
     const own = { key: ["ttl", 4], value: 1, ttlSeconds: 40_000 };
     await txn.batchPut([...pairs("ttl", [3]), own], { ttlSeconds: 30_000 });
@@ -81,7 +81,7 @@ for (const pessimistic of [false, true]) {
     assert.match(await rejection(txn.batchDelete([])), /TxnFinished/);
     assert.is(await db.count({ prefix: ["long"] }), 10);
     const ttls = upTo(5).map(async (i) => Math.round(Number(await db.ttl(["ttl", i])) / 10_000));
-    assert.equal(await Promise.all(ttls), [1, 0, 2, 3, 4]);
+    assert.equal(await Promise.all(ttls), [1, Infinity, 2, 3, 4]);
   });
 }
 

@@ -102,7 +102,7 @@ const byDownload = (isRawKv: boolean): Way =>
   });
 
 const byTransaction: Way = async (cluster, expiresTs) => {
-  const ttlSeconds = expiresTs === 0n ? 0 : 100_000;
+  const ttlSeconds = expiresTs === 0n ? Infinity : 100_000;
   const client = await cluster.client(NO_DEADLINES);
   await client.transaction((txn) => txn.put("k", value, { ttlSeconds }));
 };

@@ -253,7 +253,7 @@ test("cut pages lose and repeat no pair at locks, expired keys, own writes and t
     const expires = (i: number): boolean => !isLocked(i) && i % 5 === 0;
     await client.transaction(async (txn) => {
       for (const [i, { key, value }] of all.entries())
-        await txn.put(key, isLocked(i) ? "old" : value, { ttlSeconds: expires(i) ? 1 : 1000 * (i % 2) });
+        await txn.put(key, isLocked(i) ? "old" : value, { ttlSeconds: expires(i) ? 1 : i % 2 ? 1000 : Infinity });
     });
     await clock.runUntil(eventually("the expiry", async () => !(await (await client.snapshot()).get("k1000"))));
 

@@ -26,6 +26,7 @@ import { LogTarget } from "../../../../src/tools/backup/log/target.js";
 import { done, pairsOf, reaches, refused, restored, spansOf, withRestored } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
 import { runCtl } from "../../../support/client/ctl.js";
+import { finite } from "../../../support/client/ttl.js";
 import { eventually } from "../../../support/eventually.js";
 import { SMALL } from "../../../support/open/owner.js";
 import { UserProgram } from "../../../support/open/program.js";
@@ -51,7 +52,7 @@ test("a close loses nothing, also the first one, and a moment comes back with it
   for (const at of [`${before}`, date.toISOString(), `${date.getTime()}`]) {
     await withRestored([shop.target, "--at", at], async (db, said) => {
       assert.equal(await pairsOf(db), ["b=2", "session=s"]);
-      assert.ok(((await db.getKeyTtl("session")) ?? 0) > 8900);
+      assert.ok(finite(await db.getKeyTtl("session")) > 8900);
       assert.not.match(said, /left out|etcd API/);
     });
   }

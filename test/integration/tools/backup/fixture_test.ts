@@ -12,6 +12,7 @@ import * as assert from "uvu/assert";
 import { open } from "../../../../src/open/index.js";
 import { backedUp, done, pairsOf, restored, spansOf, withRestored } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
+import { finite } from "../../../support/client/ttl.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { ROOT } from "../../../tidy/sources.js";
 
@@ -47,7 +48,7 @@ for (const [name, flags] of [
     assert.equal(await restored(target, ...flags, "--at", `${span?.first}`), ["changed=1", "deleted=1"]);
     await withRestored([target, ...flags], async (db) => {
       assert.equal(await pairsOf(db), ["user,1=Ada", "changed=2"]);
-      assert.ok(((await db.getKeyTtl(["user", 1])) ?? 0) > CENTURY_SECONDS / 2);
+      assert.ok(finite(await db.getKeyTtl(["user", 1])) > CENTURY_SECONDS / 2);
     });
   });
 }

@@ -12,6 +12,7 @@ import * as assert from "uvu/assert";
 import { type Client, open } from "../../../../src/open/index.js";
 import { backedUp, type Config, done, pairsOf, reaches, refused, restored } from "../../../support/backup/moments.js";
 import { runCtl } from "../../../support/client/ctl.js";
+import { finite } from "../../../support/client/ttl.js";
 import { sectionOf } from "../../../support/docs/pages.js";
 import { eventually } from "../../../support/eventually.js";
 import { KEY_MODES } from "../../../support/key_modes.js";
@@ -57,7 +58,7 @@ for (const mode of ["V1", "V2"] as const) {
       await watch.ready;
       const [, back = ""] = /--at (\d+) undoes it/.exec(await undo("--at", `${at}`, "--yes")) ?? [];
       assert.equal(await pairsOf(db), [...good, "zone=outside"]);
-      assert.ok(((await db.getKeyTtl(["user", 4])) ?? 0) > 8900);
+      assert.ok(finite(await db.getKeyTtl(["user", 4])) > 8900);
       const seen: string[] = [];
       for await (const { key, type } of watch) if (seen.push(`${type} ${key[1]}`) === 5) break;
       assert.equal(seen.sort(), ["delete 5", "delete 6", "put 1", "put 2", "put 4"]);
