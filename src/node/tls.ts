@@ -10,7 +10,7 @@ import type { ReadyInfo } from "./process/ready_file.js";
 export interface NodeTls {
   /** For ports of the protocol, where clients need a certificate if there is a CA. */
   readonly server: ServerTls;
-  /** For the status port: as in TiKV, scrapers need a certificate only if names are restricted. */
+  /** For the status port: as in TiKV, probes and scrapers need a certificate only if names are restricted. */
   readonly status: ServerTls;
   /** For connections to other members, which show the same certificate. */
   readonly client: ClientTls;

@@ -68,6 +68,14 @@ export class TlsAcceptor {
   }
 }
 
+/**
+ * Returns whether a client has shown a certificate that was verified. `authorized` alone does not tell: Node sets it
+ * for a resumed session of TLS 1.3 that began without any certificate.
+ */
+export function isCertified(socket: TLSSocket): boolean {
+  return socket.authorized && socket.getPeerCertificate()?.raw !== undefined;
+}
+
 /** Returns the common name of a client's certificate; undefined without one that was verified. */
 export function peerName(socket: TLSSocket): string | undefined {
   if (!socket.authorized) return undefined;

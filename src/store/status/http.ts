@@ -7,8 +7,16 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { TLSSocket } from "node:tls";
 import { errorMessage, isJsonObject, type JsonObject, KIB, type Logger } from "../../base/index.js";
-import { type AccessRules, guardedListener } from "../../rpc/access/index.js";
-import { type FrontDeps, forbid, HTTP1_DEFAULTS, http1Injector, listenFront, readBody } from "../../rpc/net/index.js";
+import { type AccessRules, guardedListener, httpNeed } from "../../rpc/access/index.js";
+import {
+  type FrontDeps,
+  forbid,
+  HTTP1_DEFAULTS,
+  http1Injector,
+  isCertified,
+  listenFront,
+  readBody,
+} from "../../rpc/net/index.js";
 import { type HomeFacts, homePage } from "./home.js";
 import { NOT_STARTED, obstacleOf, type Readiness, readinessJson } from "./readiness.js";
 
@@ -216,17 +224,23 @@ async function handle(
 
 export interface StatusDeps extends FrontDeps {
   readonly sources: StatusSources;
-  /** Without them, everybody may see every page. */
+  /** Without them, every client with a certificate may see every page. */
   readonly access?: AccessRules | undefined;
+}
+
+const UNCERTIFIED =
+  "only probes and /metrics are served without a client certificate; use one that the cluster's CA has signed";
+
+function needsCertificate({ method = "", url = "" }: IncomingMessage, { access, tls }: StatusDeps): boolean {
+  if (tls?.certificates.hasCa !== true || httpNeed(method, url) === "nothing") return false;
+  // Rules have checked a reader already, and may have admitted it by its token.
+  return access === undefined || !isRead(method);
 }
 
 /** Listens. Throws RUTILE:Net:AddressInUse or RUTILE:Net:Listen. */
 export async function listenStatus(options: StatusOptions, deps: StatusDeps): Promise<StatusServer> {
   const listener = (request: IncomingMessage, response: ServerResponse): void => {
-    // Scrapers get in without a certificate; a change needs one, as on the gRPC port.
-    const isStranger = deps.tls?.certificates.hasCa === true && !(request.socket as TLSSocket).authorized;
-    if (isStranger && !isRead(request.method))
-      forbid(response, "a change needs a client certificate that the cluster's authority has signed");
+    if (needsCertificate(request, deps) && !isCertified(request.socket as TLSSocket)) forbid(response, UNCERTIFIED);
     else void handle(request, response, deps.sources, deps.logger);
   };
   const { access } = deps;

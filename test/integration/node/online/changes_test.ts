@@ -1,6 +1,11 @@
 /** POST /config of a store: what it refuses, what outlasts a restart, and the commands of ctl. */
+
+import { once } from "node:events";
 import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { Agent, get } from "node:https";
 import { join } from "node:path";
+import type { TLSSocket } from "node:tls";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { loadProgramKeys } from "../../../../src/base/config/index.js";
@@ -147,7 +152,26 @@ test("ctl config with --store: set, show, reset, and their mistakes", () =>
     }
   }));
 
-test("with TLS, a change needs a certificate although pages do not, and under rules an admin's", async () => {
+const CLOSED_PAGES = "/ /config /config/online /disk /key-load /leaderless /region /region/2 /slow /txn /new".split(
+  " ",
+);
+
+/** Returns the status of a request on a connection that has resumed the TLS session of an earlier one. */
+async function askResumed(port: number, path: string, files: TlsFiles): Promise<number | undefined> {
+  const agent = new Agent(clientTls(files).certificates.current().texts);
+  const ask = async (): Promise<{ status: number | undefined; isResumed: boolean }> => {
+    const [response] = (await once(get({ agent, host: "127.0.0.1", port, path }), "response")) as [IncomingMessage];
+    const isResumed = (response.socket as TLSSocket).isSessionReused();
+    await once(response.resume(), "end");
+    return { status: response.statusCode, isResumed };
+  };
+  await ask();
+  const { isResumed, status } = await ask();
+  assert.ok(isResumed);
+  return status;
+}
+
+test("with TLS, only probes and metrics need no certificate, and under rules a change needs an admin's", async () => {
   const authority = new TestAuthority();
   const [server, app] = [authority.issue("server"), authority.issue("app")];
   const paths = {
@@ -164,7 +188,11 @@ test("with TLS, a change needs a certificate although pages do not, and under ru
     const loaded = loadProgramKeys(paths, more);
     assert.ok(loaded.ok);
     const tls = openTls(loaded.value.values, NULL_LOGGER);
-    const sources = { online: { change: async () => undefined } } as unknown as StatusSources;
+    const sources = {
+      online: { change: async () => undefined },
+      metrics: () => "",
+      keyLoad: () => [],
+    } as unknown as StatusSources;
     const deps = { sources, logger: NULL_LOGGER, clock: REAL_CLOCK, metrics: NULL_METRICS };
     const port = await listenStatus({ host: "127.0.0.1", port: 0 }, { ...deps, tls: tls?.status, access: tls?.access });
     const ask = async (files: TlsFiles, method: string, path: string): Promise<number> => {
@@ -172,7 +200,13 @@ test("with TLS, a change needs a certificate although pages do not, and under ru
       return (await askHttp(`127.0.0.1:${port.port}`, path, request, clientTls(files))).status;
     };
     try {
-      assert.is(await ask({ ca: server.ca }, "GET", "/live"), 200);
+      for (const stranger of [{ ca: server.ca }, foreign]) {
+        for (const path of ["/live", "/metrics?name[]=a"]) assert.is(await ask(stranger, "GET", path), 200, path);
+        for (const path of CLOSED_PAGES) assert.is(await ask(stranger, "GET", path), 403, path);
+      }
+      assert.is(await ask(app, "GET", "/key-load"), 200);
+      const resumed = [{ ca: server.ca }, foreign, app].map((files) => askResumed(port.port, "/key-load", files));
+      assert.equal(await Promise.all(resumed), [403, 403, 200]);
       const posts = [{ ca: server.ca }, foreign, app, server].map((files) => ask(files, "POST", "/config"));
       assert.equal(await Promise.all(posts), [403, 403, ofApp, 200]);
     } finally {
