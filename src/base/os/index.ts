@@ -4,6 +4,7 @@ export { hasSpareFiles, lacksFiles, onceWithFiles } from "./descriptors.js";
 export { guardExit, throughExitGate } from "./exit_gate.js";
 export { syncDirectory, syncFileData, syncParents, syncParentsLater, syncPathLater } from "./file_sync.js";
 export { makeDirectory } from "./make_dir.js";
+export { fileMode, folderMode, isBelowSetgid } from "./modes.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
 export { IS_NODE } from "./runtime.js";
 export { onStopSignals } from "./signals.js";

@@ -55,9 +55,9 @@ export function replaceFileSync(
 export async function replaceFile(
   path: string,
   content: string | Uint8Array,
-  options: FolderOptions = {},
+  options: Pick<ReplaceOptions, "mode" | "takesAnyFolder"> = {},
 ): Promise<void> {
-  const file = await open(path + NEW_SUFFIX, "w");
+  const file = await open(path + NEW_SUFFIX, "w", options.mode);
   try {
     await file.writeFile(content);
     await finishFile(file, path + NEW_SUFFIX, path, options);

@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { concatBytes, EMPTY_BYTES, MIB, utf8Decode } from "../../base/index.js";
-import { onStopSignals, replaceFile, syncDirectory, syncFileData } from "../../base/os/index.js";
+import { fileMode, folderMode, onStopSignals, replaceFile, syncDirectory, syncFileData } from "../../base/os/index.js";
 import { fileFailure, onFile } from "./local.js";
 import { namesIn } from "./names.js";
 import { lock, type Output, openOutput, unlock } from "./part_file.js";
@@ -36,7 +36,7 @@ function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
 
 async function createNewFile(path: string, bytes: Uint8Array): Promise<boolean> {
   const unfinished = `${path}.${randomUUID()}.tmp`;
-  const file = await open(unfinished, "wx");
+  const file = await open(unfinished, "wx", fileMode(path));
   try {
     await file.writeFile(bytes);
     await syncFileData(file);
@@ -65,7 +65,7 @@ async function* chunksOfFile(path: string): AsyncGenerator<Uint8Array> {
 function inFolder(folder: string): BackupLocation {
   const pathOf = (name?: string): string => (name === undefined ? folder : join(folder, name));
   const make = async (): Promise<void> => {
-    const made = await mkdir(folder, { recursive: true });
+    const made = await mkdir(folder, { recursive: true, mode: folderMode(folder) });
     if (made !== undefined) await syncDirectory(folder, dirname(made));
   };
   const input = async (name: string): Promise<InputFile | undefined> => {
@@ -86,7 +86,8 @@ function inFolder(folder: string): BackupLocation {
     input,
     stream: async (name) => (await input(name))?.chunks(),
     output: (name, identity, saveMs) => openOutput(pathOf(name), identity, saveMs),
-    replace: (name, bytes) => onFile("write", pathOf(name), () => replaceFile(pathOf(name), bytes)),
+    replace: (name, bytes) =>
+      onFile("write", pathOf(name), () => replaceFile(pathOf(name), bytes, { mode: fileMode(folder) })),
     createNew: (name, bytes) => onFile("write", pathOf(name), () => createNewFile(pathOf(name), bytes)),
     remove,
     removeAll: () => onFile("remove", folder, () => rm(folder, { recursive: true, force: true })),

@@ -4,7 +4,7 @@ import { constants } from "node:fs";
 import { type FileHandle, mkdir, open, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
-import { finishFile, syncDirectory } from "../../base/os/index.js";
+import { fileMode, finishFile, folderMode, syncDirectory } from "../../base/os/index.js";
 import { type AllowedStorage, allowedPath } from "./allowed.js";
 import { partsOfName, storageFailure } from "./errors.js";
 import type { ExternalStorage, FileReader, FileWriter } from "./types.js";
@@ -37,8 +37,8 @@ export class LocalStorage implements ExternalStorage {
     const path = await this.pathOf(name);
     const unfinished = `${path}.${randomUUID()}.tmp`;
     const writing = <T>(work: () => Promise<T>): Promise<T> => onFile("write", path, work);
-    const made = await writing(() => mkdir(dirname(path), { recursive: true }));
-    const file = await writing(() => open(unfinished, "wx"));
+    const made = await writing(() => mkdir(dirname(path), { recursive: true, mode: folderMode(path) }));
+    const file = await writing(() => open(unfinished, "wx", fileMode(path)));
     return {
       write: (bytes) => writing(() => file.appendFile(bytes)),
       finish: () =>

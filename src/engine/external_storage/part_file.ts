@@ -5,7 +5,7 @@
 import { type FileHandle, open, readFile, realpath, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { isatty } from "node:tty";
 import { isJsonObject, rethrowAssertion, ToolError } from "../../base/index.js";
-import { finishFile, replaceFile, syncFileData } from "../../base/os/index.js";
+import { fileMode, finishFile, replaceFile, syncFileData } from "../../base/os/index.js";
 
 /** Interval at which a command saves its progress, ms. */
 export const SAVE_MS = 2000;
@@ -95,7 +95,10 @@ class PartFile<S> implements Output<S> {
     if (Date.now() - this.savedMs < this.saveMs) return;
     await syncFileData(this.file);
     const saved: Saved<S> = { identity: this.identity, size: this.size, state: state() };
-    await replaceFile(`${this.path}.part.json`, JSON.stringify(saved), { takesAnyFolder: true });
+    await replaceFile(`${this.path}.part.json`, JSON.stringify(saved), {
+      mode: fileMode(this.path),
+      takesAnyFolder: true,
+    });
     this.savedMs = Date.now();
   }
 
@@ -156,8 +159,10 @@ export async function openOutput<S>(path: string, identity: string, saveMs: numb
   if (!canGoOn) {
     // Remove it first, so that it never describes the new content.
     await rm(`${real}.part.json`, { force: true });
-    return new PartFile<S>(real, identity, saveMs, await open(part, "w"), 0, undefined);
+    // An old file would keep its mode.
+    await rm(part, { force: true });
+    return new PartFile<S>(real, identity, saveMs, await open(part, "w", fileMode(part)), 0, undefined);
   }
   await truncate(part, found.size);
-  return new PartFile(real, identity, saveMs, await open(part, "a"), found.size, found.state);
+  return new PartFile(real, identity, saveMs, await open(part, "a", fileMode(part)), found.size, found.state);
 }

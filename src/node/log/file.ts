@@ -6,7 +6,7 @@ import { close, constants, fstatSync, openSync, readdirSync, renameSync, statSyn
 import { basename, dirname, extname, join } from "node:path";
 import type { LogOptions } from "../../base/config/index.js";
 import { type Clock, DAY_MS, errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
-import { makeDirectory } from "../../base/os/index.js";
+import { fileMode, makeDirectory } from "../../base/os/index.js";
 import { LineWriter, stderrLines } from "./lines.js";
 
 export interface LogSink {
@@ -33,7 +33,7 @@ function openLogFile(filename: string): number {
     makeDirectory(dirname(filename));
     // A pipe whose reader has yet to come opens only for both directions.
     const access = statSync(filename, { throwIfNoEntry: false })?.isFIFO() ? O_RDWR : O_WRONLY;
-    return openSync(filename, access | O_APPEND | O_CREAT | O_NONBLOCK);
+    return openSync(filename, access | O_APPEND | O_CREAT | O_NONBLOCK, fileMode(filename));
   } catch (cause) {
     const text = `cannot open the log file ${filename}: ${errorMessage(cause)}`;
     throw new TikvError("RUTILE:Log:File", text, { cause });

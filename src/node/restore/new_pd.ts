@@ -2,7 +2,6 @@
  * Gives PD, before its first start, a cluster id, and ids and timestamps above all that an earlier
  * cluster had given out: stores and clients of the old cluster never see an id or timestamp twice.
  */
-import { mkdir } from "node:fs/promises";
 import { ToolError } from "../../base/index.js";
 import { type EngineOptions, openEngine } from "../../engine/index.js";
 import { withPdDirectory } from "../../pd/index.js";
@@ -39,7 +38,6 @@ export async function prepareNewPd(
   predecessor: Predecessor,
   moreRecords?: MoreRecords,
 ): Promise<void> {
-  await mkdir(dataDir, { recursive: true });
   const open: typeof openEngine = (options) => openEngine({ ...options, library });
   await withPdDirectory({ dataDir, binding }, open, async (kv) => {
     const known = loadClusterId(kv);

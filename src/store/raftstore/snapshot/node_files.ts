@@ -6,7 +6,6 @@
 import {
   close,
   fsync,
-  mkdirSync,
   open,
   openSync,
   read,
@@ -20,7 +19,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, TikvError } from "../../../base/index.js";
-import { syncDirectory } from "../../../base/os/index.js";
+import { makeDirectory, syncDirectory } from "../../../base/os/index.js";
 import type { SnapFileReader, SnapFiles, SnapFileWriter } from "./files.js";
 
 const TEMPORARY = ".tmp";
@@ -60,7 +59,7 @@ export class NodeSnapFiles implements SnapFiles {
   /** Throws RUTILE:Engine:Io when the directory cannot be created or read. */
   constructor(readonly where: string) {
     try {
-      mkdirSync(where, { recursive: true });
+      makeDirectory(where);
       for (const name of readdirSync(where)) {
         if (name.endsWith(TEMPORARY)) rmSync(join(where, name), { force: true });
       }

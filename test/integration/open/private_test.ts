@@ -1,0 +1,95 @@
+/**
+ * Other users cannot read what Rutile writes, unless it lies below a setgid folder.
+ * @full
+ */
+import { execFileSync } from "node:child_process";
+import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { backupLocation } from "../../../src/engine/external_storage/backup_location.js";
+import { LocalStorage } from "../../../src/engine/external_storage/local.js";
+import { open } from "../../../src/open/index.js";
+import { runCtl } from "../../support/client/ctl.js";
+import { copyFixture } from "../../support/engine/fixture.js";
+import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
+import { tmpDir } from "../../support/tmp.js";
+
+const UMASK = 0o002;
+const FOLDERS = ["", "pd", "store", "store/db", "store/snap"];
+
+process.umask(UMASK);
+
+const modeOf = (...path: string[]): string => (statSync(join(...path)).mode & 0o777).toString(8);
+const modesOf = (dir: string, names: readonly string[]): string =>
+  [...new Set(names.map((name) => modeOf(dir, name)))].sort().join();
+const modesBelow = (dir: string): string =>
+  modesOf(dir, ["", ...readdirSync(dir, { recursive: true, encoding: "utf8" })]);
+const visit = (dir: string, readOnly = false): Promise<void> => open(dir, { readOnly }).then((db) => db.close());
+
+function openToAll(dir: string): string {
+  execFileSync("chmod", ["-R", "a+rX,go-w", dir]);
+  return dir;
+}
+
+for (const [where, rootMode, folder, file] of [
+  ["private", 0o755, "700", "600"],
+  ["left to the umask below a setgid folder", 0o2775, "775", "664"],
+] as const) {
+  test(`data, backups, exports and logs are ${where}`, async () => {
+    const root = tmpDir("private");
+    chmodSync(root, rootMode);
+    const at = (name: string): string => join(root, name);
+    const db = await open(at("data"), { config: { "backup.continuous": at("continuous") } });
+    await db.put("k", "v");
+    await db.backup(at("backup")).finally(() => db.close());
+    assert.is(process.umask(UMASK), UMASK);
+    const server = new Rutile(["start", "--data-dir", at("served"), "--log-file", at("log/rutile.log"), ...ANY_PORTS]);
+    const { pd } = await server.ready();
+    const exported = await runCtl("--pd", `${pd}`, "export", at("export.jsonl")).finally(() => server.stop());
+    assert.is(exported.code, 0, exported.error);
+    const restored = await runCtl("--data-dir", at("restored"), "restore", at("backup"));
+    assert.is(restored.code, 0, restored.error);
+    await (
+      await new LocalStorage(at("br"), { folders: [root], endpoints: [], isOneMachine: true }).create("1/a.sst")
+    ).finish();
+    await backupLocation(root).createNew("segment", new Uint8Array(1));
+
+    for (const dir of ["data", "served", "restored"]) assert.is(modesOf(at(dir), FOLDERS), folder, dir);
+    for (const dir of ["backup", "continuous", "log", "br"]) assert.is(modesBelow(at(dir)), `${file},${folder}`, dir);
+    assert.is(modesOf(root, ["export.jsonl", "segment"]), file);
+  });
+}
+
+test("the first writer closes an existing directory, and rights that are granted afterwards stay", async () => {
+  const dir = openToAll(copyFixture("open_0_3"));
+  await visit(dir, true);
+  assert.is(modeOf(dir, "pd"), "755");
+  await visit(dir);
+  assert.is(modesOf(dir, FOLDERS), "700");
+  await visit(openToAll(dir));
+  assert.is(modesOf(dir, FOLDERS), "755");
+});
+
+test("an existing directory with the setgid bit stays open", async () => {
+  const dir = openToAll(copyFixture("open_0_3"));
+  chmodSync(dir, 0o2755);
+  await visit(dir);
+  assert.is(modesOf(dir, FOLDERS.slice(0, -1)), "755");
+});
+
+test("a folder that has other files, or is sticky, stays open around the private data", async () => {
+  const [project, sticky] = [openToAll(tmpDir("project")), join(tmpDir("private"), "tmp")];
+  writeFileSync(join(project, "index.html"), "");
+  mkdirSync(sticky);
+  chmodSync(sticky, 0o1777);
+  for (const [dir, mode] of [
+    [project, "755"],
+    [sticky, "777"],
+  ] as const) {
+    await visit(dir);
+    assert.equal([modeOf(dir), modesOf(dir, FOLDERS.slice(1))], [mode, "700"]);
+  }
+});
+
+test.run();
