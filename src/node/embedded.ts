@@ -120,6 +120,12 @@ export async function startEmbedded(
   }
 }
 
+/**
+ * Programs often end without `close()`, and the next start waits for the rest of the window. A narrower one would make
+ * calls wait for ordinary syncs, because a save has a quarter of the window.
+ */
+const TSO_WINDOW_MS = 1000;
+
 interface Roles {
   readonly backup: ContinuousBackup | undefined;
   readonly makeWay: EmbeddedHooks["makeWay"];
@@ -149,6 +155,7 @@ async function startRoles(
     "gc.max-wait-time": 0,
     // Only followers and SQL nodes need these promises.
     "resolved-ts.enable": false,
+    ...(!config.given.has("tso-save-interval") && { "tso-save-interval": TSO_WINDOW_MS }),
   };
   env.metrics.audience.isPresent = false;
   env.metrics.onCollect(() => {

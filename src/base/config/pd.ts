@@ -35,7 +35,12 @@ export const PD_FIELDS = {
   "advertise-client-urls": addresses([], "URLs advertised to clients; empty = client-urls.", "urls"),
   ...MEMBERSHIP_FIELDS,
   lease: float(1.5, 1, 3600, "Lease of the PD leader in seconds; when it expires, another PD takes over."),
-  "tso-save-interval": duration("5s", "100ms", "1h", "How far ahead PD reserves timestamps with each save."),
+  "tso-save-interval": duration(
+    "5s",
+    "100ms",
+    "1h",
+    "How far ahead PD reserves timestamps with each save. In open(), the default is 1s.",
+  ),
   "tso-update-physical-interval": duration(
     "50ms",
     "1ms",

@@ -49,7 +49,7 @@ import { TermTicks } from "./scheduling/ticks.js";
 import { loadSharedState, type SharedState } from "./shared_state.js";
 import { Inspector } from "./tolerance/inspector.js";
 import { StoreSurvey } from "./tolerance/store_survey.js";
-import { TsoService } from "./tso.js";
+import { awaitClock, TsoService } from "./tso.js";
 import { type PdView, pdView, storeViews } from "./view.js";
 
 export interface Term {
@@ -210,6 +210,7 @@ export async function startTerm(
 ): Promise<Term> {
   const { clock, logger, onFatal } = deps;
   const { limits } = options;
+  if (options.tsoIsExact) await awaitClock(kv, clusterId, clock);
   const ids = new IdService(kv, clusterId);
   const metrics = pdMetrics(deps.metrics);
   const heartbeats = new HeartbeatStreams(clusterId, (event) => {

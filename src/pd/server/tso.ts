@@ -2,7 +2,7 @@
  * Drives the timestamp allocator: physical time, the tick, saving windows. The rules are in ../tso.
  */
 import { type Clock, type Logger, rethrowAssertion } from "../../base/index.js";
-import { startTimer, type Timer } from "../../base/timers/index.js";
+import { sleep, startTimer, type Timer } from "../../base/timers/index.js";
 import {
   type Kv,
   loadAheadUntil,
@@ -15,6 +15,7 @@ import {
 import {
   catchUpMs,
   PhysicalClock,
+  TSO_SAVE_INTERVAL_MS,
   TsoAllocator,
   type TsoAllocatorMetrics,
   type TsoAllocatorOptions,
@@ -39,6 +40,20 @@ const AHEAD_TOLERATED_MS = 1000;
 const SAVE_USUAL_MS = 250;
 /** A longer save is logged if requests wait for it. It is the default of raftstore.disk-stall-timeout. */
 const SAVE_TOLERATED_MS = 3000;
+
+/** Timers and the wall clock round differently, and a term begins one millisecond after the last one. */
+const CLOCK_MARGIN_MS = 3;
+
+/**
+ * Waits until the wall clock has passed all timestamps that earlier terms may have given, so that the next term is not
+ * ahead of it. A term that was not stopped may have used its whole window: beginning within that window would repeat
+ * timestamps if the clock has been set back. A lead beyond a server's default window is not waited for.
+ */
+export async function awaitClock(kv: Kv, clusterId: bigint, clock: Clock): Promise<void> {
+  const aheadMs = loadTimestampUsed(kv, clusterId) - clock.nowMs();
+  if (clock.isOfTest || aheadMs < 0 || aheadMs > TSO_SAVE_INTERVAL_MS + AHEAD_TOLERATED_MS) return;
+  await sleep(aheadMs + CLOCK_MARGIN_MS);
+}
 
 type Reply = (answer: TsoAnswer) => void;
 

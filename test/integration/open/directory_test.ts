@@ -4,7 +4,7 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @full
  */
-import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { test } from "uvu";
@@ -16,6 +16,7 @@ import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
 import { readImage } from "../../support/engine/power/disk.js";
 import { eventually } from "../../support/eventually.js";
+import { runInline } from "../../support/open/inline.js";
 import { UserProgram } from "../../support/open/program.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -60,6 +61,49 @@ each("kills and exits skip one window in all, and timestamps never go back", asy
     assert.ok(BigInt(program.stdout) > last, program.stderr);
     last = BigInt(program.stdout);
     assert.ok(aheadMs(last) <= HOUR_MS, `${aheadMs(last)} ms ahead`);
+  }
+});
+
+each("after an end without close(), timestamps follow the clock, and a date names the newest write", async () => {
+  const dir = newDir();
+  const usual = { config: { "engine.binding": binding }, ...PATIENT };
+  for (const [end, readOnly] of [
+    ["process.exit()", false],
+    ["process.kill(process.pid, 'SIGINT')", true],
+  ] as const) {
+    const opens = `const db = await open(args[0], ${JSON.stringify(usual)}); await db.put("k", "old");`;
+    const program = new UserProgram(`${opens} console.log(String(await db.timestamp())); ${end};`, dir);
+    await program.ended;
+    const db = await open(dir, { ...usual, readOnly });
+    try {
+      const first = await db.timestamp();
+      assert.ok(aheadMs(first) <= 0, `${aheadMs(first)} ms ahead`);
+      assert.ok(program.stdout !== "" && first > BigInt(program.stdout), program.stderr);
+      if (readOnly) continue;
+      await db.put("k", "new");
+      const writtenMs = Date.now();
+      await eventually("the next millisecond", () => Date.now() > writtenMs);
+      assert.is(await (await db.text.snapshot(new Date())).get("k"), "new");
+    } finally {
+      await db.close();
+    }
+  }
+});
+
+each("timestamps do not repeat if the clock is set back after an exit, by little or by much", async () => {
+  const usual = { config: { "engine.binding": binding }, ...PATIENT };
+  for (const backMs of [3000, HOUR_MS]) {
+    const [dir, preload] = [newDir(), join(tmpDir("clock"), "ahead.cjs")];
+    writeFileSync(preload, `const { now } = Date; Date.now = () => now() + ${backMs};`);
+    const program = `const db = await open(dir, usual);
+      fs.writeFileSync(dir + ".last", String(await db.timestamp()));
+      process.exit();`;
+    const beganMs = Date.now();
+    await runInline(program, { dir, usual }, { env: { RUTILE_NODE_OPTIONS: `--require "${preload}"` } });
+    const last = BigInt(readFileSync(`${dir}.last`, "utf8"));
+    assert.ok(Number(last >> 18n) >= beganMs + backMs, "the program's clock was ahead");
+    const db = await open(dir, usual);
+    assert.ok((await db.timestamp().finally(() => db.close())) > last);
   }
 });
 

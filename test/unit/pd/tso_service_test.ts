@@ -8,8 +8,8 @@ import * as assert from "uvu/assert";
 import { HOUR_MS, MINUTE_MS, NULL_LOGGER } from "../../../src/base/index.js";
 import { REAL_CLOCK, sleep } from "../../../src/base/timers/index.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
-import { TsoService } from "../../../src/pd/server/tso.js";
-import type { Kv } from "../../../src/pd/storage/index.js";
+import { awaitClock, TsoService } from "../../../src/pd/server/tso.js";
+import { type Kv, saveTimestamp } from "../../../src/pd/storage/index.js";
 import { TSO_SAVE_INTERVAL_MS, TSO_UPDATE_INTERVAL_MS } from "../../../src/pd/tso/index.js";
 import { pass, within } from "../../support/time/virtual_process.js";
 
@@ -115,6 +115,25 @@ test("a request is refused if the save after an idle period fails", async () => 
   assert.is(await within(1000, service.next()), undefined);
   assert.equal(warnings, ["no space"]);
   await service.stop();
+});
+
+test("a start waits for the clock to pass a saved window, but not for a clock that was set back far", async () => {
+  for (const [aheadMs, isAwaited] of [
+    [-1, false],
+    [0, true],
+    [TSO_SAVE_INTERVAL_MS, true],
+    [MINUTE_MS, false],
+  ] as const) {
+    const saved = new Map<string, Uint8Array | undefined>();
+    const save: Kv["save"] = async (changes) => {
+      for (const { key, value } of changes) saved.set(key, value);
+    };
+    const kv: Kv = { load: (key) => saved.get(key), loadPrefix: () => {}, save };
+    const beganMs = Date.now();
+    await saveTimestamp(kv, 1n, beganMs + aheadMs);
+    await within(2 * MINUTE_MS, awaitClock(kv, 1n, REAL_CLOCK));
+    assert.ok(isAwaited ? Date.now() > beganMs + aheadMs : Date.now() === beganMs, `${aheadMs} ms ahead`);
+  }
 });
 
 test("newestIssued takes no timestamp, and atOnce never returns one that was given before", async () => {
