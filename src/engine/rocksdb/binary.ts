@@ -72,10 +72,8 @@ export function makesLatin1(file: string): boolean {
 export function bindingWarning(file: string, platform = process.platform): string | undefined {
   const unverified = "its scans verify no checksums, so tables are verified only at each start";
   if (platform === "darwin") {
-    return (
-      "on macOS the bundled engine does not flush the drive, so a power cut can lose acknowledged writes, and " +
-      `${unverified}; for data that matters, use librocksdb: ${installCommand({ platform, osRelease: "" })}`
-    );
+    const remedy = `to verify every read, use librocksdb: ${installCommand({ platform, osRelease: "" })}`;
+    return `on macOS Rutile cannot patch the bundled engine: ${unverified}; ${remedy}`;
   }
   if (isCorrected(file)) return undefined;
   return (

@@ -57,6 +57,7 @@ export interface RocksdbTuning {
   /** Most open snapshots, which may hold two native iterators each; more get RUTILE:Engine:Busy. */
   readonly snapshotsMax: number;
   readonly workerUrl: URL;
+  readonly platform: NodeJS.Platform;
 }
 
 export const ROCKSDB_TUNING: RocksdbTuning = {
@@ -65,6 +66,7 @@ export const ROCKSDB_TUNING: RocksdbTuning = {
   writeDeadlineMs: 120_000,
   snapshotsMax: ENGINE_SUPPORTS.rocksdb.snapshotsMax,
   workerUrl: new URL("./worker.js", import.meta.url),
+  platform: process.platform,
 };
 
 /**
@@ -84,6 +86,7 @@ export async function openRocksdbEngine(
     cacheSize: Math.min(options.blockCacheBytes, NATIVE_SIZE_MAX),
     writeBufferSize: Math.min(options.writeBufferBytes, NATIVE_SIZE_MAX),
     maxOpenFiles: options.openTablesMax ?? OPEN_TABLES_MAX,
+    needsDriveFlush: tuning.platform === "darwin" && !options.readOnly,
   });
   await engine.locks.load(isUnlocked);
   return engine;

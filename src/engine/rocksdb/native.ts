@@ -20,6 +20,7 @@ import { rethrowAssertion } from "../../base/index.js";
 import { starter, syncDirectory } from "../../base/os/index.js";
 import { LogMarks } from "../check/log_marks.js";
 import type { Need } from "../cold/need.js";
+import { DriveFlush } from "../directory/drive_flush.js";
 import { isCorrected, loadBinding, makesLatin1 } from "./binary.js";
 import type { NativeOpenOptions, WorkerStart } from "./protocol.js";
 import { type Part, withBytes, withUtf8Message } from "./text_bytes.js";
@@ -181,6 +182,7 @@ export class NativeDb {
   private readonly handle = native.db_init();
   private path = "";
   private marks: LogMarks | undefined;
+  private drive: DriveFlush | undefined;
   /** Of recent gets; it halves with each call. */
   private longestValue = 0;
   /** The options of all iterators. */
@@ -197,11 +199,14 @@ export class NativeDb {
     this.marks = new LogMarks(path, (name) => this.property(name));
     await promised((done) => native.db_open(this.handle, path, options, done));
     this.isOpen = true;
+    if (options.needsDriveFlush) this.drive = new DriveFlush(path);
   }
 
   /** Ends the iterators that are still open, then closes the database. */
   close(): Promise<void> {
     this.isOpen = false;
+    this.drive?.close();
+    this.drive = undefined;
     return promised((done) => native.db_close(this.handle, done));
   }
 
@@ -274,7 +279,8 @@ export class NativeDb {
 
   /** One write at a time. Nothing may be added to the batch afterwards. */
   async write(batch: NativeBatch, sync: boolean): Promise<void> {
-    await promised((done) => native.batch_write(batch.handle, { sync }, done));
+    const written = promised((done) => native.batch_write(batch.handle, { sync }, done));
+    await (sync && this.drive !== undefined ? this.drive.after(written) : written);
     if (batch.bytes <= SPARE_BATCH_BYTES_MAX) {
       native.batch_clear(batch.handle);
       this.spareBatch = batch.handle;
@@ -283,6 +289,12 @@ export class NativeDb {
     // Each log has its own memtable, so a batch that is alone in that is the first of its log.
     if (Number(this.property("rocksdb.num-entries-active-mem-table")) <= batch.records) await syncDirectory(this.path);
     this.marks?.afterSync();
+  }
+
+  /** Returns the result of a read once no synced write that it may have seen can be lost. Hot path. */
+  whenDurable<T>(read: Promise<T>): Promise<T> {
+    const { drive } = this;
+    return drive === undefined ? read : read.then((result) => drive.pending?.then(() => result) ?? result);
   }
 
   approximateSize(start: Bytes, end: Bytes): Promise<number> {

@@ -143,6 +143,8 @@ export interface NativeOpenOptions {
   readonly cacheSize: number;
   readonly writeBufferSize: number;
   readonly maxOpenFiles: number;
+  /** Not the binding's: whether its syncs stop at the drive's cache (../directory/drive_flush.ts). */
+  readonly needsDriveFlush?: boolean;
 }
 
 /** The threads of libuv's pool that cold reads use. One is left for writes. */

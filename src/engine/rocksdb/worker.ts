@@ -168,7 +168,7 @@ class ServedEngine {
 
   private fetchAndAnswer(id: number, needs: Uint8Array): void {
     this.run(
-      this.fetchJobs.answer(needs),
+      this.db.whenDurable(this.fetchJobs.answer(needs)),
       (answers) =>
         this.post(
           { id, answers },
@@ -292,7 +292,7 @@ class ServedEngine {
 
   private onPin(request: FrameReader, read: (pin: number, request: FrameReader) => Promise<void>): Promise<void> {
     const pin = request.u32();
-    return this.pins.exclusively(pin, () => read.call(this, pin, request));
+    return this.db.whenDurable(this.pins.exclusively(pin, () => read.call(this, pin, request)));
   }
 
   private async getMany(pin: number, request: FrameReader): Promise<void> {
@@ -464,7 +464,7 @@ class ServedEngine {
     assert(this.opened !== undefined, "a database that closes was opened");
     await recoverDirectory(this.directory);
     const again = new NativeDb();
-    await again.open(this.opened.pinnedPath, this.opened.options);
+    await again.open(this.opened.pinnedPath, { ...this.opened.options, needsDriveFlush: false });
     await again.close();
   }
 

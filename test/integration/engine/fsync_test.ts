@@ -15,6 +15,7 @@ import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const COUNT = 60;
+const MAC_COUNT = 10;
 
 const binding = bindingOfEnvironment();
 
@@ -54,6 +55,35 @@ async function trace(sync: "sync" | "nosync", mode: "acks" | "sightings" = "acks
   const { code } = await run.ended;
   assert.is(code, 0, run.errors());
   return read(file);
+}
+
+/**
+ * Returns a letter for each finished sync of RocksDB's log (L), each finished fsync of Node (F), which flushes the
+ * drive on macOS, and each acknowledgement (A), from the first acknowledgement to the last.
+ */
+async function orderOnMac(sync: "sync" | "nosync", mode: "acks" | "sightings"): Promise<string> {
+  const directory = tmpDir("fsync");
+  const file = join(directory, "trace");
+  const before = [
+    "strace",
+    "-f",
+    "-o",
+    file,
+    "-e",
+    "trace=fdatasync,fsync,write",
+    "-e",
+    "inject=fsync:delay_enter=10000",
+  ];
+  const run = startEngine(binding, [mode, join(directory, "db"), String(MAC_COUNT), sync, "darwin"], { before });
+  assert.is((await run.ended).code, 0, run.errors());
+  const letters = readFileSync(file, "utf8")
+    .split("\n")
+    .map((line) => {
+      const ended = /(fdatasync|fsync)(\(\d+\)| resumed>\))\s*= 0/.exec(line)?.[1];
+      if (ended !== undefined) return ended === "fsync" ? "F" : "L";
+      return line.includes('write(1, "ack ') ? "A" : "";
+    });
+  return letters.slice(letters.indexOf("A") + 1, letters.lastIndexOf("A") + 1).join("");
 }
 
 /**
@@ -99,6 +129,15 @@ if (bindingPresent(binding) && requires("strace", () => hasProgram("strace"))) {
     assert.match(order, /L.*A/);
     assert.not.match(order, "LA");
   });
+
+  if (binding === "rocksdb") {
+    test("on macOS, the drive is flushed after each sync, before the write is acknowledged or read", async () => {
+      for (const mode of ["acks", "sightings"] as const) {
+        assert.is(await orderOnMac("sync", mode), "LFA".repeat(MAC_COUNT - 1), mode);
+      }
+      assert.is(await orderOnMac("nosync", "acks"), "A".repeat(MAC_COUNT - 1));
+    });
+  }
 
   test("the same check fails with sync off", async () => {
     const { acks, uncovered, syncs } = await trace("nosync");

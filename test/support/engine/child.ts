@@ -1,6 +1,6 @@
 /**
  * A process with one engine, for tests that need more than one, kill one, or trace one.
- *   node child.js MODE PATH [COUNT] [sync|nosync]      binding: RUTILE_ENGINE
+ *   node child.js MODE PATH [COUNT] [sync|nosync] [darwin]      binding: RUTILE_ENGINE
  *   open     opens, prints the outcome as JSON, closes
  *   hold     opens, prints the outcome, stays until stdin ends, then exits without closing
  *   copy     the same, after it has copied its directory to PATH.copy
@@ -17,6 +17,7 @@ import { cpSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MIB, toHex, utf8 } from "../../../src/base/index.js";
 import { CF_NAMES, type Engine, type Snapshot } from "../../../src/engine/index.js";
+import { ROCKSDB_TUNING } from "../../../src/engine/rocksdb/engine.js";
 import { bindingOfEnvironment, openDiskEngine } from "./harness.js";
 import { lastSequence, sequenceBatch } from "./kill_sequence.js";
 
@@ -186,7 +187,9 @@ async function run(engine: Engine, mode: string, count: number, sync: boolean): 
 }
 
 async function main(): Promise<void> {
-  const [mode = "", path = "", count = "0", sync = "sync"] = process.argv.slice(2);
+  const [mode = "", path = "", count = "0", sync = "sync", platform] = process.argv.slice(2);
+  // Only the engine takes this system for macOS: its locks and its library would not work here.
+  if (platform !== undefined) Object.assign(ROCKSDB_TUNING, { platform });
   let engine: Engine;
   try {
     engine = await openDiskEngine(bindingOfEnvironment(), path);

@@ -86,8 +86,8 @@ test("both processors of macOS get the binding's own library, with its signature
   assert.ok(library.equals(readFileSync(require.resolve(`rocksdb/prebuilds/${PREBUILDS.darwin}`))));
 });
 
-test("macOS is warned of the flush and of checksums, and a corrected library of nothing", () => {
-  assert.match(bindingWarning("rocksdb.node", "darwin") ?? "", /power cut.*checksums.*brew install/);
+test("macOS is warned of checksums, and a corrected library of nothing", () => {
+  assert.match(bindingWarning("rocksdb.node", "darwin") ?? "", /macOS.*checksums.*brew install/);
   if (process.platform !== "darwin") assert.is(bindingWarning(bindingFile()), undefined);
 });
 
