@@ -15,7 +15,7 @@ import { PdClient } from "../pd_client/index.js";
 import { LINK_ENDPOINTS, LinkServer, type Pipe } from "../rpc/link/index.js";
 import { newPortlessAddresses } from "../rpc/tls/index.js";
 import { storeRoutes } from "../store/server/index.js";
-import { continuousBackupOf } from "./continuous_backup/start.js";
+import { continuousBackupOf, NO_BACKUP, type NodeBackup } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type NodeIpc, openNodeIpc } from "./ipc_server.js";
 import { IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs, refuseHost, refuseLostPd } from "./layout.js";
@@ -93,15 +93,17 @@ export async function startEmbedded(
   };
   let hasWaited = false;
   try {
-    backup = isReadOnly ? undefined : continuousBackupOf(config.values, env);
     const isInMemory = dir === "" || config.values["engine.binding"] === "memory";
     // The part that has failed may never end its start.
     const failed = once(failure.signal, "abort").then(() => Promise.reject(failure.signal.reason));
     const start = async (): ReturnType<typeof startRoles> => {
       const dirs = isInMemory ? IN_MEMORY : (given ?? nodeDirs(startDirs(config, dir)));
+      // A tool would have to scan all keys for the backup in each command, so it leaves its changes to the next start.
+      const wanted = isReadOnly || makeWay !== undefined ? NO_BACKUP : continuousBackupOf(config, dirs.pd, env);
+      backup = wanted.runner;
       hasWaited = (await beforeStart?.(dirs, env)) === true;
       return startRoles(dirs, config, env, {
-        backup,
+        backup: wanted,
         makeWay,
         readOnly: isReadOnly ? { onWanted: makeWay } : undefined,
       });
@@ -127,7 +129,7 @@ export async function startEmbedded(
 const TSO_WINDOW_MS = 1000;
 
 interface Roles {
-  readonly backup: ContinuousBackup | undefined;
+  readonly backup: NodeBackup;
   readonly makeWay: EmbeddedHooks["makeWay"];
   readonly readOnly: ReadOnlyOptions | undefined;
 }
@@ -174,6 +176,7 @@ async function startRoles(
   });
   if (makeWay === undefined || readOnly) refuseUnfinished(dir);
   if (dir !== "") await checkStores(dirs, links, readOnly !== undefined);
+  await backup.keep?.();
   let limit: ReturnType<typeof limitStart> | undefined;
   const store = await startTikvNode(
     {
@@ -204,15 +207,16 @@ async function startRoles(
   const node = { engine, engineWarning, keyMode, checkPlace, serve: (pipe: Pipe) => links.serve(pipe) };
   const listen = async (): Promise<void> => {
     // A continuous backup visits too, and reads no metrics.
-    if (backup === undefined) env.metrics.audience.isPresent = true;
+    if (backup.runner === undefined) env.metrics.audience.isPresent = true;
     await Promise.all([pd.listen(), store.listen()]);
   };
   const oldLocks = new OldLocks(links, store.keyMode, env);
   // Before the IPC server opens: no new transaction may be taken for an old one.
   if (dir !== "") await oldLocks.resolve(() => true);
   const serve = (pipe: Pipe): void => links.serve(oldLocks.following(pipe));
-  const ipcServer = await openNodeIpc({ ...node, dir: readOnly ? "" : dir, addresses, makeWay, listen, serve }, env);
-  backup?.start({
+  const served = { ...node, dir: readOnly ? "" : dir, backupId: backup.id, addresses, makeWay, listen, serve };
+  const ipcServer = await openNodeIpc(served, env);
+  backup.runner?.start({
     leads: () => !env.signal.aborted,
     isAlone: () => true,
     source: async () => ({ ipcTarget: await ipcServer.pass() }),

@@ -124,12 +124,13 @@ function backupStarter(
 /** Starts PD and waits until its port serves a cluster. Ends the process if the host was removed. */
 export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: Environment): Promise<HostNode> {
   const { given, values } = config;
-  const backup = continuousBackupOf(values, env);
+  const backup = continuousBackupOf(config, role.dir, env);
   const { hasStore: isBesideStore, onSlowSave, storeDueTs } = role;
   const common = { backup, given, isBesideStore, onSlowSave, storeDueTs };
   if (values["etcd.endpoints"].length > 0) {
     const pd = await startPdNode(values, role.dir, role.flag, env, common);
-    const startBackup = backupStarter(backup, () => pd, env);
+    await backup.keep?.();
+    const startBackup = backupStarter(backup.runner, () => pd, env);
     return { pd, ownTso: pd, startBackup };
   }
   const logger = env.logger.child({ component: "host" });
@@ -151,6 +152,7 @@ export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: E
   });
   assert(fronts.node !== undefined, "a host that has started has a front");
   const pd = fronts.node;
+  await backup.keep?.();
   const current = (): PdNode => fronts.node ?? pd;
   return {
     pd,
@@ -159,6 +161,6 @@ export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: E
       timestampsAtOnce: (count, clusterId) => current().timestampsAtOnce(count, clusterId),
       newestIssued: (clusterId) => current().newestIssued(clusterId),
     },
-    startBackup: backupStarter(backup, current, env),
+    startBackup: backupStarter(backup.runner, current, env),
   };
 }

@@ -1,2 +1,4 @@
-/** The face for open(). It has only types: the nodes run in a thread, which loads their code. */
+/** The face for open() and ctl. It has none of the code of a node, which runs in a thread that loads it. */
+
+export { keepsTarget } from "./continuous_backup/kept_target.js";
 export type { FromNode, LeaseRequest, SentError, ToNode } from "./thread/protocol.js";

@@ -13,6 +13,7 @@ export interface ServedNode {
   readonly dir: string;
   readonly addresses: PortlessAddresses;
   readonly keyMode: string;
+  readonly backupId: string;
   /** Given by `rutile ctl`, which takes no guests: it frees the directory for a program that comes. */
   readonly makeWay: (() => void) | undefined;
   checkPlace(): void;
@@ -52,8 +53,8 @@ export async function openServerIpc(dir: string, pdAddress: string, env: Environ
  * A store works without one, as in a sandbox that allows no sockets.
  */
 export async function openNodeIpc(node: ServedNode, env: Environment): Promise<NodeIpc> {
-  const { addresses, checkPlace, dir, keyMode, makeWay } = node;
-  const owner = { kind: makeWay ? "tool" : "program", pdAddress: addresses.pd, keyMode };
+  const { addresses, backupId, checkPlace, dir, keyMode, makeWay } = node;
+  const owner = { kind: makeWay ? "tool" : "program", pdAddress: addresses.pd, keyMode, backupId };
   const options = { dir, owner, services: servicesOf(node), onVisit: checkPlace };
   let ipcServer: Promise<IpcServer> | undefined;
   const pass = async (): Promise<Pass> => {

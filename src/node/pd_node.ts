@@ -10,6 +10,7 @@ import { type PdDeps, type PdView, startElectedPd, startPd } from "../pd/index.j
 import { addressOf } from "../pd_client/index.js";
 import type { Link } from "../rpc/link/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
+import type { NodeBackup } from "./continuous_backup/start.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { pdConfigJson } from "./effective_config.js";
 import type { GcLeader, GcLeaderDeps } from "./gc_leader.js";
@@ -68,7 +69,7 @@ export interface PdNode {
 export interface PdNodeOptions {
   readonly start?: typeof startPd;
   readonly connect?: () => Link;
-  readonly backup?: PdDeps["backup"];
+  readonly backup?: NodeBackup;
   /** The keys of the configuration that the user has set. */
   readonly given?: ReadonlySet<string>;
   readonly isTool?: boolean;
@@ -123,8 +124,10 @@ export async function startPdNode(
     access: tls?.access,
     metrics,
     metricsText: () => metrics.scrape(),
-    settings: (kept) =>
-      pdConfigJson({ ...config, ...kept, "log.level": level }, engine?.binding ?? config["engine.binding"]),
+    settings: (kept) => {
+      const inEffect = { ...config, ...kept, "log.level": level, "backup.continuous": backup?.target ?? "" };
+      return pdConfigJson(inEffect, engine?.binding ?? config["engine.binding"]);
+    },
     setLogLevel: (wanted) => {
       level = wanted;
       env.logger.setLevel(level);
@@ -138,7 +141,7 @@ export async function startPdNode(
     },
     diagnostics: diagnosticsHandlers(dataDir, env),
     page: (view, startedMs) => dashboardListener(config, view, startedMs, () => endpoint, tls?.client, env),
-    backup,
+    backup: backup?.runner,
     onFatal: fatal,
     randomU32: () => randomBytes(4).readUInt32LE(),
   };
@@ -151,6 +154,7 @@ export async function startPdNode(
       tsoIsExact: connect !== undefined,
       isBesideStore,
       onSlowSave,
+      isBackupOff: backup?.isTurnedOff,
       kept: { configured: config, given, isTool },
     };
     return etcd === undefined ? start(options, deps) : startElectedPd(options, etcd, deps, env.signal);

@@ -93,7 +93,7 @@ function targetOf(given: unknown): string {
 }
 
 /** Most programs take no backup, and should not wait for this module at their start. */
-const loadStorage = onceWithFiles(() => import("../engine/external_storage/index.js"));
+export const loadStorage = onceWithFiles(() => import("../engine/external_storage/index.js"));
 
 /** The thread gets an absolute path, which no longer shows that "~/b" or "host:b" was meant as another place. */
 async function checkName(given: string | URL): Promise<void> {

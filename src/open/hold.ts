@@ -7,6 +7,7 @@ import { type BackupSource, BY_NAME, invalidArgument, type Presence } from "../c
 import type { LeaseRequest } from "../node/internal.js";
 import { readOwnerFile, unlessLocked } from "../rpc/ipc/index.js";
 import { Link } from "../rpc/link/index.js";
+import { checkOwnersBackup } from "./backup_setting.js";
 import { holdsData } from "./existing.js";
 import { presenceIn } from "./presence.js";
 import { Guest, leaseAlone, type Visit, visitOrLease } from "./shared.js";
@@ -62,6 +63,10 @@ export async function holdStore(wanted: Wanted, { connectTimeoutMs, signal }: Co
   }
   const found = await visitOrLease(sharing, signal);
   if ("release" in found) return asOwner(found, owning);
+  await checkOwnersBackup(dir, keys, found.backupId).catch((error: unknown) => {
+    found.pipe.close();
+    throw error;
+  });
   return asGuest(wanted, found, patienceMs, (real) => leaseAtTakeover(real, wanted));
 }
 

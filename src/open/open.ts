@@ -10,6 +10,7 @@ import {
   invalidArgument,
 } from "../client/internal.js";
 import { BackupThreads } from "./backup.js";
+import { refuseBackupOfCluster } from "./backup_setting.js";
 import { warnProgram } from "./last_words.js";
 import { IN_MEMORY, type OpenOptions, type OpenTarget, type Place, placeOf } from "./target.js";
 
@@ -44,10 +45,7 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
     if (typeof given !== "boolean") throw invalidArgument(invalidValueText(name, given, "true or false"));
   }
   if ("cluster" in place) {
-    if (config["backup.continuous"]) {
-      const reason = "open() does not run a store when it opens a cluster; set it in the configuration of each host";
-      warnProgram("backup.continuous has no effect", { reason });
-    }
+    refuseBackupOfCluster(config);
     const { pdEndpoints, tls } = connectOptions(place.cluster, ofClient);
     const backups = new BackupThreads(async () => ({ pdEndpoints, tls }), config);
     return connectTransactional(place.cluster, ofClient, backups, readOnly);

@@ -21,6 +21,8 @@ import type { Lease } from "./thread.js";
 export interface Visit {
   readonly pipe: Pipe;
   readonly keyMode: Lease["keyMode"];
+  /** See Owner. */
+  readonly backupId?: string | undefined;
 }
 
 export interface Sharing<T = Lease | Visit> {
@@ -46,7 +48,7 @@ async function visit(dir: string, signal?: AbortSignal): Promise<Result<Visit, s
   if (!entry.ok) return entry;
   const { owner, socket } = entry.value;
   if (owner.kind === "program") {
-    return ok({ pipe: new SocketPipe(socket), keyMode: owner.keyMode as Lease["keyMode"] });
+    return ok({ pipe: new SocketPipe(socket), keyMode: owner.keyMode as Lease["keyMode"], backupId: owner.backupId });
   }
   socket.destroy();
   if (owner.kind === "tool") return err("is rutile ctl, and has not released it yet");

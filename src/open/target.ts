@@ -14,7 +14,7 @@ export type OpenTarget = string | URL | readonly string[];
 export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf" | "atomic"> {
   /**
    * Settings from the config file, such as `{ "gc.life-time": "1h" }`, for a directory or ":memory:". A cluster has its
-   * own configuration, and ignores this option.
+   * own configuration, and ignores this option, but refuses the settings of a continuous backup.
    * @default none
    */
   readonly config?: Readonly<Record<string, string | number | boolean | readonly string[]>> | undefined;

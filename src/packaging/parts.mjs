@@ -33,9 +33,9 @@ const PARTS = {
     "store/status/http": ["listenStatus"],
   },
   backup: {
-    "engine/external_storage/backup_location": ["backupLocation"],
+    "engine/external_storage/backup_location": ["backupIdOf", "backupLocation"],
     "engine/external_storage/key_file": ["readBackupKey"],
-    "engine/external_storage/url": ["parseLocation"],
+    "engine/external_storage/url": ["parseLocation", "withoutCredentials"],
     "node/continuous_backup/supervisor": ["ContinuousBackup"],
   },
 };

@@ -41,7 +41,8 @@ export const BACKUP_FIELDS = {
 export const CONTINUOUS_FIELDS = {
   "backup.continuous": text(
     "",
-    "Target of the continuous backup, for point-in-time recovery: a directory or s3://BUCKET/PREFIX.",
+    "Target of the continuous backup, for point-in-time recovery: a directory or s3://BUCKET/PREFIX. If not set, " +
+      'the target recorded in the data directory applies; "" turns the backup off.',
   ),
   "backup.retention": duration(
     "7d",

@@ -128,7 +128,7 @@ export class CtlContext {
     const { binding, library } = this.engine();
     const allKeys = { ...keys, "engine.binding": binding, "engine.library": library };
     const purpose = isRestore ? "restore" : this.onlyReads ? "read" : "write";
-    this.dataDir = new DataDir(path, timeout * 1000, allKeys, purpose);
+    this.dataDir = new DataDir(path, timeout * 1000, allKeys, purpose, (text) => this.note(text));
     return [await this.dataDir.pdAddress()];
   }
 

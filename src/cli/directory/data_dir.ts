@@ -3,7 +3,9 @@
  * has, it runs the directory's node in a thread, as open() does, and gives it up when a program asks for it.
  */
 import { realpathSync } from "node:fs";
+import { join } from "node:path";
 import { NULL_LOGGER, TikvError } from "../../base/index.js";
+import { keepsTarget } from "../../node/internal.js";
 import { refuseUnfinished } from "../../node/restore/internal.js";
 import { holdsData, type Lease, leaseNode, YieldingNode } from "../../open/internal.js";
 import { type Entry, IpcClient, KnownStore, OwnerRoutes, type Service, visitOrOwn } from "../../rpc/ipc/index.js";
@@ -12,6 +14,8 @@ import { type Entry, IpcClient, KnownStore, OwnerRoutes, type Service, visitOrOw
 export type ConfigKeys = Readonly<Record<string, string | number | boolean>>;
 
 const ADVICE = "stop it, raise --timeout, or specify a server with --pd";
+const NOT_BACKED_UP =
+  "warning: the continuous backup lacks what this command changes until a program or a server opens the directory";
 
 /** A restore also gets a directory whose restore has not finished. A reader changes nothing in a stopped one. */
 export type Purpose = "read" | "write" | "restore";
@@ -30,7 +34,8 @@ export class DataDir {
     path: string,
     private readonly timeoutMs: number,
     private readonly keys: ConfigKeys,
-    private readonly purpose: Purpose = "write",
+    private readonly purpose: Purpose,
+    private readonly note: (text: string) => void,
   ) {
     this.check(path);
     this.dir = realpathSync(path);
@@ -42,6 +47,7 @@ export class DataDir {
   async pdAddress(): Promise<string> {
     const { kind, pdAddress } = await this.routes.owner();
     this.wasFirst = this.node.isRunning;
+    if (this.wasFirst && this.purpose !== "read" && keepsTarget(join(this.dir, "pd"))) this.note(NOT_BACKED_UP);
     // The client of a server comes by the port, and needs no right to the files.
     if (kind !== "server") this.known ??= new KnownStore(this.dir);
     return pdAddress;

@@ -1,8 +1,8 @@
 /** Where the files of our own backups lie: in a directory, or below a prefix in S3. */
-import { randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { concatBytes, EMPTY_BYTES, MIB, utf8Decode } from "../../base/index.js";
 import { fileMode, folderMode, onStopSignals, replaceFile, syncDirectory, syncFileData } from "../../base/os/index.js";
 import { fileFailure, onFile } from "./local.js";
@@ -12,7 +12,7 @@ import { S3Storage } from "./s3.js";
 import type { BegunObject } from "./s3_reads.js";
 import { sealed } from "./sealed.js";
 import type { BackupLocation, InputFile } from "./types.js";
-import { parseLocation } from "./url.js";
+import { parseLocation, withoutCredentials } from "./url.js";
 
 /** Bytes of one request for a part of an object, and of the pieces in which they are passed on. */
 const S3_READ_BYTES = 8 * MIB;
@@ -176,6 +176,14 @@ export function backupLocation(given: string, options: LocationOptions = {}): Ba
   const cancel = new AbortController();
   const storage = new S3Storage(location, { signal: cancel.signal, triesMax, usesProvider: true });
   return sealed(inS3(storage, cancel, options), key);
+}
+
+/** Returns a string that is equal for two processes if they name the same place and the same key file. */
+export function backupIdOf(given: string, keyPath: string): string {
+  const place = backupLocation(withoutCredentials(parseLocation(given))).pathOf();
+  return createHash("sha256")
+    .update(JSON.stringify([place, keyPath && resolve(keyPath)]))
+    .digest("hex");
 }
 
 /** Returns the text of a small file, or undefined if there is none. */

@@ -1,5 +1,5 @@
 export type { AllowedStorage } from "./allowed.js";
-export { backupLocation, textIn } from "./backup_location.js";
+export { backupIdOf, backupLocation, textIn } from "./backup_location.js";
 export { ExactReader } from "./exact_reader.js";
 export { readBackupKey } from "./key_file.js";
 export { openStorage } from "./open.js";
@@ -14,4 +14,4 @@ export {
 export { S3Storage } from "./s3.js";
 export { BackupKeyError } from "./sealed.js";
 export type * from "./types.js";
-export { parseLocation } from "./url.js";
+export { parseLocation, withoutCredentials } from "./url.js";

@@ -1,5 +1,6 @@
 /** The places of backups as people write them, in BR's syntax. */
 import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { isUnexpanded, namesSecret, nearestName, UNEXPANDED_TEXT } from "../../base/index.js";
 import { notAllowed } from "./errors.js";
 import type { S3Location, StorageLocation } from "./types.js";
@@ -104,4 +105,17 @@ export function parseLocation(text: string): Exclude<StorageLocation, { kind: "n
   }
   if (/^s3$/i.test(scheme)) return parseS3(rest);
   throw notAllowed(`${scheme}:// is not supported; specify a directory, local://… or s3://…`);
+}
+
+/** Returns a path or URL that names the same place whatever the working directory and the environment are. */
+export function withoutCredentials(location: ReturnType<typeof parseLocation>): string {
+  if (location.kind === "local") return resolve(location.path);
+  const endpoint = location.endpoint.replace(/^([a-z]+:\/\/)?[^/]*@/i, "$1");
+  const shown = { ...location, endpoint };
+  // An empty endpoint is written too, or that of the environment would replace it.
+  const query = Object.entries(PARAMETERS)
+    .filter(([name, field]) => !namesSecret(`${name}=`) && (shown[field] !== "" || field === "endpoint"))
+    .map(([name, field]) => `${name}=${encodeURIComponent(shown[field])}`);
+  const prefix = location.prefix.split("/").map(encodeURIComponent).join("/");
+  return `s3://${location.bucket}${prefix}?${query.join("&")}&${PATH_STYLE}=${location.forcePathStyle}`;
 }

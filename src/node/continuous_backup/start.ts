@@ -1,15 +1,41 @@
-/** Makes the supervisor of a node's continuous backup from the configuration, with a real thread for its writer. */
+/**
+ * Makes the supervisor of a node's continuous backup, with a real thread for its writer. The target is the one in the
+ * configuration, or else the one that the directory keeps.
+ */
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import type { PdConfig } from "../../base/config/index.js";
-import { errorMessage } from "../../base/index.js";
+import type { Loaded, PdConfig } from "../../base/config/index.js";
+import { errorMessage, rethrowAssertion } from "../../base/index.js";
 import { startWorker } from "../../base/os/index.js";
 import { realTimers } from "../../base/timers/index.js";
 import type { BackupSource } from "../../client/internal.js";
-import { backupLocation, parseLocation, readBackupKey } from "../../engine/external_storage/index.js";
+import {
+  backupIdOf,
+  backupLocation,
+  parseLocation,
+  readBackupKey,
+  withoutCredentials,
+} from "../../engine/external_storage/index.js";
 import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
 import type { Environment } from "../process/environment.js";
+import { homeOf, type KeptTarget, keepTarget, originalOf, readKeptTarget } from "./kept_target.js";
 import { ContinuousBackup, type WriterThread } from "./supervisor.js";
+
+export interface NodeBackup {
+  readonly runner?: ContinuousBackup;
+  /** What `backupIdOf` returns for the backup; "" if there is none, or if the kept one cannot continue. */
+  readonly id: string;
+  /** The target in effect, for PD's /config. */
+  readonly target: string;
+  /** Whether `backup.continuous` is given as "". */
+  readonly isTurnedOff?: boolean;
+  /** Makes the directory keep what was given. Call it when PD has the directory. */
+  keep?(): Promise<void>;
+}
+
+export const NO_BACKUP: NodeBackup = { id: "", target: "" };
+
+type Settings = Pick<Loaded<"pd">, "given"> & { readonly values: PdConfig };
 
 function startThread(
   data: { readonly source: BackupSource; readonly plan: ContinuousPlan },
@@ -22,18 +48,84 @@ function startThread(
   return { send: (order) => thread.postMessage(order), end: () => thread.terminate() };
 }
 
-/** Returns undefined if the configuration asks for none. Throws TikvError for a wrong target or key. */
-export function continuousBackupOf(config: PdConfig, env: Environment): ContinuousBackup | undefined {
-  const [given, keyPath] = [config["backup.continuous"].trim(), config["backup.key-path"]];
-  if (given === "") return undefined;
-  const location = parseLocation(given);
-  const target = location.kind === "local" ? resolve(location.path) : given;
-  const shown = backupLocation(target).pathOf();
+/** `pdDir` is "" in memory. Throws TikvError for a given target or key that is wrong. */
+export function continuousBackupOf(settings: Settings, pdDir: string, env: Environment): NodeBackup {
+  const { given, values } = settings;
+  const text = values["backup.continuous"].trim();
+  if (text === "" && !given.has("backup.continuous")) return keptBackup(settings, pdDir, env);
+  const keep = async (kept?: Omit<KeptTarget, "home">): Promise<void> => {
+    if (pdDir === "") return;
+    // A full disk must not keep a store from starting.
+    await keepTarget(pdDir, kept).catch((error: unknown) => {
+      rethrowAssertion(error);
+      const fields = { component: "backup", reason: errorMessage(error) };
+      env.logger.warn("the directory cannot record backup.continuous, so give it at the next start too", fields);
+    });
+  };
+  if (text === "") return { ...NO_BACKUP, isTurnedOff: true, keep };
+  const location = parseLocation(text);
+  const keyPath = values["backup.key-path"];
+  const kept = {
+    target: withoutCredentials(location),
+    hadCredentials: location.kind === "s3" && location.accessKey !== "",
+    keyPath: keyPath && resolve(keyPath),
+    intervalMs: values["backup.interval"],
+  };
+  const target = location.kind === "local" ? kept.target : text;
+  const original = originalOf(pdDir, kept.target);
+  const fix =
+    'set backup.continuous to "" or to a new target. If the copy replaces the original, move the original away';
+  const fault = original && `the directory is a copy, and the target belongs to the original, ${original}; ${fix}`;
+  const runner = supervisorOf({ target, key: keyIn(keyPath), intervalMs: kept.intervalMs }, values, env, fault);
+  const id = backupIdOf(target, keyPath);
+  return fault === undefined ? { runner, target, id, keep: () => keep(kept) } : { runner, target, id };
+}
+
+function keyIn(path: string): Uint8Array | undefined {
+  return path === "" ? undefined : readBackupKey(path, "backup.key-path");
+}
+
+/** A process that has asked for no backup starts even if it cannot continue this one, and raises its alarm. */
+function keptBackup({ given, values }: Settings, pdDir: string, env: Environment): NodeBackup {
+  const kept = readKeptTarget(pdDir);
+  if (kept === undefined) return NO_BACKUP;
+  const { target } = kept;
+  const keyPath = values["backup.key-path"] || kept.keyPath;
+  const intervalMs = given.has("backup.interval") ? values["backup.interval"] : kept.intervalMs;
+  let key: Uint8Array | undefined;
+  let fault = whyNotContinued(kept, pdDir);
+  try {
+    if (fault === undefined) key = keyIn(keyPath);
+  } catch (error) {
+    rethrowAssertion(error);
+    fault = errorMessage(error);
+  }
+  const runner = supervisorOf({ target, key, intervalMs }, values, env, fault);
+  return { runner, target, id: fault === undefined ? backupIdOf(target, keyPath) : "" };
+}
+
+function whyNotContinued({ hadCredentials, home }: KeptTarget, pdDir: string): string | undefined {
+  if (home !== homeOf(pdDir)) {
+    const what = "the directory may be a copy: it was given its target at another path, or under another host name";
+    return `${what}; in a copy, set backup.continuous to "" or to a new target, and in the original, set it again`;
+  }
+  // The host's role or profile may be of another account.
+  if (!hadCredentials || process.env.AWS_ACCESS_KEY_ID) return undefined;
+  const fix = "set backup.continuous, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+  return `the directory keeps its target without the credentials; ${fix}`;
+}
+
+/** With a `fault`, no writer ever starts, so nothing touches the target. */
+function supervisorOf(
+  own: Pick<ContinuousPlan, "intervalMs" | "key" | "target">,
+  config: PdConfig,
+  env: Environment,
+  fault?: string,
+): ContinuousBackup {
+  const shown = backupLocation(own.target).pathOf();
   const plan: ContinuousPlan = {
-    target,
+    ...own,
     targetId: createHash("sha256").update(shown).digest("hex"),
-    key: keyPath === "" ? undefined : readBackupKey(keyPath, "backup.key-path"),
-    intervalMs: config["backup.interval"],
     retentionMs: config["backup.retention"],
     gcHoldMs: config["backup.gc-hold-time"],
     takesUnused: config["backup.restore-if-empty"],
@@ -42,7 +134,10 @@ export function continuousBackupOf(config: PdConfig, env: Environment): Continuo
     logger: env.logger.child({ component: "backup", target: shown }),
     timers: realTimers,
     monotonicMs: () => env.clock.monotonicMs(),
-    startThread: (source, tell, kept) => startThread({ source, plan: { ...plan, ...kept } }, tell),
+    startThread: (source, tell, kept) => {
+      if (fault !== undefined) throw new Error(fault);
+      return startThread({ source, plan: { ...plan, ...kept } }, tell);
+    },
   });
   const lag = env.metrics.gauge({
     name: "rutile_backup_lag_seconds",

@@ -66,6 +66,8 @@ export interface PdOptions {
   readonly onSlowSave?: (() => void) | undefined;
   /** Without it, no settings are recorded. */
   readonly kept?: KeptOptions;
+  /** Whether the user has turned the continuous backup off, so that it holds GC back no longer. */
+  readonly isBackupOff?: boolean | undefined;
   readonly limits: PdLimits;
 }
 

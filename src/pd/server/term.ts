@@ -256,7 +256,7 @@ export async function startTerm(
   const kept = options.kept && new SettingsKeeper(clusterId, options.kept, { kv, kvWriter, logger });
   const own = { cluster, tso, ids, gc, kept, store, lessor, kvWriter, heartbeats, metrics, ...shared };
   const messenger = new MarkMessenger(cluster, deps.tls?.client, deps.callStore);
-  const backupLedger = new BackupLedger(deps.backup, { ...own, kv, clock, logger });
+  const backupLedger = new BackupLedger(deps.backup, { ...own, kv, clock, logger, isOff: options.isBackupOff });
   const restoring = new RestoringMark(clusterId, kv, kvWriter);
   const tick = (): void => {
     cluster.tick();

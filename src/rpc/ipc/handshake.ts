@@ -5,7 +5,7 @@
  *   client  { nonce }
  *   owner    { signature, version, protocols, knock }   it has signed the nonce with the key of its owner file
  *   client  { service, ticket }                        it has a ticket, or has made the files of `knock`
- *   owner    { ticket, kind, pdAddress, keyMode } or { refused }
+ *   owner    { ticket, kind, pdAddress, keyMode, backupId } or { refused }
  *
  * Every version must keep the first two lines: by them, two that cannot work together find that out.
  */
@@ -28,6 +28,8 @@ export interface Owner {
   /** host:port; only that of a server is a real one. */
   readonly pdAddress: string;
   readonly keyMode: string;
+  /** Identifies the continuous backup that a program runs; "" if none. Older versions do not say. */
+  readonly backupId?: string;
 }
 
 /** Authenticates its holder without access to the directory, for the lifetime of this owner. */

@@ -63,7 +63,7 @@ onLinux("a program with a continuous backup, its restore, and a full backup", as
   const count = "assert.equal(await db.count({}), BATCHES * PAIRS);";
   await assertProgramFits("restore", { ...config, "backup.restore-if-empty": true }, count, dir);
   const backUp = "assert.equal((await db.backup(target)).pairs, BATCHES * PAIRS);";
-  await assertProgramFits("full backup", {}, backUp, dir);
+  await assertProgramFits("full backup", { "backup.continuous": "" }, backUp, dir);
   const anew = { "backup.continuous": tmpDir("backup") };
   await assertProgramFits("full backup beside a base", anew, backUp + caughtUp, dir);
 });
@@ -73,10 +73,10 @@ onLinux("a continuous backup that is behind by large values", async () => {
   const reach = (ms: number): string => `while (!((await db.backupStatus()).time >= ${ms})) await sleep(200);`;
   await runInline(`const db = await open(dir, { config }); ${reach(1)} await db.close();`, { dir, config });
   const beforeWritesMs = Date.now();
-  const write = `const [db, value] = [await open(dir), Buffer.alloc(5_000_000, "large")];
+  const write = `const [db, value] = [await open(dir, { config }), Buffer.alloc(5_000_000, "large")];
     for (let i = 0; i < 70; i++) await db.put(String(i), value, { timeoutMs: 120_000 });
     await db.close();`;
-  await runInline(write, { dir });
+  await runInline(write, { dir, config: { "backup.continuous": "" } });
   // The first scan meets all values, and the later ones only a part. A close would wait for those.
   const read = `const db = await open(dir, { config });
     ${reach(beforeWritesMs)}

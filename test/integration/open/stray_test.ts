@@ -40,7 +40,7 @@ async function withStray(db: Client, ...target: string[]) {
 }
 
 async function kindOnPage(dir: string): Promise<string | undefined> {
-  const way = new DataDir(dir, 60_000, {});
+  const way = new DataDir(dir, 60_000, {}, "write", () => {});
   const pd = await way.pdAddress();
   const query = { start: EMPTY_BYTES, prefix: EMPTY_BYTES, contains: EMPTY_BYTES, limit: 9 };
   const reader = new ClientKeyReader({ endpoint: () => pd, tls: undefined });

@@ -8,7 +8,7 @@
  * - Stores are asked for notices for as long as the log could go on, also under a PD that does not run the
  *   backup. That ends when GC has passed the log.
  */
-import { type Clock, LOGICAL_BITS, type Logger } from "../../../base/index.js";
+import { type Clock, LOGICAL_BITS, type Logger, rethrowAssertion } from "../../../base/index.js";
 import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
 import { isRemoved, storesLacking } from "../../core/index.js";
 import { isExpired } from "../../gc/index.js";
@@ -96,6 +96,8 @@ export interface LedgerDeps {
   readonly ids: IdService;
   readonly tso: TsoService;
   readonly kept: SettingsKeeper | undefined;
+  /** See PdOptions.isBackupOff. */
+  readonly isOff?: boolean | undefined;
 }
 
 const NAME = "ledger";
@@ -125,7 +127,7 @@ export class BackupLedger {
   private saved: Saved | undefined;
   private origin: string | undefined;
 
-  /** Only a PD with backup.continuous has a `runner`. */
+  /** Only a PD with a given or kept backup.continuous has a `runner`. */
   constructor(
     private readonly runner: BackupRunner | undefined,
     private readonly deps: LedgerDeps,
@@ -136,7 +138,7 @@ export class BackupLedger {
     const originOf = (_name: string, record: unknown): string => (record as { text: string }).text;
     [this.origin] = loadRecords(kv, keyPath.backupOriginPrefix(cluster.id), originOf);
     if (runner === undefined) {
-      this.warnIfOrphaned();
+      if (this.isOrphaned) this.endOrWarn();
       return;
     }
     const { firstMs, sinceMs, target } = this.saved && this.canGoOn ? this.saved : this.beginAnew();
@@ -253,10 +255,12 @@ export class BackupLedger {
     return saved;
   }
 
-  private warnIfOrphaned(): void {
-    if (!this.isOrphaned) return;
-    const reason = `${NOT_SET}; set it, or end the backup with rutile ctl gc barrier-delete ${BACKUP_SERVICE_ID}`;
-    this.deps.logger.warn("the continuous backup has stopped", { component: "backup", reason });
+  private endOrWarn(): void {
+    const { gc, isOff, logger } = this.deps;
+    const reason = `${NOT_SET}; set it to the target, or to "" to end the backup`;
+    // `kvWriter` reports a failed write as fatal.
+    if (isOff) gc.deleteBarrier("barriers", BACKUP_SERVICE_ID).catch(rethrowAssertion);
+    else logger.warn("the continuous backup has stopped", { component: "backup", reason });
   }
 
   private get canGoOn(): boolean {

@@ -108,11 +108,16 @@ test("with default settings a kill loses at most 10 s, and an idle program uploa
   );
 });
 
+/** The copy does not know its original, like one on another host. */
+function copyAway(dir: string, copy: string): void {
+  cpSync(dir, copy, { recursive: true, filter: (path) => !path.endsWith("RUTILE_BACKUP") });
+}
+
 test("neither a copy of the files nor another store can write to the target", async () => {
   const shop = new Shop();
   const [copy, other] = [join(shop.folder, "copy"), join(shop.folder, "other")];
   await shop.with((db) => db.put("a", "1"));
-  cpSync(shop.dir, copy, { recursive: true });
+  copyAway(shop.dir, copy);
   await shop.with((db) => db.put("a", "2"));
   const files = shop.files();
   for (const dir of [copy, other]) {
@@ -130,7 +135,7 @@ test("of two copies that start at once, one goes on with the log, and the other 
   const shop = new Shop();
   await shop.with((db) => db.put("a", "1"));
   const dirs = [shop.dir, join(shop.folder, "copy")] as const;
-  cpSync(dirs[0], dirs[1], { recursive: true });
+  copyAway(...dirs);
   const write = (dir: string, side: number): Promise<string[]> =>
     shop.with(async (db) => {
       for (let i = 0; i < 20; i++) await db.put(`${side}/${i}`, "x").then(() => sleep(50));

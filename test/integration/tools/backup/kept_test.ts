@@ -1,15 +1,19 @@
 /**
  * What a directory and its backups keep of the settings. `REWRITE=1` writes test/fixtures/backup_kept if it is missing.
+ * test/fixtures/kept_target has the file in which a directory keeps its target.
+ * @full
  */
-import { existsSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../../src/open/index.js";
-import { type Config, done } from "../../../support/backup/moments.js";
+import { failureOf } from "../../../support/backup/half_way.js";
+import { type Config, done, restored } from "../../../support/backup/moments.js";
+import { withBucket } from "../../../support/backup/s3_bucket.js";
 import { Shop } from "../../../support/backup/shop.js";
 import { LogLines } from "../../../support/log_lines.js";
-import { SMALL } from "../../../support/open/owner.js";
+import { closeOwner, killOwners, SMALL, startOwner } from "../../../support/open/owner.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { ROOT } from "../../../tidy/sources.js";
@@ -57,6 +61,96 @@ test("a restore into a running server takes effect at once, and leaves the serve
   } finally {
     await server.stop();
   }
+});
+
+const PATIENT = { ...SMALL, "server.graceful-shutdown-timeout": "5m" };
+const fileOf = (dir: string): string => join(dir, "pd/RUTILE_BACKUP");
+
+/** Puts `value` under "a", and returns the warnings about the backup. */
+async function put(dir: string, value: string, config: Config = {}): Promise<string> {
+  const log = new LogLines();
+  const db = await open(dir, { config: { ...PATIENT, ...config }, log });
+  await db.put("a", value).finally(() => db.close());
+  const lines = log.lines.filter(({ level, message }) => level === "warn" && /backup (?!lags)/.test(message));
+  return lines.map(({ fields, message }) => `${message}: ${fields.reason} ${fields.target}`).join("\n");
+}
+
+test.after(killOwners);
+
+test("a program and a server without the setting continue with the same key, and ctl warns", async () => {
+  const keyFile = join(tmpDir("key"), "key");
+  writeFileSync(keyFile, "ab".repeat(32));
+  const shop = new Shop({ "backup.key-path": keyFile, "storage.api-version": 2 });
+  await shop.with((db) => db.put("a", "1"));
+  assert.match(await done("--data-dir", shop.dir, "put", "--txn", "b", "ctl"), /backup lacks what this command/);
+  assert.not.match(await done("--data-dir", shop.dir, "get", "--txn", "b"), /backup/);
+  assert.is(await put(shop.dir, "2"), "");
+  assert.equal(await restored(shop.target, "--key-file", keyFile), ["a=2", "b=ctl"]);
+  const server = await startRutile({ dataDir: shop.dir, config: 'server.graceful-shutdown-timeout = "10m"' });
+  assert.is(await put(`rutile://${server.ready.pd}`, "3").finally(server.stop), "");
+  assert.equal(await restored(shop.target, "--key-file", keyFile), ["a=3", "b=ctl"]);
+  rmSync(keyFile);
+  assert.match(await put(shop.dir, "4"), /has a fault: backup.key-path: cannot read/);
+});
+
+test('a copy does not write to the target, a moved directory needs the setting, and "" ends the backup', async () => {
+  const shop = new Shop();
+  const [copy, given] = [join(shop.folder, "copy"), { "backup.continuous": shop.target }];
+  await shop.with((db) => db.put("a", "1"));
+  cpSync(shop.dir, copy, { recursive: true });
+  const files = shop.files();
+  assert.match(await put(copy, "2", given), /has a fault: the directory is a copy/);
+  renameSync(shop.dir, join(shop.folder, "old"));
+  assert.match(await put(copy, "3"), /has a fault: the directory may be a copy/);
+  assert.equal(shop.files(), files);
+  assert.is(await put(copy, "4", given), "");
+  assert.match(await done("--data-dir", copy, "gc", "state"), "rutile-backup");
+  assert.is(await put(copy, "5", { "backup.continuous": "" }), "");
+  assert.is(await put(copy, "6"), "");
+  assert.not.match(await done("--data-dir", copy, "gc", "state"), "rutile-backup");
+  assert.equal(await restored(shop.target), ["a=4"]);
+});
+
+test("a directory keeps no credentials, and continues with those of the environment", () =>
+  withBucket(async (_bucket, { requests, url }) => {
+    const dir = tmpDir("s3");
+    assert.is(await put(dir, "1", { "backup.continuous": `${url}&session-token=TOKEN` }), "");
+    assert.not.match(readFileSync(fileOf(dir), "utf8"), /ACCESS|SECRET|TOKEN/);
+    const count = requests.length;
+    assert.match(await put(dir, "2"), /has a fault: .* without the credentials/);
+    assert.is(requests.length, count);
+    const env = { AWS_ACCESS_KEY_ID: "ACCESS", AWS_SECRET_ACCESS_KEY: "SECRET" };
+    const server = await startRutile({ dataDir: dir, env, config: 'server.graceful-shutdown-timeout = "10m"' });
+    await server.stop();
+    assert.equal(await restored(url), ["a=2"]);
+  }));
+
+test("the stored file names its target, and a damaged one is refused until the setting is given", async () => {
+  const dir = tmpDir("stored");
+  await put(dir, "1");
+  cpSync(join(ROOT, "test/fixtures/kept_target/RUTILE_BACKUP"), fileOf(dir));
+  assert.match(await put(dir, "2"), /may be a copy.* \/backups\/shop/);
+  writeFileSync(fileOf(dir), "{}");
+  assert.match(await failureOf(open(dir)), /RUTILE_BACKUP: it lacks target; set backup.continuous/);
+  assert.is(await put(dir, "3", { "backup.continuous": "" }), "");
+  assert.not.ok(existsSync(fileOf(dir)));
+});
+
+test("open() refuses a backup setting that the owner or a cluster would ignore", async () => {
+  const { dir, folder, target } = new Shop();
+  const visit = (to: string): Promise<void> =>
+    open(dir, { shared: true, config: { "backup.continuous": to } }).then((db) => db.close());
+  const plain = await startOwner(dir);
+  assert.match(await failureOf(visit(target)), /cannot take effect, .* runs no continuous backup/);
+  await visit("");
+  await closeOwner(plain);
+  await visit(target);
+  const owner = await startOwner(dir);
+  await visit(target);
+  for (const other of ["", join(folder, "other")]) assert.match(await failureOf(visit(other)), /cannot take effect/);
+  await closeOwner(owner);
+  for (const config of [{ "backup.continuous": target }, { "backup.retention": "30d" }])
+    assert.match(await failureOf(open("rutile://127.0.0.1:1", { config })), /cannot take effect, .* cluster/);
 });
 
 test.run();

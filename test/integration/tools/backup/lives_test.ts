@@ -153,10 +153,12 @@ class RealLife {
 
   private async runWithout(): Promise<void> {
     const log = new LogLines();
-    const db = await open(this.dir, { config: SMALL, log });
+    const db = await open(this.dir, { config: { ...SMALL, "server.graceful-shutdown-timeout": "5m" }, log });
     await this.write(db).finally(() => db.close());
-    assert.ok(log.lines.some(({ message }) => message === "the continuous backup has stopped"));
-    this.isBehind = true;
+    // The directory does not keep the credentials of S3.
+    const hasFault = log.lines.some(({ fields }) => /without the credentials/.test(`${fields.reason}`));
+    assert.is(hasFault, IS_S3);
+    this.isBehind = IS_S3;
   }
 
   private async lostDisk(): Promise<void> {
@@ -176,7 +178,7 @@ class RealLife {
     const dir = join(this.folder, `stranger ${this.made++}`);
     if (this.prng.ratio(1, 2)) cpSync(this.dir, dir, { recursive: true });
     await this.shortRun();
-    assert.match(await this.runElsewhere(dir), /holds the backup of another store/);
+    assert.match(await this.runElsewhere(dir), /holds the backup of another store|is a copy/);
   }
 
   private async laptop(): Promise<void> {

@@ -31,7 +31,7 @@ async function heardBy(dir: string, config: Config, code: string): Promise<strin
   return program.stderr;
 }
 
-test("a program without a log hears of a stranger's target, a new key, and a setting that is gone", async () => {
+test("a program without a log hears of a stranger's target and a new key", async () => {
   const shop = new Shop();
   const config = backedUp(shop.target, PATIENT);
   const work = `await db.put("a", "1"); await db.close();`;
@@ -43,8 +43,8 @@ test("a program without a log hears of a stranger's target, a new key, and a set
   writeFileSync(keyFile, "ab".repeat(32));
   const keyed = await heardBy(shop.dir, { ...config, "backup.key-path": keyFile }, work);
   assert.match(keyed, /is not encrypted.*a new key needs a new target/);
-  assert.match(await heardBy(shop.dir, SMALL, FAULT + work), /has stopped: backup.continuous is not set/);
-  await done("--data-dir", shop.dir, "gc", "barrier-delete", "rutile-backup");
+  assert.match(await heardBy(shop.dir, SMALL, FAULT + work), /has a fault: .*a new key needs a new target/);
+  assert.is(await heardBy(shop.dir, { ...SMALL, "backup.continuous": "" }, work), "");
   assert.is(await heardBy(shop.dir, SMALL, work), "");
 });
 

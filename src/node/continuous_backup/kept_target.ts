@@ -1,0 +1,83 @@
+/**
+ * The continuous backup that a directory keeps for the starts that do not name one. It is a file beside PD's data and
+ * not a record in it, because paths belong to one host, and because no backup or restore may carry it elsewhere.
+ */
+import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { errorMessage, isJsonObject, rethrowAssertion, TikvError } from "../../base/index.js";
+import { replaceFile, syncDirectory } from "../../base/os/index.js";
+
+const FILE = "RUTILE_BACKUP";
+
+/** PERSISTED. */
+export interface KeptTarget {
+  /** An absolute path, or a URL without credentials. */
+  readonly target: string;
+  /** Whether the URL was given with credentials. */
+  readonly hadCredentials: boolean;
+  /** Absolute, or "". */
+  readonly keyPath: string;
+  readonly intervalMs: number;
+  /** See `homeOf`. */
+  readonly home: string;
+}
+
+const TYPES = { target: "string", hadCredentials: "boolean", keyPath: "string", intervalMs: "number", home: "string" };
+
+/**
+ * Returns a string that tells a directory from its copies. A copy of the files has another inode, and a clone of the
+ * volume has another path or host. The number of the device is left out, because a reboot may change it.
+ */
+export function homeOf(pdDir: string): string {
+  return `${hostname()}:${statSync(pdDir, { bigint: true }).ino}:${realpathSync(pdDir)}`;
+}
+
+/** "" is in memory. */
+export function keepsTarget(pdDir: string): boolean {
+  return pdDir !== "" && existsSync(join(pdDir, FILE));
+}
+
+/** Throws RUTILE:Engine:Corruption if the file cannot be used. */
+export function readKeptTarget(pdDir: string): KeptTarget | undefined {
+  if (!keepsTarget(pdDir)) return undefined;
+  const path = join(pdDir, FILE);
+  try {
+    const kept: unknown = JSON.parse(readFileSync(path, "utf8"));
+    const wrong = Object.entries(TYPES).find(([name, type]) => !isJsonObject(kept) || typeof kept[name] !== type);
+    if (wrong !== undefined) throw new Error(`it lacks ${wrong[0]}`);
+    return kept as KeptTarget;
+  } catch (cause) {
+    rethrowAssertion(cause);
+    const what = `cannot read the target of the continuous backup from ${path}: ${errorMessage(cause)}`;
+    throw new TikvError("RUTILE:Engine:Corruption", `${what}; set backup.continuous to the target, or to ""`, {
+      cause,
+    });
+  }
+}
+
+/** Returns the directory that `pdDir` was copied from, if that is in its place on this host and keeps `target`. */
+export function originalOf(pdDir: string, target: string): string | undefined {
+  try {
+    const home = readKeptTarget(pdDir)?.home;
+    if (home === undefined || home === homeOf(pdDir)) return undefined;
+    const path = home.split(":").slice(2).join(":");
+    return homeOf(path) === home && readKeptTarget(path)?.target === target ? path : undefined;
+  } catch (error) {
+    rethrowAssertion(error);
+    // The original is gone, or a file is damaged. The writer's claims still keep two stores from sharing a log.
+    return undefined;
+  }
+}
+
+/** Without `kept`, the directory forgets its target. The caller's PD has the directory. Writes only a change. */
+export async function keepTarget(pdDir: string, kept: Omit<KeptTarget, "home"> | undefined): Promise<void> {
+  const path = join(pdDir, FILE);
+  const before = keepsTarget(pdDir) ? readFileSync(path, "utf8") : undefined;
+  const text = kept && `${JSON.stringify({ ...kept, home: homeOf(pdDir) })}\n`;
+  if (text === before) return;
+  if (text !== undefined) return replaceFile(path, text);
+  await rm(path);
+  await syncDirectory(pdDir);
+}

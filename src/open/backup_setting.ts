@@ -1,0 +1,32 @@
+/** Refuses the settings of a continuous backup where another process decides about the backup. */
+import { invalidArgument } from "../client/internal.js";
+import { loadStorage } from "./backup.js";
+import type { OpenOptions } from "./target.js";
+
+type Keys = NonNullable<OpenOptions["config"]>;
+
+/** `backup.key-path` is not among them, because `db.backup()` uses it. */
+const OF_HOSTS = ["continuous", "retention", "interval", "gc-hold-time", "restore-if-empty"];
+
+export function refuseBackupOfCluster(config: Keys): void {
+  const key = OF_HOSTS.map((name) => `backup.${name}`).find((it) => config[it]);
+  if (key === undefined) return;
+  const fix = "remove it here, and set it in the configuration of each host";
+  throw invalidArgument(`config: ${key} cannot take effect, because a client of a cluster runs no store; ${fix}`);
+}
+
+/** Throws unless a guest asks for the backup that the owner of `dir` runs, or leaves that open. */
+export async function checkOwnersBackup(
+  dir: string,
+  keys: Readonly<Record<string, unknown>>,
+  ownersId: string | undefined,
+): Promise<void> {
+  const { "backup.continuous": given, "backup.key-path": keyPath = "" } = keys;
+  if (given === undefined || ownersId === undefined) return;
+  const target = `${given}`.trim();
+  if (ownersId === (target && (await loadStorage()).backupIdOf(target, `${keyPath}`))) return;
+  const other = target === "" ? "a continuous backup" : "a continuous backup with another target or key file";
+  const why = `${dir} is open in a process that runs ${ownersId === "" ? "no continuous backup" : other}`;
+  const fix = "close the directory in all other processes, and open it first with this setting";
+  throw invalidArgument(`config: backup.continuous cannot take effect, because ${why}; ${fix}`);
+}
