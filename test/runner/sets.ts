@@ -16,8 +16,9 @@ export type SetName = (typeof SET_NAMES)[number];
 
 /** Most tests run on it. It needs a quarter less CPU time than the oldest. */
 const USUAL_NODE = 24;
+const NEWEST_NODE = 26;
 const OLDEST_NODE = 20;
-export const NODES = [USUAL_NODE, 26, 22, OLDEST_NODE];
+export const NODES = [USUAL_NODE, NEWEST_NODE, 22, OLDEST_NODE];
 
 /** A newcomer should not wait for these, so `npm test` leaves them to the gate. */
 const SLOW = [
@@ -43,6 +44,9 @@ const OVERLAPPING = [
   ...["directory", "memory", "server"].map((place) => `integration/open/overlap_test [${place}]`),
   "integration/open/overlap_many_test [directory]",
 ];
+
+/** What Node itself does under its flags grows with each version. */
+const UNDER_FLAGS = "integration/open/threads/node_flags_test";
 
 /** The long runs of the gate, by what they check. */
 export const GATE = {
@@ -78,7 +82,6 @@ export const PORTABLE = [
   "unit/base/timers",
   "integration/client/rawkv",
   "integration/engine/rocksdb_bridge",
-  "integration/open/threads/node_flags_test [librocksdb]",
   "integration/rpc/net",
   "integration/node/start",
   "integration/store/server/batch/commands",
@@ -115,7 +118,11 @@ const WANTED: Record<SetName, (earlier: readonly Run[]) => Run[]> = {
     ...named(Object.values(GATE).flat(), USUAL_NODE),
   ],
   full: (earlier) => {
-    const fixed = [...NODES.flatMap((node) => named(PORTABLE, node)), ...named(OVERLAPPING, OLDEST_NODE)];
+    const fixed = [
+      ...NODES.flatMap((node) => named(PORTABLE, node)),
+      ...named(OVERLAPPING, OLDEST_NODE),
+      ...named([UNDER_FLAGS], NEWEST_NODE),
+    ];
     return [...fixed, ...coverPairwise(matrix(), [...earlier, ...fixed])];
   },
   matrix,

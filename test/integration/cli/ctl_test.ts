@@ -138,7 +138,7 @@ const WRONG: readonly (readonly [string, string])[] = [
   ["mvcc ''", "A key must have at least one byte."],
   ["put a", "specify a value, or pass --raw and write the value to standard input"],
   ["put a b --raw", "specify a value, or pass --raw and write the value to standard input"],
-  ["put a b --ttl soon", "Expected a whole number of at least 0."],
+  ["put a b --ttl soon", "Expected a whole number of at least 1."],
   ["scan --limit x", "Expected a whole number of at least 0."],
   ["locks --limit 0", "Expected a whole number of at least 1."],
   ["locks --before now", "Expected a timestamp"],

@@ -23,7 +23,7 @@ export const BUGS: Readonly<Record<string, () => () => void>> = {
       return args;
     }),
   ),
-  "a run without the setting says nothing": plant(BackupLedger, "warnIfOrphaned", nothing),
+  "a run without the setting says nothing": plant(BackupLedger, "endOrWarn", nothing),
   "the writer is blind to lost files": plant(
     BaseState,
     "onAudit",

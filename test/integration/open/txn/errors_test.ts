@@ -83,7 +83,7 @@ each("a conflict with the function's own call names the mistake", async () => {
 });
 
 each("a wait for the lock of the own transaction names the mistake", async () => {
-  const hasty = { pessimistic: true, lockWaitMs: 0, ttlSeconds: 0 };
+  const hasty = { pessimistic: true, lockWaitMs: 0, ttlSeconds: Infinity };
   const nested = async (txn: Txn) => {
     await txn.put("held", 0);
     assert.match((await failureOf(db.put("held", 1, hasty))).message, MISTAKE);
@@ -110,7 +110,7 @@ each("such a call works in some runs only, or if nobody awaits it", async () => 
 
 each("a retry that awaits a write from elsewhere ends when that gives up", async () => {
   const asks: (() => void)[] = [];
-  const writes = [{ lockWaitMs: 50, ttlSeconds: 0 }, {}].map((limit) =>
+  const writes = [{ lockWaitMs: 50, ttlSeconds: Infinity }, {}].map((limit) =>
     new Promise<void>((ask) => asks.push(ask)).then(() => db.put("k", 1, limit)),
   );
   const work = async (txn: Txn) => {

@@ -55,7 +55,7 @@ each("readers of a key run side by side, and hold its writers up only in a third
     for (const order of orders) order.next();
   }
   for (const order of orders) await order.reaches(3);
-  const refused = await failure(db.put("price", 0, { lockWaitMs: 0, ttlSeconds: 0 } as object));
+  const refused = await failure(db.put("price", 0, { lockWaitMs: 0, ttlSeconds: Infinity } as object));
   assert.is(refused.code, "RUTILE:Client:LockTimeout");
   await db.transaction(async (txn) => txn.put("newcomer", await txn.get("price")), SERIALIZABLE);
   const raise = db.put("price", 4);
@@ -143,7 +143,7 @@ each("a commit of begin() that meets a lock is a conflict, and leaves none of it
     { key: "stock", value: 1 },
   ]);
   assert.is((await failure(txn.commit())).code, "KV:Storage:WriteConflict");
-  await db.put("alice", 2, { lockWaitMs: 0, ttlSeconds: 0 } as object);
+  await db.put("alice", 2, { lockWaitMs: 0, ttlSeconds: Infinity } as object);
   holder.next();
   await holder.result;
 });
