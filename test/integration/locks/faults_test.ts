@@ -185,10 +185,12 @@ test("the places of many dead waiters expire together, though they were stored f
   const places = Array.from({ length: 100 }, (_, i) => ({ key: [...prefix, BigInt(i + 1)], value: true }));
   await db.json.batchPut(places, { ttlSeconds: 86_400 });
   await using user = await newUser();
-  const waiting = user.locks.acquire("dead", {});
+  let lock: Lock | undefined;
+  void user.locks.acquire("dead", {}).then((taken) => (lock = taken));
   await eventually("it waits", async () => (await db.count({ prefix })) > places.length);
   await leap(PLACE_MAX_SECONDS + 1);
-  await waiting;
+  // A watch looks for expiries on its client's timers.
+  await eventually("it has the lock", () => lock ?? user.pass(0.1));
 });
 
 test("a call that enters ahead of the stored front is not overtaken", async () => {
