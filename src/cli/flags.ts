@@ -95,6 +95,14 @@ const ETCD_FLAG: KeyFlag = {
   help: "keep PD's data in this external etcd, for failover between several PDs",
 };
 
+const ACCESS_FLAGS: readonly KeyFlag[] = [
+  {
+    flags: "--insecure",
+    key: "security.insecure",
+    help: "serve everybody who can reach a port, without a secret or certificates (or RUTILE_INSECURE=1)",
+  },
+];
+
 const HOST_FLAGS: readonly KeyFlag[] = [
   {
     flags: "--host <name>",
@@ -106,6 +114,7 @@ const HOST_FLAGS: readonly KeyFlag[] = [
     key: "security.certs-dir",
     help: "enable TLS with a directory written by `rutile cert`",
   },
+  ...ACCESS_FLAGS,
 ];
 
 const JOIN_FLAGS: readonly KeyFlag[] = [
@@ -130,7 +139,7 @@ const JOIN_FLAGS: readonly KeyFlag[] = [
 
 /** The key flags of each command. */
 const KEY_FLAGS = {
-  up: [ETCD_FLAG, ...KEY_MODE_FLAGS, ...LOG_FLAGS],
+  up: [...ACCESS_FLAGS, ETCD_FLAG, ...KEY_MODE_FLAGS, ...LOG_FLAGS],
   start: [
     ...HOST_FLAGS,
     ...JOIN_FLAGS,

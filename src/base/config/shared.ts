@@ -19,6 +19,10 @@ export const SHARED_FIELDS = {
   ),
   "engine.library": filePath("Path of librocksdb; empty = search for it."),
   "security.redact-info-log": bool(false, "Whether the log shows ? instead of keys."),
+  "security.insecure": bool(
+    false,
+    "Whether to serve everybody who can reach a port, without a secret or certificates.",
+  ),
   "security.cert-path": filePath(
     "This process's certificate (PEM), for the connections that it accepts and makes; empty = no TLS.",
   ),

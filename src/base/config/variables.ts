@@ -25,9 +25,12 @@ export function variableOf(key: string): string {
 /** Means what --data-dir means, for every command, although `data-dir` is a key of PD only. */
 export const DATA_DIR_VARIABLE = variableOf("data-dir");
 
-const KEYS: ReadonlyMap<string, string> = new Map(
-  Object.keys({ ...PD_FIELDS, ...TIKV_FIELDS }).map((key) => [variableOf(key), key]),
-);
+const INSECURE_VARIABLE = variableOf("insecure");
+
+const KEYS: ReadonlyMap<string, string> = new Map([
+  ...Object.keys({ ...PD_FIELDS, ...TIKV_FIELDS }).map((key) => [variableOf(key), key] as const),
+  [INSECURE_VARIABLE, "security.insecure"],
+]);
 
 /** Returns `variables` without those that set keys: for a child that gets its keys in a file. */
 export function withoutKeyVariables(variables: Variables): Variables {
@@ -118,7 +121,8 @@ export function readVariables(
     } else if (name === DATA_DIR_VARIABLE) {
       // In front, so that the variable of storage.data-dir wins over it.
       values.unshift(...dataDirValues(fields, valueFor(PD_FIELDS["data-dir"], text)));
-    } else if (field !== undefined) values.push({ flag: name, key, value: valueFor(field, text) });
+    } else if (name === INSECURE_VARIABLE && /^[01]$/.test(text)) values.push({ flag: name, key, value: text === "1" });
+    else if (field !== undefined) values.push({ flag: name, key, value: valueFor(field, text) });
     else if (key.startsWith("security.")) {
       // One image or environment file serves all commands, so other keys pass without a word. But a PD
       // that was given the store's name for the authority would let in every client.
