@@ -102,7 +102,7 @@ export const ERROR_CODES = {
     remedy: "Check that the address belongs to this machine and that the port may be used.",
   },
   "RUTILE:Tls:Files": {
-    cause: "A certificate or private key cannot be used; the message names the file.",
+    cause: "A secret, certificate or private key cannot be used; the message names the option or file.",
     remedy: "Follow the advice in the message; rutile cert makes a matching set.",
   },
   "RUTILE:Kernel:Unavailable": {
@@ -120,6 +120,10 @@ export const ERROR_CODES = {
   "RUTILE:Start:Directory": {
     cause: "The data directory was created by another command, and this command cannot serve its data.",
     remedy: "Run the command that the message names, or choose another --data-dir.",
+  },
+  "RUTILE:Start:Insecure": {
+    cause: "A directory that was served with a secret or certificates is started without them.",
+    remedy: "Give the secret or the certificates, or start once with --insecure.",
   },
   "RUTILE:Start:Restore": {
     cause: "A restore of the data directory has not finished, or cannot begin.",

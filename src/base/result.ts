@@ -3,6 +3,7 @@
  * (TikvError) and for bugs (AssertionError); outcomes that a caller must expect are returned.
  */
 import type { ErrorCode } from "./error_codes.js";
+import { withoutClusterSecrets } from "./secrets.js";
 
 export type Result<T, E> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: E };
 
@@ -25,7 +26,7 @@ export class TikvError extends Error {
   readonly code: ErrorCode;
 
   constructor(code: ErrorCode, message: string, options?: { cause?: unknown }) {
-    super(message, options);
+    super(withoutClusterSecrets(message), options);
     this.code = code;
   }
 }
@@ -35,5 +36,5 @@ export class ToolError extends Error {}
 
 /** Returns the message of anything that was thrown. */
 export function errorMessage(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return withoutClusterSecrets(error instanceof Error ? error.message : String(error));
 }

@@ -1,4 +1,17 @@
-/** Finds the keys of S3 in a text that was meant as a URL, however badly it was typed. */
+/** Finds a cluster's secret in any text, and the keys of S3 in a text that was meant as a URL, however it was typed. */
+
+/** PERSISTED: how the secret of a cluster begins. A secret in a wrong place, such as a path, is recognized by it. */
+export const SECRET_PREFIX = "rutsec_";
+const CLUSTER_SECRETS = new RegExp(`(${SECRET_PREFIX})[\\w-]+`, "gi");
+
+export function hasClusterSecret(text: string): boolean {
+  return text.search(CLUSTER_SECRETS) >= 0;
+}
+
+/** Every error and log line passes here. */
+export function withoutClusterSecrets(text: string): string {
+  return text.replace(CLUSTER_SECRETS, "$1…");
+}
 
 /** The name of a parameter that holds a key, in the spellings of BR and of the environment. */
 const KEY_PARAMETER = /(?:(?:access|secret)[-_]?key(?:[-_]?id)?|session[-_]?token)(?:=|%3d)/i;
@@ -12,5 +25,8 @@ export function namesSecret(text: string): boolean {
 
 /** Returns a message without the secrets of the URLs that it quotes. */
 export function withoutSecrets(message: string): string {
-  return message.replace(USER_AND_PASSWORD, "$1…@").replace(S3_QUERY, "$1…").replace(KEY_VALUES, "$1…");
+  return withoutClusterSecrets(message)
+    .replace(USER_AND_PASSWORD, "$1…@")
+    .replace(S3_QUERY, "$1…")
+    .replace(KEY_VALUES, "$1…");
 }

@@ -2,6 +2,7 @@
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
+import { pathOf, secretOf } from "./flags.js";
 import { listOption } from "./repeats.js";
 
 interface CertFlags {
@@ -9,6 +10,7 @@ interface CertFlags {
   readonly hosts: readonly string[];
   readonly client: readonly string[];
   readonly days: number;
+  readonly secretFile?: string;
 }
 
 const DAYS_MAX = 36_500;
@@ -16,7 +18,11 @@ const DAYS_MAX = 36_500;
 const DAYS_DEFAULT = 825;
 
 const HELP = `
-Writes these files to --dir, readable only by the current user:
+For a cluster with a secret, writes ca.pem, NAME.pem and NAME-key.pem for clients that cannot take the secret
+or should have fewer rights:
+  rutile cert --secret-file secret --client tidb
+
+Without a secret, writes these files to --dir, readable only by the current user:
   ca.pem, ca-key.pem            the CA; keep ca-key.pem away from servers
   server.pem, server-key.pem    for PD and all stores
   NAME.pem, NAME-key.pem        for each client; NAME is its common name
@@ -24,7 +30,7 @@ Writes these files to --dir, readable only by the current user:
 Run the command again to renew the certificates or to change --hosts: the CA and all private keys are kept,
 and running processes load the new files without a restart.
 
-Example:
+Example without a secret:
   rutile cert --dir certs --hosts pd.example.com,10.0.0.1,10.0.0.2 --client app --client backup
   rutile ctl --cacert certs/ca.pem --cert certs/app.pem --key certs/app-key.pem stores`;
 
@@ -32,7 +38,8 @@ Example:
 export function registerCert(program: Command): void {
   program
     .command("cert")
-    .description("create or renew TLS certificates for a small cluster")
+    .description("create or renew TLS certificates for clients, or for a cluster without a secret")
+    .option("--secret-file <file>", "the cluster's secret (or RUTILE_SECRET), which signs the certificates", pathOf)
     .option("--dir <dir>", "output directory", "certs")
     .option("--hosts <names,...>", "host names and IP addresses at which the servers are reached", hostsOf, [
       "localhost",
@@ -42,7 +49,7 @@ export function registerCert(program: Command): void {
     .addOption(listOption("--client <name>", "name of a client", clientOf).default([], "client"))
     .option("--days <days>", "how long the certificates are valid", daysOf, DAYS_DEFAULT)
     .addHelpText("after", HELP)
-    .action((flags: CertFlags) => write(flags));
+    .action(write);
 }
 
 const HOST = /^(?:\*\.)?[A-Za-z0-9_](?:[A-Za-z0-9_.-]*[A-Za-z0-9_])?$|^[0-9A-Fa-f:.]+$/;
@@ -68,9 +75,19 @@ function daysOf(text: string): number {
   throw new InvalidArgumentError(`Expected a whole number from 1 to ${DAYS_MAX}.`);
 }
 
-async function write({ client, days, dir, hosts }: CertFlags): Promise<void> {
-  const { pathsIn, SERVER_NAME, writeCertificates } = await import("../node/index.js");
+async function write({ client, days, dir, hosts, secretFile }: CertFlags, command: Command): Promise<void> {
+  const { pathsIn, writeCertificates } = await import("../node/index.js");
+  const { readSecrets, SERVER_NAME } = await import("../rpc/tls/index.js");
   const clients = client.length === 0 ? ["client"] : client;
+  const secret = secretOf(secretFile);
+  if (secret !== undefined) {
+    if (command.getOptionValueSource("hosts") === "cli") {
+      command.error(`--hosts has no effect with ${secret.name}, because each host signs its own certificate`);
+    }
+    writeCertificates({ dir, hosts, clients, days, secrets: readSecrets(secret.source, secret.name) });
+    console.error(`rutile: ca.pem and the certificates for ${clients.join(", ")} are in ${dir}`);
+    return;
+  }
   writeCertificates({ dir, hosts, clients, days });
   const { ca, cert, key } = pathsIn(resolve(dir), SERVER_NAME);
   const lines = [

@@ -3,8 +3,9 @@
  */
 import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue } from "../base/config/index.js";
+import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue, SECRET_VARIABLE } from "../base/config/index.js";
 import { isUnexpanded, UNEXPANDED_TEXT } from "../base/index.js";
+import type { SecretSource } from "../rpc/tls/index.js";
 import { ListOption } from "./repeats.js";
 
 /** The description of `rutile ctl`, for help that does not load it. */
@@ -96,6 +97,12 @@ const ETCD_FLAG: KeyFlag = {
 };
 
 const ACCESS_FLAGS: readonly KeyFlag[] = [
+  {
+    flags: "--secret-file <file>",
+    key: "security.secret-file",
+    parse: pathOf,
+    help: "admit only those who have the secret in this file (or in RUTILE_SECRET); see rutile secret",
+  },
   {
     flags: "--insecure",
     key: "security.insecure",
@@ -232,7 +239,7 @@ function moreEtcds(text: string, before: readonly string[] = []): readonly strin
   return text.trim() === "" ? before : [...before, ...text.split(",")];
 }
 
-function pathOf(text: string): string {
+export function pathOf(text: string): string {
   if (text.trim() !== "") return text;
   throw new InvalidArgumentError("Expected a path.");
 }
@@ -241,6 +248,13 @@ function pathOf(text: string): string {
 export function dataDirOf(text: string): string {
   if (isUnexpanded(text, existsSync)) throw new InvalidArgumentError(`Expected a directory, but ${UNEXPANDED_TEXT}.`);
   return pathOf(text);
+}
+
+/** Returns the secret of a command without a configuration, and how the user gave it. The flag wins. */
+export function secretOf(secretFile: string | undefined): { source: SecretSource; name: string } | undefined {
+  if (secretFile !== undefined) return { source: { secretFile }, name: "--secret-file" };
+  const secret = process.env[SECRET_VARIABLE];
+  return secret ? { source: { secret }, name: SECRET_VARIABLE } : undefined;
 }
 
 /** The commands that have flags of their own. */

@@ -10,12 +10,14 @@ import {
   formatProblem,
   type Loaded,
   loadConfig,
+  openAddresses,
   type PdConfig,
   printConfig,
   ROLE_FIELDS,
   type Role,
 } from "../base/config/index.js";
-import { errorMessage, rethrowAssertion } from "../base/index.js";
+import { errorMessage, rethrowAssertion, withoutSecrets } from "../base/index.js";
+import { shellWord } from "../base/os/index.js";
 import { backupLocation, readBackupKey } from "../engine/external_storage/index.js";
 import type { RunOptions } from "../node/index.js";
 import { EXIT, exitFailed, exitRemoved } from "./exit.js";
@@ -50,6 +52,13 @@ export function prepare<R extends Role>(
     process.exitCode = EXIT.failed;
     return undefined;
   }
+  // `up` chooses its own addresses, on loopback.
+  const open = flagSet === "up" ? [] : openAddresses((loaded.config as Loaded<Role>).values);
+  if (open.length > 0) {
+    console.error(openPortsText(open, command));
+    process.exitCode = EXIT.failed;
+    return undefined;
+  }
   if (flags.configCheck) {
     const problems = backupProblems(loaded.config.values);
     for (const problem of problems) console.error(`rutile: ${problem}`);
@@ -65,6 +74,17 @@ export function prepare<R extends Role>(
     return undefined;
   }
   return loaded.config;
+}
+
+function openPortsText(addresses: readonly string[], command: Command): string {
+  const words = process.argv.slice(process.argv.indexOf(command.name())).map((word) => shellWord(withoutSecrets(word)));
+  return [
+    `rutile: anybody who reaches ${addresses.join(", ")} could read and change all data. Secure the cluster:`,
+    "  rutile secret > secret    # only if the cluster has no secret yet; copy the file to each host",
+    `  rutile ${words.join(" ")} --secret-file secret`,
+    "Programs then open rutile://SECRET@HOST. To stay without a secret, as a host of a running cluster that has none",
+    "must, pass --insecure or set RUTILE_INSECURE=1.",
+  ].join("\n");
 }
 
 /** Returns what a start would refuse about a continuous backup. It sends no request. */

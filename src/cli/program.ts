@@ -6,6 +6,7 @@ import { EXIT, exitFailed, tolerateClosedPipes } from "./exit.js";
 import { CTL_DESCRIPTION } from "./flags.js";
 import { registerPd } from "./pd.js";
 import { refuseRepeats } from "./repeats.js";
+import { registerSecret } from "./secret.js";
 import { registerStart } from "./start.js";
 import { registerStore } from "./store.js";
 import { registerUp } from "./up.js";
@@ -15,6 +16,7 @@ Examples:
   rutile start                                 PD and a store in one process, data in ./rutile-data
   rutile start --memory --port-retry           a temporary cluster alongside others
   rutile up --stores 3                         PD and three stores, as separate processes
+  export RUTILE_SECRET=$(rutile secret)        once; each host of the next commands needs this value
   rutile start --host h1 --join h1,h2,h3       one of three hosts, any one of which may fail
   rutile pd --client-urls http://10.0.0.1:2379
   rutile store --addr 10.0.0.2:20160 --pd-endpoints 10.0.0.1:2379 --data-dir /var/lib/rutile
@@ -34,6 +36,7 @@ export async function createProgram(args: readonly string[]): Promise<Command> {
   registerUp(program);
   registerPd(program);
   registerStore(program);
+  registerSecret(program);
   registerCert(program);
   // ctl's clients take as long to load as everything else, so they load only for ctl.
   if (args.includes("ctl")) (await import("./ctl/command.js")).registerCtl(program);

@@ -1,5 +1,6 @@
 /** The block that a start prints at its end: where everything is and how to try it. */
 import { VERSION } from "../base/index.js";
+import { shellWord } from "../base/os/index.js";
 import type { ReadyInfo, UpInfo } from "../node/index.js";
 
 /**
@@ -15,8 +16,15 @@ function urlOf({ tls }: ReadyInfo, address: string, path: string): string {
 /** Returns how `ctl` reaches PD. */
 function ctl({ pd, tls }: ReadyInfo): string {
   const line = `${RUTILE} ctl --pd-endpoints ${pd}`;
-  if (tls === undefined) return line;
+  if (tls?.secretFile !== undefined) return `${line} --secret-file ${shellWord(tls.secretFile)}`;
+  // It takes a secret from the same variable as the server.
+  if (tls?.cert === undefined) return line;
   return `${line} --cacert ${tls.ca} --cert ${tls.cert} --key ${tls.key}`;
+}
+
+/** A browser has no certificate, so with TLS `ctl` serves the dashboard. */
+function dashboard(info: ReadyInfo): string {
+  return info.tls === undefined ? `http://${info.pd}/` : `${ctl(info)} dashboard`;
 }
 
 /** Returns a command that writes a pair which open() reads, where the stores have transactions. */
@@ -30,7 +38,7 @@ const IN_MEMORY = "in memory, gone with the process";
 export function readyBlock(info: ReadyInfo, seconds: number): string {
   const rows: (readonly [string, string])[] = [];
   const pd = info.advertised_pd ?? info.pd;
-  if (pd !== null) rows.push(["PD", pd], ["dashboard", urlOf(info, pd, "/")]);
+  if (pd !== null) rows.push(["PD", pd], ["dashboard", dashboard({ ...info, pd })]);
   if (info.store !== null) rows.push(["store", info.store]);
   if (info.status !== null) rows.push(["status", urlOf(info, info.status, "/status")]);
   if (info.engine !== "etcd") rows.push(["data", info.data_dir === "" ? IN_MEMORY : info.data_dir]);
@@ -55,7 +63,7 @@ export function upBlock(info: UpInfo, seconds: number): string {
   const pd = info.pd as string;
   const rows: (readonly [string, string])[] = [
     ["PD", info.pds?.map((member) => member.pd).join(",") ?? pd],
-    ["dashboard", urlOf(info, pd, "/")],
+    ["dashboard", dashboard({ ...info, pd })],
     ...stores,
   ];
   rows.push(["data", info.data_dir === "" ? IN_MEMORY : info.data_dir]);

@@ -8,6 +8,10 @@ import { invalidArgument } from "./errors.js";
  * trusts.
  */
 export interface TlsOptions {
+  /** The cluster's secret, which the URL may give too. It replaces `ca`, `cert` and `key`. */
+  readonly secret?: string | undefined;
+  /** A file with the cluster's secret. New connections follow its changes. */
+  readonly secretFile?: string | undefined;
   /** The certificates of the cluster's certificate authority, as a path or PEM text. */
   readonly ca?: string | undefined;
   /** This client's certificate, as a path or PEM text, if the cluster requires one. */
@@ -23,11 +27,12 @@ export interface TlsOptions {
 /** Returns the option of a client that connects as `tls` says. */
 export function tlsOptionOf(tls: ClientTls | undefined): TlsOptions | undefined {
   if (tls === undefined) return undefined;
-  const { ca, cert, key } = tls.certificates.current().texts;
-  return { ca, cert, key, serverName: tls.serverName, token: tls.token };
+  // Paths rather than their contents, so that the client follows a renewal.
+  const { ca, cert, key, secret, secretFile } = tls.certificates.source;
+  return { ca, cert, key, secret, secretFile, serverName: tls.serverName, token: tls.token };
 }
 
-const KINDS = { ca: TEXT, cert: TEXT, key: TEXT, serverName: TEXT, token: TEXT };
+const KINDS = { secret: TEXT, secretFile: TEXT, ca: TEXT, cert: TEXT, key: TEXT, serverName: TEXT, token: TEXT };
 const NAMES = { ca: "tls.ca", cert: "tls.cert", key: "tls.key" };
 
 /**
@@ -45,7 +50,8 @@ export function openTls(options: TlsOptions | undefined, endpoints: readonly str
   if (problem !== undefined) throw invalidArgument(problem);
   try {
     const { serverName = "", token } = options;
-    return { certificates: new Certificates(options, NAMES), serverName, token };
+    const names = { ...NAMES, secret: options.secretFile ? "tls.secretFile" : "the secret" };
+    return { certificates: new Certificates(options, names), serverName, token };
   } catch (error) {
     if (error instanceof TikvError) throw invalidArgument(errorMessage(error));
     throw error;

@@ -8,7 +8,14 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { DAY_MS, errorMessage, TikvError } from "../base/index.js";
 import { makeDirectory, replaceFileSync } from "../base/os/index.js";
-import { type Issued, issueAuthority, issueCertificate, readPemTexts } from "../rpc/tls/index.js";
+import {
+  authorityOf,
+  type Issued,
+  issueAuthority,
+  issueCertificate,
+  readPemTexts,
+  SERVER_NAME,
+} from "../rpc/tls/index.js";
 
 export interface FolderOptions {
   readonly dir: string;
@@ -18,10 +25,10 @@ export interface FolderOptions {
   readonly clients: readonly string[];
   /** How long the certificates are valid. */
   readonly days: number;
+  /** If given, the first is the authority, all are trusted, and only clients get certificates. */
+  readonly secrets?: readonly [string, ...string[]] | undefined;
 }
 
-/** The common name of the servers' certificate, and the name of its files. */
-export const SERVER_NAME = "server";
 const AUTHORITY_NAME = "ca";
 const AUTHORITY_DAYS = 3650;
 /** For machines whose clocks differ. */
@@ -54,7 +61,11 @@ function validFor(days: number): { readonly from: Date; readonly until: Date } {
 
 function authorityIn(dir: string): Issued {
   const [cert, key] = [certFile(dir, AUTHORITY_NAME), keyFile(dir, AUTHORITY_NAME)];
-  if (existsSync(cert) || existsSync(key)) {
+  if (existsSync(cert) && !existsSync(key)) {
+    const how = "put it back or, if a secret made these certificates, pass --secret-file or set RUTILE_SECRET";
+    throw new TikvError("RUTILE:Tls:Files", `the authority's key ${key} is missing; ${how}`);
+  }
+  if (existsSync(key)) {
     const texts = readPemTexts({ cert, key }, { ca: "", cert: "the authority", key: "its key" });
     return { cert: texts.cert as string, key: texts.key as string };
   }
@@ -66,12 +77,25 @@ function authorityIn(dir: string): Issued {
   return made;
 }
 
+/** Writes the authorities of `secrets`, but not their keys, and returns the first. */
+function authorityOfSecrets(dir: string, secrets: readonly string[]): Issued {
+  if (existsSync(keyFile(dir, AUTHORITY_NAME))) {
+    throw new TikvError(
+      "RUTILE:Tls:Files",
+      `${dir} has its own CA, which the secret would replace; choose another --dir`,
+    );
+  }
+  const authorities = secrets.map(authorityOf);
+  writeSecret(certFile(dir, AUTHORITY_NAME), authorities.map(({ cert }) => cert).join(""));
+  return authorities[0] as Issued;
+}
+
 /** Writes or renews the certificates. Throws RUTILE:Tls:Files. */
-export function writeCertificates({ clients, days, dir, hosts }: FolderOptions): void {
+export function writeCertificates({ clients, days, dir, hosts, secrets }: FolderOptions): void {
   try {
     makeDirectory(dir);
-    const authority = authorityIn(dir);
-    for (const name of new Set([SERVER_NAME, ...clients])) {
+    const authority = secrets === undefined ? authorityIn(dir) : authorityOfSecrets(dir, secrets);
+    for (const name of new Set(secrets === undefined ? [SERVER_NAME, ...clients] : clients)) {
       const path = keyFile(dir, name);
       const key = existsSync(path) ? readFileSync(path, "utf8") : undefined;
       const own = name === SERVER_NAME ? hosts : [];

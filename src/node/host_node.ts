@@ -142,7 +142,7 @@ export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: E
   };
   const deps = { clock: env.clock, logger, signal: env.signal, onFatal };
   const named = { ...values, name: settings.name ?? values.name };
-  const hooks = (): HostHooks => hostHooks(agent, settings.tls?.peers.name, { ...deps, sleep });
+  const hooks = (): HostHooks => hostHooks(agent, settings.tls?.name, { ...deps, sleep });
   const fronts = new NodeFronts(named, role, env, hooks, common);
   const agent: HostAgent = new HostAgent(settings, systemPorts(settings, fronts, deps), deps);
   env.shutdown.add("host", () => agent.stop());

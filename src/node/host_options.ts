@@ -4,19 +4,19 @@ import {
   formatAddress,
   type Host,
   initialMembersOf,
+  isLoopback,
   isUnspecified,
   type Loaded,
   membershipProblem,
   type PdConfig,
   parseAddress,
-  tlsPaths,
   withoutScheme,
 } from "../base/config/index.js";
 import { type Logger, NULL_LOGGER, PD_PORT, TikvError } from "../base/index.js";
 import type { HostSettings } from "../pd/membership/index.js";
 import { commonNames } from "../rpc/tls/index.js";
 import { type DataState, dataState, hasHostFile } from "./layout.js";
-import { isLoopback, openTls } from "./tls.js";
+import { openTls } from "./tls.js";
 
 export interface HostRole {
   /** PD's directory; empty in memory. */
@@ -77,10 +77,10 @@ function peerAddresses(values: PdConfig, listen: Host, own: Host): Pick<HostSett
 
 function hostTls(values: PdConfig): HostSettings["tls"] {
   // PD reads the same files, and reports on them.
-  const [tls, paths] = [openTls(values, NULL_LOGGER), tlsPaths(values)];
-  if (tls === undefined || paths === undefined) return undefined;
+  const tls = openTls(values, NULL_LOGGER);
+  if (tls === undefined) return undefined;
   const [name = ""] = commonNames(tls.client.certificates.current().texts.cert ?? "");
-  return { client: tls.client, peers: { files: paths.files, name } };
+  return { client: tls.client, name };
 }
 
 /** Throws RUTILE:Host:Join or RUTILE:Tls:Files. */

@@ -2,7 +2,6 @@ export { REAL_CLOCK } from "../base/timers/index.js";
 export {
   type CertificatePaths,
   pathsIn,
-  SERVER_NAME,
   writeCertificates,
 } from "./certificate_folder.js";
 export { checkDemands } from "./demands.js";
@@ -18,3 +17,4 @@ export type { ReadyInfo } from "./process/ready_file.js";
 export { runPd, runStore } from "./process/run.js";
 export { runStart } from "./start.js";
 export { ENGINE_DIR, startTikvNode, type TikvNodeOptions } from "./tikv_node.js";
+export { shownTls } from "./tls.js";

@@ -34,7 +34,7 @@ function scheduleOptions(config: PdConfig): ScheduleConfig {
 
 /** Maps the configuration to PD's options. `wanted` is the configured address, `at` the bound one. */
 export function pdOptions(config: PdConfig, dataDir: string, wanted: Host, at: Host): PdOptions {
-  const scheme = config["security.cert-path"] === "" ? "http" : "https";
+  const scheme = tlsPaths(config) === undefined ? "http" : "https";
   const urls = config["advertise-client-urls"];
   return {
     ...PD_DEFAULTS,
@@ -56,7 +56,9 @@ const KEYS = { ca: "etcd.ca-path", cert: "etcd.cert-path", key: "etcd.key-path" 
 function etcdTls(config: PdConfig, logger: Logger): ClientTls {
   const [ca, cert, key] = [KEYS.ca, KEYS.cert, KEYS.key].map((name) => config[name] || undefined);
   const own = { files: { ca, cert, key }, names: KEYS };
-  const { files, names } = (ca ?? cert ?? key) === undefined ? (tlsPaths(config) ?? own) : own;
+  // An external etcd knows nothing of a secret.
+  const sharesFiles = (ca ?? cert ?? key) === undefined && config["security.cert-path"] !== "";
+  const { files, names } = sharesFiles ? (tlsPaths(config) ?? own) : own;
   return { certificates: new Certificates(files, names, logger), serverName: "" };
 }
 

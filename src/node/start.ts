@@ -30,8 +30,9 @@ import { announce, noStoreInfo, openRun, pdInfo, startAndAnnounce, storeInfo } f
 import { awaitRestore, restoreBeforeStart, warnOfNoRestore } from "./restore/before_start.js";
 import { RESTORE_IF_EMPTY } from "./restore/keys.js";
 import { hasMark, refuseUnfinished } from "./restore/mark.js";
+import { refuseLostSecurity, rememberSecurity } from "./secure_dirs.js";
 import { startTikvNode, type TikvNode } from "./tikv_node.js";
-import { shownTls, warnOfOpenPorts } from "./tls.js";
+import { shownTls } from "./tls.js";
 
 const MAJORITY_POLL_MS = 1000;
 const RESTORING = "the start waits for the restore of its directory";
@@ -66,6 +67,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
   const inMemory = run.memory || values["engine.binding"] === "memory";
   const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
   const states = { pd: dataState("pd", dirs.pd), store: dataState("store", dirs.store) };
+  refuseLostSecurity(values, [dirs.pd, dirs.store]);
   checkDemands(config.unmet, states, env.logger);
   await startAndAnnounce(env, async () => {
     // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
@@ -114,7 +116,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
     if (isWhole) await openServerIpc(dirs.base, pd.advertisedAddress, env);
     startBackup(graceMs);
-    warnOfOpenPorts(values, env.logger);
+    rememberSecurity(values, [dirs.pd, dirs.store], env.logger);
     const storePart =
       store === undefined ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs) } : storeInfo(store, dirs.base);
     const info = { ...pdInfo(pd), ...storePart, ...shownTls(values) };

@@ -1,6 +1,6 @@
 /** Maps a store's configuration keys to the options of the folders below. Mapping only. */
 
-import { blockCacheBytes, bufferBytes, type TikvConfig, valuesAtOnce } from "../base/config/index.js";
+import { blockCacheBytes, bufferBytes, isLoopback, type TikvConfig, valuesAtOnce } from "../base/config/index.js";
 import { buildIdIn } from "../base/index.js";
 import { type EngineOptions, rangeCacheLimits } from "../engine/index.js";
 import { RAFTSTORE_DEFAULTS, type RaftstoreOptions } from "../store/raftstore/index.js";
@@ -13,7 +13,6 @@ import {
 import { apiVersionOf, STORAGE_DEFAULTS, type StorageOptions } from "../store/storage/index.js";
 import { fileShares } from "./process/open_files.js";
 import { replicationOptions } from "./replication_options.js";
-import { isLoopback } from "./tls.js";
 
 /** The TiKV version whose semantics and defaults this store has. Client-java parses it. */
 const TIKV_VERSION = "8.5.0";

@@ -1,6 +1,6 @@
-/** TLS of a process: its certificates by the configuration, and a warning where there are none. */
-import { isIPv4 } from "node:net";
-import { type PdConfig, parseAddress, type TikvConfig, tlsPaths } from "../base/config/index.js";
+/** TLS of a process: its certificates by the configuration. */
+import { resolve } from "node:path";
+import { ownHosts, type PdConfig, type TikvConfig, tlsPaths } from "../base/config/index.js";
 import type { Logger } from "../base/index.js";
 import { AccessRules, remedyForIdle } from "../rpc/access/index.js";
 import type { ServerTls } from "../rpc/net/index.js";
@@ -23,7 +23,11 @@ export function openTls(config: PdConfig | TikvConfig, logger: Logger): NodeTls 
   const paths = tlsPaths(config);
   if (paths === undefined) return undefined;
   const { allowedNames, files, names } = paths;
-  const certificates = new Certificates(files, names, logger.child({ component: "tls" }));
+  const certificates = new Certificates(
+    { ...files, hosts: ownHosts(config) },
+    names,
+    logger.child({ component: "tls" }),
+  );
   const shared = { certificates, allowedNames };
   const rules = config["security.access-rules"];
   const isStore = "storage.api-version" in config;
@@ -43,28 +47,10 @@ export function openTls(config: PdConfig | TikvConfig, logger: Logger): NodeTls 
   };
 }
 
-/** Returns the certificates for the ready file and the terminal. */
+/** Returns the files for the ready file and the terminal, and never a secret. */
 export function shownTls(config: PdConfig | TikvConfig): Pick<ReadyInfo, "tls"> {
   const files = tlsPaths(config)?.files;
-  return files === undefined ? {} : { tls: files };
-}
-
-export function isLoopback(address: string): boolean {
-  const host = parseAddress(address)?.host ?? "";
-  // Node needs milliseconds to compile its pattern for IPv6.
-  return host === "localhost" || host === "::1" || (host.startsWith("127.") && isIPv4(host));
-}
-
-/** Warns once if somebody on the network can read and change everything. */
-export function warnOfOpenPorts(config: Partial<PdConfig & TikvConfig>, logger: Logger): void {
-  if (config["security.cert-path"] !== "") return;
-  const { "client-urls": urls = [], "server.addr": store, "server.status-addr": status } = config;
-  const open = [...urls, store, status].filter(
-    (address) => address !== undefined && address !== "" && !isLoopback(address),
-  );
-  if (open.length === 0) return;
-  logger.warn("anybody on the network can read and change all data: there is no TLS", {
-    addresses: open,
-    remedy: "set security.ca-path, cert-path and key-path, or listen on 127.0.0.1",
-  });
+  if (files === undefined) return {};
+  if (files.secretFile !== undefined) return { tls: { secretFile: resolve(files.secretFile) } };
+  return { tls: files.secret === undefined ? files : {} };
 }

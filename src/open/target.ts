@@ -1,12 +1,19 @@
 /** Reads what open() is given: whether it names a cluster or a directory, and with which options. */
 import { statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { insideQuotes, invalidValueText, looksLikeAddresses, looksUnexpanded, UNEXPANDED_TEXT } from "../base/index.js";
+import {
+  hasClusterSecret,
+  insideQuotes,
+  invalidValueText,
+  looksLikeAddresses,
+  looksUnexpanded,
+  UNEXPANDED_TEXT,
+} from "../base/index.js";
 import type { ConnectOptions, ConnectTarget } from "../client/index.js";
 import { invalidArgument, parseTarget } from "../client/internal.js";
 
 /**
- * A directory, ":memory:", or a cluster. A cluster is given as "rutile://host:2379", "host:2379", or a list of such
+ * A directory, ":memory:", or a cluster. A cluster is given as "rutile://SECRET@host:2379", "host:2379", or a list of such
  * addresses.
  */
 export type OpenTarget = string | URL | readonly string[];
@@ -70,7 +77,7 @@ export function placeOf(target: OpenTarget): Place {
     throw invalidArgument(invalidValueText("the target", text, EXPECTED));
   }
   if (/^file:\/\//i.test(text)) return { path: pathOf(text) };
-  if (SCHEME.test(text) || ADDRESSES.test(text)) return clusterAt(text);
+  if (SCHEME.test(text) || ADDRESSES.test(text) || hasClusterSecret(text)) return clusterAt(text);
   const isAddresses = looksLikeAddresses(text);
   const isMisspelt =
     HALF_SCHEME.test(text) || insideQuotes(text) !== undefined || text.trim().toLowerCase() === IN_MEMORY;
@@ -83,7 +90,7 @@ export function placeOf(target: OpenTarget): Place {
 }
 
 function clusterAt(text: string): Place {
-  parseTarget(text, FOR_DIRECTORY);
+  parseTarget(text, hasClusterSecret(text) ? "" : FOR_DIRECTORY);
   return { cluster: text };
 }
 

@@ -1,6 +1,7 @@
 /** The options of a Cluster, and their conversion to a configuration. */
 import { type Loaded, loadProgramKeys } from "../base/config/index.js";
-import { type CertificatePaths, pathsIn, SERVER_NAME } from "../node/index.js";
+import { type CertificatePaths, pathsIn } from "../node/index.js";
+import { SERVER_NAME } from "../rpc/tls/index.js";
 
 export interface ClusterOptions {
   /** Initial number of stores; default 3. */

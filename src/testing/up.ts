@@ -2,7 +2,7 @@
 
 import { resolve } from "node:path";
 import type { Loaded } from "../base/config/index.js";
-import { announceUp, openUp, settleUp, type UpInfo, upStoreDir } from "../node/index.js";
+import { announceUp, openUp, settleUp, shownTls, type UpInfo, upStoreDir } from "../node/index.js";
 import type { RunOptions, UpOptions, UpOutput } from "../node/local/index.js";
 import { Cluster } from "./cluster.js";
 
@@ -27,7 +27,8 @@ export async function runTestUp(
   env.shutdown.add("cluster", () => cluster.stop());
   await announceUp(env, output, async () => {
     await cluster.start();
-    return settleUp(infoOf(cluster, dataDir, await cluster.http(port)), config, env, output);
+    const info = infoOf(cluster, dataDir, await cluster.http(port));
+    return settleUp({ ...info, ...shownTls(config.values) }, config, env, output);
   });
 }
 
@@ -41,7 +42,6 @@ function infoOf(cluster: Cluster, dataDir: string, testApi: string): UpInfo {
     data_dir: dataDir === "" ? "" : resolve(dataDir),
     engine: first?.engine ?? null,
     test_api: testApi,
-    ...(cluster.tls !== undefined && { tls: cluster.tls }),
     stores: cluster.stores.map(({ address, index, pid, statusAddress }) => ({
       name: `store-${index + 1}`,
       pid: pid ?? process.pid,

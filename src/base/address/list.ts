@@ -5,9 +5,12 @@
 import { describeGiven } from "../given.js";
 import { PD_PORT, PORT_MAX } from "../limits.js";
 import { err, ok, type Result } from "../result.js";
+import { hasClusterSecret } from "../secrets.js";
 
-/** Addresses, and what "rutile://h1,h2/keyspace?option=value" has behind them. */
+/** The parts of "rutile://SECRET@h1,h2/keyspace?option=value". */
 export interface ClusterUrl {
+  /** Its form is not checked yet. */
+  readonly secret?: string;
   /** "host:port" or "[ipv6]:port", with "https://" before it if that was given. At least one, none twice. */
   readonly addresses: readonly string[];
   /** Without its outer slashes. */
@@ -83,12 +86,20 @@ export function distinctAddresses(addresses: readonly string[]): string[] {
 
 /** Reads a URL of a cluster, or plain addresses. The error says what is wrong, and shows no password. */
 export function parseClusterUrl(given: string): Result<ClusterUrl, string> {
-  const text = unwrapped(given);
+  const whole = unwrapped(given);
+  const [, scheme = "", secret = "", rest = ""] = /^(rutile:\/\/)?([^@/]*)@(.*)$/is.exec(whole) ?? [];
+  const hasSecret = hasClusterSecret(secret);
+  const text = hasSecret ? scheme + rest : whole;
+  // As the name of a host, it would be sent to a name server.
+  if (hasClusterSecret(text)) return err("a secret belongs in front of the addresses, as in rutile://SECRET@host");
   // The slashes of a further address in the list begin no path.
   const url = /^rutile:\/\/((?::\/\/|\/(?=\s*[,;])|[^/?])*)([^?]*)\??(.*)$/is.exec(text);
   const [, list = text, path = "", query = ""] = url ?? [];
   // A password may have a slash, and then its end seems to be the path.
-  if (`${list}${path}`.includes("@")) return err("an address has a user or password, which PD does not accept");
+  if (`${list}${path}`.includes("@"))
+    return err(
+      'the text before "@" is not a secret that rutile secret has printed, and PD accepts no user or password',
+    );
   const addresses: string[] = [];
   for (const entry of entriesOf(list)) {
     const read = readEntry(entry);
@@ -97,14 +108,15 @@ export function parseClusterUrl(given: string): Result<ClusterUrl, string> {
   }
   if (addresses.length === 0) return err("the string contains no address");
   const inner = path.replaceAll(/^\/+|\/+$/g, "");
-  return ok({ addresses: distinctAddresses(addresses), path: inner, query });
+  return ok({ addresses: distinctAddresses(addresses), path: inner, query, ...(hasSecret && { secret }) });
 }
 
-/** As parseClusterUrl(), where a keyspace and options have no meaning. */
+/** As parseClusterUrl(), where a secret, a keyspace and options have no meaning. */
 export function parseAddresses(given: string): Result<readonly string[], string> {
   const url = parseClusterUrl(given);
   if (!url.ok) return url;
-  const { addresses, path, query } = url.value;
+  const { addresses, path, query, secret } = url.value;
+  if (secret !== undefined) return err("a secret has no effect here");
   return path + query === "" ? ok(addresses) : err("a keyspace or options have no effect here");
 }
 

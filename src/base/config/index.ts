@@ -1,4 +1,5 @@
 export { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "./access.js";
+export { isLoopback, openAddresses, ownHosts } from "./listeners.js";
 export { type LogLevel, type LogOptions, logOptions } from "./log.js";
 export * from "./machine/index.js";
 export { initialMembersOf, MEMBERSHIP_FIELDS, membershipProblem } from "./membership.js";
@@ -35,9 +36,9 @@ export {
   withoutScheme,
 } from "./schema.js";
 export { checkTikv, keyModeName, TIKV_FIELDS, type TikvConfig } from "./tikv.js";
-export { checkTls, type TlsPaths, tlsPaths } from "./tls.js";
+export { checksClients, checkTls, type TlsPaths, tlsPaths } from "./tls.js";
 export { formatProblem, parseToml, readTomlFile } from "./toml.js";
 export type { Member, UnmetDemand } from "./unused/demands.js";
 export { KNOWN_KEYS } from "./unused/known_keys.js";
 export { type FlagValue, type Validated, validate } from "./validate.js";
-export { DATA_DIR_VARIABLE, type Variables, withoutKeyVariables } from "./variables.js";
+export { DATA_DIR_VARIABLE, SECRET_VARIABLE, type Variables, withoutKeyVariables } from "./variables.js";

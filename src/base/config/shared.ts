@@ -1,13 +1,21 @@
 /** Keys that PD and a store have in common, besides those of the log. */
+import { ok } from "../index.js";
 import { accessRules } from "./access.js";
 import { SHORTHAND_FIELDS } from "./membership.js";
-import { bool, filePath, oneOf, texts } from "./schema.js";
+import { bool, field, filePath, oneOf, quote, texts } from "./schema.js";
 
 /** "auto" chooses at start. */
 const ENGINE_BINDINGS = ["auto", "librocksdb", "rocksdb", "memory"] as const;
 
 /** PD and TiKV name the key of the authorities differently. */
 export const CA_DOC = "CA certificates (PEM) used to verify clients and other members.";
+
+/** Its form is checked where no message quotes it (src/rpc/tls/secret.ts), and /config does not show it. */
+const SECRET = field<string>(
+  { parse: (value) => ok(String(value)), format: quote, toJson: (value) => (value === "" ? "" : "…") },
+  "",
+  "The cluster's secret, as `rutile secret` prints it. It turns TLS on, and admits only those who have it.",
+);
 
 export const SHARED_FIELDS = {
   ...SHORTHAND_FIELDS,
@@ -19,12 +27,14 @@ export const SHARED_FIELDS = {
   ),
   "engine.library": filePath("Path of librocksdb; empty = search for it."),
   "security.redact-info-log": bool(false, "Whether the log shows ? instead of keys."),
+  "security.secret": SECRET,
+  "security.secret-file": filePath("A file with the secret, which is read again when it changes. It overrides secret."),
   "security.insecure": bool(
     false,
     "Whether to serve everybody who can reach a port, without a secret or certificates.",
   ),
   "security.cert-path": filePath(
-    "This process's certificate (PEM), for the connections that it accepts and makes; empty = no TLS.",
+    "This process's certificate (PEM), for the connections that it accepts and makes; empty = none.",
   ),
   "security.key-path": filePath("The private key of security.cert-path (PEM, not encrypted)."),
   "security.cert-allowed-cn": texts(

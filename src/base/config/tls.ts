@@ -4,6 +4,9 @@ import type { Problem } from "./toml.js";
 
 /** The values that matter here; each role has some of them. */
 interface TlsValues {
+  readonly "security.secret": string;
+  readonly "security.secret-file": string;
+  readonly "security.insecure": boolean;
   readonly "security.ca-path"?: string;
   readonly "security.cacert-path"?: string;
   readonly "security.cert-path": string;
@@ -16,10 +19,16 @@ interface TlsValues {
   readonly "advertise-client-urls"?: readonly string[];
 }
 
-/** Where certificates are, and the keys that say so. */
+/** Where certificates come from, and the keys that say so. With a secret, the three paths are empty. */
 export interface TlsPaths {
-  readonly files: { readonly ca: string; readonly cert: string; readonly key: string };
-  readonly names: { readonly ca: string; readonly cert: string; readonly key: string };
+  readonly files: {
+    readonly ca: string;
+    readonly cert: string;
+    readonly key: string;
+    readonly secret?: string;
+    readonly secretFile?: string;
+  };
+  readonly names: { readonly ca: string; readonly cert: string; readonly key: string; readonly secret: string };
   readonly allowedNames: readonly string[];
 }
 
@@ -34,13 +43,29 @@ function authorityOf(values: TlsValues): { readonly key: keyof TlsValues; readon
 /** Returns the certificates of a configuration; undefined without TLS. */
 export function tlsPaths(values: TlsValues): TlsPaths | undefined {
   const { "security.cert-path": cert, "security.key-path": key } = values;
-  if (cert === "") return undefined;
+  const { "security.secret": secret, "security.secret-file": secretFile } = values;
+  if (cert + secret + secretFile === "") return undefined;
   const authority = authorityOf(values);
   return {
-    files: { ca: authority.path, cert, key },
-    names: { ca: authority.key, cert: "security.cert-path", key: "security.key-path" },
+    files: { ca: authority.path, cert, key, ...(secretFile === "" ? secret !== "" && { secret } : { secretFile }) },
+    names: {
+      ca: authority.key,
+      cert: "security.cert-path",
+      key: "security.key-path",
+      secret: secretFile === "" ? "RUTILE_SECRET (security.secret)" : "security.secret-file",
+    },
     allowedNames: values["security.cert-allowed-cn"],
   };
+}
+
+/** Returns the key that gives the secret; undefined without one. */
+function secretKeyOf(values: TlsValues): string | undefined {
+  return (["security.secret-file", "security.secret"] as const).find((key) => values[key] !== "");
+}
+
+/** Returns whether clients must prove who they are. A PD with a certificate but no authority only encrypts. */
+export function checksClients(values: TlsValues): boolean {
+  return secretKeyOf(values) !== undefined || authorityOf(values).path !== "";
 }
 
 /** Keys whose addresses may be written as URLs. */
@@ -64,19 +89,23 @@ export function checkTls(
   ] as const;
   const given = paths.find(([, path]) => path !== "")?.[0];
   const missing = paths.filter(([key, path]) => path === "" && (needsCa || key !== authority.key)).map(([key]) => key);
-  if (given !== undefined && missing.length > 0) {
-    add(given, `TLS also needs ${missing.join(" and ")}`);
+  const secret = secretKeyOf(values);
+  if (given !== undefined && secret !== undefined) add(secret, `${given} is set too; use a secret or certificates`);
+  else if (given !== undefined && missing.length > 0) add(given, `TLS also needs ${missing.join(" and ")}`);
+  // Left in place, it would open the cluster on the day that the secret is forgotten.
+  if (values["security.insecure"] && checksClients(values)) {
+    add("security.insecure", `${secret ?? authority.key} is set too; remove one of them`);
   }
   for (const key of ["security.cert-allowed-cn", "security.access-rules"] as const) {
-    if (authority.path !== "" || values[key].length === 0) continue;
-    add(key, `clients are identified by their certificates, which need ${authority.key}`);
+    if (checksClients(values) || values[key].length === 0) continue;
+    add(key, `clients are identified by their certificates, which need a secret or ${authority.key}`);
   }
-  if (given !== undefined) return problems;
+  if ((given ?? secret) !== undefined) return problems;
   for (const key of URL_KEYS) {
     const url = values[key]?.find(isHttps);
     if (url === undefined) continue;
     const keys = paths.map(([path]) => path).join(", ");
-    add(key, `given "${url}", but this process has no certificates; set ${keys}, or write http://`);
+    add(key, `given "${url}", but this process has no certificates; set a secret or ${keys}, or write http://`);
   }
   return problems;
 }

@@ -5,7 +5,7 @@
  */
 import { readFileSync, statSync } from "node:fs";
 import { parse, TomlError } from "smol-toml";
-import { errorMessage, MIB, rethrowAssertion } from "../index.js";
+import { errorMessage, MIB, rethrowAssertion, withoutClusterSecrets } from "../index.js";
 import { findKeyLines } from "./lines.js";
 import { isTable, type TomlValue } from "./schema.js";
 
@@ -39,7 +39,7 @@ export type ReadResult =
 
 /** Returns "where: text". */
 export function formatProblem(problem: Problem): string {
-  return `${problem.where}: ${problem.text}`;
+  return withoutClusterSecrets(`${problem.where}: ${problem.text}`);
 }
 
 /** Reads and parses `file`; a byte order mark is skipped, an empty file is an empty document. */

@@ -25,10 +25,12 @@ export function variableOf(key: string): string {
 /** Means what --data-dir means, for every command, although `data-dir` is a key of PD only. */
 export const DATA_DIR_VARIABLE = variableOf("data-dir");
 
+export const SECRET_VARIABLE = variableOf("secret");
 const INSECURE_VARIABLE = variableOf("insecure");
 
 const KEYS: ReadonlyMap<string, string> = new Map([
   ...Object.keys({ ...PD_FIELDS, ...TIKV_FIELDS }).map((key) => [variableOf(key), key] as const),
+  [SECRET_VARIABLE, "security.secret"],
   [INSECURE_VARIABLE, "security.insecure"],
 ]);
 

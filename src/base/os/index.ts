@@ -7,6 +7,7 @@ export { makeDirectory } from "./make_dir.js";
 export { fileMode, folderMode, isBelowSetgid } from "./modes.js";
 export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
 export { IS_NODE } from "./runtime.js";
+export { shellWord } from "./shell_word.js";
 export { onStopSignals } from "./signals.js";
 export { starter, type Thread } from "./thread_port.js";
 export { checkPrivate, userCacheFolder } from "./user_cache.js";

@@ -4,12 +4,12 @@
  */
 import { InvalidArgumentError } from "commander";
 import {
-  distinctAddresses,
+  type ClusterUrl,
   errorMessage,
   type KeyRange,
   nextKey,
-  parseAddresses,
   parseBytes,
+  parseClusterUrl,
   parseDuration,
   prefixNext,
   rethrowAssertion,
@@ -40,10 +40,10 @@ export function secondsOf(text: string): number {
   throw new InvalidArgumentError("Expected a positive number of seconds, such as 10 or 0.5.");
 }
 
-/** Returns `before` and more addresses of PD, without "http://" but with "https://". */
-export function endpointsOf(text: string, before: readonly string[] = []): readonly string[] {
-  const read = parseAddresses(text);
-  if (read.ok) return distinctAddresses([...before, ...read.value]);
+/** Returns the parts of addresses or a URL. */
+export function urlOf(text: string): ClusterUrl {
+  const read = parseClusterUrl(text);
+  if (read.ok) return read.value;
   const expected = "Expected HOST or HOST:PORT, such as 127.0.0.1:2379";
   throw new InvalidArgumentError(`${expected}: ${read.error}.`);
 }

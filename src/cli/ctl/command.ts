@@ -3,17 +3,18 @@
  * error is one line on stderr and exit code 1, wrong usage 2.
  */
 import { type Command, Option } from "commander";
+import { distinctAddresses } from "../../base/index.js";
 import { addBackupCommands } from "../backup/commands.js";
 import { addDataCommands } from "../data/commands.js";
 import { addPageCommand } from "../directory/page.js";
 import { onlyReads } from "../directory/reading.js";
-import { CTL_DESCRIPTION, dataDirOf } from "../flags.js";
+import { CTL_DESCRIPTION, dataDirOf, pathOf } from "../flags.js";
 import { addHostCommands } from "../host/command.js";
 import { addRecoverCommand } from "../recover/command.js";
 import { ListOption, listOf, repeatText } from "../repeats.js";
 import { addLockCommands } from "../work/lock.js";
 import { addQueueCommands } from "../work/queue.js";
-import { endpointsOf, secondsOf } from "./arguments.js";
+import { secondsOf, urlOf } from "./arguments.js";
 import { addClusterCommands } from "./cluster.js";
 import { addCompactCommand } from "./compact.js";
 import { addConfigCommands } from "./config/command.js";
@@ -83,14 +84,29 @@ function refuseRepeatedKey({ cert, certs, key = [] }: CtlOptions, command: Comma
   if (key.length > (hasBoth ? 2 : 1)) command.error(repeatText("--key"));
 }
 
+/** Returns `before` and the addresses of a value of --pd, whose other parts become options of `ctl`. */
+function takeUrl(ctl: Command, text: string, before: readonly string[]): readonly string[] {
+  const { addresses, path, query, secret } = urlOf(text);
+  if (secret !== undefined) ctl.setOptionValue("secret", secret);
+  // These choose the keys. The other options of a URL only tune a program's client.
+  const options = new URLSearchParams(query);
+  for (const [name, value] of Object.entries({ keyspace: options.get("keyspace") ?? path, cf: options.get("cf") })) {
+    if (value && ctl.getOptionValueSource(name) !== "cli") ctl.setOptionValue(name, value);
+  }
+  return distinctAddresses([...before, ...addresses]);
+}
+
 /** Adds `ctl` to the program. */
 export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
-  const ctl = program
+  const ctl: Command = program
     .command("ctl")
     .description(CTL_DESCRIPTION)
     .addOption(
-      new ListOption("--pd, --pd-endpoints <list>", "placement drivers, separated by commas; the default port is 2379")
-        .argParser((text, before: readonly string[]) => endpointsOf(text, before === PD_DEFAULT ? [] : before))
+      new ListOption(
+        "--pd, --pd-endpoints <list>",
+        "placement drivers, or a URL as for open(); the default port is 2379",
+      )
+        .argParser((text, before: readonly string[]) => takeUrl(ctl, text, before === PD_DEFAULT ? [] : before))
         .default(PD_DEFAULT, PD_DEFAULT.join()),
     )
     .option("--data-dir <dir>", "use a data directory instead of --pd, whether or not it is open", dataDirOf)
@@ -112,6 +128,7 @@ export function registerCtl(program: Command, io: CtlIo = PROCESS_IO): void {
     .option("--keyspace <name>", "the keyspace (API V2 only)", "DEFAULT")
     .option("--cf <name>", "column family", "")
     .option("--timeout <seconds>", "timeout of one request", secondsOf, 10)
+    .option("--secret-file <file>", "the cluster's secret, instead of RUTILE_SECRET or the URL's", pathOf)
     .option("--certs <dir>", "a directory written by rutile cert, instead of the next three flags; turns TLS on")
     .option("--cacert <file>", "CA certificates of the cluster (PEM); turns TLS on")
     .option("--cert <file>", "this client's certificate (PEM)")

@@ -4,7 +4,14 @@
  */
 
 import { type Command, CommanderError, InvalidArgumentError } from "commander";
-import { errorMessage, TikvError, ToolError, utf8Decode, withoutSecrets } from "../../base/index.js";
+import {
+  errorMessage,
+  TikvError,
+  ToolError,
+  utf8Decode,
+  withoutClusterSecrets,
+  withoutSecrets,
+} from "../../base/index.js";
 import type { ApiVersionOption, Client } from "../../client/index.js";
 import type { TxnAdmin } from "../../client/internal.js";
 import { printWireKey } from "../../format/codec/index.js";
@@ -13,6 +20,7 @@ import type { ClientTls } from "../../rpc/tls/index.js";
 import { PATIENCE_MS } from "../../tools/import_export/index.js";
 import type { ConfigKeys, DataDir } from "../directory/data_dir.js";
 import { EXIT } from "../exit.js";
+import { secretOf } from "../flags.js";
 import { withFlags } from "./flags/advice.js";
 import {
   bytesText,
@@ -35,6 +43,9 @@ export interface CtlOptions {
   readonly keyspace: string;
   readonly cf: string;
   readonly timeout: number;
+  /** From the URL of --pd. */
+  readonly secret?: string;
+  readonly secretFile?: string;
   readonly certs?: string;
   readonly cacert?: string;
   readonly cert?: string;
@@ -75,7 +86,7 @@ export class CtlContext {
     this.io = {
       ...io,
       out: (text) => io.out(forTerminal(text)),
-      error: (text) => io.error(forTerminal(text)),
+      error: (text) => io.error(forTerminal(withoutClusterSecrets(text))),
     };
   }
 
@@ -195,18 +206,25 @@ export class CtlContext {
     return this.guard(() => this.useClient(work));
   }
 
-  /** Returns how to connect: by TLS with one of its flags, or if an endpoint is "https://…". */
+  /** Returns how to connect: by TLS with a secret or one of its flags, or if an endpoint is "https://…". */
   async tls(): Promise<ClientTls | undefined> {
-    const { cacert: ca, cert, certs, key: keys = [], pdEndpoints } = this.options;
+    const { cacert: ca, cert, certs, key: keys = [], pdEndpoints, secret: inUrl, secretFile } = this.options;
     const [key] = keys;
     const isSecure = pdEndpoints.some((endpoint) => endpoint.startsWith("https:"));
-    if ((certs ?? ca ?? cert ?? key) === undefined && !isSecure) return undefined;
+    const hasFiles = (certs ?? ca ?? cert ?? key) !== undefined;
+    // What the command line says wins over the variable.
+    const other = hasFiles && secretFile === undefined ? undefined : secretOf(secretFile);
+    const secret = inUrl === undefined ? other : { source: { secret: inUrl }, name: "--pd" };
+    if (secret === undefined && !hasFiles && !isSecure) return undefined;
     const { Certificates, isPortless } = await import("../../rpc/tls/index.js");
     // The flags are for the times when a server has the directory.
     if ((await this.endpoints()).some(isPortless)) return undefined;
     const given = { files: { ca, cert, key }, names: TLS_FLAGS };
     const { files, names } = certs === undefined ? given : (await import("./flags/certs.js")).withFolder(certs, given);
-    return { certificates: new Certificates(files, names), serverName: "" };
+    return {
+      certificates: new Certificates({ ...files, ...secret?.source }, { ...names, secret: secret?.name }),
+      serverName: "",
+    };
   }
 
   /** Returns the options of every client. */

@@ -10,7 +10,7 @@ Anyone who knows the address can read all keys. In other cases, the command prin
 
 Examples:
   rutile ctl --data-dir ./data dashboard
-  rutile ctl --pd 10.0.0.1 --certs certs dashboard`;
+  rutile ctl --pd 10.0.0.1 --secret-file secret dashboard`;
 
 function portOf(text: string): number {
   if (/^\d+$/.test(text) && Number(text) <= PORT_MAX) return Number(text);

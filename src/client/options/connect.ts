@@ -1,5 +1,5 @@
 /** The options of connect(): from the target's text, from an object, or from both. */
-import { invalidValueText, type LogFields, parseAddresses, withDefaults } from "../../base/index.js";
+import { hasClusterSecret, invalidValueText, type LogFields, parseAddresses, withDefaults } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 import { type GivenRawOptions, RAW_CLIENT_DEFAULTS } from "./client.js";
 import { parseTarget } from "./target.js";
@@ -13,7 +13,7 @@ export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
   readonly connectTimeoutMs?: number | undefined;
 }
 
-/** The location of the cluster: "rutile://host:2379/keyspace?option=value", "host:2379", or a list of addresses. */
+/** The location of the cluster: "rutile://SECRET@host:2379/keyspace?option=value", "host:2379", or a list of addresses. */
 export type ConnectTarget = string | readonly string[];
 
 export const CONNECT_TIMEOUT_MS = 3000;
@@ -36,9 +36,10 @@ export function connectOptions(
   options: ConnectOptions,
 ): ConnectOptions & { readonly pdEndpoints: readonly string[] } {
   if (typeof target === "string") {
-    const { options: texts, ...named } = parseTarget(target);
+    const { options: texts, secret, ...named } = parseTarget(target);
     const read = Object.entries(texts).map(([name, text]) => [name, typedOption(name, text)]);
-    return withDefaults({ ...named, ...Object.fromEntries(read) }, options);
+    const given = withDefaults({ ...named, ...Object.fromEntries(read) }, options);
+    return secret === undefined ? given : { ...given, tls: withDefaults({ secret }, options.tls ?? {}) };
   }
   if (Array.isArray(target)) {
     return { ...options, pdEndpoints: target.flatMap((entry) => listed(entry)) };
@@ -58,13 +59,20 @@ export function connectOptions(
 
 /** The option also takes targets of gRPC, and wrong entries beside a right one: see checkEndpoints. */
 function ofOption(entry: string): readonly string[] {
+  refuseSecret(entry);
   const read = typeof entry === "string" ? parseAddresses(entry) : undefined;
   return read?.ok === true ? read.value : [entry];
+}
+
+function refuseSecret(entry: unknown): void {
+  if (typeof entry !== "string" || !hasClusterSecret(entry)) return;
+  throw invalidArgument("an address in a list has a secret; pass one URL as the target, or the option tls: { secret }");
 }
 
 function listed(entry: unknown): readonly string[] {
   if (typeof entry !== "string")
     throw invalidArgument(invalidValueText("an address of the target", entry, '"host:2379"'));
+  refuseSecret(entry);
   const { keyspace = RAW_CLIENT_DEFAULTS.keyspace, pdEndpoints } = parseTarget(entry);
   if (keyspace === RAW_CLIENT_DEFAULTS.keyspace) return pdEndpoints;
   throw invalidArgument(

@@ -1,9 +1,10 @@
-/** Reads what people give to connect(): "rutile://h1:2379,h2:2379/keyspace?timeoutMs=500", or plain addresses. Pure. */
+/** Reads what people give to connect(): "rutile://SECRET@h1,h2/keyspace?timeoutMs=500", or plain addresses. Pure. */
 import { parseClusterUrl } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 
 export interface Target {
   readonly pdEndpoints: readonly string[];
+  readonly secret?: string;
   /** From the path; undefined: not given. */
   readonly keyspace?: string;
   /** From the query, as texts. */
@@ -17,7 +18,7 @@ export function parseTarget(given: string, advice = ""): Target {
     const expected = '"host:2379" or "rutile://host:2379,host2:2379/keyspace"';
     throw invalidArgument(`the target: ${url.error}; expected ${expected}${advice}`);
   }
-  const { addresses, path, query } = url.value;
+  const { addresses, path, query, secret } = url.value;
   const keyspace = decoded(path);
   if (keyspace.includes("/")) {
     throw invalidArgument(`the target has the path ${JSON.stringify(`/${path}`)}, expected /KEYSPACE`);
@@ -25,6 +26,7 @@ export function parseTarget(given: string, advice = ""): Target {
   return {
     pdEndpoints: addresses.map((address) => address.toLowerCase()),
     ...(keyspace === "" ? {} : { keyspace }),
+    ...(secret === undefined ? {} : { secret }),
     options: Object.fromEntries(new URLSearchParams(query)),
   };
 }

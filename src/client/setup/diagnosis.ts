@@ -9,7 +9,7 @@ import { PD_PORT, withPortHint } from "../../base/index.js";
 import { startAwakeTimer } from "../../base/timers/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { callUnary, isLeaderless, openChannel } from "../../pd_client/index.js";
-import { type ClientTls, isPortless, PORT_FULL_TEXT, socketAddress } from "../../rpc/tls/index.js";
+import { type ClientTls, isPortless, OTHER_SECRET_TEXT, PORT_FULL_TEXT, socketAddress } from "../../rpc/tls/index.js";
 
 /**
  * What waiting is worth. "pd": a PD answers. "busy": the host takes the connection, and may be a PD without
@@ -65,9 +65,14 @@ async function askPd(address: string, tls: ClientTls | undefined): Promise<Diagn
       const isStore = store.ok || store.error.status !== status.UNIMPLEMENTED;
       return { reason: isStore ? STORE : NOT_PD, state: "never" };
     }
+    if (message.includes(OTHER_SECRET_TEXT)) return { reason: `the server ${OTHER_SECRET_TEXT}`, state: "never" };
     // Its connections say what is wrong with certificates.
     if (tls !== undefined) return { reason: message, state: "absent" };
-    if (await speaksTls(address)) return { reason: "the port expects TLS: give the option tls", state: "never" };
+    if (await speaksTls(address))
+      return {
+        reason: "the port expects TLS: put the cluster's secret in the URL, or give the option tls",
+        state: "never",
+      };
     return { reason: (await isOtherServer(address)) ? NOT_PD : message, state: "absent" };
   } finally {
     channel.close();

@@ -4,7 +4,15 @@
  */
 import { type Logger as Pino, pino } from "pino";
 import type { LogLevel, LogOptions } from "../../base/config/index.js";
-import { type Clock, errorMessage, type LogFields, type Logger, TikvError, toHex } from "../../base/index.js";
+import {
+  type Clock,
+  errorMessage,
+  type LogFields,
+  type Logger,
+  TikvError,
+  toHex,
+  withoutClusterSecrets,
+} from "../../base/index.js";
 import { openLogSink } from "./file.js";
 import { formatTime, textLine } from "./format.js";
 
@@ -119,10 +127,8 @@ function wrap(line: Pino, limit: LineLimit, lowest: { readonly rank: number }): 
 /** Opens the log. Errs with RUTILE:Log:File when the file cannot be opened. */
 export function createLogger(options: LogOptions, clock: Clock): ProcessLogger {
   const sink = openLogSink(options, clock);
-  const write =
-    options.format === "json"
-      ? (json: string): void => sink.write(json)
-      : (json: string): void => sink.write(textLine(json));
+  const write = (json: string): void =>
+    sink.write(withoutClusterSecrets(options.format === "json" ? json : textLine(json)));
   // Collectors of JSON logs expect ISO 8601; the text format has TiKV's notation.
   const time = options.format === "json" ? (ms: number) => new Date(ms).toISOString() : formatTime;
   const line = pino(

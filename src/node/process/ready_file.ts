@@ -27,8 +27,8 @@ export interface ReadyInfo {
   readonly hint?: string;
   /** Present when the store is not in the key mode V1. */
   readonly key_mode?: "V1TTL" | "V2";
-  /** With TLS: certificates with which clients of this machine can connect. */
-  readonly tls?: CertificatePaths;
+  /** With TLS: the files with which clients of this machine can connect; none if a variable gave the secret. */
+  readonly tls?: Partial<CertificatePaths> & { readonly secretFile?: string };
   /** Present when the store serves requests but refuses writes, or was removed. */
   readonly warning?: string;
   /** Present if the process runs, but a Region lacks its majority or, with `up`, its leader or voters. */

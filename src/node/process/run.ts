@@ -11,8 +11,9 @@ import { PD_GRACE_MS, startHostNode } from "../host_node.js";
 import { checkPdDir, checkStoreDir, dataState, refuseUnfinishedMember } from "../layout.js";
 import type { PdNode } from "../pd_node.js";
 import { warnOfNoRestore } from "../restore/before_start.js";
+import { refuseLostSecurity, rememberSecurity } from "../secure_dirs.js";
 import { startTikvNode, type TikvNode } from "../tikv_node.js";
-import { shownTls, warnOfOpenPorts } from "../tls.js";
+import { shownTls } from "../tls.js";
 import { type Environment, openEnvironment, type ProcessEnvironment, type RunOptions } from "./environment.js";
 import { giveBackFreeMemory } from "./free_memory.js";
 import { letHeapGrow } from "./heap_growth.js";
@@ -100,6 +101,7 @@ export async function runStore(config: Loaded<"store">, run: RunOptions): Promis
   const inMemory = run.memory || values["engine.binding"] === "memory";
   const dataDir = inMemory ? "" : values["storage.data-dir"];
   refuseUnfinishedMember(dataDir);
+  refuseLostSecurity(values, [dataDir]);
   if (dataDir !== "") checkStoreDir(dataDir);
   checkDemands(config.unmet, { store: dataState("store", dataDir) }, env.logger);
   const pdEndpoints = values["pd.endpoints"];
@@ -110,7 +112,7 @@ export async function runStore(config: Loaded<"store">, run: RunOptions): Promis
   try {
     await startAndAnnounce(env, async () => {
       const store = await startTikvNode({ config: values, given, dataDir, pdEndpoints }, { ...env, fatal });
-      warnOfOpenPorts(values, env.logger);
+      rememberSecurity(values, [dataDir], env.logger);
       return { pd: null, ...storeInfo(store, dataDir), ...shownTls(values) };
     });
   } catch (error) {
@@ -129,6 +131,7 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
   const hasNone = values["etcd.endpoints"].length > 0 && !config.given.has("data-dir");
   const dataDir = inMemory || hasNone ? "" : values["data-dir"];
   refuseUnfinishedMember(dataDir);
+  refuseLostSecurity(values, [dataDir]);
   warnOfNoRestore(values, "PD runs apart from its stores", env.logger);
   if (dataDir !== "" && values["etcd.endpoints"].length === 0) checkPdDir(dataDir);
   // Without a directory, nothing tells a first start from a restart, which must not fail.
@@ -137,7 +140,7 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
     const role = { dir: dataDir, flag: "--client-urls", joinsByFlag: run.joinsByFlag === true };
     const { pd, startBackup } = await startHostNode(config, role, env);
     startBackup(PD_GRACE_MS);
-    warnOfOpenPorts(values, env.logger);
+    rememberSecurity(values, [dataDir], env.logger);
     return {
       ...pdInfo(pd),
       ...noStoreInfo(pd, values["etcd.endpoints"].length > 0 ? "" : dataDir),

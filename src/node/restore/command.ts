@@ -1,9 +1,10 @@
 /** The command that repeats a restore, from any working directory and at any later time. It holds no secret. */
 import { resolve } from "node:path";
 import { withoutSecrets } from "../../base/index.js";
+import { shellWord } from "../../base/os/index.js";
 import { parseLocation } from "../../engine/external_storage/index.js";
 import type { KeySelection, RestorePoint } from "../../tools/backup/index.js";
-import { type RestoreMark, shellWord } from "./mark.js";
+import type { RestoreMark } from "./mark.js";
 
 export interface RestoreRequest {
   /** The backup as it was given. */

@@ -7,7 +7,7 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isJsonObject, rethrowAssertion, TikvError } from "../../base/index.js";
-import { replaceFileSync, syncDirectory, syncParents } from "../../base/os/index.js";
+import { replaceFileSync, shellWord, syncDirectory, syncParents } from "../../base/os/index.js";
 
 export const MARK_FILE = "RESTORING";
 
@@ -63,12 +63,6 @@ export function writeMark(dir: string, mark: RestoreMark): void {
 export async function removeMark(dir: string): Promise<void> {
   rmSync(join(dir, MARK_FILE), { force: true });
   await syncDirectory(dir);
-}
-
-/** Returns a text as one word of a shell. */
-export function shellWord(text: string): string {
-  if (process.platform === "win32") return /^[\w:./\\-]+$/.test(text) ? text : `"${text}"`;
-  return /^[\w@%+:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 /** Returns the state of `dir` and the ways on. The command names the directory where it is now. */

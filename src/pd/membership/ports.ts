@@ -5,7 +5,6 @@ import type { Clock, Logger, Result } from "../../base/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
 import type { ElectedPd, EtcdOptions, Pd, StandbyPd } from "../index.js";
 import type { EtcdApi } from "./etcd/api.js";
-import type { PeerTls } from "./etcd/program.js";
 import type { HostFile } from "./rules/memory.js";
 import type { HostSetup } from "./rules/phases.js";
 import type { HostReport, Meeting, Obstacle } from "./rules/roster.js";
@@ -23,7 +22,8 @@ export interface HostSettings extends Omit<HostSetup, "id" | "isInMemory" | "nam
   readonly peerAdvertised: Host;
   readonly etcdProgram: string;
   readonly leaseMs: number;
-  readonly tls: { readonly client: ClientTls; readonly peers: PeerTls } | undefined;
+  /** `name` is the common name of all members. */
+  readonly tls: { readonly client: ClientTls; readonly name: string } | undefined;
 }
 
 /** One way to serve PD's port. One front runs at a time, and all have the same address. */

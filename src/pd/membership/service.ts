@@ -42,7 +42,7 @@ export function hostHooks(
         answering(async () => {
           // Access rules do not help here: they are optional, and TiDB has all rights.
           if (memberName !== undefined && callerName?.() !== memberName) {
-            const text = `only a certificate named "${memberName}" may join; give all hosts the same --certs`;
+            const text = `only a certificate named "${memberName}" may join; give all hosts the same secret or --certs`;
             throw statusError(status.PERMISSION_DENIED, text);
           }
           const { isJoining, isProbing, probeMs, report } = request;

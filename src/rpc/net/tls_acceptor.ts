@@ -5,6 +5,7 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { type Certificates, explainServerError, type Loaded } from "../tls/index.js";
+import { Revocation } from "./revocation.js";
 
 export interface ServerTls {
   readonly certificates: Certificates;
@@ -40,10 +41,12 @@ export class TlsAcceptor {
       requestCert: certificates.hasCa,
       rejectUnauthorized: needsClientCertificate && certificates.hasCa,
     });
+    const revocation = certificates.source.secretFile ? new Revocation(certificates) : undefined;
     this.server.on("secureConnection", (socket) => {
       const name = peerName(socket);
       const { allowedNames } = tls;
       if (allowedNames.length === 0 || (name !== undefined && allowedNames.includes(name))) {
+        if (isCertified(socket)) revocation?.watch(socket);
         events.onSecure(socket);
         return;
       }

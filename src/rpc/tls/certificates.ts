@@ -9,10 +9,14 @@ import { statSync } from "node:fs";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { CERTIFICATE_ENDS_SOON_MS, errorMessage, type Logger, NULL_LOGGER, TikvError } from "../../base/index.js";
 import { raiseAssertion } from "../../base/timers/index.js";
-import { isText, type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";
+import { fail, isText, type PemTexts, readPemTexts, type TlsFiles, type TlsNames } from "./pem.js";
+import { readSecrets, SecretSigner, type SecretSource } from "./secret.js";
 
 /** Least time between two attempts to read files that failed to load and look unchanged. */
 const RETRY_MS = 1000;
+
+/** Files, or a secret. With a secret, a member names the `hosts` under which clients without it reach the member. */
+export type TlsSource = TlsFiles & SecretSource & { readonly hosts?: readonly string[] };
 
 /** Certificates of one moment. */
 export interface Loaded {
@@ -22,8 +26,8 @@ export interface Loaded {
 }
 
 /** Returns what changes when a file does; PEM text never does. */
-function signatureOf(files: TlsFiles): string {
-  const parts = [files.ca, files.cert, files.key].map((given) => {
+function signatureOf(files: TlsSource): string {
+  const parts = [files.ca, files.cert, files.key, files.secretFile].map((given) => {
     if (!given || isText(given)) return "";
     try {
       // ctime also changes with the file's owner and mode.
@@ -46,7 +50,8 @@ function whyOutOfDate({ cert }: PemTexts): string | undefined {
 }
 
 export class Certificates {
-  private readonly files: TlsFiles;
+  readonly source: TlsSource;
+  private readonly signer: SecretSigner | undefined;
   private readonly names: TlsNames;
   private readonly logger: Logger;
   private loaded: Loaded;
@@ -56,12 +61,21 @@ export class Certificates {
   private failure: { readonly reason: string; readonly atMs: number } | undefined;
 
   /** Reads the files. Throws RUTILE:Tls:Files if one is wrong. */
-  constructor(files: TlsFiles, names: TlsNames, logger: Logger = NULL_LOGGER) {
-    this.files = files;
+  constructor(source: TlsSource, names: TlsNames, logger: Logger = NULL_LOGGER) {
+    this.source = source;
+    // An empty secret comes from a variable that is not set, and is refused.
+    const hasSecret = (source.secret ?? source.secretFile) !== undefined;
+    const beside = (["ca", "cert", "key"] as const).find((part) => source[part]);
+    if (hasSecret && beside !== undefined) fail(`${names[beside]} cannot be used with a secret; keep one of them`);
+    this.signer = hasSecret ? new SecretSigner(source.hosts ?? []) : undefined;
     this.names = names;
     this.logger = logger;
-    this.signature = signatureOf(files);
-    this.loaded = this.load(readPemTexts(files, names));
+    this.signature = signatureOf(source);
+    this.loaded = this.load(this.read());
+  }
+
+  get hasSecret(): boolean {
+    return this.signer !== undefined;
   }
 
   /** Whether an authority is named, so that the other side can be checked against it. */
@@ -71,7 +85,7 @@ export class Certificates {
 
   /** Returns the certificates for a new connection. Never throws. */
   current(): Loaded {
-    const signature = signatureOf(this.files);
+    const signature = signatureOf(this.source);
     const isRetryDue = this.failure !== undefined && performance.now() - this.failure.atMs >= RETRY_MS;
     if (signature === this.signature && !isRetryDue) return this.loaded;
     this.signature = signature;
@@ -91,8 +105,13 @@ export class Certificates {
     return this.loaded;
   }
 
+  private read(): PemTexts {
+    const { names, signer, source } = this;
+    return signer?.sign(readSecrets(source, names.secret ?? "the secret")) ?? readPemTexts(source, names);
+  }
+
   private reload(): void {
-    const texts = readPemTexts(this.files, this.names);
+    const texts = this.read();
     // A certificate from a machine whose clock is ahead must wait: the old one still works.
     const problem = whyOutOfDate(texts);
     if (problem !== undefined && whyOutOfDate(this.loaded.texts) === undefined) {

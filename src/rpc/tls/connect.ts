@@ -4,13 +4,14 @@
  */
 import { type ClientHttp2Session, type ClientSessionOptions, connect as connectHttp2 } from "node:http2";
 import { isIP, type Socket } from "node:net";
-import { type ConnectionOptions, checkServerIdentity, connect, type TLSSocket } from "node:tls";
+import { type ConnectionOptions, checkServerIdentity, connect, type PeerCertificate, type TLSSocket } from "node:tls";
 import { type CallCredentials, type ChannelCredentials, credentials, Metadata } from "@grpc/grpc-js";
 import { credentialsWith } from "../grpc/index.js";
 import type { Certificates } from "./certificates.js";
 import { explainClientError, explainCut, explainPlaintextCut } from "./explain.js";
 import { dialAddress } from "./own_addresses.js";
 import { isPortless, portlessStream } from "./portless.js";
+import { SERVER_NAME } from "./secret.js";
 
 /** How a client secures its connections. */
 export interface ClientTls {
@@ -30,12 +31,18 @@ export function socketAddress(address: string): { readonly host: string; readonl
   };
 }
 
+/** Whoever has the secret can sign for any name, so a name proves nothing, and a member may be reached under any. */
+function checkMember(address: string, { subject }: PeerCertificate): Error | undefined {
+  return subject?.CN === SERVER_NAME ? undefined : new Error(`${address} has the certificate of a client`);
+}
+
 /** Returns the options with which both sides of a connection to host:port authenticate. */
 export function identityOptions(address: string, tls: ClientTls): ConnectionOptions {
   const name = tls.serverName || socketAddress(address).host;
   return {
     secureContext: tls.certificates.current().context,
-    checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
+    checkServerIdentity: (_, certificate) =>
+      tls.certificates.hasSecret ? checkMember(address, certificate) : checkServerIdentity(name, certificate),
     // RFC 6066 has no IP addresses here, and Node warns of them.
     ...(isIP(name) === 0 && { servername: name }),
   };
@@ -45,13 +52,13 @@ export function identityOptions(address: string, tls: ClientTls): ConnectionOpti
 const HTTP2 = { ALPNProtocols: ["h2"] };
 
 /** Gives the errors of `socket` a message that says what is wrong. */
-function explainErrors(socket: TLSSocket, address: string): void {
+function explainErrors(socket: TLSSocket, address: string, { certificates }: ClientTls): void {
   let isSecure = false;
   socket.once("secureConnect", () => {
     isSecure = true;
   });
   socket.prependListener("error", (error) => {
-    error.message = explainClientError(error, address, isSecure);
+    error.message = explainClientError(error, address, isSecure, certificates.hasSecret);
   });
 }
 
@@ -66,7 +73,7 @@ function reportCut(socket: Socket, text: string): void {
 function secure(socket: Socket, address: string, tls: ClientTls): Promise<TLSSocket> {
   return new Promise((resolve, reject) => {
     const secured = connect({ ...identityOptions(address, tls), ...HTTP2, socket });
-    explainErrors(secured, address);
+    explainErrors(secured, address, tls);
     secured.once("error", reject);
     secured.once("secureConnect", () => {
       secured.removeListener("error", reject);
@@ -121,7 +128,7 @@ export function connectSession(
     ...session,
     createConnection: () => {
       const socket = connect(options);
-      explainErrors(socket, address);
+      explainErrors(socket, address, tls);
       return socket;
     },
   });

@@ -4,6 +4,8 @@ import { errorMessage } from "../../base/index.js";
 /** How a port refuses a connection for which it has no room. It has executed none of that connection's requests. */
 export const PORT_FULL_TEXT = "the server has reached its limit of connections";
 
+export const OTHER_SECRET_TEXT = "has another secret, or certificates instead of one";
+
 /** By Node's and OpenSSL's codes. `%` is the server. */
 const CLIENT_TEXTS: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "the certificate of % has expired; renew it there",
@@ -24,12 +26,15 @@ const CLIENT_TEXTS: Readonly<Record<string, string>> = {
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: "% refused this client's certificate: it has expired",
 };
 
+const OTHER_AUTHORITY = /SELF_SIGNED_CERT|UNABLE_TO_VERIFY_LEAF|UNABLE_TO_GET_ISSUER/;
+
 /** The server ended the connection during the handshake. */
 const CUT_CODES = new Set(["ECONNRESET", "EPIPE"]);
 
 /** Returns what a client's TLS error means; `isSecure`: whether the handshake was over. */
-export function explainClientError(error: unknown, server: string, isSecure: boolean): string {
+export function explainClientError(error: unknown, server: string, isSecure: boolean, hasSecret = false): string {
   const code = String((error as { readonly code?: unknown } | null)?.code ?? "");
+  if (hasSecret && OTHER_AUTHORITY.test(code)) return `${server} ${OTHER_SECRET_TEXT}`;
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
     const reason = String((error as { readonly reason?: unknown }).reason ?? errorMessage(error));
     return `the certificate of ${server} is for other names: ${reason}`;

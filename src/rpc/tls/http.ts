@@ -73,7 +73,7 @@ export function askHttp(
     const request = openHttp(address, path, { method, headers, ...(signal && { signal }) }, tls);
     if (tls !== undefined && onCertificateEnd !== undefined) watchCertificate(request, onCertificateEnd);
     request.on("error", (error) => {
-      if (tls !== undefined) error.message = explainClientError(error, address, false);
+      if (tls !== undefined) error.message = explainClientError(error, address, false, tls.certificates.hasSecret);
       reject(error);
     });
     request.on("response", (response) => {

@@ -1,4 +1,4 @@
-export { Certificates, type Loaded } from "./certificates.js";
+export { Certificates, type Loaded, type TlsSource } from "./certificates.js";
 export {
   type ClientTls,
   channelCredentials,
@@ -7,7 +7,7 @@ export {
   type OnSocket,
   socketAddress,
 } from "./connect.js";
-export { explainServerError, PORT_FULL_TEXT } from "./explain.js";
+export { explainServerError, OTHER_SECRET_TEXT, PORT_FULL_TEXT } from "./explain.js";
 export { askHttp, type HttpAnswer, type HttpRequest, openHttp } from "./http.js";
 export { type Issued, issueAuthority, issueCertificate } from "./issue.js";
 export { addOwnAddress, dialAddress } from "./own_addresses.js";
@@ -22,3 +22,4 @@ export {
   type PortlessAddresses,
   routePortless,
 } from "./portless.js";
+export { authorityOf, newSecret, readSecrets, SERVER_NAME, type SecretSource } from "./secret.js";

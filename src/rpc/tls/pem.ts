@@ -21,7 +21,7 @@ export interface TlsFiles {
 type Part = keyof TlsFiles;
 
 /** How the user wrote each part: configuration keys, flags or options. */
-export type TlsNames = Readonly<Record<Part, string>>;
+export type TlsNames = Readonly<Record<Part, string>> & { readonly secret?: string | undefined };
 
 /** PEM texts that fit together. */
 export interface PemTexts {
@@ -46,8 +46,18 @@ const FILE_PROBLEMS: Readonly<Record<string, string>> = {
   EISDIR: "it is a directory",
 };
 
-function fail(text: string, cause?: unknown): never {
+export function fail(text: string, cause?: unknown): never {
   throw new TikvError("RUTILE:Tls:Files", text, { cause });
+}
+
+/** Returns why a file cannot be read. Such an error is no `cause`: its path may be a secret given in the wrong place. */
+export function fileProblem(error: unknown): string {
+  return FILE_PROBLEMS[(error as NodeJS.ErrnoException).code ?? ""] ?? errorMessage(error);
+}
+
+/** PowerShell writes redirected output as UTF-16. */
+export function decodedFile(bytes: Buffer): string {
+  return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8");
 }
 
 /** Returns whether `given` is PEM text; otherwise it is a path. */
@@ -67,11 +77,9 @@ function readPem(name: string, given: string): string {
   try {
     bytes = readFileSync(given);
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    fail(`${placeOf(name, given)}: ${FILE_PROBLEMS[code ?? ""] ?? errorMessage(error)}`, error);
+    fail(`${placeOf(name, given)}: ${fileProblem(error)}`);
   }
-  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  const text = bytes.toString(isUtf16 ? "utf16le" : "utf8");
+  const text = decodedFile(bytes);
   if (isText(text)) return text.slice(text.indexOf(PEM_START)).replace(/\r\n?/g, "\n");
   const why =
     bytes.length === 0

@@ -8,7 +8,7 @@ import * as assert from "uvu/assert";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
 import { TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
+import { Rutile } from "../../support/process/rutile.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 
 const authority = new TestAuthority();
@@ -61,22 +61,6 @@ test("up makes its own certificates and prints how to connect", async () => {
   assert.match(up.stdout, /https:\/\/127\.0\.0\.1:\d+\/status/);
   assert.is((await up.stop()).code, 0);
   assert.not(existsSync(tls.ca), "certificates of a cluster in memory go with it");
-});
-
-test("a listener beyond loopback without TLS is warned of, once", async () => {
-  const open = [...ANY_PORTS.map((arg) => arg), "--advertise-addr", "127.0.0.1:0"];
-  const at = open.indexOf("--addr");
-  open[at + 1] = "0.0.0.0:0";
-  const node = await startRutile({ args: ["start", "--memory", ...open] });
-  const lines = node
-    .output()
-    .split("\n")
-    .filter((line) => line.includes("there is no TLS"));
-  assert.is(lines.length, 1);
-  await node.stop();
-  const quiet = await startRutile({ args: ["start", "--memory", ...ANY_PORTS] });
-  assert.not.match(quiet.output(), /there is no TLS/);
-  await quiet.stop();
 });
 
 test.run();

@@ -3,13 +3,13 @@ import { Command } from "commander";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { loadConfig } from "../../../src/base/config/index.js";
-import { endpointsOf } from "../../../src/cli/ctl/arguments.js";
+import { urlOf } from "../../../src/cli/ctl/arguments.js";
 import { registerCtl } from "../../../src/cli/ctl/command.js";
 import { addFlags, keyFlagValues } from "../../../src/cli/flags.js";
 import { parseTarget } from "../../../src/client/options/target.js";
 
 test("--pd adds the port where it is missing", () => {
-  assert.equal(endpointsOf("10.0.0.1, http://pd/,https://pd.example.com,[::1],pd:1"), [
+  assert.equal(urlOf("10.0.0.1, http://pd/,https://pd.example.com,[::1],pd:1").addresses, [
     "10.0.0.1:2379",
     "pd:2379",
     "https://pd.example.com:2379",
@@ -17,7 +17,7 @@ test("--pd adds the port where it is missing", () => {
     "pd:1",
   ]);
   for (const wrong of ["", "2379", "pd:", "pd:x", "pd:70000", "pd/shop", "https://"])
-    assert.throws(() => endpointsOf(wrong), /Expected HOST/, wrong);
+    assert.throws(() => urlOf(wrong), /Expected HOST/, wrong);
 });
 
 test("a target of open() does so too", () => {
@@ -30,6 +30,19 @@ test("a second --pd adds to the first, and neither to the default", () => {
   const ctl = program.commands[0] as Command;
   ctl.parseOptions(["--pd", "a", "--pd-endpoints", "b,A"]);
   assert.equal(ctl.opts().pdEndpoints, ["a:2379", "b:2379"]);
+});
+
+test("--pd takes the keys that a program's URL chooses, unless a flag chooses others", () => {
+  const chosen = (...args: string[]) => {
+    const program = new Command();
+    registerCtl(program);
+    const ctl = program.commands[0] as Command;
+    ctl.parseOptions(args);
+    return [ctl.opts().keyspace, ctl.opts().cf];
+  };
+  assert.equal(chosen("--pd", "rutile://a/shop?timeoutMs=5"), ["shop", ""]);
+  assert.equal(chosen("--pd", "rutile://a?keyspace=shop&cf=lock"), ["shop", "lock"]);
+  assert.equal(chosen("--keyspace", "mine", "--pd", "rutile://a/shop"), ["mine", ""]);
 });
 
 function configured(role: "pd" | "start" | "store", flag: string, key: string, texts: readonly string[]): unknown {

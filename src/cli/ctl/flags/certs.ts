@@ -1,8 +1,8 @@
 /** `rutile ctl --certs DIR`: which files of a folder of `rutile cert` the command shows. */
 import { existsSync, readdirSync } from "node:fs";
 import { errorMessage, TikvError } from "../../../base/index.js";
-import { type CertificatePaths, pathsIn, SERVER_NAME } from "../../../node/index.js";
-import type { TlsFiles, TlsNames } from "../../../rpc/tls/index.js";
+import { type CertificatePaths, pathsIn } from "../../../node/index.js";
+import { SERVER_NAME, type TlsFiles, type TlsNames } from "../../../rpc/tls/index.js";
 
 /** Files, and the flags by which errors name them. */
 interface Choice {

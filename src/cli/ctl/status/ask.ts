@@ -5,6 +5,7 @@ import { firstWithin, poll } from "../../../base/timers/index.js";
 import type { Finding, Verdict } from "../../../pd/index.js";
 import { askPdAt, type HttpFailure } from "../../../pd_client/index.js";
 import type { CtlContext } from "../context.js";
+import { TLS_ADVICE } from "../flags/advice.js";
 
 const RETRY_MS = 200;
 /** What a PD answers while it knows no leader. */
@@ -23,7 +24,7 @@ function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
     const text = `status needs a current version of Rutile's PD, but the server at ${at} is not one; ${OTHER_PD}`;
     throw new ToolError(withPortHint(at, text));
   }
-  if (refusal?.reason.includes("expects TLS")) throw new ToolError("PD expects TLS: pass --certs DIR");
+  if (refusal?.reason.includes("expects TLS")) throw new ToolError(`PD expects TLS: ${TLS_ADVICE}`);
   if (refusal !== undefined) throw new ToolError(`PD: ${refusal.reason}`);
   const reasons = [...misses]
     .map(([address, { reason, status }]) => {
@@ -39,7 +40,7 @@ function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
     : {
         kind: "down",
         text: `No PD answers (${reasons}).`,
-        advice: `Start PD, or list all hosts in \`--pd\`; with TLS, pass \`--certs DIR\`. ${RECOVER}`,
+        advice: `Start PD, or list all hosts in \`--pd\`; with TLS, pass \`--secret-file\` or \`--certs\`. ${RECOVER}`,
       };
   return { may_fail: false, findings: [finding], hosts: [] };
 }

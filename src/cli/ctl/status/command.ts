@@ -11,7 +11,7 @@ The check covers replicas, PDs, etcd members, disks and certificates. The exit c
 may fail, and 1 if not or if no PD responds.
 
 Example:
-  rutile ctl --pd 10.0.0.1,10.0.0.2,10.0.0.3 --certs certs status`;
+  rutile ctl --pd 10.0.0.1,10.0.0.2,10.0.0.3 --secret-file secret status`;
 
 function textOf({ findings, hosts, may_fail }: Verdict): string {
   const lines = findings.flatMap(({ advice, text }) => [`- ${text}`, `  ${advice}`]);

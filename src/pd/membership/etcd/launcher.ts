@@ -37,13 +37,14 @@ export class EtcdLauncher implements HostEtcd {
     const { leaseMs, peerListen, tls } = this.settings;
     const named = (entry: string): string =>
       entry.startsWith(`${OWN_MEMBER}=`) ? name + entry.slice(OWN_MEMBER.length) : entry;
-    const authority = tls && {
-      text: () => tls.client.certificates.current().texts.ca,
+    const peers = tls && {
+      certificates: tls.client.certificates,
+      name: tls.name,
       delayMs: () => RENEWAL_MS * votersOf(order.file().roster).findIndex(({ id }) => id === file.id),
     };
     return OwnMember.start(
       {
-        ...{ name, leaseMs, authority, token: file.token, peerTls: tls?.peers },
+        ...{ name, leaseMs, peers, token: file.token },
         dir: this.disk.folderOf(file.roster.epoch),
         program: await this.fittingProgram(file),
         findAgain: () => this.fittingProgram(order.file()),

@@ -2,12 +2,13 @@
  * A host's etcd member. Only this process can use it: it serves on loopback, and trusts a CA that is generated for
  * this start and has signed one certificate. So it needs no port beside the peers' port.
  */
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { formatAddress, type Host } from "../../../base/config/index.js";
 import { DAY_MS, errorMessage, MIB, rethrowAssertion, TikvError } from "../../../base/index.js";
-import { retry, startInterval, type Timer } from "../../../base/timers/index.js";
+import { replaceFileSync } from "../../../base/os/index.js";
+import { raiseAssertion, retry, startInterval, type Timer } from "../../../base/timers/index.js";
 import { LOOPBACK } from "../../../rpc/net/index.js";
 import {
   Certificates,
@@ -32,7 +33,7 @@ const DEFRAGMENT_MIN_BYTES = 64 * MIB;
 const POLL_MS = 50;
 const AUTHORITY_POLL_MS = 1000;
 
-export interface MemberSettings extends Pick<MemberPlan, "initialCluster" | "name" | "peerTls" | "peerUrl" | "token"> {
+export interface MemberSettings extends Pick<MemberPlan, "initialCluster" | "name" | "peerUrl" | "token"> {
   readonly program: EtcdProgram;
   /** Has etcd's data and certificates, and nothing else. */
   readonly dir: string;
@@ -40,8 +41,8 @@ export interface MemberSettings extends Pick<MemberPlan, "initialCluster" | "nam
   readonly leaseMs: number;
   /** Checks the binary again before a restart. Rejects if it has changed and must not start. */
   readonly findAgain?: () => Promise<EtcdProgram>;
-  /** The current peer CA, and a delay after it changes, so that members restart one by one. */
-  readonly authority?: { text(): string | undefined; delayMs(): number } | undefined;
+  /** The members' certificates and common name, and a delay after their CA changes, so that they restart one by one. */
+  readonly peers?: { readonly certificates: Certificates; readonly name: string; delayMs(): number } | undefined;
 }
 
 /** Returns the file in which the member of `dir` has its keys. */
@@ -75,16 +76,22 @@ function writeOwnCertificates(dir: string): TlsFiles {
   const valid = { from: new Date(0), until: new Date(nowMs + 36_500 * DAY_MS) };
   const authority = issueAuthority({ name: "etcd of this host", ...valid });
   const { cert, key } = issueCertificate(authority, { name: "pd", hosts: [LOOPBACK], ...valid });
+  return writePem(dir, "pd", { ca: authority.cert, cert, key });
+}
+
+function writePem(dir: string, name: string, { ca = "", cert = "", key = "" }: TlsFiles): TlsFiles {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  const write = (name: string, text: string): string => {
-    writeFileSync(join(dir, name), text, { mode: 0o600 });
-    return join(dir, name);
+  const write = (suffix: string, text: string): string => {
+    const path = resolve(dir, `${name}${suffix}.pem`);
+    replaceFileSync(path, text, { mode: 0o600, isDurable: false });
+    return path;
   };
-  return {
-    ca: write("ca.pem", authority.cert),
-    cert: write("pd.pem", cert),
-    key: write("pd-key.pem", key),
-  };
+  return { ca: write("-ca", ca), cert: write("", cert), key: write("-key", key) };
+}
+
+/** Returns the files for the peer port. etcd reads only files, so the certificates of a secret are written for it. */
+function peerFiles(dir: string, certificates: Certificates): TlsFiles {
+  return certificates.hasSecret ? writePem(dir, "peer", certificates.current().texts) : certificates.source;
 }
 
 /** Defragments a member whose file is mostly free pages, and ends the alarm of a full one. */
@@ -108,7 +115,7 @@ export class OwnMember implements Member {
       certificates: new Certificates(plan.clientTls, names),
       serverName: "",
     };
-    const { authority, findAgain, leaseMs, program } = settings;
+    const { dir, peers, findAgain, leaseMs, program } = settings;
     this.options = {
       endpoints: [plan.clientAddress],
       prefix: OWN_PREFIX,
@@ -124,7 +131,7 @@ export class OwnMember implements Member {
     const commandOf = (found: EtcdProgram): Command => [found.path, ...etcdFlags(plan, found)];
     const again = async (): Promise<Command> => commandOf((await findAgain?.()) ?? program);
     this.child = new EtcdChild(commandOf(program), again, { ...deps, onExit });
-    this.watch = authority && this.watchAuthority(authority, deps);
+    this.watch = peers && this.watchCertificates(dir, peers, deps);
     // PD reports an unresponsive member, and the next round retries.
     this.upkeep = startInterval(() => void tend(this.api).catch(rethrowAssertion), UPKEEP_MS);
   }
@@ -133,9 +140,11 @@ export class OwnMember implements Member {
   static async start(settings: MemberSettings, deps: ChildDeps): Promise<OwnMember> {
     const peerListenAddress = formatAddress(await freeAddress(settings.peerListen));
     const dataDir = resolve(settings.dir, DATA);
-    const clientTls = writeOwnCertificates(resolve(settings.dir));
+    const clientTls = writeOwnCertificates(settings.dir);
     const clientAddress = formatAddress(await freeAddress({ host: LOOPBACK, port: 0 }));
-    const plan = { ...settings, dataDir, clientAddress, peerListenAddress, clientTls };
+    const { dir, peers } = settings;
+    const peerTls = peers && { files: peerFiles(dir, peers.certificates), name: peers.name };
+    const plan = { ...settings, dataDir, clientAddress, peerListenAddress, clientTls, peerTls };
     return new OwnMember(settings, plan, deps);
   }
 
@@ -158,14 +167,25 @@ export class OwnMember implements Member {
   }
 
   /** etcd reads its certificate for each connection, but its CA only at the start. */
-  private watchAuthority(
-    { text, delayMs }: NonNullable<MemberSettings["authority"]>,
+  private watchCertificates(
+    dir: string,
+    { certificates, delayMs }: NonNullable<MemberSettings["peers"]>,
     { clock, logger }: ChildDeps,
   ): Timer {
-    let trusted = text();
+    let written = certificates.current();
+    let trusted = written.texts.ca;
     let sameMs = clock.monotonicMs();
     return startInterval(() => {
-      const [found, nowMs] = [text(), clock.monotonicMs()];
+      const loaded = certificates.current();
+      try {
+        if (loaded !== written) peerFiles(dir, certificates);
+      } catch (error) {
+        raiseAssertion(error);
+        logger.error("cannot write etcd's new certificates; the old ones stay", { reason: errorMessage(error) });
+        return;
+      }
+      written = loaded;
+      const [found, nowMs] = [loaded.texts.ca, clock.monotonicMs()];
       if (found !== trusted && nowMs - sameMs < delayMs()) return;
       sameMs = nowMs;
       if (found === trusted) return;
