@@ -3,7 +3,7 @@
  * ends with the remedy; `attempts` lists what was tried before the client gave up.
  */
 import { isUtf8 } from "node:buffer";
-import { EMPTY_BYTES, ERROR_CODES, type ErrorCode, TikvError } from "../base/index.js";
+import { EMPTY_BYTES, ERROR_CODES, type ErrorCode, TikvError, withoutClusterSecrets } from "../base/index.js";
 import { decodeArrayKey, type KeyPart, quoteKey } from "../format/codec/index.js";
 
 /** The name of the process warnings of this package. */
@@ -32,7 +32,7 @@ export class ClientError extends TikvError {
     const remedy = options.remedy ?? ERROR_CODES[code].remedy;
     super(code, `${message}${tried}. ${remedy}`.trimEnd(), { cause: options.cause });
     this.attempts = attempts;
-    this.withoutRemedy = `${message}${tried}`;
+    this.withoutRemedy = withoutClusterSecrets(`${message}${tried}`);
   }
 
   /** Returns the message and the fields for JSON.stringify. Bigints, such as timestamps, become decimal strings. */

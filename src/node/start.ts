@@ -27,10 +27,10 @@ import type { Environment, RunOptions } from "./process/environment.js";
 import type { ReadyInfo } from "./process/ready_file.js";
 import { startBesidePd } from "./process/removal.js";
 import { announce, noStoreInfo, openRun, pdInfo, startAndAnnounce, storeInfo } from "./process/run.js";
+import { refuseLostSecurity, rememberSecurity } from "./process/secure_dirs.js";
 import { awaitRestore, restoreBeforeStart, warnOfNoRestore } from "./restore/before_start.js";
 import { RESTORE_IF_EMPTY } from "./restore/keys.js";
 import { hasMark, refuseUnfinished } from "./restore/mark.js";
-import { refuseLostSecurity, rememberSecurity } from "./secure_dirs.js";
 import { startTikvNode, type TikvNode } from "./tikv_node.js";
 import { shownTls } from "./tls.js";
 

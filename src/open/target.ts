@@ -13,7 +13,7 @@ import type { ConnectOptions, ConnectTarget } from "../client/index.js";
 import { invalidArgument, parseTarget } from "../client/internal.js";
 
 /**
- * A directory, ":memory:", or a cluster. A cluster is given as "rutile://SECRET@host:2379", "host:2379", or a list of such
+ * A directory, ":memory:", or a cluster. A cluster is given as "rutile://SECRET@host:2379", "host:2379", or a list of
  * addresses.
  */
 export type OpenTarget = string | URL | readonly string[];

@@ -70,7 +70,13 @@ function countOf(output: string, label: string): number {
 
 function start(job: Job, timeoutMs: number, { title, nodes }: ExecuteOptions) {
   const [{ file, variant, node }] = job;
-  const env: NodeJS.ProcessEnv = { ...process.env, FORCE_COLOR: "0" };
+  // The shell of a user who runs a cluster may have these two.
+  const env: NodeJS.ProcessEnv = {
+    ...process.env,
+    RUTILE_SECRET: undefined,
+    RUTILE_INSECURE: undefined,
+    FORCE_COLOR: "0",
+  };
   if (variant !== undefined) env[variant.variable] = variant.value;
   env.RUTILE_TEST_LIMIT_MS = String(timeoutMs - LAST_WORDS_MS);
   if (title !== undefined) env.RUTILE_TEST_TITLE = title;

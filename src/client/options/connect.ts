@@ -13,7 +13,7 @@ export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
   readonly connectTimeoutMs?: number | undefined;
 }
 
-/** The location of the cluster: "rutile://SECRET@host:2379/keyspace?option=value", "host:2379", or a list of addresses. */
+/** A cluster: "rutile://SECRET@host:2379/keyspace?option=value", "host:2379", or a list of addresses. */
 export type ConnectTarget = string | readonly string[];
 
 export const CONNECT_TIMEOUT_MS = 3000;

@@ -11,7 +11,6 @@ import { PD_GRACE_MS, startHostNode } from "../host_node.js";
 import { checkPdDir, checkStoreDir, dataState, refuseUnfinishedMember } from "../layout.js";
 import type { PdNode } from "../pd_node.js";
 import { warnOfNoRestore } from "../restore/before_start.js";
-import { refuseLostSecurity, rememberSecurity } from "../secure_dirs.js";
 import { startTikvNode, type TikvNode } from "../tikv_node.js";
 import { shownTls } from "../tls.js";
 import { type Environment, openEnvironment, type ProcessEnvironment, type RunOptions } from "./environment.js";
@@ -19,6 +18,7 @@ import { giveBackFreeMemory } from "./free_memory.js";
 import { letHeapGrow } from "./heap_growth.js";
 import { clearReadyFile, type ReadyInfo, writeReadyFile } from "./ready_file.js";
 import { isRemoval, leave } from "./removal.js";
+import { refuseLostSecurity, rememberSecurity } from "./secure_dirs.js";
 
 /** Creates the environment of a process and removes the ready file of an earlier one. */
 export function openRun(

@@ -50,7 +50,7 @@ export function fail(text: string, cause?: unknown): never {
   throw new TikvError("RUTILE:Tls:Files", text, { cause });
 }
 
-/** Returns why a file cannot be read. Such an error is no `cause`: its path may be a secret given in the wrong place. */
+/** Returns why a file cannot be read. The error itself is not passed on, because its path may be a secret. */
 export function fileProblem(error: unknown): string {
   return FILE_PROBLEMS[(error as NodeJS.ErrnoException).code ?? ""] ?? errorMessage(error);
 }

@@ -7,7 +7,7 @@
  */
 import { createECDH, createHash, createPrivateKey, hkdfSync, randomBytes } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
-import { SECRET_PREFIX } from "../../base/index.js";
+import { rethrowAssertion, SECRET_PREFIX } from "../../base/index.js";
 import { type Issued, issueAuthority, issueCertificate } from "./issue.js";
 import { decodedFile, fail, fileProblem, type PemTexts } from "./pem.js";
 
@@ -50,12 +50,13 @@ function readFile(place: string, path: string): string {
     const found = statSync(path);
     if (found.isFile() && found.size <= FILE_BYTES_MAX) text = decodedFile(readFileSync(path));
   } catch (error) {
+    rethrowAssertion(error);
     fail(`${place}: ${fileProblem(error)}; specify a file with the output of rutile secret`);
   }
   return text ?? fail(`${place}: this is not a small regular file; specify a file with the output of rutile secret`);
 }
 
-/** Returns at least one secret. `name` is the option that gave `source`. Throws RUTILE:Tls:Files, and quotes nothing. */
+/** Returns at least one secret. `name` says how `source` was given. Throws RUTILE:Tls:Files, which quotes no text. */
 export function readSecrets({ secret = "", secretFile }: SecretSource, name: string): readonly [string, ...string[]] {
   const place = secretFile ? `${name}: ${secretFile}` : name;
   const text = secretFile ? readFile(place, secretFile) : secret;

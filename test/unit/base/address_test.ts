@@ -52,12 +52,14 @@ test("what is no address is refused with the reason, and without its password", 
     ["has a path or options", "a:1/shop", "http://a/dashboard/", "a?x=1"],
     ["have no effect here", "rutile://a/shop", "rutile://a?x=1"],
     ["begins with tcp://", "a,tcp://b"],
-    ["user or password", "me:secret@a", "rutile://me:secret/x@a", "http://me:x,secret@a"],
+    ["user or password", "me:hunter2@a", "rutile://me:hunter2/x@a", "http://me:x,hunter2@a", "rutile://@a"],
+    ["a secret has no effect here", "rutile://rutsec_hunter2@a"],
+    ["in front of the addresses", "rutile://rutsec_hunter2", "rutile://a/rutsec_hunter2", "a,rutsec_hunter2"],
   ] as const) {
     for (const text of texts) {
       const read = parseAddresses(text);
       assert.match(read.ok ? "" : read.error, reason, text);
-      assert.not.match(read.ok ? "" : read.error, "secret");
+      assert.not.match(read.ok ? "" : read.error, "hunter2");
     }
   }
 });

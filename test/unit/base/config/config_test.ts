@@ -150,13 +150,25 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
     '[pd]\nendpoints = ["a:1", "https://b:1"]\n',
     [
       'f.toml:2: pd.endpoints: given "https://b:1", but this process has no certificates; set ' +
-        "security.ca-path, security.cert-path, security.key-path, or write http://",
+        "a secret or security.ca-path, security.cert-path, security.key-path, or write http://",
     ],
   ],
   [
     "names of certificates without certificates",
     '[security]\ncert-allowed-cn = ["client"]\n',
-    ["f.toml:2: security.cert-allowed-cn: clients are identified by their certificates, which need security.ca-path"],
+    [
+      "f.toml:2: security.cert-allowed-cn: clients are identified by their certificates, which need a secret or security.ca-path",
+    ],
+  ],
+  [
+    "a secret beside certificates",
+    '[security]\nsecret-file = "s"\nca-path = "c"\n',
+    ["f.toml:2: security.secret-file: security.ca-path is set too; use a secret or certificates"],
+  ],
+  [
+    "a secret beside insecure",
+    '[security]\nsecret-file = "s"\ninsecure = true\n',
+    ["f.toml:3: security.insecure: security.secret-file is set too; remove one of them"],
   ],
   [
     "a soft limit above the hard one",

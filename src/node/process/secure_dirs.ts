@@ -6,9 +6,9 @@
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { checksClients, type PdConfig, type TikvConfig } from "../base/config/index.js";
-import { errorMessage, type Logger, rethrowAssertion, TikvError } from "../base/index.js";
-import { replaceFileSync } from "../base/os/index.js";
+import { checksClients, type PdConfig, type TikvConfig } from "../../base/config/index.js";
+import { errorMessage, type Logger, rethrowAssertion, TikvError } from "../../base/index.js";
+import { replaceFileSync } from "../../base/os/index.js";
 
 const MARK_FILE = "RUTILE_SECURE";
 

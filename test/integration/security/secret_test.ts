@@ -1,0 +1,79 @@
+/** A server with a secret: who gets in, what it shows, and what its directory remembers. */
+import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { inspect } from "node:util";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { open } from "../../../src/open/index.js";
+import { askHttp, Certificates, newSecret } from "../../../src/rpc/tls/index.js";
+import { runCtl } from "../../support/client/ctl.js";
+import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
+import { tmpDir } from "../../support/tmp.js";
+
+const NAMES = { ca: "ca", cert: "cert", key: "key" };
+
+test("only those with the secret or a certificate from it get in, and the directory remembers", async () => {
+  const cwd = tmpDir("secret");
+  const secretFile = join(cwd, "secret");
+  await new Rutile(["secret"], { isServer: false, cwd, under: ["sh", "-c", 'umask 022; "$@" > secret', "-"] }).exited;
+  assert.is(statSync(secretFile).mode & 0o777, 0o600);
+  const secret = readFileSync(secretFile, "utf8").trim();
+  writeFileSync(join(cwd, "c.toml"), '[[security.access-rules]]\nname = "app"\nprefix = "app/"\nallow = "write"\n');
+  const args = ["start", ...ANY_PORTS, "--log-level", "debug"];
+  const server = new Rutile([...args, "--config", "c.toml"], { cwd, env: { RUTILE_SECRET: secret } });
+  const ready = await server.ready();
+  const [pd, status] = [`${ready.pd}`, `${ready.status}`];
+
+  const db = (await open(`rutile://${secret}@${pd}`)).text;
+  await db.put("k", "v");
+  const shown = [inspect(db, { depth: 9 }), JSON.stringify(ready)];
+  await db.close();
+  assert.is((await runCtl("--pd", `rutile://${secret}@${pd}`, "get", "k")).out, "v");
+  assert.is((await runCtl("--pd", pd, "--secret-file", secretFile, "get", "k")).out, "v");
+  const byVariable = new Rutile(["ctl", "--pd", pd, "get", "k"], { isServer: false, env: { RUTILE_SECRET: secret } });
+  await byVariable.exited;
+  assert.is(byVariable.stdout, "v\n");
+
+  assert.match(await open(`rutile://${pd}`).then(String, String), "put the cluster's secret in the URL");
+  assert.match(await open(`rutile://${newSecret()}@${pd}`).then(String, String), "has another secret");
+
+  const dir = join(cwd, "certs");
+  assert.is((await runRutile(["cert", "--secret-file", secretFile, "--client", "app", "--dir", dir])).code, 0);
+  const tls = { ca: join(dir, "ca.pem"), cert: join(dir, "app.pem"), key: join(dir, "app-key.pem") };
+  const app = await open(`rutile://${pd}`, { tls });
+  await app.put("app/1", "v");
+  assert.match(await app.get("k").then(String, String), /may not|denied/i);
+  await app.close();
+
+  const member = { certificates: new Certificates({ secret }, NAMES), serverName: "" };
+  for (const [address, path] of [
+    [pd, "/pd/api/v1/config"],
+    [status, "/config"],
+  ] as const) {
+    const page = await askHttp(address, path, {}, member);
+    assert.is(JSON.parse(page.text).security.secret, "…", path);
+    shown.push(page.text);
+  }
+  await server.stop();
+  assert.not.match([...shown, server.stdout, server.stderr].join(), secret.slice(8, 20));
+
+  const plain = new Rutile(args, { cwd });
+  assert.is((await plain.exited).code, 1);
+  assert.match(plain.stderr, "was served with a secret or certificates");
+  for (const more of [["--insecure"], []]) {
+    const again = new Rutile([...args, ...more], { cwd });
+    assert.is((await runCtl("--pd", `${(await again.ready()).pd}`, "get", "k")).out, "v", `${more}`);
+    await again.stop();
+  }
+});
+
+test("a listener beyond loopback is refused with the commands to run", async () => {
+  const line = ["start", "--host", "10.0.0.1", "--config-check"];
+  const { code, stderr } = await runRutile(line);
+  assert.is(code, 1);
+  assert.match(stderr, "  rutile secret > secret");
+  assert.match(stderr, `  rutile ${line.join(" ")} --secret-file secret\n`);
+  assert.is((await runRutile([...line, "--insecure"])).code, 0);
+});
+
+test.run();
