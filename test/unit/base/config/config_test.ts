@@ -157,7 +157,8 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
     "names of certificates without certificates",
     '[security]\ncert-allowed-cn = ["client"]\n',
     [
-      "f.toml:2: security.cert-allowed-cn: clients are identified by their certificates, which need a secret or security.ca-path",
+      "f.toml:2: security.cert-allowed-cn: clients are identified by their certificates, " +
+        "which need a secret or security.ca-path",
     ],
   ],
   [
