@@ -382,6 +382,10 @@ export const ERROR_CODES = {
     cause: "A server sent a response that violates the protocol.",
     remedy: "Check that the client and server versions are compatible; report the error.",
   },
+  "RUTILE:Client:RawRefused": {
+    cause: "A raw call could show or damage the transactional keys of a cluster of API V1.",
+    remedy: "Use open() for those keys. Keep raw keys in another cluster, or in one with --api-version 2.",
+  },
   "RUTILE:Client:ReadOnly": {
     cause: "A client that was opened with readOnly was asked to write or to lock.",
     remedy: "Use a client without readOnly to write or lock.",

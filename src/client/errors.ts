@@ -116,8 +116,18 @@ export function withLongKey(error: unknown, keys: () => readonly Uint8Array[]): 
   return new ClientError(error.code, `key ${quoteKey(longest)}: ${error.withoutRemedy}`);
 }
 
+const RAW_REFUSED = "RUTILE:Client:RawRefused";
+
+/** Returns whether a store has kept a raw call away from transactional data. */
+export function isRawRefused(error: unknown): boolean {
+  return error instanceof ClientError && error.code === RAW_REFUSED;
+}
+
 /** Returns the error for a store's refusal `text` of `command`. */
 export function refusal(command: string, text: string): ClientError {
+  if (text.includes("raw call refused beside transactional data")) {
+    return new ClientError(RAW_REFUSED, `${command}: ${text}`, { remedy: "" });
+  }
   const code = STORE_TEXTS.find(([pattern]) => pattern.test(text))?.[1] ?? "RUTILE:Client:Refused";
   return new ClientError(code, `${command}: ${text}`);
 }

@@ -21,6 +21,7 @@ export {
   type ExportScanner,
   type PairWithTtl,
 } from "./raw/export_scanner.js";
+export { unlessRawRefused } from "./raw/ranges.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";
 export { isLockKey } from "./records/recognize.js";
 export { recordText } from "./records/text.js";

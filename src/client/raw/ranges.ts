@@ -4,7 +4,7 @@
  */
 import { nextKey } from "../../base/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
-import { invalidArgument } from "../errors.js";
+import { invalidArgument, isRawRefused } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
 import { isDefaultCf } from "../options/rules.js";
 import type { RawChecksum } from "../pairs/types.js";
@@ -54,18 +54,26 @@ export async function deleteRange(
   limit: number,
   options: OperationOptions,
 ): Promise<void> {
-  if (Number.isFinite(limit)) {
-    // Key by key: a range up to the last one would also delete what others put there meanwhile.
-    const step = stepsOf(requests, options);
-    for await (const keys of firstKeys(requests, range, limit, step)) {
-      await deleteAll(requests, keys, step());
-    }
-    return;
-  }
+  const step = stepsOf(requests, options);
+  // With a limit, a range up to the last key would also delete what others put there meanwhile.
+  if (!Number.isFinite(limit) && (await unlessRawRefused(deleteWhole(requests, range, options)))) return;
+  for await (const keys of firstKeys(requests, range, limit, step)) await deleteAll(requests, keys, step());
+}
+
+async function deleteWhole(requests: RawRequests, range: WireRange, options: OperationOptions): Promise<true> {
   const { cf } = requests.options;
   await requests.ranges("RawDeleteRange", range, options, (region, { end, start }, op) =>
     requests.parts.sender.send(region, "RawDeleteRange", { startKey: start, endKey: end, cf }, op),
   );
+  return true;
+}
+
+/** Resolves with undefined if the stores guard transactional data from the call. */
+export function unlessRawRefused<T>(call: Promise<T>): Promise<T | undefined> {
+  return call.catch((error: unknown) => {
+    if (isRawRefused(error)) return undefined;
+    throw error;
+  });
 }
 
 /** Returns how many keys a range has, at most `limit`. */
@@ -75,11 +83,12 @@ export async function countRange(
   limit: number,
   options: OperationOptions,
 ): Promise<number> {
+  const step = stepsOf(requests, options);
   if (!Number.isFinite(limit) && isDefaultCf(requests.options.cf)) {
-    return Number((await sumAll(requests, range, options)).totalKvs);
+    const sum = await unlessRawRefused(sumAll(requests, range, options));
+    if (sum !== undefined) return Number(sum.totalKvs);
   }
   let count = 0;
-  const step = stepsOf(requests, options);
   for await (const keys of firstKeys(requests, range, limit, step)) count += keys.length;
   return count;
 }

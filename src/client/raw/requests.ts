@@ -4,16 +4,25 @@
  */
 import { compareBytes } from "../../base/index.js";
 import { type ClientParts, newBackoffer } from "../connect.js";
-import { refusal } from "../errors.js";
+import { isRawRefused, refusal } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
 import { ANSWER_BYTES, type RawClientOptions } from "../options/client.js";
+import { isDefaultCf } from "../options/rules.js";
 import { toWireTtl } from "../options/ttl.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, type SendChunk, sendChunks } from "../region/chunks.js";
 import { earlierEnd } from "../region/locator.js";
 import { RELOAD } from "../region/request.js";
-import { lastOfFull, type Page, type ScanPages, type ScanPlan, scanBounds, scanPages } from "../region/scan.js";
+import {
+  lastOfFull,
+  type Page,
+  type ScanDeps,
+  type ScanPages,
+  type ScanPlan,
+  scanBounds,
+  scanPages,
+} from "../region/scan.js";
 import type { CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { traced } from "../spans.js";
 import type { OperationOptions } from "../types.js";
@@ -112,15 +121,16 @@ export class RawRequests {
     plan: ScanPlan,
     options: OperationOptions,
     reverse: boolean,
-    { onPage, requestSource, ...extension }: ScanExtras = {},
+    { onPage, requestSource, skipsTxnData }: ScanExtras = {},
   ): ScanPages {
     const { keyOnly } = plan;
     const { locator, sender, spans } = this.parts;
     const { cf } = this.options;
-    const deps = {
+    let skips = skipsTxnData === true;
+    const deps: ScanDeps = {
       locator,
       newOp: () => this.op(options),
-      readPage: async (region: CachedRegion, range: WireRange, limit: number, op: Backoffer) => {
+      readPage: async (region, range, limit, op) => {
         const body = {
           ...scanBounds(range, reverse),
           limit,
@@ -128,14 +138,20 @@ export class RawRequests {
           reverse,
           cf,
           bytesMax: ANSWER_BYTES,
-          ...extension,
+          ...(skips && { skipsTxnData: true }),
         };
         const attempts =
           requestSource === undefined ? undefined : { context: { requestSource }, sent: 0, isOpen: false };
         const response = await sender.send(region, "RawScan", body, op, attempts);
         if (response === RELOAD) return RELOAD;
         const failed = response.kvs.find(({ error }) => error !== null);
-        if (failed?.error) throw refusal("RawScan", failed.error.abort || failed.error.retryable);
+        if (failed?.error) {
+          const error = refusal("RawScan", failed.error.abort || failed.error.retryable);
+          // Asking for raw pairs only is slower. Who names another column family wants to see it as it is stored.
+          if (skips || !isRawRefused(error) || !isDefaultCf(cf)) throw error;
+          skips = true;
+          return RELOAD;
+        }
         const keys = response.kvs.map(({ key }) => key);
         const lastKey = response.lastKey.length > 0 ? response.lastKey : lastOfFull(keys, limit);
         const page = { pairs: response.kvs, lastKey };

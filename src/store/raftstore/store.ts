@@ -42,6 +42,7 @@ import { GcSafePoint } from "./shared/gc_safe_point.js";
 import { oldCopyError, StoreMarks } from "./shared/marks.js";
 import { StoreMeta } from "./shared/meta.js";
 import { RaftstoreMetrics } from "./shared/metrics.js";
+import { TxnGuard } from "./shared/txn_guard.js";
 import { TxnOnly } from "./shared/txn_only.js";
 import { WriteMemory } from "./shared/write_memory.js";
 import type { SnapFiles } from "./snapshot/files.js";
@@ -120,6 +121,7 @@ export class Store implements RegionRouter {
   readonly watchdog: DiskWatchdog;
   readonly gcSafePoint: GcSafePoint;
   readonly txnOnly: TxnOnly;
+  readonly txnGuard: TxnGuard;
   readonly writeMemory: WriteMemory;
   private readonly startMs: number;
   readonly capabilities: StoreCapabilities;
@@ -164,7 +166,8 @@ export class Store implements RegionRouter {
     this.counters = new RaftstoreMetrics(metrics);
     this.raftMetrics = new RaftMetrics(metrics);
     this.txnOnly = new TxnOnly(port);
-    this.router = new RaftRouter(this.raftMetrics, this.txnOnly);
+    this.txnGuard = new TxnGuard(port);
+    this.router = new RaftRouter(this.raftMetrics, this.txnOnly, this.txnGuard);
     const reserve = new CacheReserve(options.entryReserveBytes);
     this.peers = new StorePeers(this.router, this.storage, reserve, () => this.resumeTicks());
     const { notify } = this.router;
@@ -572,6 +575,7 @@ export class Store implements RegionRouter {
       hibernated: new HibernatedPeers(notify),
       liveness: this.newLiveness(transport),
       notices: this.notices,
+      txnGuard: this.txnGuard,
       writeMemory: this.writeMemory,
       grantedLease: new GrantedLease(this.options.replication.raftStoreMaxLeaderLeaseMs, port, clock),
       router,

@@ -48,6 +48,7 @@ import { nowSeconds, type RawDeps } from "./raw/context.js";
 import { GroupedGets, type GroupedGetsResult } from "./raw/grouped_gets.js";
 import { RawReads } from "./raw/read.js";
 import { TtlChecker, type TtlCheckerDeps } from "./raw/ttl_checker.js";
+import { TxnGate } from "./raw/txn_gate.js";
 import { RawWrites } from "./raw/write.js";
 import { guardingExpiry } from "./raw_expiry.js";
 import { ReadPool } from "./read_pool.js";
@@ -233,6 +234,7 @@ export class RaftStorage implements Storage, BatchPath {
   private readonly reclaimer: SpaceReclaimer | undefined;
   private readonly deadSpans: DeadSpans;
   private readonly kv: RaftKv;
+  private readonly gate: TxnGate;
   private readonly causalTs: CausalTs;
   private readonly unlogged: UnloggedWrites;
   private readonly pool: ReadPool;
@@ -278,10 +280,12 @@ export class RaftStorage implements Storage, BatchPath {
     this.pool = readPool(options, deps, this.threads);
     const latches = new LatchQueue();
     const { onCommand, slow } = this;
+    this.gate = new TxnGate(options.apiVersion, this.kv);
     const raw: RawDeps = {
       format,
       options,
       kv: this.kv,
+      gate: this.gate,
       clock,
       metrics,
       onCommand,
@@ -436,6 +440,11 @@ export class RaftStorage implements Storage, BatchPath {
 
   region(id: number): RegionView | undefined {
     return this.closed ? undefined : this.views.region(id);
+  }
+
+  rawRegion(id: number): RegionView | undefined {
+    const view = this.region(id);
+    return view !== undefined && this.gate.letsPass(view) ? view : undefined;
   }
 
   get isDiskFull(): boolean {

@@ -88,6 +88,8 @@ export interface BatchPath {
    * object.
    */
   region(id: number): RegionView | undefined;
+  /** As `region`, unless the keys of raw commands need a check (raw/txn_gate.ts). */
+  rawRegion(id: number): RegionView | undefined;
   /** Seconds since the epoch, for TTL decisions of this turn. */
   nowSeconds(): number;
   /**

@@ -13,14 +13,15 @@ const PAGE = 1024;
 
 /** Returns whether stores of API V1 hold a record among the first `limit` pairs of each family. */
 export async function hasRecords(config: RawClientConfig, limit = Infinity): Promise<boolean> {
+  const { unlessRawRefused } = await import("../../client/internal.js");
   for (const cf of RECORD_CFS) {
-    const isFound = await withRawClient({ ...config, cf }, async (client) => {
+    const search = withRawClient({ ...config, cf }, async (client) => {
       for await (const pair of client.scan({ limit })) {
         if (txnRecordOf(cf, pair.key, pair.value) !== undefined) return true;
       }
       return false;
     });
-    if (isFound) return true;
+    if ((await unlessRawRefused(search)) ?? true) return true;
   }
   return false;
 }
@@ -89,13 +90,19 @@ export async function* rawPairs(
   }
 }
 
+/** A store that guards its records has left out all long values itself. */
+async function withoutLongValues(...given: Parameters<typeof checkedByRecords>): Promise<readonly KvPair[]> {
+  const { unlessRawRefused } = await import("../../client/internal.js");
+  return (await unlessRawRefused(checkedByRecords(...given))) ?? given[0];
+}
+
 /**
  * Removes the long values of transactions from pairs of the default column family. Such a value is
  * written together with its lock, a commit replaces the lock by a write record, and a rollback or GC
  * deletes value and record together. So a value that has no lock, then no write record, and is still
  * there after that, belongs to no transaction.
  */
-async function withoutLongValues(
+async function checkedByRecords(
   pairs: readonly KvPair[],
   values: RawClient,
   records: Readonly<Record<(typeof RECORD_CFS)[number], RawClient>>,

@@ -9,10 +9,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../src/base/index.js";
 import { RawClient, TxnClient } from "../../../src/client/index.js";
+import { FOR_BACKUPS } from "../../../src/client/internal.js";
 import { keyAppendTs, keyFromRaw } from "../../../src/format/codec/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { openEtcd } from "../../../src/tools/backup/snapshot/etcd.js";
 import { verifiedBackup } from "../../../src/tools/backup/snapshot/manifest.js";
+import { withRawClient } from "../../../src/tools/import_export/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { finite } from "../../support/client/ttl.js";
 import { patientPd } from "../../support/pd/patient.js";
@@ -72,6 +74,8 @@ const encoded = (key: string): Uint8Array => keyFromRaw(utf8(key));
 test("API V1: raw keys that look like versions stay, beside transactions and their locks", async () => {
   const long = "v".repeat(1000);
   const alike: Uint8Array[] = [keyAppendTs(encoded("a"), 5n), keyAppendTs(encoded("long"), 7n)];
+  // Stores refuse such keys to all other clients; earlier versions took them.
+  const unguarded = (pd: string) => ({ pdEndpoints: [pd], [FOR_BACKUPS]: true });
   await moved(
     {},
     async (pd, cluster) => {
@@ -95,11 +99,11 @@ test("API V1: raw keys that look like versions stay, beside transactions and the
       };
       await open.commit({ signal: ending.signal }).catch(() => {});
       await txn.close();
-      await withRaw(pd, "", (raw) => raw.batchPut(alike.map((key) => ({ key, value: "raw" }))));
+      await withRawClient(unguarded(pd), (raw) => raw.batchPut(alike.map((key) => ({ key, value: "raw" }))));
       assert.match((await ctl(pd, "export", join(tmpDir("export"), "a.bin"))).error, /--txn/);
     },
     async (pd, leftOut, folder) => {
-      const values = await withRaw(pd, "", (raw) => raw.batchGet(alike));
+      const values = await withRawClient(unguarded(pd), (raw) => raw.batchGet(alike));
       assert.equal(values.map(text), ["raw", "raw", "raw"]);
       assert.is((await ctl(pd, "get", "--txn", "long")).out, `new${long}`);
       const { files, format } = await verifiedBackup(folder);

@@ -36,8 +36,10 @@ export function onSplitRequest(peer: Peer, ctx: PeerContext, request: SplitReque
     request.done(err(problem));
     return;
   }
+  const splitKeys = ctx.txnGuard.boundaries(peer.region, request.splitKeys);
   if (request.splitKeys.length === 0) ctx.splitCheck.halve(peer.region, request);
-  else ctx.pdTasks.askSplit(peer.region, peer.self, request);
+  else if (splitKeys.length > 0) ctx.pdTasks.askSplit(peer.region, peer.self, { ...request, splitKeys });
+  else request.done(err(refusal(`region ${peer.regionId} has no boundary at these keys that transactions can use`)));
 }
 
 /** Whether a client gave no split keys; only PD may let the store choose them. */

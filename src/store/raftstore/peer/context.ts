@@ -13,6 +13,7 @@ import type { StoreLiveness } from "../liveness/store_liveness.js";
 import type { RoundBatch } from "../log/round_batch.js";
 import type { RoundWriter } from "../log/write_task.js";
 import type { StoreMeta } from "../shared/meta.js";
+import type { TxnGuard } from "../shared/txn_guard.js";
 import type { WriteMemory } from "../shared/write_memory.js";
 import type { RegionSnapshots } from "../snapshot/manager.js";
 import type { WriteCommand } from "../types/commands.js";
@@ -84,6 +85,7 @@ export interface PeerContext {
   /** The regions whose peers have yet to hear of a change of liveness. */
   readonly notices: { has(regionId: number): boolean };
   readonly grantedLease: GrantedLease;
+  readonly txnGuard: Pick<TxnGuard, "onSend" | "boundaries">;
   /** Routes to other peers of this store. */
   readonly router: Pick<RaftEvents, "onRaftMessage"> & {
     readonly notify: Notify;

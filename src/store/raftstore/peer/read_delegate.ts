@@ -8,6 +8,7 @@ import type { PeerInfo, RegionError, RestoreTimes } from "../../../format/region
 import type { RouteResult } from "../../batch/index.js";
 import type { PeerView } from "../region/request_check.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
+import type { TxnGuard } from "../shared/txn_guard.js";
 import type { TxnOnly } from "../shared/txn_only.js";
 import type { WriteMemory } from "../shared/write_memory.js";
 import type { WriteCommand } from "../types/commands.js";
@@ -57,6 +58,8 @@ export interface RegionRouter {
   readonly gcSafePoint: GcSafePoint;
   /** Absent: the store may hold raw pairs. */
   readonly txnOnly?: TxnOnly;
+  /** Absent: raw calls may reach transactional data. */
+  readonly txnGuard?: Pick<TxnGuard, "holds" | "isKnown" | "raise">;
   /** The last restore into the running cluster, if there was one. */
   readonly restore?: RestoreTimes | undefined;
   readonly writeMemory: Pick<WriteMemory, "fateOf">;

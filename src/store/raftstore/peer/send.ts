@@ -53,6 +53,7 @@ export function sendMessages(peer: Peer, ctx: PeerContext, messages: readonly Me
 function sendOne(peer: Peer, ctx: PeerContext, toPeer: PeerInfo, message: Message): boolean {
   const { region } = peer;
   if (peer.snapshot.incoming !== undefined || ctx.peers.isLeaving) markApplying(message);
+  ctx.txnGuard.onSend(message);
   peer.leaseTerms.onSend(message, toPeer.storeId, ctx);
   const range = mayCreatePeer(message) ? { startKey: region.startKey, endKey: region.endKey } : undefined;
   const raftMessage = { ...messageBase(peer, toPeer), message, ...range };

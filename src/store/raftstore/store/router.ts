@@ -12,6 +12,7 @@ import type { Router } from "../../batch/index.js";
 import type { PeerFsm } from "../fsm/peer.js";
 import type { StoreFsm } from "../fsm/store.js";
 import type { RaftMetrics } from "../peer/metrics.js";
+import type { TxnGuard } from "../shared/txn_guard.js";
 import type { TxnOnly } from "../shared/txn_only.js";
 import type { Notify, PeerMsg, StoreMsg } from "../types/messages.js";
 import { EXTRA_MESSAGE, type RaftMessage } from "../wire/message.js";
@@ -25,6 +26,7 @@ export class RaftRouter implements RaftEvents {
   constructor(
     private readonly metrics: RaftMetrics,
     private readonly txnOnly: TxnOnly,
+    private readonly txnGuard: TxnGuard,
   ) {}
 
   /**
@@ -51,6 +53,7 @@ export class RaftRouter implements RaftEvents {
 
   onRaftMessage(message: RaftMessage): void {
     this.txnOnly.revoke();
+    this.txnGuard.onReceived(message.message);
     if (message.extra === EXTRA_MESSAGE.Beat) {
       this.mailboxes.sendControl({ kind: "beat", message });
       return;

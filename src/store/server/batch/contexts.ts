@@ -81,7 +81,7 @@ export class ContextChecker {
     const version = this.batch.apiVersion === API_VERSION.V2 ? API_VERSION.V2 : API_VERSION.V1;
     if (u32[(row + BATCH_CONTEXT_API_VERSION) >>> 2] !== version) return false;
     const regionId = this.number(row + BATCH_CONTEXT_REGION_ID);
-    const view = regionId <= 0 ? undefined : this.batch.region(regionId);
+    const view = regionId <= 0 ? undefined : this.batch.rawRegion(regionId);
     if (view === undefined || !this.matches(row, view)) return false;
     const slot = this.slotOf(view, layout);
     if (slot < 0) return false;

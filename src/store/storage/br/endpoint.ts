@@ -35,6 +35,7 @@ import { belowSafePoint } from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { BackupOptions } from "../options/backup.js";
 import type { KvEngine, RegionSnapshot } from "../region/kv_engine.js";
+import { TXN_DATA_IN_REACH } from "../region/txn_reach.js";
 import type { Caller, TxnStorageError } from "../request.js";
 import type { FileMetrics } from "../threads/file_metrics.js";
 import { FileThreads, type RunJob } from "../threads/files.js";
@@ -232,7 +233,10 @@ export class BackupEndpoint {
     };
     if (selection.kind === "raw") {
       const reply = await kv.read(header, (peer) => ok(kv.snapshot(peer)));
-      return reply.ok ? reply : fromFailure(reply);
+      if (!reply.ok) return fromFailure(reply);
+      if (selection.storeVersion !== API_VERSION.V1 || !kv.guardsTxnData) return reply;
+      reply.value.close();
+      return fromFailure(TXN_DATA_IN_REACH);
     }
     const ctx: TxnContext = {
       ...header,

@@ -24,7 +24,7 @@ import type { JobHost } from "../threads/file_jobs.js";
 import type { FileMetrics } from "../threads/file_metrics.js";
 import { FileThreads } from "../threads/files.js";
 import { acquireExpiry } from "./expiry.js";
-import { type LoadDeps, loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
+import { type LoadDeps, type LoadGuard, loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
 
 /** What an import_sstpb.SSTMeta says of a file. */
 export interface SstMeta extends RegionEpoch {
@@ -183,7 +183,7 @@ export class Downloads {
     const read = await this.read(download, caller, async (records, found) => {
       if (!isWithin(found, checked)) failure ??= changed;
       if (failure !== undefined) throw new Error("the ingestion has failed");
-      const written = writeLoad(this.deps, header, records, caller).then((reply) => {
+      const written = writeLoad(this.deps, header, records, caller, this.guardOf(file)).then((reply) => {
         if (!reply.ok) failure ??= reply;
       });
       if (underWay.push(written) >= WRITES_AHEAD) await underWay.shift();
@@ -192,6 +192,13 @@ export class Downloads {
     if (failure !== undefined || !read.ok) return failure ?? read;
     const isWhole = read.value.entries === checked.entries && read.value.bytes === checked.bytes;
     return isWhole ? read : changed;
+  }
+
+  /** A file does not say which client wrote its data. TiDB's keys are the only ones that cannot be those of open(). */
+  private guardOf({ download, found }: Kept): LoadGuard | undefined {
+    if (this.options.apiVersion !== API_VERSION.V1) return undefined;
+    if (download.isRaw) return "obeys";
+    return found.hasOtherKeys ? "raises" : undefined;
   }
 
   /** Makes the cluster ready for what a file holds. */

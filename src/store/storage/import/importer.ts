@@ -25,11 +25,12 @@ import { keyFailure, regionFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
 import { keysFailure, scanStartFailure } from "../region/key_check.js";
 import { addModifies, modifiesBytes } from "../region/modifies.js";
+import { mayReachTxnData } from "../region/txn_reach.js";
 import type { Caller, Reply, RequestContext, StorageError } from "../request.js";
 import { checkTxnKeySize, checkTxnVersion, textOfInvalid } from "../txn/check.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
 import { Downloads, type DownloadsDeps, type SstMeta } from "./downloads.js";
-import { loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
+import { type LoadGuard, loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
 
 /** The region that a load is for, and who loads. */
 export interface LoadTarget extends Pick<RequestContext, "regionId" | "confVer" | "version" | "apiVersion"> {
@@ -62,6 +63,7 @@ function textOf(error: StorageError): string {
 export class Load {
   private gathered: Modify[] = [];
   private bytes = 0;
+  private guard: LoadGuard | undefined;
 
   constructor(
     private readonly target: LoadTarget,
@@ -100,6 +102,7 @@ export class Load {
       (ttl === 0n || format.ttlEnabled ? undefined : TTL_NOT_ENABLED);
     const refused = this.refusal(userKeys.map(format.encodeKey), problem);
     if (refused !== undefined) return refused;
+    if (storage === API_VERSION.V1 && mayReachTxnData("default", userKeys)) this.guard = "obeys";
     const passed = await passRawTs(this.deps, format.versioned ? ts : 0n);
     if (!passed.ok) return passed;
     const nowSeconds = Math.floor(this.deps.clock.nowMs() / 1000);
@@ -120,7 +123,7 @@ export class Load {
     addModifies(batch, this.gathered);
     this.gathered = [];
     this.bytes = 0;
-    return writeLoad(this.deps, this.header, batch.bytes(), this.target.caller);
+    return writeLoad(this.deps, this.header, batch.bytes(), this.target.caller, this.guard);
   }
 
   /** A follower says that it is one, whatever else is wrong: only the leader judges a load. */

@@ -8,6 +8,7 @@ import type { RequestHeader } from "../../raftstore/index.js";
 import { busyFailure, keyFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
 import type { KvEngine } from "../region/kv_engine.js";
+import { unlessGuarded } from "../region/txn_reach.js";
 import type { UnloggedWrites } from "../region/unlogged.js";
 import type { Caller, Reply } from "../request.js";
 
@@ -33,6 +34,9 @@ function markOf(key: Uint8Array): Uint8Array {
 
 const [BEGIN, END] = [markOf(LOAD_BEGIN_KEY), markOf(LOAD_END_KEY)];
 
+/** Whether a load brings transactional data that raw calls must stay away from, or raw pairs that could damage it. */
+export type LoadGuard = "raises" | "obeys";
+
 /** Returns how many bytes a load may gather for one write. */
 export function loadBatchBytes({ raftEntryMaxSizeBytes }: StorageOptions): number {
   return Math.min(ENTRY_BYTES, raftEntryMaxSizeBytes / 2);
@@ -47,6 +51,7 @@ export async function writeLoad(
   header: RequestHeader,
   records: Uint8Array,
   caller: Caller,
+  guard?: LoadGuard,
 ): Promise<Reply<void>> {
   const data = mergeRepresentations([BEGIN, records, END]);
   const changes = {
@@ -57,7 +62,9 @@ export async function writeLoad(
   for (let tries = 1; ; tries++) {
     const reply = await unlogged.guard(async () => {
       const peer = kv.check(header);
-      return peer.ok ? kv.write(peer.value, header, changes, { frees: false }) : peer;
+      if (!peer.ok) return peer;
+      const write = () => kv.write(peer.value, header, changes, { frees: false, isGuarded: guard === "raises" });
+      return guard === "obeys" ? unlessGuarded(kv, header, write) : write();
     });
     const isBusy = !reply.ok && reply.error.type === "region" && reply.error.error.kind === "serverIsBusy";
     if (!isBusy || tries === BUSY_TRIES || caller.cancelled) return reply;

@@ -10,11 +10,13 @@ import type { StorageOptions } from "../options.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { RequestContext } from "../request.js";
 import { millis, type SlowCommands } from "../slow_commands.js";
+import type { TxnGate } from "./txn_gate.js";
 
 export interface RawDeps {
   readonly format: RawFormat;
   readonly options: StorageOptions;
   readonly kv: KvEngine;
+  readonly gate: TxnGate;
   readonly clock: Clock;
   readonly metrics: StorageMetrics;
   readonly onCommand: OnCommand;

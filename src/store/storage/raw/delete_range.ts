@@ -7,9 +7,10 @@ import { type KeyRange, ok } from "../../../base/index.js";
 import type { CfName } from "../../../engine/index.js";
 import { dataKey, dataRange, originKey } from "../../../format/codec/index.js";
 import { DeletionSlices } from "../../jobs/index.js";
-import type { ReadDelegate, RequestHeader } from "../../raftstore/index.js";
+import type { ReadDelegate } from "../../raftstore/index.js";
 import type { KvEngine } from "../region/kv_engine.js";
-import type { ReadReply, Reply } from "../request.js";
+import type { ReadReply, Reply, RequestContext } from "../request.js";
+import type { RawDeps } from "./context.js";
 
 /** Most keys of a slice, and most bytes of them; below the bundled engine's limits for one batch. */
 const SLICE_KEYS = 2048;
@@ -17,8 +18,8 @@ const SLICE_KEY_BYTES = 256 * 1024;
 
 /** Deletes a range of region keys, which the caller has checked with `header`. */
 export async function writeRangeDelete(
-  kv: KvEngine,
-  header: RequestHeader,
+  { gate, kv }: RawDeps,
+  header: RequestContext,
   cf: CfName,
   { start, end }: KeyRange,
   hasVersions: boolean,
@@ -38,7 +39,7 @@ export async function writeRangeDelete(
     batch.deleteRange(cf, slice.start, slice.end);
     // The request counts as applied with its last slice.
     const ofSlice = ends === undefined ? header : { ...header, writeIds: undefined };
-    const reply = await kv.write(peer.value, ofSlice, batch, { frees: true });
+    const reply = await gate.write(header, () => kv.write(peer.value, ofSlice, batch, { frees: true }));
     if (!reply.ok || ends === undefined) return reply;
   }
 }

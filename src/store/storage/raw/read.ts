@@ -33,6 +33,7 @@ import { type ReadPool, type SlicedRead, type ThreadRead, TURN_KEYS_MAX } from "
 import type { DiskWait } from "../region/disk_waits.js";
 import { keysFailure, scanStartFailure } from "../region/key_check.js";
 import { EMPTY_RANGE, type LentRegion, type RegionSnapshot } from "../region/kv_engine.js";
+import { TXN_DATA_IN_REACH } from "../region/txn_reach.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
 import { FoundPairs, RawBatchGetRead } from "./batch_get.js";
 import { nowSeconds, observeCommand, type RawDeps, rangeVersionFailure, versionFailure } from "./context.js";
@@ -45,6 +46,12 @@ interface ScanRange extends KeyRange {
   /** Where the scan starts; must lie in the region or at its end. */
   readonly seek: Uint8Array;
 }
+
+/** The keys that a read may show as they are stored. */
+type Reach = "all" | readonly Uint8Array[];
+
+/** The reach of a scan whose caller removes transactional data. */
+const NO_KEYS: Reach = [];
 
 export class RawReads {
   constructor(
@@ -87,7 +94,7 @@ export class RawReads {
     const now = nowSeconds(deps.clock);
     const reply = await this.pool.run<Reply<KvPair[]>>(
       () =>
-        this.open(ctx, cfText, [], ({ snapshot, cf, wait }) => {
+        this.open(ctx, cfText, [], keys, ({ snapshot, cf, wait }) => {
           const onRead = (bytes: number) => this.count(command, snapshot.peer, keys.length, bytes, keys);
           return ok(new RawBatchGetRead(deps.format, snapshot, cf, keys, now, onRead, wait));
         }),
@@ -107,24 +114,35 @@ export class RawReads {
     });
   }
 
-  scan(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<KvPair[]>> {
+  scan(ctx: RequestContext, cf: string, options: RawScanOptions, reach: Reach = "all"): Promise<Reply<KvPair[]>> {
     const command = "raw_scan";
     this.deps.onCommand(command);
     const range = { startKey: options.startKey, endKey: options.endKey };
     const refused = rangeVersionFailure(this.deps, ctx, command, [range]);
     if (refused !== undefined) return Promise.resolve(refused);
-    return this.scanRanges(command, ctx, cf, [range], options);
+    return this.scanRanges(command, ctx, cf, [range], options, reach);
   }
 
-  /** As `scan`; in API V1, a forward scan with values leaves out what transactions have stored. */
+  /** As `scan`, without what transactions have stored. Where that is not guarded, some of it may be left. */
   async scanPastTxnData(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<SkippedPage>> {
+    const { gate } = this.deps;
+    const page = await this.skippingPage(ctx, cf, options);
+    const named = rawCf(cf, this.deps.options.apiVersion);
+    if (!page.ok || "error" in named || !gate.isClosed(ctx)) return page;
+    const raw = await gate.rawAmong(ctx, named.cf, page.value.pairs);
+    return raw.ok ? ok({ pairs: raw.value, lastKey: page.value.lastKey }) : raw;
+  }
+
+  /** In API V1, a forward scan leaves out nearly all that transactions have stored. */
+  private async skippingPage(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<SkippedPage>> {
     const command = "raw_scan";
     const { deps } = this;
-    if (deps.format.ttlEnabled || options.reverse || options.keyOnly) {
-      const reply = await this.scan(ctx, cf, options);
+    if (deps.format.ttlEnabled || options.reverse) {
+      const reply = await this.scan(ctx, cf, options, NO_KEYS);
       if (!reply.ok) return reply;
-      const lastKey = lastKeyOfCut(reply.value, options.bytesMax) ?? EMPTY_BYTES;
-      return ok({ pairs: reply.value, lastKey });
+      const pairs = reply.value;
+      const lastKey = pairs.length === options.limit ? pairs.at(-1)?.key : lastKeyOfCut(pairs, options.bytesMax);
+      return ok({ pairs, lastKey: lastKey ?? EMPTY_BYTES });
     }
     deps.onCommand(command);
     const refused = rangeVersionFailure(deps, ctx, command, [options]);
@@ -136,8 +154,11 @@ export class RawReads {
       const onRead = (keys: number, bytes: number) => this.count(command, snapshot.peer, keys, bytes, starts);
       return ok(new SkippingRead(scan, snapshot, onRead, wait));
     };
-    const reply = await this.pool.run<SkippedPage>(() => this.open(ctx, cf, [range], start), ctx.caller);
-    return this.timed(command, starts, started, reply);
+    const reply = await this.pool.run<SkippedPage>(() => this.open(ctx, cf, [range], NO_KEYS, start), ctx.caller);
+    this.timed(command, starts, started, reply);
+    if (!reply.ok || !options.keyOnly) return reply;
+    const { lastKey, pairs } = reply.value;
+    return ok({ lastKey, pairs: pairs.map(({ key }) => ({ key, value: EMPTY_BYTES })) });
   }
 
   batchScan(
@@ -151,7 +172,7 @@ export class RawReads {
     this.deps.onCommand(command);
     const refused = rangeVersionFailure(this.deps, ctx, command, ranges);
     if (refused !== undefined) return Promise.resolve(refused);
-    return this.scanRanges(command, ctx, cf, ranges, { ...options, limit: eachLimit });
+    return this.scanRanges(command, ctx, cf, ranges, { ...options, limit: eachLimit }, "all");
   }
 
   async checksum(ctx: RequestContext, ranges: readonly KeySpan[]): Promise<Reply<ChecksumResult>> {
@@ -168,6 +189,7 @@ export class RawReads {
           ctx,
           "",
           ranges.map((range) => this.forward(range)),
+          "all",
           (open) => ok(this.checksumRead(command, open, starts)),
         ),
       ctx.caller,
@@ -229,7 +251,8 @@ export class RawReads {
       const read = { ctx, peer, cf: cf.cf, keys };
       // The time of the snapshot: a value that expires during a wait may have been renewed meanwhile.
       const now = nowSeconds(deps.clock);
-      return keysFailure(keys, peer) ?? withStored(deps, read, (stored) => use(read, stored, now));
+      const barred = keysFailure(keys, peer) ?? deps.gate.keysRefusal(ctx, cf.cf, keys);
+      return barred ?? withStored(deps, read, (stored) => use(read, stored, now));
     });
   }
 
@@ -239,6 +262,7 @@ export class RawReads {
     cf: string,
     ranges: readonly KeySpan[],
     options: Omit<RawScanOptions, "startKey" | "endKey">,
+    reach: Reach,
   ): Promise<Reply<KvPair[]>> {
     const started = this.deps.clock.monotonicMs();
     const starts = ranges.map(({ startKey }) => startKey);
@@ -249,7 +273,7 @@ export class RawReads {
         const whole = { startKey: range.startKey, endKey: endOfRange(ranges, i) };
         return reverse ? this.backward(whole) : this.forward(whole);
       });
-      return this.open<KvPair[]>(ctx, cf, bounds, (open) => {
+      return this.open<KvPair[]>(ctx, cf, bounds, reach, (open) => {
         if (command !== "raw_batch_scan" || checkKeyRanges(ranges, reverse)) {
           const limits = {
             asStored,
@@ -290,9 +314,10 @@ export class RawReads {
     ctx: RequestContext,
     cfText: string,
     ranges: readonly ScanRange[],
+    reach: Reach,
     start: (open: OpenScan) => Reply<SlicedRead<T>>,
   ): ReadReply<SlicedRead<T>> {
-    const { kv, options } = this.deps;
+    const { gate, kv, options } = this.deps;
     const deadlineMs = kv.waits.deadlineOf(ctx);
     const wait = (miss: Miss): DiskWait => kv.waits.wait(miss, deadlineMs);
     return kv.read(ctx, (peer) => {
@@ -303,6 +328,11 @@ export class RawReads {
         if (outside !== undefined) return outside;
       }
       const snapshot = kv.snapshot(peer);
+      // After the snapshot, because a follower may apply more in another thread meanwhile.
+      if (reach === "all" ? gate.isClosed(ctx) : gate.keysRefusal(ctx, cf.cf, reach)) {
+        snapshot.close();
+        return TXN_DATA_IN_REACH;
+      }
       if (ctx.fillCache === false) snapshot.stopFillingCache();
       return start({ snapshot, cf: cf.cf, ranges, wait });
     });

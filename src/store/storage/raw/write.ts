@@ -21,6 +21,7 @@ import {
 } from "../../raw/index.js";
 import { keyFailure } from "../errors.js";
 import { keysFailure, rangeFailure } from "../region/key_check.js";
+import { mayReachTxnData } from "../region/txn_reach.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
 import { nextSlice, SLICE_ITEMS } from "../slices.js";
 import type { LatchQueue } from "../txn/latches.js";
@@ -121,7 +122,7 @@ export class RawWrites {
     const outside = rangeFailure(start, end, peer.value.region);
     if (outside !== undefined) return outside;
     const hasVersions = deps.options.apiVersion === API_VERSION.V2;
-    return this.timed(command, [start], () => writeRangeDelete(deps.kv, ctx, cf.cf, { start, end }, hasVersions));
+    return this.timed(command, [start], () => writeRangeDelete(deps, ctx, cf.cf, { start, end }, hasVersions));
   }
 
   compareAndSwap(ctx: RequestContext, cf: string, key: Uint8Array, request: CasRequest): Promise<Reply<CasResult>> {
@@ -201,7 +202,7 @@ export class RawWrites {
     { cf, keys }: CheckedWrite,
   ): ReadReply<{ readonly stored: Uint8Array | undefined; readonly term: bigint }> {
     return this.deps.kv.readAsLeader(ctx, (peer) => {
-      const outside = keysFailure(keys, peer);
+      const outside = keysFailure(keys, peer) ?? this.deps.gate.keysRefusal(ctx, cf, keys);
       if (outside !== undefined) return outside;
       assert(peer.isLeader, "a swap writes in the term in which its store led and read");
       const { term } = peer;
@@ -234,8 +235,9 @@ export class RawWrites {
     forCas: boolean,
     changes: Changes,
   ): Promise<Reply<void>> {
-    const write = (): Promise<Reply<void>> =>
+    const submit = (): Promise<Reply<void>> =>
       this.stamped(ctx, (header, stamp) => this.submit(header, checked, changes, stamp));
+    const write = mayReachTxnData(checked.cf, checked.keys) ? () => this.deps.gate.write(ctx, submit) : submit;
     return forCas ? this.latched(command, checked.keys, write) : this.timed(command, checked.keys, write);
   }
 

@@ -84,6 +84,8 @@ export interface WriteKind {
   readonly frees: boolean;
   /** Whether it is that of a transactional command. Any other may leave raw pairs. */
   readonly isTxn?: boolean;
+  /** Whether raw calls must stay away from its data; see ../raw/txn_gate.ts. */
+  readonly isGuarded?: boolean;
   /** Whether the write quota already holds its bytes. */
   readonly admitted?: boolean;
   /** Its place among the writes that must not overtake each other. */
@@ -149,6 +151,10 @@ export interface KvEngine {
   readonly isRangeDeleteCheap: boolean;
   /** Whether the store is known to hold no raw pairs. */
   readonly hasOnlyTxnData: boolean;
+  /** Whether the store has taken a guarded write, or applied one. Reads the engine. */
+  readonly guardsTxnData: boolean;
+  /** As `guardsTxnData` without a read, so it may miss what the store has applied as a follower. */
+  readonly isKnownToGuard: boolean;
   newBatch(): WriteBatch;
   /**
    * Replicates a batch whose keys were checked with this header; the batch then belongs to the

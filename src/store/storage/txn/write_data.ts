@@ -83,7 +83,14 @@ export async function writeAcross<K extends TxnCommandKind>(
   const kindOf = (part: SpanPart): WriteKind => {
     const locks = memoryLocks.replacedBy(part, keys);
     replaced.push(locks);
-    return { frees: data.frees, isTxn: true, admitted: true, ...(locks && { onProposed: locks.onProposed }) };
+    const isGuarded = isOwnPrewrite(member);
+    return {
+      frees: data.frees,
+      isTxn: true,
+      isGuarded,
+      admitted: true,
+      ...(locks && { onProposed: locks.onProposed }),
+    };
   };
   const request: TxnRequest = member.task.request;
   const replies = await Promise.all(
@@ -123,7 +130,8 @@ export function writeKindOf<K extends TxnCommandKind>(
 ): WriteKind {
   const answersProposed = pipelined && members.some((member) => hasPolicy(member, "onProposed"));
   const answersCommitted = asyncApplyPrewrite && members.some((member) => hasPolicy(member, "onCommitted"));
-  const kind: { -readonly [F in keyof WriteKind]: WriteKind[F] } = { frees, isTxn: true, admitted: true };
+  const isGuarded = members.some(isOwnPrewrite);
+  const kind: { -readonly [F in keyof WriteKind]: WriteKind[F] } = { frees, isTxn: true, isGuarded, admitted: true };
   if (answersProposed || replaced.length > 0) {
     kind.onProposed = () => {
       for (const locks of replaced) locks.onProposed();
@@ -132,6 +140,11 @@ export function writeKindOf<K extends TxnCommandKind>(
   }
   if (answersCommitted) kind.onCommitted = () => answerEarly(members, "onCommitted");
   return kind;
+}
+
+/** Only prewrites count: a client that merely reads may still resolve the locks of others. */
+function isOwnPrewrite<K extends TxnCommandKind>({ task }: Decided<K>): boolean {
+  return task.ctx.isOwnClient === true && task.request.kind === "prewrite";
 }
 
 function hasPolicy<K extends TxnCommandKind>({ outcome }: Decided<K>, policy: ResponsePolicy): boolean {
