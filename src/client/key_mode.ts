@@ -30,6 +30,8 @@ export interface KeyMode {
    * is not given in bytes. Without it, arrays are refused as keys.
    */
   readonly arrayKeys?: "asked" | "found";
+  /** True if ranges pass over the keys of queues and locks (txn/internal_keys.ts). */
+  readonly hidesInternalKeys?: boolean;
   /** True if requests carry keys as the user gives them. */
   readonly isPlain?: boolean;
   toWire(key: Uint8Array): Uint8Array;

@@ -196,7 +196,7 @@ export class CtlContext {
   async useClient<T>(work: (client: Client) => Promise<T>): Promise<T> {
     const { connectTransactional } = await import("../../client/internal.js");
     const { pdEndpoints, ...options } = await this.clientOptions();
-    const limits = { connectTimeoutMs: options.timeoutMs, ...options };
+    const limits = { connectTimeoutMs: options.timeoutMs, internalKeys: true, ...options };
     const client = await connectTransactional(pdEndpoints, limits);
     return work(client).finally(() => client.close());
   }

@@ -11,6 +11,12 @@ export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
    * @default 3_000; once a host answers, as long as an operation waits
    */
   readonly connectTimeoutMs?: number | undefined;
+  /**
+   * Whether scans, counts, checksums, watches and deleteRange include the keys in which queues and locks keep their
+   * state.
+   * @default false
+   */
+  readonly internalKeys?: boolean | undefined;
 }
 
 /** A cluster: "rutile://SECRET@host:2379/keyspace?option=value", "host:2379", or a list of addresses. */
@@ -24,6 +30,7 @@ const IN_TEXT: LogFields = {
   ...RAW_CLIENT_DEFAULTS,
   ...TXN_CLIENT_DEFAULTS,
   connectTimeoutMs: CONNECT_TIMEOUT_MS,
+  internalKeys: false,
   log: undefined,
 };
 

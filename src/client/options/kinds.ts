@@ -96,6 +96,7 @@ const CONFIG_KINDS: Readonly<Record<keyof ConnectOptions, OptionKind>> = {
   tls: TLS,
   signal: SIGNAL,
   connectTimeoutMs: numberFrom(1),
+  internalKeys: BOOLEAN,
   cf: TEXT,
   atomic: BOOLEAN,
   isolation: ISOLATION,

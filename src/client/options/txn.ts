@@ -96,6 +96,8 @@ export type TxnClientOptions = Complete<Omit<GivenTxnOptions, "isolation">> &
   Pick<GivenTxnOptions, "isolation"> & {
     /** The option `readOnly` of open(). */
     readonly isReadOnly?: boolean;
+    /** The option of open() and connect(). */
+    readonly internalKeys?: boolean | undefined;
   };
 
 export const TXN_CLIENT_DEFAULTS: Omit<TxnClientOptions, "pdEndpoints"> = {

@@ -8,6 +8,7 @@ import {
   type KeyPart,
 } from "../../format/codec/index.js";
 import { queuePlaceOf, queueRecordOf } from "../records/recognize.js";
+import { withJobs } from "../txn/internal_keys.js";
 import type { Transaction } from "../txn/transaction.js";
 
 export interface QueueSearch {
@@ -48,7 +49,7 @@ class KeyWalk {
   /** Scans until a range can be skipped. Returns the key at which to resume. */
   async #readOn(range: KeyRange): Promise<Uint8Array | undefined> {
     const { keysMax, queuesMax } = this.#limits;
-    for await (const { key } of this.#txn.scan(range, { keyOnly: true, pageSize: PAGE_KEYS })) {
+    for await (const { key } of this.#txn.scan(withJobs(range), { keyOnly: true, pageSize: PAGE_KEYS })) {
       const parts = decodeArrayKey(key) ?? [];
       const found = queuePlaceOf(parts) && queueRecordOf(key, (await this.#txn.get(key)) ?? key);
       const name = found && latin1(encodeArrayKey(found.queue));

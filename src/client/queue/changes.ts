@@ -1,15 +1,20 @@
-/** What a program does to single jobs: it adds, cancels, retries and discards them. */
+/** What a program does to single jobs: it adds, cancels, retries and discards them. And it clears a queue. */
+
+import { isQueuePair } from "../records/recognize.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
-import type { OperationOptions } from "../types.js";
+import type { KvPair, OperationOptions } from "../types.js";
 import { AddGroups } from "./add_groups.js";
 import { JobFinder, type JobName, type Located } from "./finder.js";
-import type { CallScope, Jobs } from "./jobs.js";
-import { msOf, type StoredJob } from "./layout.js";
+import { type CallScope, type Jobs, KEYED_RETRIES } from "./jobs.js";
+import { msOf, type SectionRange, type StoredJob } from "./layout.js";
 import { LockingFinder } from "./locking_finder.js";
 import { RoundWrites } from "./round_writes.js";
+import { firstIn } from "./sections.js";
 
 /** A larger job has a transaction of its own, so that its size cannot fail the adds beside it. */
 const GROUPED_BYTES_MAX = 4096;
+/** The most jobs that one transaction of clear() reads and deletes. */
+const CLEARED_MAX = 256;
 
 export interface NewJob {
   readonly bytes: Uint8Array;
@@ -94,6 +99,37 @@ export class JobChanges {
 
   discard(id: string, operation: OperationOptions): Promise<boolean> {
     return this.#takeFailed(id, operation);
+  }
+
+  /** Deletes the schedules, and then the jobs with their pointers, a batch in each transaction. */
+  async clear(operation: OperationOptions): Promise<void> {
+    const jobs = this.#jobs;
+    const { failed, schedules, waiting } = jobs.layout;
+    const batchIn = (section: SectionRange) => (txn: Transaction, after: Uint8Array | undefined) =>
+      firstIn(txn, section, CLEARED_MAX, { after });
+    await this.#clearAll(batchIn(schedules), operation);
+    // In the order in which a job moves, so that a worker takes none past this call.
+    await this.#clearAll(batchIn(waiting), operation);
+    await this.#clearAll((txn) => jobs.claims(txn), operation);
+    await this.#clearAll(batchIn(failed), operation);
+  }
+
+  async #clearAll(
+    batchOf: (txn: Transaction, after: Uint8Array | undefined) => Promise<KvPair[]>,
+    operation: OperationOptions,
+  ): Promise<void> {
+    const jobs = this.#jobs;
+    const clearBatch = async (txn: Transaction, after: Uint8Array | undefined): Promise<Uint8Array | undefined> => {
+      const batch = await batchOf(txn, after);
+      const own = batch.filter(({ key, value }) => isQueuePair(key, value));
+      await txn.batchDelete(own.map(({ key }) => key));
+      const cleared = own.map(({ value }) => jobs.decode(txn, value));
+      for (const job of await jobs.withOwnKeys(txn, cleared)) await jobs.freeKey(txn, job);
+      return batch.length === CLEARED_MAX ? batch.at(-1)?.key : undefined;
+    };
+    let last: Uint8Array | undefined;
+    do last = await jobs.transact((txn) => clearBatch(txn, last), { retry: KEYED_RETRIES, ...operation });
+    while (last !== undefined);
   }
 
   #takeFailed(

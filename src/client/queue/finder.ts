@@ -5,7 +5,7 @@
 import { JOB_ID } from "../records/recognize.js";
 import type { KeyReads } from "../txn/key_reads.js";
 import type { Jobs } from "./jobs.js";
-import { addedMsOf, decodeJob, decodePointer, type Pointer, type StoredJob } from "./layout.js";
+import { addedMsOf, decodeJob, decodePointer, isOwnKey, type Pointer, type StoredJob } from "./layout.js";
 import { pairsIn } from "./sections.js";
 
 export type JobName = { readonly id: string } | { readonly key: string };
@@ -43,6 +43,7 @@ export class JobFinder {
 
   async failed(id: string): Promise<Located | undefined> {
     const key = this.#jobs.layout.key("failed", id);
+    if (!isOwnKey(this.#jobs.layout.failed, key)) return undefined;
     const stored = await this.#txn.get(key);
     return stored && located("failed", key, stored, id);
   }
@@ -65,10 +66,7 @@ export class JobFinder {
 
   /** Returns all jobs that workers have taken. */
   async active(): Promise<Located[]> {
-    const [jobs, txn] = [this.#jobs, this.#txn];
-    const leases = await jobs.leases(txn);
-    const claims = await Promise.all(leases.map((it) => txn.scan(jobs.layout.claimsOf(it)).toArray()));
-    return claims.flat().map(({ key, value }) => located("active", key, value));
+    return (await this.#jobs.claims(this.#txn)).map(({ key, value }) => located("active", key, value));
   }
 
   async #pointedAt({ dueMs, job: id, place }: Pointer): Promise<Located | undefined> {

@@ -6,6 +6,7 @@ import { BYTES } from "../coding.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import type { Presence } from "../records/presence.js";
 import { CLOCK_STEP_MS, type TxnClientContext } from "../txn/context.js";
+import { withJobs } from "../txn/internal_keys.js";
 import type { KeyReads } from "../txn/key_reads.js";
 import type { LockResolver } from "../txn/lock/resolver.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
@@ -67,7 +68,7 @@ export const BATCH_MAX = 64;
 /** The cluster's time moves in steps, so a job may not be due yet when the local clock says so. */
 export const LOOK_PAUSE_MIN_MS = 20;
 /** Each conflict means that another call on the key has succeeded, so a call may retry many times. */
-const KEYED_RETRIES = 256;
+export const KEYED_RETRIES = 256;
 
 const LATCHES_OF_CALLERS = new WeakMap<OpenTransaction, KeyLatches>();
 
@@ -193,6 +194,12 @@ export class Jobs {
     return pairs.map(({ key, value }) => decodeLease(key, value));
   }
 
+  /** Returns the pairs of all jobs that workers have taken. */
+  async claims(txn: KeyReads): Promise<KvPair[]> {
+    const leases = await this.leases(txn);
+    return (await Promise.all(leases.map((lease) => txn.scan(this.layout.claimsOf(lease)).toArray()))).flat();
+  }
+
   /**
    * Scans over deleted jobs and notifications. A store learns its dead spans only from scans, and a worker's usual
    * scans start after them. Without this, the next worker would step over every tombstone.
@@ -200,7 +207,7 @@ export class Jobs {
   async sweep(signal: AbortSignal): Promise<void> {
     const head = { limit: 1, keyOnly: true };
     for (const { end, start } of [this.layout.notifications, this.layout.waiting])
-      await this.transact((txn) => txn.scan({ start, end }, head).toArray(), { signal });
+      await this.transact((txn) => txn.scan(withJobs({ start, end }), head).toArray(), { signal });
   }
 
   /** Requeues jobs of an expired lease, as many as `writes` admits. */

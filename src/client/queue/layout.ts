@@ -5,10 +5,12 @@ import {
   decodeArrayKey,
   encodeArrayKey,
   type KeyPart,
+  queueSectionOf,
   tsPhysical,
 } from "../../format/codec/index.js";
 import { MARK_LENGTH_MAX } from "../records/presence.js";
 import { fieldsOf, JOB_ID, joinHeaded, type Section, splitHeaded } from "../records/recognize.js";
+import { withJobs } from "../txn/internal_keys.js";
 
 /** Why a run has failed. */
 export interface Failure {
@@ -175,15 +177,17 @@ export function lastPartOf(key: Uint8Array): string {
   return String(decodeArrayKey(key)?.at(-1));
 }
 
-/** The keys of a section. Those of a queue with a longer name, such as ["mails", "failed"], lie among them. */
+/** The keys of a section. Records, and the keys of a queue with a longer name, such as ["mails", "failed"], lie among them. */
 export interface SectionRange extends KeyRange {
   /** Where the last part of an own key begins, which is a text. */
   readonly lastPartAt: number;
 }
 
-/** Returns whether a key of a section's range has no further parts. Hot path. */
+/** Returns whether a key of a section's range has the section's shape, and no further parts. Hot path. */
 export function isOwnKey({ lastPartAt }: SectionRange, key: Uint8Array): boolean {
-  return key[lastPartAt] === TEXT_CODE && key.indexOf(0, lastPartAt) === key.length - 1;
+  return (
+    key[lastPartAt] === TEXT_CODE && key.indexOf(0, lastPartAt) === key.length - 1 && queueSectionOf(key) !== undefined
+  );
 }
 
 export class QueueLayout {
@@ -232,7 +236,7 @@ export class QueueLayout {
 
   claimsOf({ firstClaim, worker }: Lease): KeyRange {
     const start = this.key("active", worker, firstClaim);
-    return { start, end: this.key("active", worker, Infinity) };
+    return withJobs({ start, end: this.key("active", worker, Infinity) });
   }
 
   /** Returns the key just before the waiting jobs that a notification announces. */

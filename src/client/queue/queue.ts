@@ -183,6 +183,15 @@ export class Queue<V = Uint8Array> {
     return ADMISSION.run("transaction", () => this.#changes.discard(id, checkedOperation(options, KINDS.operation)));
   }
 
+  /**
+   * Deletes the queue's schedules and its jobs in every state. The call is not atomic, so a job that is added or
+   * requeued meanwhile may remain. Running handlers continue, and their `job.finish` throws JobLost.
+   */
+  async clear(options: OperationOptions = {}): Promise<void> {
+    const { operation } = this.#scope(options, KINDS.operation);
+    return ADMISSION.run("transaction", () => this.#changes.clear(operation));
+  }
+
   #scope(options: CancelOptions, kinds: OptionKinds): CallScope {
     this.#queues.checkWritable();
     const operation = checkedOperation(options, kinds);

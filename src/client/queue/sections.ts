@@ -1,6 +1,7 @@
-/** Scans the sections of a queue, skipping the keys of nested queues. */
+/** Scans the sections of a queue, skipping the keys of nested queues and of the program. */
 import { nextKey } from "../../base/index.js";
 import { SCAN_PAGE_DEFAULT, SCAN_PAGE_MAX } from "../options/client.js";
+import { withJobs } from "../txn/internal_keys.js";
 import type { KeyReads } from "../txn/key_reads.js";
 import type { KvPair } from "../types.js";
 import { isOwnKey, type SectionRange } from "./layout.js";
@@ -13,7 +14,7 @@ export interface SectionRead {
 
 export async function* pairsIn(txn: KeyReads, section: SectionRange, read: SectionRead = {}): AsyncGenerator<KvPair> {
   const { end, start } = section;
-  for await (const pair of txn.scan({ start, end, ...read })) if (isOwnKey(section, pair.key)) yield pair;
+  for await (const pair of txn.scan(withJobs({ start, end, ...read }))) if (isOwnKey(section, pair.key)) yield pair;
 }
 
 /** Returns the first `limit` pairs. It asks for no more than that while it meets only its own. */
@@ -24,7 +25,7 @@ export async function firstIn(
   read: SectionRead = {},
 ): Promise<KvPair[]> {
   const own: KvPair[] = [];
-  const range = { start: section.start, end: section.end, ...read };
+  const range = withJobs({ start: section.start, end: section.end, ...read });
   for (let most = limit; own.length < limit; most = Math.max(limit, SCAN_PAGE_DEFAULT)) {
     const pairs = await txn.scan({ ...range, limit: most }).toArray();
     for (const pair of pairs) if (own.length < limit && isOwnKey(section, pair.key)) own.push(pair);

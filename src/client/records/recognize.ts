@@ -4,7 +4,13 @@
  * src/client/queue/README.md and docs/reference/formats.md.
  */
 import { keyInRange, latin1, rethrowAssertion, utf8, utf8Decode } from "../../base/index.js";
-import { arrayPrefixRange, decodeArrayKey, type KeyPart, LOCK_PREFIX } from "../../format/codec/index.js";
+import {
+  arrayPrefixRange,
+  decodeArrayKey,
+  type KeyPart,
+  LOCK_PREFIX,
+  queueSectionOf,
+} from "../../format/codec/index.js";
 import { jsonText } from "../json_text.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -75,6 +81,13 @@ export function queueRecordOf(key: Uint8Array, value: Uint8Array): QueuePlace | 
   if (!SECTION_NAMES.some((section) => SECTIONS[section].start.test(start))) return undefined;
   const place = queuePlaceOf(decodeArrayKey(key) ?? []);
   return place && SECTIONS[place.section].start.test(start) ? place : undefined;
+}
+
+/** As queueRecordOf(), for a scan: it decodes no key. A key without a value is judged by its shape. Hot path. */
+export function isQueuePair(key: Uint8Array, value: Uint8Array | undefined): boolean {
+  const section = queueSectionOf(key);
+  if (section === undefined || value === undefined) return section !== undefined;
+  return section !== "bell" && SECTIONS[section].start.test(latin1(value.subarray(0, START_BYTES)));
 }
 
 export const ALL_LOCKS = arrayPrefixRange(LOCK_PREFIX);

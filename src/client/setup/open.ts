@@ -191,6 +191,14 @@ function modeOf(
   return { arrayKeys, ...keyModeOf(apiVersion, kind, keyspaceId) };
 }
 
+function txnModeOf(
+  connection: Connection,
+  arrayKeys: NonNullable<KeyMode["arrayKeys"]>,
+  { internalKeys }: TxnClientOptions,
+): KeyMode {
+  return { hidesInternalKeys: internalKeys !== true, ...modeOf(connection, "txn", arrayKeys) };
+}
+
 /** `closing` ends the raw operations. */
 function clientOn(
   connection: Connection,
@@ -203,7 +211,7 @@ function clientOn(
   const pd = patientPd(connection.pd, raw);
   const kinds = new KeyKinds(apiVersion);
   setMaxListeners(0, closing.signal);
-  const ports = { ...connection, mode: modeOf(connection, "txn", "asked") };
+  const ports = { ...connection, mode: txnModeOf(connection, "asked", txn) };
   const parts = assembleParts(ports, txn, spans);
   const rawMode = modeOf(connection, "raw", "asked");
   // With V2 both kinds lie in the same regions, and share what is known of them. Otherwise
@@ -268,7 +276,7 @@ function transactionalOn(
   if (apiVersion === "V1TTL") disconnect();
   checkHasTransactions(apiVersion);
   const time = { ...connection.time, ...store?.time };
-  const ports = { ...connection, time, mode: modeOf(connection, "txn", "found") };
+  const ports = { ...connection, time, mode: txnModeOf(connection, "found", txn) };
   const transactions = new Transactions(assembleParts(ports, txn, spans), txn);
   const pairs = transactions.newPairs();
   const presence = store?.presence ?? BY_NAME;

@@ -10,9 +10,10 @@ import type { WireRange } from "../key_mode.js";
 import type { LockOptions } from "../options/txn.js";
 import { type Lifetimes, sumOf, ttlAfter } from "../pairs/sums.js";
 import { type Entry, type Expiry, expiryAfter } from "./expiry.js";
+import { locksIn } from "./internal_keys.js";
 import type { LockedKeys } from "./locked_keys.js";
 import { type ReadView, readEntry } from "./own_reads.js";
-import { keysIn, sparedIn } from "./range_keys.js";
+import { keysIn } from "./range_keys.js";
 import type { UnionStore } from "./union_store.js";
 
 /** The transaction, as a call has it while it holds its latches. */
@@ -51,11 +52,12 @@ export async function writeAll(call: LatchedCall, writes: readonly KeyWrite[]): 
 export async function deleteFirst(call: LatchedCall, range: WireRange, limit: number): Promise<void> {
   const deletes: KeyWrite[] = [];
   let bytes = 0;
-  const isSpared = sparedIn(range, call.view.mode);
+  // Even a client that sees the keys of locks leaves them to their holders.
+  const isSpared = locksIn(range, call.view.mode);
   let { start } = range;
   for (let left = limit; left > 0; left = limit - deletes.length) {
     let last = start;
-    for await (const { key } of keysIn(call.view, { start, end: range.end }, left)) {
+    for await (const { key } of keysIn(call.view, { start, end: range.end }, left, {})) {
       [last, left] = [key, left - 1];
       if (isSpared(key)) continue;
       // A range that is too large must fail before it fills the memory.

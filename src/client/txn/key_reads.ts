@@ -78,7 +78,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     const call = rangeCall(given, this.#rule);
     const view = this.readView(call);
     const range = toReadRange(view.mode, call);
-    return this.#step(view, "Count", () => countKeys(view, range, limitOf(call)));
+    return this.#step(view, "Count", () => countKeys(view, range, limitOf(call), call));
   }
 
   protected override readPairs(toCall: () => ScanCall): Scan<unknown, F["value"]> {

@@ -10,6 +10,7 @@ import type { Backoffer } from "../region/backoff.js";
 import { pairsOf, scanPages } from "../region/scan.js";
 import type { KvPair, OperationOptions } from "../types.js";
 import type { Entry } from "./expiry.js";
+import { hiddenIn, withoutHidden } from "./internal_keys.js";
 import type { ReadSet } from "./isolation/read_set.js";
 import type { KeySpan } from "./order/latches.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
@@ -89,10 +90,12 @@ export async function* readRange<F extends Form>(
   // A scan counts as a waiting call until its first pair.
   const leave = view.admission.enter("rangeStep");
   try {
-    const own = await view.own(range, op, (writes) => {
+    const isHidden = hiddenIn(range, view.mode, call.options);
+    const written = await view.own(range, op, (writes) => {
       view.reads?.cover(scan);
       return writes.range(range, reverse);
     });
+    const own = written.map((pair) => (isHidden?.(pair.key, pair.value) ? { key: pair.key, value: undefined } : pair));
     const hidden = own.filter(({ value }) => value === undefined).length;
     const plan = {
       range,
@@ -101,7 +104,7 @@ export async function* readRange<F extends Form>(
       keyOnly,
     };
     const reader = await view.reader(op);
-    const deps = reader.scanDeps(keyOnly, reverse, view.newOp);
+    const deps = withoutHidden((only) => reader.scanDeps(only, reverse, view.newOp), keyOnly, isHidden);
     const stored = pairsOf(scanPages(plan, deps, reverse));
     const pairOf = pairReader(coding, view.mode, call);
     let left = limit;

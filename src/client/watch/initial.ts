@@ -4,6 +4,7 @@ import type { WireRange } from "../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../options/client.js";
 import { earlierEnd } from "../region/locator.js";
 import { isEmptyRange, scanForward } from "../region/scan.js";
+import { type IsHidden, withoutHidden } from "../txn/internal_keys.js";
 import { SnapshotReader } from "../txn/snapshot_reader.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
 import { pauseAfter, tolerate } from "./transient_errors.js";
@@ -11,6 +12,7 @@ import { changeBytes, type FeedChange } from "./types.js";
 
 export interface InitialRead {
   readonly range: WireRange;
+  readonly isHidden: IsHidden | undefined;
   readonly ts: bigint;
   /** The most that one page of raw pairs may take. */
   readonly bytesMax: number;
@@ -55,7 +57,7 @@ function txnPairs(read: InitialRead, deps: FeedDeps): Pairs {
   const plan = { range, limit: Infinity, pageSize: SCAN_PAGE_DEFAULT, keyOnly: false };
   return scanForward(
     plan,
-    reader.scanDeps(false, false, () => context.newOp({ signal })),
+    withoutHidden(() => reader.scanDeps(false, false, () => context.newOp({ signal })), false, read.isHidden),
   );
 }
 

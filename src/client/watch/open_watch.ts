@@ -315,7 +315,7 @@ export class OpenWatch {
 
   #subscribe(timeline: Timeline): void {
     assert(this.#feed === undefined, "a watch has one feed at a time");
-    const { packForLog } = this.#plan;
+    const { isHidden, packForLog } = this.#plan;
     const { history } = this.#deps.context;
     const feed: RangeFeed = new RangeFeed(this.#plan.range, this.#began.nowTs, this.#deps, {
       standing: packForLog ? "none" : "expiring",
@@ -332,7 +332,8 @@ export class OpenWatch {
       newOp: (signal) => this.#newOp(signal),
       isPatient: () => this.#isReady,
       onChanges: (changes) => {
-        for (const change of packForLog ? runsOf(changes, packForLog) : changes) timeline.add(change);
+        for (const change of packForLog ? runsOf(changes, packForLog) : changes)
+          if (!isHidden?.(change.key, change.value ?? change.previous)) timeline.add(change);
       },
       onReset: (range) => {
         this.#interruptions++;
@@ -399,8 +400,8 @@ export class OpenWatch {
   async *#initial<T>(read: ChangeReader<T>): AsyncGenerator<T, void> {
     const ts = await this.ready;
     const { signal } = this.#ended;
-    const { range } = this.#plan;
-    const pairs = initialPairs({ range, ts, bytesMax: this.#shareBytes, signal }, this.#deps);
+    const { isHidden, range } = this.#plan;
+    const pairs = initialPairs({ range, isHidden, ts, bytesMax: this.#shareBytes, signal }, this.#deps);
     for (let next = await pairs.next(); next.done !== true; ) {
       const { key, value } = next.value;
       const change = read({ key, timestamp: ts, value, previous: undefined });

@@ -1,5 +1,6 @@
 /** What the parts of a watch pass to each other. Keys are in the form of requests. */
 import type { WireRange } from "../key_mode.js";
+import type { IsHidden } from "../txn/internal_keys.js";
 
 /** A change as a store sends it. It owns its bytes. */
 export interface FeedChange {
@@ -36,6 +37,7 @@ export type PackRun = (changes: readonly FeedChange[]) => Uint8Array;
 export interface WatchPlan {
   readonly range: WireRange;
   readonly initial: boolean;
+  readonly isHidden?: IsHidden | undefined;
   /**
    * A log gets values with their expiries, and neither previous values nor a change when one expires.
    * Its writer holds GC back by itself. Each of its changes stands for a run of them, which is its value.

@@ -3,6 +3,7 @@
 import { reportedElsewhere } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
 import { type Coding, type Form, keyFor, UndecodableError } from "../coding.js";
+import { hiddenIn } from "../txn/internal_keys.js";
 import { toWatchCall, type WatchArguments } from "./arguments.js";
 import type { OpenWatch } from "./open_watch.js";
 import type { WatchPlan, WireChange } from "./types.js";
@@ -47,7 +48,7 @@ export interface Watch<K = Uint8Array, V = Uint8Array> extends AsyncIterableIter
 }
 
 interface Manner extends Pick<WatchPlan, "keepsNoCheckpoint"> {
-  /** Whether it counts as a waiting call until it is ready. The watches of locks and workers do not. */
+  /** Whether it counts as a waiting call until it is ready, and passes over the keys of locks and queues. */
   readonly isOfProgram?: boolean;
 }
 
@@ -67,9 +68,10 @@ function sourceOf<F extends Form>(
   const { mode } = watches;
   const { givesArrays, plan } = toWatchCall(mode, given);
   const leave = isOfProgram === true ? ADMISSION.enter("watch") : undefined;
+  const isHidden = isOfProgram === true ? hiddenIn(plan.range, mode, {}) : undefined;
   let watch: OpenWatch;
   try {
-    watch = watches.begin({ ...plan, ...manner });
+    watch = watches.begin({ isHidden, ...plan, ...manner });
   } catch (error) {
     leave?.();
     throw error;

@@ -23,6 +23,7 @@ export * from "./boundary.js";
 export * from "./counter.js";
 export { isExpiringRecord } from "./expiring_record.js";
 export { EXPIRING_PUT, expiresTsAfter, hasExpired } from "./expiry.js";
+export * from "./internal_keys.js";
 export * from "./key.js";
 export * from "./key_text.js";
 export * from "./keys.js";

@@ -221,6 +221,7 @@ export class ClientKeyReader implements KeyReader {
     return {
       pdEndpoints: [endpoint()],
       apiVersion: "auto",
+      internalKeys: true,
       ...(keyspace !== undefined && { keyspace }),
       timeoutMs: TIMEOUT_MS,
       retryBudgetMs: TIMEOUT_MS,

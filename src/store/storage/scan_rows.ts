@@ -15,6 +15,7 @@ import {
   pairsEncode,
   SLICE_BYTES,
 } from "../../base/kernel/index.js";
+import { mayBeInternalKey } from "../../format/codec/index.js";
 import type { RowsEncoder } from "../mvcc/index.js";
 
 export type RowsForm = "encoded" | "summed";
@@ -57,6 +58,8 @@ export interface RowsSum {
   readonly bytes: number;
   readonly checksum: bigint;
   readonly lastKey: Uint8Array;
+  /** Whether a key may belong to a queue or a lock. */
+  readonly hasInternalKey: boolean;
 }
 
 export class SummedRows extends ScanRows<RowsSum> {
@@ -76,7 +79,7 @@ function sumRows(kernels: Kernels, rows: number, count: number): RowsSum | undef
   const keys = scratch.reserve(2 * count * SLICE_BYTES);
   if (keys === 0) return undefined;
   const values = keys + count * SLICE_BYTES;
-  let [keyAt, keyEnd] = [0, 0];
+  let [keyAt, keyEnd, hasInternalKey] = [0, 0, false];
   for (let i = 0; i < count; i++) {
     const row = rows + i * MVCC_ROW_BYTES;
     const encodedAt = u32[(row + MVCC_ROW_KEY_PTR) >>> 2] as number;
@@ -84,6 +87,7 @@ function sumRows(kernels: Kernels, rows: number, count: number): RowsSum | undef
     keyAt = scratch.reserve(length, 1);
     if (keyAt === 0 || memcomparableScan(u8, encodedAt, encodedAt + length, 0) !== length) return undefined;
     keyEnd = memcomparableDecodeInto(u8, keyAt, u8, encodedAt, length, 0);
+    hasInternalKey ||= mayBeInternalKey(u8, keyAt, keyEnd);
     const key = (keys + i * SLICE_BYTES) >>> 2;
     const value = (values + i * SLICE_BYTES) >>> 2;
     u32[key] = keyAt;
@@ -94,7 +98,7 @@ function sumRows(kernels: Kernels, rows: number, count: number): RowsSum | undef
   // A sum cannot name the empty key as its last.
   if (keyEnd === keyAt) return undefined;
   const sum = crc64Pairs(kernels, keys, values, count);
-  return sum && { count, lastKey: u8.slice(keyAt, keyEnd), ...sum };
+  return sum && { count, hasInternalKey, lastKey: u8.slice(keyAt, keyEnd), ...sum };
 }
 
 export function newScanRows(form: RowsForm): ScanRows {

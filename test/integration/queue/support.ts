@@ -21,12 +21,12 @@ export async function onStore(
   await body(db, cluster).finally(() => db.close().then(() => cluster.stop()));
 }
 
-/** As usePlace(), for tests that each get a client of their own. */
+/** As usePlace(), for tests that each get a client of their own, which sees the keys of queues. */
 export function inEachPlace() {
   const used = usePlace();
   const place = {
     ...used,
-    open: (options = {}) => open(used.target(), { ...used.options(), ...options }),
+    open: (options = {}) => open(used.target(), { ...used.options(), internalKeys: true, ...options }),
   };
   const each = (title: string, body: (db: Client) => Promise<void>, options = {}): void =>
     used.each(title, async () => {

@@ -22,8 +22,8 @@ import { FirstPage } from "../direct/first_page.js";
 import { mutationsOf } from "../direct/prewrite_bytes.js";
 import { hasDirectCalls } from "../direct/routes.js";
 import { expiryAfter } from "../expiry.js";
+import { hiddenIn, type IsHidden, locksIn, withoutHidden } from "../internal_keys.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { sparedIn } from "../range_keys.js";
 import { byMapKey, SnapshotReader } from "../snapshot_reader.js";
 import { sumRange } from "../sums/range_sum.js";
 import { TxnCounters } from "./counters.js";
@@ -139,7 +139,12 @@ export class TxnPairs implements PairAccess {
     const isNear = this.#oneTrip !== undefined && direct?.reaches === undefined;
     const grows = isNear && (options as ScanOptions).pageSize === undefined;
     const paged = grows ? { pageSizeMax: PAGE_PAIRS_MAX, ...plan } : plan;
-    const pages = this.#scan(paged, reverse, () => this.#context.newOp(options));
+    const pages = this.#scan(
+      paged,
+      reverse,
+      () => this.#context.newOp(options),
+      hiddenIn(plan.range, this.mode, options),
+    );
     return spans === undefined ? pages : spans.over("Scan", pages);
   }
 
@@ -148,11 +153,12 @@ export class TxnPairs implements PairAccess {
     this.#counters.endRounds();
     const deleteAll = async (commit: Commit, op: Backoffer): Promise<void> => {
       let { start } = range;
-      const isSpared = sparedIn(range, this.mode);
+      // Even a client that sees the keys of locks leaves them to their holders.
+      const [isSpared, isHidden] = [locksIn(range, this.mode), hiddenIn(range, this.mode, options)];
       for (let left = limit; left > 0; ) {
         const most = Math.min(left, KEYS_AT_ONCE);
         const found: Uint8Array[] = [];
-        for await (const page of this.#first({ start, end: range.end }, most, true, op)) {
+        for await (const page of this.#first({ start, end: range.end }, most, op, isHidden)) {
           for (const { key } of page) found.push(key);
         }
         const keys = found.filter((key) => !isSpared(key));
@@ -235,12 +241,13 @@ export class TxnPairs implements PairAccess {
     return { snapshot, release: () => release() };
   }
 
-  async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer): ScanPages {
+  async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer, isHidden: IsHidden | undefined): ScanPages {
     const { release, snapshot } = this.#pagedSnapshot();
     try {
       const op = newOp();
       if (this.#oneTrip === undefined) await snapshot.ready(op);
-      yield* scanPages(plan, snapshot.scanDeps(plan.keyOnly, reverse, newOp), reverse);
+      const deps = withoutHidden((keyOnly) => snapshot.scanDeps(keyOnly, reverse, newOp), plan.keyOnly, isHidden);
+      yield* scanPages(plan, deps, reverse);
     } finally {
       release();
     }
@@ -254,13 +261,14 @@ export class TxnPairs implements PairAccess {
   ): Promise<RawChecksum> {
     const op = this.#context.newOp(options);
     const { release, snapshot } = this.#pagedSnapshot();
-    return this.#context.window.run(op, () => sumRange(snapshot, kind, range, limit, op).finally(release));
+    const isHidden = hiddenIn(range, this.mode, options);
+    return this.#context.window.run(op, () => sumRange(snapshot, kind, range, limit, op, isHidden).finally(release));
   }
 
-  /** Yields the first `limit` pairs of a range. All its pages share the time of `op`. */
-  #first(range: WireRange, limit: number, keyOnly: boolean, op: Backoffer): ScanPages {
-    const plan = { range, limit, keyOnly, pageSize: KEYS_AT_ONCE };
-    return this.#scan(plan, false, () => op.fork());
+  /** Yields the first `limit` keys of a range. All its pages share the time of `op`. */
+  #first(range: WireRange, limit: number, op: Backoffer, isHidden: IsHidden | undefined): ScanPages {
+    const plan = { range, limit, keyOnly: true, pageSize: KEYS_AT_ONCE };
+    return this.#scan(plan, false, () => op.fork(), isHidden);
   }
 
   #write<T>(

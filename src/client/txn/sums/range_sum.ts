@@ -1,4 +1,7 @@
-/** Sums a range in the stores. Where one returns pairs, as TiKV does or after a lock, the client sums those. */
+/**
+ * Sums a range in the stores. Where one returns pairs, the client sums those: TiKV always does, and
+ * Rutile after a lock or among the keys of queues.
+ */
 import { crc64 } from "../../../base/kernel/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
 import type { WireRange } from "../../key_mode.js";
@@ -6,6 +9,7 @@ import type { RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import { type ReadPage, scanPages } from "../../region/scan.js";
+import { type IsHidden, withoutHidden } from "../internal_keys.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
 const FIRST_PAGE_KEYS = 1024;
@@ -22,10 +26,12 @@ export async function sumRange(
   range: WireRange,
   limit: number,
   op: Backoffer,
+  isHidden?: IsHidden,
 ): Promise<RangeSum> {
   const keyOnly = kind === "count";
   const needs = { needSum: true, needEstimate: kind === "estimate" };
-  const deps = reader.scanDeps(keyOnly, false, () => op.fork(), needs);
+  const depsOf = (only: boolean, asked = {}) => reader.scanDeps(only, false, () => op.fork(), asked);
+  const deps = withoutHidden(depsOf, keyOnly, isHidden, depsOf(keyOnly, needs));
   const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
   let sampleKeys = FIRST_PAGE_KEYS;
   const readPage: ReadPage = async (region, part, most, pageOp) => {

@@ -16,7 +16,7 @@ import { keyErrorToProto, lockInfoToProto } from "./key_error.js";
 import { mvccInfoToProto } from "./mvcc_info.js";
 import { encodedBound, encodedKeys } from "./requests.js";
 import { failed, failedText, type TxnCall } from "./rpc.js";
-import { checksumOf, sumOf } from "./scan_sum.js";
+import { checksumOf, NEEDS_PAIRS, sumOf } from "./scan_sum.js";
 
 /** `not_found` distinguishes a missing key from an empty value. */
 export function kvGet(call: TxnCall, request: kvrpcpb.GetRequest): Answer<kvrpcpb.IGetResponse> {
@@ -112,11 +112,16 @@ function pageBound(askedBytes: number, isPass: boolean): FetchBound | undefined 
 }
 
 /** In a reverse scan, start_key is the exclusive upper bound. Empty bounds are open. */
-export async function kvScan(
+export function kvScan(call: TxnCall, request: kvrpcpb.ScanRequest): Promise<kvrpcpb.IScanResponse | EncodedResponse> {
+  return scanPage(call, request, request.needSum);
+}
+
+async function scanPage(
   call: TxnCall,
   request: kvrpcpb.ScanRequest,
+  needSum: boolean,
 ): Promise<kvrpcpb.IScanResponse | EncodedResponse> {
-  const { context, keyOnly, needEstimate, needExpiry, needSum, reverse, sampleStep } = request;
+  const { context, keyOnly, needEstimate, needExpiry, reverse, sampleStep } = request;
   const isChecksum = needSum && !keyOnly && !needEstimate;
   const isPass = request.bytesMax > 0 && (isChecksum || request.boundedLimit > 0);
   const bound = pageBound(request.bytesMax, isPass);
@@ -149,6 +154,7 @@ export async function kvScan(
     const sum = await (summed === undefined
       ? sumOf(storage, { pairs: reply.value, isCut }, { start: range.startKey, end: range.endKey }, request, scanKeys)
       : checksumOf(storage, summed, { pairs: reply.value, isCut }, limit));
+    if (sum === NEEDS_PAIRS) return scanPage(call, request, false);
     if (sum !== undefined) return { sum };
   }
   const cut = isCut ? [IS_CUT] : [];

@@ -1,7 +1,7 @@
 /** Sums the pairs of a scan in the store, for `count`, `checksum` and `ctl usage`. */
 
 import { type KeyRange, KIB, prefixNext } from "../../../base/index.js";
-import { keyToRaw, SHORT_VALUE_MAX_BYTES } from "../../../format/codec/index.js";
+import { keyToRaw, mayBeInternalKey, SHORT_VALUE_MAX_BYTES } from "../../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../../format/pb/index.js";
 import { inSlices, type RowsSum, type SummedRows, type TxnPair, type TxnStorage } from "../../storage/index.js";
 
@@ -18,6 +18,9 @@ const SAMPLE_BYTES_MIN = 64 * KIB;
 /** So many records fill a sample, however short they are. */
 const SAMPLE_KEYS = 16_384;
 
+/** The page may have a key of a queue or lock. The client decides whether a checksum covers that. */
+export const NEEDS_PAIRS = Symbol("needs pairs");
+
 const isFound = (pair: TxnPair): pair is FoundPair => "value" in pair;
 
 /**
@@ -29,7 +32,7 @@ export async function checksumOf(
   rows: SummedRows,
   { isCut, pairs }: ScanPage,
   limit: number,
-): Promise<kvrpcpb.IScanSum | undefined> {
+): Promise<kvrpcpb.IScanSum | typeof NEEDS_PAIRS | undefined> {
   const hasAll = pairs.every(isFound);
   if (!hasAll && rows.length === 0) return undefined;
   const parts: RowsSum[] = [...rows.parts];
@@ -37,8 +40,10 @@ export async function checksumOf(
     const raw = part.map(({ key, value }) => ({ key: keyToRaw(key), value }));
     const bytes = raw.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     const lastKey = raw.at(-1)?.key;
-    if (lastKey) parts.push({ count: raw.length, bytes, checksum: storage.crc64Pairs(raw), lastKey });
+    const hasInternalKey = raw.some(({ key }) => mayBeInternalKey(key));
+    if (lastKey) parts.push({ count: raw.length, bytes, hasInternalKey, checksum: storage.crc64Pairs(raw), lastKey });
   });
+  if (parts.some(({ hasInternalKey }) => hasInternalKey)) return NEEDS_PAIRS;
   let [totalKvs, totalBytes, checksum] = [0, 0, 0n];
   for (const part of parts) {
     totalKvs += part.count;
@@ -54,7 +59,7 @@ export async function checksumOf(
 
 /**
  * Returns a count or an estimate. `range` is that of the request, in encoded keys. Returns undefined if a pair
- * has an error.
+ * has an error, or if a count meets what may be a key of a queue or lock: the client decides whether that counts.
  */
 export async function sumOf(
   storage: TxnStorage,
@@ -64,13 +69,16 @@ export async function sumOf(
   scanKeys: (limit: number) => ReturnType<TxnStorage["scan"]>,
 ): Promise<kvrpcpb.IScanSum | undefined> {
   if (!pairs.every(isFound)) return undefined;
-  let [bytes, longBytes] = [0, 0];
+  let [bytes, longBytes, hasInternalKey] = [0, 0, false];
   await inSlices(storage.jobs, pairs, (part) => {
     for (const { key, value } of part) {
-      bytes += keyToRaw(key).length + value.length;
+      const raw = keyToRaw(key);
+      hasInternalKey ||= mayBeInternalKey(raw);
+      bytes += raw.length + value.length;
       if (value.length > SHORT_VALUE_MAX_BYTES) longBytes += value.length;
     }
   });
+  if (hasInternalKey && !needEstimate) return undefined;
   const sum = { totalKvs: pairs.length, totalBytes: bytes };
   const last = isCut ? pairs.at(-1) : pairs[limit - 1];
   if (last === undefined) return sum;

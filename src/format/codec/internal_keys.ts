@@ -1,0 +1,76 @@
+/**
+ * The shapes of the keys of queues and locks (src/client/queue/README.md), told from their bytes. The prefix of a
+ * keyspace makes no difference. A program's key may have such a shape too. Hot path: each key of a scan or sum passes.
+ */
+import { arrayPrefixRange } from "./array_key.js";
+import { LOCK_PREFIX } from "./lock_keys.js";
+
+export type QueueSection = "waiting" | "active" | "failed" | "lease" | "job-key" | "job-schedule" | "bell";
+
+const [TEXT_CODE, NUMBER_CODE, NUMBER_BYTES] = [0x02, 0x21, 9];
+/** A stamp, and an id or place, as parts of a key. */
+const [STAMP_BYTES, ID_BYTES] = [18, 26];
+const STAMP_DIGITS = 16;
+const KEYSPACE_BYTES = 4;
+const LOCKS = arrayPrefixRange(LOCK_PREFIX).start;
+
+const partOf = (section: QueueSection): Uint8Array => arrayPrefixRange([section]).start;
+const [WAITING, ACTIVE, FAILED, LEASE] = [partOf("waiting"), partOf("active"), partOf("failed"), partOf("lease")];
+const [POINTER, SCHEDULE, BELL] = [partOf("job-key"), partOf("job-schedule"), partOf("bell")];
+
+function endsAt(key: Uint8Array, end: number, part: Uint8Array): boolean {
+  for (let i = 1; i <= part.length; i++) if (key[end - i] !== part[part.length - i]) return false;
+  return true;
+}
+
+/** Whether a text begins with a stamp. Until the year 2248 its first digit is 0 or 1, unlike an ObjectId's. */
+function isStampAt(key: Uint8Array, at: number): boolean {
+  if (at < 0 || key[at] !== TEXT_CODE || (key[at + 1] !== 0x30 && key[at + 1] !== 0x31)) return false;
+  for (let i = at + 2; i <= at + STAMP_DIGITS; i++) {
+    const digit = key[i] as number;
+    if (!((digit >= 0x30 && digit <= 0x39) || (digit >= 0x61 && digit <= 0x66))) return false;
+  }
+  return true;
+}
+
+/** Returns the section of a key whose last part, at `at`, begins with a stamp. */
+function sectionOfStamped(key: Uint8Array, at: number, part: Uint8Array): QueueSection | undefined {
+  if (endsAt(key, at, part)) return part === FAILED ? "failed" : "lease";
+  const dueAt = at - NUMBER_BYTES;
+  if (key[dueAt] !== NUMBER_CODE) return undefined;
+  if (endsAt(key, dueAt, BELL)) return "bell";
+  return part === FAILED && endsAt(key, dueAt, WAITING) ? "waiting" : undefined;
+}
+
+/** Returns the section of a key whose last part is any text. */
+function sectionOfNamed(key: Uint8Array, start: number, end: number): QueueSection | undefined {
+  for (let at = end - 2; at > start + POINTER.length; at--) {
+    // A zero within a text is followed by 0xff.
+    if (key[at - 1] !== 0 || key[at] === 0xff) continue;
+    if (key[at] !== TEXT_CODE) return undefined;
+    if (endsAt(key, at, POINTER)) return "job-key";
+    return endsAt(key, at, SCHEDULE) ? "job-schedule" : undefined;
+  }
+  return undefined;
+}
+
+/** Returns the section of a queue whose shape `key[start..end]` has. */
+export function queueSectionOf(key: Uint8Array, start = 0, end = key.length): QueueSection | undefined {
+  const claimAt = end - NUMBER_BYTES;
+  const workerAt = claimAt - STAMP_BYTES;
+  if (workerAt > start && key[claimAt] === NUMBER_CODE && isStampAt(key, workerAt) && endsAt(key, workerAt, ACTIVE))
+    return "active";
+  if (key[end - 1] !== 0) return undefined;
+  return (
+    (isStampAt(key, end - ID_BYTES) && sectionOfStamped(key, end - ID_BYTES, FAILED)) ||
+    (isStampAt(key, end - STAMP_BYTES) && sectionOfStamped(key, end - STAMP_BYTES, LEASE)) ||
+    sectionOfNamed(key, start, end)
+  );
+}
+
+/** Returns false if `key[start..end]` cannot belong to a queue or a lock. */
+export function mayBeInternalKey(key: Uint8Array, start = 0, end = key.length): boolean {
+  const at = start + LOCKS.length;
+  const isOfLock = at + KEYSPACE_BYTES < end && (endsAt(key, at, LOCKS) || endsAt(key, at + KEYSPACE_BYTES, LOCKS));
+  return isOfLock || queueSectionOf(key, start, end) !== undefined;
+}
