@@ -5,8 +5,8 @@
 import { JOB_ID } from "../records/recognize.js";
 import type { KeyReads } from "../txn/key_reads.js";
 import type { Jobs } from "./jobs.js";
-import { addedMsOf, decodeJob, decodePointer, isOwnKey, type Pointer, type StoredJob } from "./layout.js";
-import { pairsIn } from "./sections.js";
+import { addedMsOf, decodeJob, decodePointer, type Pointer, type StoredJob } from "./layout.js";
+import { pairsIn, valueIn } from "./sections.js";
 
 export type JobName = { readonly id: string } | { readonly key: string };
 
@@ -43,8 +43,7 @@ export class JobFinder {
 
   async failed(id: string): Promise<Located | undefined> {
     const key = this.#jobs.layout.key("failed", id);
-    if (!isOwnKey(this.#jobs.layout.failed, key)) return undefined;
-    const stored = await this.#txn.get(key);
+    const stored = await valueIn(this.#txn, this.#jobs.layout.failed, key);
     return stored && located("failed", key, stored, id);
   }
 

@@ -23,10 +23,10 @@ function endsAt(key: Uint8Array, end: number, part: Uint8Array): boolean {
   return true;
 }
 
-/** Whether a text begins with a stamp. Until the year 2248 its first digit is 0 or 1, unlike an ObjectId's. */
+/** Whether the part at `at` is a text that begins with a stamp. */
 function isStampAt(key: Uint8Array, at: number): boolean {
-  if (at < 0 || key[at] !== TEXT_CODE || (key[at + 1] !== 0x30 && key[at + 1] !== 0x31)) return false;
-  for (let i = at + 2; i <= at + STAMP_DIGITS; i++) {
+  if (at < 0 || key[at] !== TEXT_CODE) return false;
+  for (let i = at + 1; i <= at + STAMP_DIGITS; i++) {
     const digit = key[i] as number;
     if (!((digit >= 0x30 && digit <= 0x39) || (digit >= 0x61 && digit <= 0x66))) return false;
   }

@@ -23,8 +23,8 @@ const recordsOf = (name: string): KeyPart[][] =>
     ["job-key", "own"],
     ["lease", "42"],
     ["waiting", 7],
-    ["waiting", 7, "x"],
     ["waiting", 7, OBJECT_ID],
+    ["waiting", 7, "x"],
     ["waiting", Date.now() + HOUR_MS / 2, "between the jobs"],
     [1],
   ].map((rest) => [name, ...rest]);
@@ -35,7 +35,7 @@ async function fill(db: Client, name: string) {
   await db.json.batchPut(records.map((key) => ({ key, value: "record" })));
   await queue.schedule("yearly", { cron: "0 0 1 1 *" }, 0);
   await queue.add("fails");
-  await queue.add("runs", { key: "a\0b" });
+  await queue.add("runs", { key: "r" });
   await Promise.all(upTo(300).map((i) => queue.add(i)));
   await queue.add("later", { delayMs: HOUR_MS, key: "k" });
   const worker = queue.work(({ value }) => (value === "fails" ? Promise.reject(new Error("no")) : held.opened), {

@@ -45,9 +45,9 @@ each(
     await queue.add("x".repeat(3800));
     for (const i of upTo(8)) {
       const head = JSON.stringify({ id: `${i}`.padStart(24, "0"), attempts: 1 });
-      await db.put(["small", "active", "0", i], `${head}\n${text}`);
+      await db.put(["small", "active", "0".repeat(16), i], `${head}\n${text}`);
     }
-    await db.json.put(["small", "lease", "0"], { untilMs: 1, firstClaim: 0 });
+    await db.json.put(["small", "lease", "0".repeat(16)], { untilMs: 1, firstClaim: 0 });
     const commitBytes = new Map<bigint, number>();
     const changes = db.watch({ prefix: ["small"] });
     await changes.ready;
@@ -106,7 +106,7 @@ each("a job waits for its delay and its back-off, fails, and can be tried again"
 
 each("what cannot be decoded fails at once, and holds nothing up", async (db) => {
   const id = await db.queue("poison").add(Uint8Array.of(0xff, 0x0a));
-  await db.put(["poison", "waiting", 1, "x"], "a stranger's");
+  await db.put(["poison", "waiting", 1, "0".repeat(24)], "a stranger's");
   const queue = db.json.queue("poison");
   await queue.add(null);
   const seen: unknown[] = [];

@@ -17,7 +17,7 @@ export async function onStore(
   const cluster = new Cluster({ stores: 1, memory: true, mode: "inProcess", config });
   await cluster.start();
   await cluster.ready();
-  const db = await connect(cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES });
+  const db = await connect(cluster.pdEndpoints, { ...PATIENT, ...NO_DEADLINES, internalKeys: true });
   await body(db, cluster).finally(() => db.close().then(() => cluster.stop()));
 }
 
