@@ -177,7 +177,7 @@ export function lastPartOf(key: Uint8Array): string {
   return String(decodeArrayKey(key)?.at(-1));
 }
 
-/** The keys of a section. Records, and the keys of a queue with a longer name, such as ["mails", "failed"], lie among them. */
+/** The keys of a section. Records, and the keys of a nested queue such as ["mails", "failed"], lie among them. */
 export interface SectionRange extends KeyRange {
   /** Where the last part of an own key begins, which is a text. */
   readonly lastPartAt: number;
