@@ -27,7 +27,7 @@ const IDLE = { waiting: 0, delayed: 0, active: 0, failed: 0 };
 
 async function withStore(config: Config, work: (db: Client, ctl: Ctl) => Promise<void>): Promise<void> {
   const dir = newPath();
-  const db = await open(dir, { config: { ...SMALL, ...config } });
+  const db = await open(dir, { config: { ...SMALL, ...config }, internalKeys: true });
   await work(db, (...args) => done("--data-dir", dir, ...args)).finally(() => db.close());
 }
 
