@@ -57,13 +57,27 @@ export function readKeptTarget(pdDir: string): KeptTarget | undefined {
   }
 }
 
-/** Returns the directory that `pdDir` was copied from, if that is in its place on this host and keeps `target`. */
-export function originalOf(pdDir: string, target: string): string | undefined {
+function partsOf(home: string): { readonly host: string; readonly inode: string; readonly path: string } {
+  const [host = "", inode = "", ...path] = home.split(":");
+  return { host, inode, path: path.join(":") };
+}
+
+/**
+ * Returns why `pdDir` must not write to `target` even though that is given: it is a copy, and the original may still
+ * use the target. The configuration is usually copied with the directory, so it proves nothing.
+ */
+export function whyOfOriginal(pdDir: string, target: string): string | undefined {
+  const fix = 'set backup.continuous to "" or to a new target. If the copy replaces the original,';
   try {
-    const home = readKeptTarget(pdDir)?.home;
-    if (home === undefined || home === homeOf(pdDir)) return undefined;
-    const path = home.split(":").slice(2).join(":");
-    return homeOf(path) === home && readKeptTarget(path)?.target === target ? path : undefined;
+    const kept = readKeptTarget(pdDir);
+    if (kept === undefined || kept.home === homeOf(pdDir)) return undefined;
+    const [was, is] = [partsOf(kept.home), partsOf(homeOf(pdDir))];
+    const what = `the directory is a copy, and the target belongs to the original, ${was.path}`;
+    // A new container has another host name, but the same inode. The original on another host cannot be looked at.
+    if (was.host !== is.host && was.inode !== is.inode && kept.target === target)
+      return `${what} on ${was.host}; ${fix} stop the original, delete ${join(pdDir, FILE)} and restart`;
+    const isInPlace = homeOf(was.path) === kept.home && readKeptTarget(was.path)?.target === target;
+    return isInPlace ? `${what}; ${fix} move the original away` : undefined;
   } catch (error) {
     rethrowAssertion(error);
     // The original is gone, or a file is damaged. The writer's claims still keep two stores from sharing a log.

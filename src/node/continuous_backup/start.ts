@@ -18,7 +18,7 @@ import {
 } from "../../engine/external_storage/index.js";
 import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
 import type { Environment } from "../process/environment.js";
-import { homeOf, type KeptTarget, keepTarget, originalOf, readKeptTarget } from "./kept_target.js";
+import { homeOf, type KeptTarget, keepTarget, readKeptTarget, whyOfOriginal } from "./kept_target.js";
 import { ContinuousBackup, type WriterThread } from "./supervisor.js";
 
 export interface NodeBackup {
@@ -72,10 +72,7 @@ export function continuousBackupOf(settings: Settings, pdDir: string, env: Envir
     intervalMs: values["backup.interval"],
   };
   const target = location.kind === "local" ? kept.target : text;
-  const original = originalOf(pdDir, kept.target);
-  const fix =
-    'set backup.continuous to "" or to a new target. If the copy replaces the original, move the original away';
-  const fault = original && `the directory is a copy, and the target belongs to the original, ${original}; ${fix}`;
+  const fault = whyOfOriginal(pdDir, kept.target);
   const runner = supervisorOf({ target, key: keyIn(keyPath), intervalMs: kept.intervalMs }, values, env, fault);
   const id = backupIdOf(target, keyPath);
   return fault === undefined ? { runner, target, id, keep: () => keep(kept) } : { runner, target, id };

@@ -111,6 +111,24 @@ test('a copy does not write to the target, a moved directory needs the setting, 
   assert.equal(await restored(shop.target), ["a=4"]);
 });
 
+test("a copy from another host leaves the target alone though it is given, and a new container continues", async () => {
+  const shop = new Shop();
+  const [copy, given] = [join(shop.folder, "copy"), { "backup.continuous": shop.target }];
+  const renameHost = (dir: string): void =>
+    writeFileSync(fileOf(dir), readFileSync(fileOf(dir), "utf8").replace('"home":"', '"home":"other-'));
+  await shop.with((db) => db.put("a", "1"));
+  renameHost(shop.dir);
+  assert.is(await put(shop.dir, "2", given), "");
+  cpSync(shop.dir, copy, { recursive: true });
+  renameHost(copy);
+  const files = shop.files();
+  assert.match(await put(copy, "3", given), /has a fault: the directory is a copy.* on other-.*delete .*RUTILE_BACKUP/);
+  assert.equal(shop.files(), files);
+  rmSync(fileOf(copy));
+  assert.is(await put(copy, "4", given), "");
+  assert.equal(await restored(shop.target), ["a=4"]);
+});
+
 test("a directory keeps no credentials, and continues with those of the environment", () =>
   withBucket(async (_bucket, { requests, url }) => {
     const dir = tmpDir("s3");
