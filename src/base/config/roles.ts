@@ -79,7 +79,7 @@ export function loadConfig<R extends Role>(
   ];
   const sources = document === undefined ? { flags } : { document, flags };
   const checked = validate(fields, sources, Object.keys(START_FIELDS));
-  const problems = [...checked.problems, ...relationsOf(role, checked)];
+  const problems = [...checked.problems, ...environment.problems, ...relationsOf(role, checked)];
   const { given } = checked;
   const warnings = [...checked.warnings, ...environment.warnings];
   if (problems.length > 0) return { ok: false, problems, warnings };

@@ -82,14 +82,17 @@ export function demandingVariables(fields: Fields, variables: Variables): Unused
 const SERVICE_LINK = /_SERVICE_(HOST|PORT)|_PORT(_\d+_(TCP|UDP|SCTP)\w*)?$/;
 const SHORT_WORD_MAX = 5;
 
+/** Without one of these settings, a server would run with no backup, or with less protection than was meant. */
+const VITAL = /^(BACKUP|SECURITY)_/;
+
 /**
- * Returns what to say about a variable that sets no key. Other programs use the prefix too, so there is
- * a warning only for a name that was probably meant as a key.
+ * Returns what to say about a variable that sets no key. Other programs use the prefix too, so it says
+ * something only of a name that was probably meant as a key.
  */
-function unknownVariable(name: string): string | undefined {
+function unknownVariable(name: string): { readonly text: string; readonly isFatal?: boolean } | undefined {
   if (SERVICE_LINK.test(name)) return undefined;
   const unused = [...KNOWN_KEYS].find((key) => variableOf(key) === name);
-  if (unused !== undefined) return `${unused} is a setting of TiKV or PD that Rutile does not use`;
+  if (unused !== undefined) return { text: `${unused} is a setting of TiKV or PD that Rutile does not use` };
   const rest = name.slice(PREFIX.length);
   const names = [...KEYS.keys()].map((known) => known.slice(PREFIX.length));
   // The name of a section alone is no attempt at a key.
@@ -97,20 +100,26 @@ function unknownVariable(name: string): string | undefined {
   // Any short word is near NAME or LEASE.
   const misspelt = rest.length > SHORT_WORD_MAX ? nearestName(rest, names) : undefined;
   const near = names.find((known) => known.endsWith(`_${rest}`)) ?? misspelt;
-  if (near !== undefined) return `matches no setting; did you mean ${PREFIX}${near}?`;
+  const isFatal = near === misspelt && VITAL.test(near ?? "");
+  if (near !== undefined) return { text: `matches no setting; did you mean ${PREFIX}${near}?`, isFatal };
   const section = `${rest.split("_", 1)[0]?.toLowerCase()}.`;
   const isInSection = [...KEYS.values()].some((key) => key.startsWith(section));
-  return isInSection ? "matches no setting; --print-default-config lists the settings" : undefined;
+  return isInSection ? { text: "matches no setting; --print-default-config lists the settings" } : undefined;
 }
 
 /**
- * Returns the values that `variables` give to `fields`, and warnings about those without effect. An empty
- * variable counts as not set, because that is what compose files and shells make of a missing one.
+ * Returns the values that `variables` give to `fields`, and warnings or problems for those without effect. An
+ * empty variable counts as not set, because that is what compose files and shells make of a missing one.
  */
 export function readVariables(
   fields: Fields,
   variables: Variables,
-): { readonly values: readonly FlagValue[]; readonly warnings: readonly Problem[] } {
+): {
+  readonly values: readonly FlagValue[];
+  readonly warnings: readonly Problem[];
+  readonly problems: readonly Problem[];
+} {
+  const problems: Problem[] = [];
   const values: FlagValue[] = [];
   const warnings: Problem[] = [];
   for (const [name, text = ""] of Object.entries(variables)) {
@@ -118,8 +127,8 @@ export function readVariables(
     const key = KEYS.get(name);
     const field = fields[key ?? ""];
     if (key === undefined) {
-      const warning = unknownVariable(name);
-      if (warning !== undefined) warnings.push({ where: name, text: warning });
+      const unknown = unknownVariable(name);
+      if (unknown !== undefined) (unknown.isFatal ? problems : warnings).push({ where: name, text: unknown.text });
     } else if (name === DATA_DIR_VARIABLE) {
       // In front, so that the variable of storage.data-dir wins over it.
       values.unshift(...dataDirValues(fields, valueFor(PD_FIELDS["data-dir"], text)));
@@ -131,5 +140,5 @@ export function readVariables(
       warnings.push({ where: name, text: `${key} is used by another command, not by this one` });
     }
   }
-  return { values, warnings };
+  return { values, warnings, problems };
 }

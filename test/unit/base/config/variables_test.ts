@@ -99,6 +99,12 @@ test("a name that was meant as a key gets a warning; those of other programs do 
   assert.equal(warned(...others.map((name) => `RUTILE_${name}`)), []);
 });
 
+test("a misspelt variable of a backup or of security is refused", () => {
+  assert.throws(() => load("start", { RUTILE_BACKUP_CONTINOUS: "/b" }), /did you mean RUTILE_BACKUP_CONTINUOUS\?/);
+  assert.throws(() => load("store", { RUTILE_SECURITY_ACCES_RULES: "[]" }), /RUTILE_SECURITY_ACCESS_RULES/);
+  assert.is(load("start", { RUTILE_BACKUP_DIR: "/b", RUTILE_RETENTION: "1" }).warnings.length, 2);
+});
+
 test("RUTILE_DATA_DIR is --data-dir for each command", () => {
   const variables = { RUTILE_DATA_DIR: "/d" };
   assert.is(load("pd", variables).values["data-dir"], "/d");
