@@ -181,6 +181,8 @@ export function lastPartOf(key: Uint8Array): string {
 export interface SectionRange extends KeyRange {
   /** Where the last part of an own key begins, which is a text. */
   readonly lastPartAt: number;
+  /** Set if that part is a name. Otherwise it begins with a stamp. */
+  readonly isNamed?: true;
 }
 
 /** Returns whether a key of a section's range has the section's shape, and no further parts. Hot path. */
@@ -211,7 +213,7 @@ export class QueueLayout {
     this.failed = ofStamps("failed");
     this.leases = ofStamps("lease");
     const schedules = arrayPrefixRange([...name, "job-schedule"]);
-    this.schedules = { ...schedules, lastPartAt: schedules.start.length };
+    this.schedules = { ...schedules, lastPartAt: schedules.start.length, isNamed: true };
     this.waiting = this.dueBetween(0, Infinity);
     this.keyBytesMax = this.waiting.start.length + KEY_REST_BYTES_MAX;
   }

@@ -23,8 +23,8 @@ export async function* pairsIn(txn: KeyReads, section: SectionRange, read: Secti
 }
 
 /** Stamps begin with 0 until the year 2109. An id of the program, such as an ObjectId, may have their shape. */
-function isCertain({ lastPartAt }: SectionRange, key: Uint8Array): boolean {
-  return key[lastPartAt + 1] === DIGIT_ZERO;
+function isCertain({ isNamed, lastPartAt }: SectionRange, key: Uint8Array): boolean {
+  return isNamed === true || key[lastPartAt + 1] === DIGIT_ZERO;
 }
 
 async function hasOwnValue(txn: KeyReads, { key, value }: KvPair): Promise<boolean> {
