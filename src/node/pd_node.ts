@@ -22,7 +22,7 @@ import type { Environment } from "./process/environment.js";
 import { fileShares } from "./process/open_files.js";
 import { listenOn } from "./process/ports.js";
 import { checkDataDir } from "./process/startup_checks.js";
-import { openTls } from "./tls.js";
+import { gateOf, openTls } from "./tls.js";
 
 /** Returns the dashboard's listener; `endpoint` returns where PD serves clients, once it does. */
 function dashboardListener(
@@ -121,6 +121,7 @@ export async function startPdNode(
     clock,
     logger,
     tls,
+    gate: gateOf(config, tls, config["client-urls"][0] as string, dataDir),
     access: tls?.access,
     metrics,
     metricsText: () => metrics.scrape(),

@@ -1,9 +1,9 @@
-/** TLS of a process: its certificates by the configuration. */
+/** TLS of a process: its certificates by the configuration, and whom its ports admit without them. */
 import { resolve } from "node:path";
-import { ownHosts, type PdConfig, type TikvConfig, tlsPaths } from "../base/config/index.js";
+import { isLoopback, ownHosts, type PdConfig, type TikvConfig, tlsPaths } from "../base/config/index.js";
 import type { Logger } from "../base/index.js";
-import { AccessRules, remedyForIdle } from "../rpc/access/index.js";
-import type { ServerTls } from "../rpc/net/index.js";
+import { AccessRules, localUsersGate, remedyForIdle } from "../rpc/access/index.js";
+import type { ServerTls, UserGate } from "../rpc/net/index.js";
 import { Certificates, type ClientTls, commonNames } from "../rpc/tls/index.js";
 import type { ReadyInfo } from "./process/ready_file.js";
 
@@ -53,4 +53,17 @@ export function shownTls(config: PdConfig | TikvConfig): Pick<ReadyInfo, "tls"> 
   if (files === undefined) return {};
   if (files.secretFile !== undefined) return { tls: { secretFile: resolve(files.secretFile) } };
   return { tls: files.secret === undefined ? files : {} };
+}
+
+/** Returns the gate of the port at `address`, as `localUsersGate` does; undefined if the port admits every user. */
+export function gateOf(
+  config: PdConfig | TikvConfig,
+  tls: NodeTls | undefined,
+  address: string,
+  dir: string,
+  engine?: string,
+): UserGate | undefined {
+  return tls !== undefined || config["security.insecure"] || !isLoopback(address)
+    ? undefined
+    : localUsersGate(dir, engine);
 }

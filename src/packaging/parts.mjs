@@ -27,6 +27,7 @@ const PARTS = {
     "pd/server/grpc/health": ["PdHealth"],
     "pd/server/http/api": ["httpApi"],
     "pd/server/http/probes": ["withProbes"],
+    "rpc/access/local_users": ["localUsersGate"],
     "rpc/access/ranges": ["remedyForIdle"],
     "rpc/access/rules": ["AccessRules"],
     "store/server/grpc_server": ["listenTikvServer"],

@@ -8,6 +8,7 @@ import { err, ok, withPortHint } from "../base/index.js";
 import { monotonicMs, pollDelayMs, sleep, startTimer, type Timer } from "../base/timers/index.js";
 import { type pdpb, toBigInt } from "../format/pb/index.js";
 import { type HostsTimeline, type PdFailure, type PdReply, whyOtherTimeline } from "../format/region/index.js";
+import { isNotAdmitted } from "../rpc/tls/index.js";
 import { callUnary } from "./channel.js";
 import { ClusterIds, GET_MEMBERS } from "./cluster_ids.js";
 import { memberInfo } from "./convert.js";
@@ -171,9 +172,12 @@ export class PdMembers {
     }
     const mismatch = [...failures.values()].find(({ kind }) => kind === "clusterMismatch");
     const reasons = [...failures].map(([address, { grpcStatus, message }]) => {
-      const isPd = grpcStatus === undefined || isLeaderless({ message });
+      const isPd = grpcStatus === undefined || isLeaderless({ message }) || isNotAdmitted(message);
       return `${address}: ${isPd ? message : withPortHint(address, message)}`;
     });
+    // Waiting would not help.
+    if (reasons.length > 0 && reasons.every(isNotAdmitted))
+      return err({ kind: "refused", message: `PD at ${reasons.join("; ")}` });
     return err(mismatch ?? unavailable(`no PD leader: ${reasons.join("; ")}`));
   }
 

@@ -14,6 +14,8 @@ import { kindOfBoundaries } from "../format/codec/index.js";
 import { writeCertificates } from "../node/index.js";
 import type { CertificatePaths } from "../node/local/index.js";
 import { withBigints } from "../pd_client/index.js";
+import { localUsersGate } from "../rpc/access/index.js";
+import type { UserGate } from "../rpc/net/index.js";
 import { Certificates, type ClientTls } from "../rpc/tls/index.js";
 import { Admin } from "./admin.js";
 import {
@@ -67,6 +69,8 @@ export class Cluster {
   readonly #certificateDir: string | undefined;
   readonly #tlsPaths: TlsPaths | undefined;
   readonly #apiVersion: ApiVersionName;
+  /** Of the control server, which never has TLS, and of proxies without TLS. */
+  readonly #gate: UserGate | undefined;
   #clientTls: ClientTls | undefined;
   #admin: Admin | undefined;
   #control: ControlServer | undefined;
@@ -109,7 +113,10 @@ export class Cluster {
     this.#apiVersion = keyModeName(loaded.values);
     this.#backend = new Kind(loaded, { dataDir: this.#dataDir, stores, nowMs }, hooks);
     const { pids } = this.#backend;
+    const pdDir = this.#dataDir === "" ? "" : join(this.#dataDir, "pd");
+    this.#gate = loaded.values["security.insecure"] ? undefined : localUsersGate(pdDir);
     this.#fronts = new Fronts({
+      gate: this.#tlsPaths === undefined ? this.#gate : undefined,
       network: this.#network,
       faults: this.#faults,
       pids: pids.bind(this.#backend),
@@ -155,7 +162,7 @@ export class Cluster {
   async http(port = 0): Promise<string> {
     check("port", port, PORT);
     this.#checkRunning();
-    this.#control ??= new ControlServer(this);
+    this.#control ??= new ControlServer(this, this.#gate);
     return this.#control.listen(port);
   }
 

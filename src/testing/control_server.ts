@@ -6,12 +6,15 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { errorMessage, nearestName } from "../base/index.js";
-import { LOOPBACK, webGuard } from "../rpc/net/index.js";
+import { LOOPBACK, type UserGate, webGuard } from "../rpc/net/index.js";
+import { NOT_ADMITTED_TEXT } from "../rpc/tls/index.js";
 import { ClusterError } from "./options.js";
 import { type Body, type ClusterControls, clusterJson, regionsJson, VERBS } from "./verbs.js";
 
 const BODY_MAX_BYTES = 64 * 1024;
 const webRefusal = webGuard();
+/** Not the gate's text: a secret would not help here. */
+const OTHER_USER = `${NOT_ADMITTED_TEXT}; run the caller as the cluster's user or as root`;
 
 interface Answer {
   readonly status: number;
@@ -23,8 +26,10 @@ const failure = (status: number, error: string): Answer => ({ status, body: { er
 export class ControlServer {
   readonly #cluster: ClusterControls;
   readonly #server: Server;
+  readonly #gate: UserGate | undefined;
 
-  constructor(cluster: ClusterControls) {
+  constructor(cluster: ClusterControls, gate: UserGate | undefined) {
+    this.#gate = gate;
     this.#cluster = cluster;
     this.#server = createServer((request, response) => void this.#serve(request, response));
   }
@@ -60,6 +65,7 @@ export class ControlServer {
     if (request.headers.origin !== undefined) return failure(403, "browsers are not served");
     const refusal = webRefusal(request.headers);
     if (refusal !== undefined) return failure(403, refusal);
+    if ((await this.#gate?.(request.socket)) !== undefined) return failure(403, OTHER_USER);
     const path = (request.url ?? "/").replace(/^\//, "").replace(/\?.*$/, "");
     if (path === "cluster" || path === "regions") {
       if (request.method !== "GET") return failure(405, `${path} takes GET`);

@@ -9,6 +9,7 @@ export { nodeOptionsText, ownNodeOptions } from "./node_options.js";
 export { IS_NODE } from "./runtime.js";
 export { shellWord } from "./shell_word.js";
 export { onStopSignals } from "./signals.js";
+export { portOfEnd, TCP_STATE, type TcpRow, tableEnd, tcpRowBatches, tcpRows } from "./tcp_table.js";
 export { starter, type Thread } from "./thread_port.js";
 export { checkPrivate, userCacheFolder } from "./user_cache.js";
 export { finishFile, NEW_SUFFIX, replaceFile, replaceFileSync } from "./whole_file.js";

@@ -7,7 +7,7 @@ import { firstFulfilled } from "../../base/timers/index.js";
 import { API_VERSION, keyspacePrefix } from "../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../format/pb/index.js";
 import type { PdClient, StoreRecord } from "../../pd_client/index.js";
-import { PORT_FULL_TEXT } from "../../rpc/tls/index.js";
+import { isNotAdmitted, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
 import type { ApiVersionName } from "../options/client.js";
 import type { StoreRpc } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
@@ -24,7 +24,7 @@ export function storeVersionIn(refusal: string): ApiVersionName | undefined {
   return NAMES[/storage: (\w+)/.exec(refusal)?.[1]?.toLowerCase() ?? ""];
 }
 
-/** Asks stores until one says which API version they use. Throws StoreUnavailable, TooManyConnections. */
+/** Asks stores until one says which API version they use. Throws Refused, StoreUnavailable, TooManyConnections. */
 export async function findApiVersion(
   pd: Pick<PdClient, "getAllStores">,
   rpc: StoreRpc,
@@ -59,6 +59,8 @@ export async function findApiVersion(
       const reasons = (error as AggregateError).errors.map(({ message }: Error) => message);
       if (reasons.length > 0 && reasons.every((reason) => reason.includes(PORT_FULL_TEXT)))
         throw op.error("RUTILE:Client:TooManyConnections", reasons.join("; "));
+      if (reasons.length > 0 && reasons.every(isNotAdmitted))
+        throw op.error("RUTILE:Client:Refused", reasons.join("; "));
       await op.wait("tikvRpc", reasons.join("; ") || "PD has no stores yet");
     }
   }

@@ -8,7 +8,7 @@ import { type Client, Metadata, status } from "@grpc/grpc-js";
 import { assert, type ErrorCode, err, errorMessage, type Logger, logAssertion, type Result } from "../../base/index.js";
 import { monotonicMs, offAbort, onAbort, startDeadline, type Timer } from "../../base/timers/index.js";
 import { DirectCall } from "../../rpc/grpc/index.js";
-import { PORT_FULL_TEXT } from "../../rpc/tls/index.js";
+import { isNotAdmitted, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options/client.js";
 import type { Arrivals } from "./arrivals.js";
 import type { AnyResponse } from "./commands.js";
@@ -29,6 +29,9 @@ export interface SendFailure {
   /** With "protocol": the code of the error in the store, if that has named one. */
   readonly code?: ErrorCode;
 }
+
+/** The failure at a port that does not admit the user of this process. */
+export const NOT_ADMITTED = { kind: "protocol", code: "RUTILE:Client:Refused", sent: false } as const;
 
 export type SendReply = Result<AnyResponse, SendFailure>;
 
@@ -264,7 +267,8 @@ export class BatchConn<Q, A> {
     // A server that lacks the method, or refuses the connection or the stream, has read none of its messages.
     const isRefused = code === status.UNIMPLEMENTED || REFUSALS.includes(details);
     const mayHaveRun = this.#hasAnswered || !isRefused;
-    this.#failAll(code === status.OK ? "the store ended the stream" : details, mayHaveRun);
+    const known = isNotAdmitted(details) ? NOT_ADMITTED : mayHaveRun ? {} : { sent: false };
+    this.#failAll(code === status.OK ? "the store ended the stream" : details, known);
   }
 
   #onMessage(message: Buffer): void {
@@ -314,8 +318,7 @@ export class BatchConn<Q, A> {
     this.#waiting.bytes -= bytes;
   }
 
-  #failAll(message: string, mayHaveRun = true): void {
-    const known = mayHaveRun ? {} : { sent: false };
+  #failAll(message: string, known?: Partial<SendFailure>): void {
     for (const id of [...this.#pending.keys()]) this.#fail(id, "unreachable", message, known);
     const { bytes, count } = this.#waiting;
     assert(count > 0 || bytes === 0, "a request gives back the bytes that it took");

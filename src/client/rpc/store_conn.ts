@@ -19,13 +19,14 @@ import {
 } from "../../pd_client/index.js";
 import { HTTP2_WINDOW_BYTES } from "../../rpc/grpc/index.js";
 import { isDirectWrite, LINK_MESSAGE } from "../../rpc/link/index.js";
-import { type ClientTls, isPortless, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
+import { type ClientTls, isNotAdmitted, isPortless, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
 import { Arrivals } from "./arrivals.js";
 import {
   BatchConn,
   type BatchConnOptions,
   type HasMoved,
   MOVED_TEXT,
+  NOT_ADMITTED,
   pendingLimitText,
   type RequestLimits,
   type SendFailure,
@@ -79,6 +80,7 @@ interface UnaryCall {
 export function sendFailure({ message, status: code }: CallFailure): SendFailure {
   if (code === status.DEADLINE_EXCEEDED) return { kind: "timeout", message, sent: true };
   if (code === status.CANCELLED) return { kind: "aborted", message, sent: true };
+  if (isNotAdmitted(message)) return { message, ...NOT_ADMITTED };
   const refused =
     message === PORT_FULL_TEXT || /No connection established|ECONNREFUSED|shut down|before call started/.test(message);
   const text = `${status[code]}: ${message}`;

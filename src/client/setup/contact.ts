@@ -80,7 +80,7 @@ export class Contact {
     this.#hasPd = reply.ok;
     this.#hasAnswer ||= reply.ok;
     // Once a PD is found, its own answers say why it does not serve.
-    if (reply.ok || this.#isOver || this.#has("pd")) return reply;
+    if (reply.ok || reply.error.kind === "refused" || this.#isOver || this.#has("pd")) return reply;
     if (this.#has("busy") && monotonicMs() - this.#foundMs < BUSY_PAUSE_MS) return reply;
     await this.#look(pd);
     if (this.#found.every(({ state }) => state === "never")) throw this.#unreached("");

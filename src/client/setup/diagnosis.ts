@@ -9,7 +9,14 @@ import { PD_PORT, withPortHint } from "../../base/index.js";
 import { startAwakeTimer } from "../../base/timers/index.js";
 import { methodInfo } from "../../format/pb/index.js";
 import { callUnary, isLeaderless, openChannel } from "../../pd_client/index.js";
-import { type ClientTls, isPortless, OTHER_SECRET_TEXT, PORT_FULL_TEXT, socketAddress } from "../../rpc/tls/index.js";
+import {
+  type ClientTls,
+  isNotAdmitted,
+  isPortless,
+  OTHER_SECRET_TEXT,
+  PORT_FULL_TEXT,
+  socketAddress,
+} from "../../rpc/tls/index.js";
 
 /**
  * What waiting is worth. "pd": a PD answers. "busy": the host takes the connection, and may be a PD without
@@ -60,6 +67,8 @@ async function askPd(address: string, tls: ClientTls | undefined): Promise<Diagn
     const { message, status: code } = pd.error;
     if (code === status.DEADLINE_EXCEEDED) return SILENT;
     if (code === status.RESOURCE_EXHAUSTED || message === PORT_FULL_TEXT) return { reason: message, state: "busy" };
+    // The next attempt gets the same refusal, and throws it.
+    if (isNotAdmitted(message)) return { reason: message, state: "pd" };
     if (code === status.UNIMPLEMENTED) {
       const store = await callUnary(channel, RAW_GET, {}, STEP_MS);
       const isStore = store.ok || store.error.status !== status.UNIMPLEMENTED;

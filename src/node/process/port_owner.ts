@@ -4,26 +4,11 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { rethrowAssertion } from "../../base/index.js";
-
-const LISTEN_STATE = "0A";
+import { TCP_STATE, tcpRows } from "../../base/os/index.js";
 
 function listeningInodes(port: number): Set<string> {
-  const inodes = new Set<string>();
-  for (const table of ["/proc/net/tcp", "/proc/net/tcp6"]) {
-    let text: string;
-    try {
-      text = readFileSync(table, "latin1");
-    } catch {
-      continue;
-    }
-    for (const row of text.split("\n").slice(1)) {
-      const [, local, , state, , , , , , inode] = row.trim().split(/\s+/);
-      if (state !== LISTEN_STATE || inode === undefined) continue;
-      const portHex = local?.split(":")[1] ?? "";
-      if (Number.parseInt(portHex, 16) === port) inodes.add(`socket:[${inode}]`);
-    }
-  }
-  return inodes;
+  const rows = tcpRows(port).filter(({ state }) => state === TCP_STATE.listen);
+  return new Set(rows.map(({ inode }) => `socket:[${inode}]`));
 }
 
 function hasSocket(pid: string, inodes: ReadonlySet<string>): boolean {

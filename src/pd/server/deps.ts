@@ -8,7 +8,7 @@ import type { Engine, EngineOptions } from "../../engine/index.js";
 import type { HostsTimeline } from "../../format/region/index.js";
 import { addressOf } from "../../pd_client/index.js";
 import type { AccessRules } from "../../rpc/access/index.js";
-import type { ServerTls } from "../../rpc/net/index.js";
+import type { ServerTls, UserGate } from "../../rpc/net/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
 import type { OrderSink } from "../schedule/index.js";
 import type { KeptSettings } from "../storage/index.js";
@@ -76,6 +76,8 @@ export interface PdDeps {
   readonly sendOrder?: OrderSink;
   /** For the client port, and for connections to stores; without it they are not encrypted. */
   readonly tls?: { readonly server: ServerTls; readonly client: ClientTls } | undefined;
+  /** Without it, the client port admits every user of the machine. */
+  readonly gate?: UserGate | undefined;
   /** Without them, every client may do everything. */
   readonly access?: AccessRules | undefined;
 }

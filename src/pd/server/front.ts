@@ -5,7 +5,7 @@
 import type { RequestListener } from "node:http";
 import { Server, type ServerInterceptor, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { type ServiceName, serviceDefinition } from "../../format/pb/index.js";
-import { accessInterceptor, guardedListener } from "../../rpc/access/index.js";
+import { accessInterceptor, gatedListener, guardedListener } from "../../rpc/access/index.js";
 import { directRead } from "../../rpc/grpc/index.js";
 import { LINK_SERVICE } from "../../rpc/link/index.js";
 import {
@@ -68,7 +68,7 @@ export async function openClientPort(
   }
   if (deps.diagnostics !== undefined)
     server.addService(serviceDefinition("diagnosticspb.Diagnostics"), deps.diagnostics);
-  const listener = withLogLevel(deps, services.http);
+  const listener = gatedListener(deps.gate, withLogLevel(deps, services.http));
   const grpc = grpcInjector(server);
   const http = http1Injector(access === undefined ? listener : guardedListener(access, listener), HTTP1_DEFAULTS, {
     names: [host, ...advertiseClientUrls, ...allowedHosts],

@@ -2,7 +2,7 @@
  * Access control for the files of a store. A socket does not tell who is at its other end, but a file that the client
  * has made does. The right to make one is not enough: in a sticky directory everybody has it.
  */
-import { accessSync, constants, lstatSync, type Stats, statSync, writeFileSync } from "node:fs";
+import { accessSync, constants, lstatSync, realpathSync, type Stats, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { PROOF_PREFIX } from "./handshake.js";
 import { engineFolders, LOCK_FILE, unlessMissing } from "./store_files.js";
@@ -17,15 +17,27 @@ const ROOT = 0;
 type Need = readonly [path: string, rights: number];
 type IsMember = (gid: number) => boolean;
 
+/** The folders of a whole store, or of one of its members. */
+interface OpenedFolders {
+  /** All in which the process makes files. */
+  readonly folders: readonly string[];
+  /** Those of them in which RocksDB does. */
+  readonly engines: readonly string[];
+}
+
+function foldersOf(dir: string): OpenedFolders {
+  const [pd, store] = engineFolders(dir);
+  return { folders: [pd, dirname(store), store], engines: [pd, store] };
+}
+
 /**
  * Returns the permissions needed to open the store. RocksDB writes no old file but LOCK. It makes CURRENT anew at each
  * start, so that file stands for all that the present owner makes.
  */
-function needsOf(dir: string): Need[] {
-  const [pd, store] = engineFolders(dir);
+function needsOf({ engines, folders }: OpenedFolders): Need[] {
   return [
-    ...[pd, dirname(store), store].map((folder): Need => [folder, R_OK | W_OK | X_OK]),
-    ...[pd, store].flatMap((folder): Need[] => [
+    ...folders.map((folder): Need => [folder, R_OK | W_OK | X_OK]),
+    ...engines.flatMap((folder): Need[] => [
       [join(folder, LOCK_FILE), R_OK | W_OK],
       [join(folder, "CURRENT"), R_OK],
     ]),
@@ -33,9 +45,9 @@ function needsOf(dir: string): Need[] {
 }
 
 /** On Windows all files seem to be root's; there the pipe keeps other users out. */
-function ownsStore(dir: string, uid: number): boolean {
+function ownsStore({ engines }: OpenedFolders, uid: number): boolean {
   const owns = (folder: string): boolean => (unlessMissing(() => statSync(join(folder, LOCK_FILE)).uid) ?? uid) === uid;
-  return uid === ROOT || engineFolders(dir).every(owns);
+  return uid === ROOT || engines.every(owns);
 }
 
 function grants([path, rights]: Need, uid: number, isMember: IsMember): boolean {
@@ -45,20 +57,39 @@ function grants([path, rights]: Need, uid: number, isMember: IsMember): boolean 
   const allows = (shift: number): boolean => ((file.mode >> shift) & rights) === rights;
   if (file.uid === uid) return allows(USER_SHIFT);
   // In a sticky directory, users cannot replace each other's files.
-  if (file.isDirectory() && (file.mode & STICKY) !== 0) return false;
-  return allows(isMember(file.gid) ? GROUP_SHIFT : 0);
+  if (file.isDirectory() && (file.mode & STICKY) !== 0 && (rights & W_OK) !== 0) return false;
+  // Finding a user's groups may be slow.
+  return allows(allows(GROUP_SHIFT) !== allows(0) && isMember(file.gid) ? GROUP_SHIFT : 0);
 }
 
 /** Returns a path of the store on which a user lacks a permission. */
-function closedTo(dir: string, uid: number, isMember: IsMember): string | undefined {
-  if (ownsStore(dir, uid)) return undefined;
-  return needsOf(dir).find((need) => !grants(need, uid, isMember))?.[0];
+function closedTo(store: OpenedFolders, uid: number, isMember: IsMember): string | undefined {
+  if (ownsStore(store, uid)) return undefined;
+  return needsOf(store).find((need) => !grants(need, uid, isMember))?.[0];
+}
+
+function parentsOf(path: string): string[] {
+  const parent = dirname(path);
+  return parent === path ? [] : [parent, ...parentsOf(parent)];
+}
+
+/**
+ * Returns whether a user who has made no file as a proof may open a member's `dir`, whose RocksDB is in `engine`.
+ * So the modes must also show that the user reaches both and can make files there. Throws if a folder is missing.
+ */
+export function mayOpen(dir: string, engine: string, uid: number, isMember: IsMember): boolean {
+  const store = { folders: [dir, engine], engines: [engine] };
+  const needs = store.folders.flatMap((folder): Need[] => [
+    [folder, W_OK | X_OK],
+    ...parentsOf(realpathSync(folder)).map((parent): Need => [parent, X_OK]),
+  ]);
+  return needs.every((need) => grants(need, uid, isMember)) && closedTo(store, uid, isMember) === undefined;
 }
 
 /** Returns whether a file in a sticky directory is of a user who cannot have opened its store. */
 export function isOfStranger(dir: string, name: string): boolean {
   if ((statSync(dir).mode & STICKY) === 0) return false;
-  return closedTo(dir, lstatSync(join(dir, name)).uid, () => true) !== undefined;
+  return closedTo(foldersOf(dir), lstatSync(join(dir, name)).uid, () => true) !== undefined;
 }
 
 /** Returns the folders in which clients make files. */
@@ -103,8 +134,8 @@ export class AccessProof {
     const uid = madeFile(first)?.uid;
     if (!this.guardsStore || uid === undefined) return;
     // Not by opening them: a process that closes LOCK loses RocksDB's lock.
-    for (const need of needsOf(dir)) unlessMissing(() => accessSync(...need));
-    if (ownsStore(dir, uid)) return;
+    for (const need of needsOf(foldersOf(dir))) unlessMissing(() => accessSync(...need));
+    if (ownsStore(foldersOf(dir), uid)) return;
     for (const file of files.slice(1)) writeFileSync(file, "", { flag: "wx" });
     this.checkRights(uid);
   }
@@ -126,7 +157,7 @@ export class AccessProof {
       .map((file) => statSync(dirname(file)))
       .filter((folder) => folder.uid !== uid && (folder.mode & W_OK) === 0)
       .map(({ gid }) => gid);
-    const closed = closedTo(this.dir, uid, (gid) => groups.includes(gid));
+    const closed = closedTo(foldersOf(this.dir), uid, (gid) => groups.includes(gid));
     if (closed !== undefined) throw new Error(`user ${uid} lacks rights on ${closed}`);
   }
 }

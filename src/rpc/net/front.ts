@@ -10,8 +10,8 @@ import { assert, type Clock, errorMessage, type Logger, type MetricsRegistry, Ti
 import { startAwakeTimer } from "../../base/timers/index.js";
 import { isPortless, listenPortless } from "../tls/index.js";
 import { PROCESS_CONNECTIONS } from "./connection_budget.js";
-import { FULL_PORT_HANDLERS } from "./full_port.js";
 import { PeerLogLimit } from "./peer_log_limit.js";
+import { FULL_PORT_HANDLERS, REFUSAL_MS, refuseUser, type UserGate } from "./refusals.js";
 import { SNIFF_BYTES_MAX, type Sniffed, sniff } from "./sniff.js";
 import { acceptedSocket, type ServerTls, TlsAcceptor } from "./tls_acceptor.js";
 
@@ -47,6 +47,8 @@ export interface FrontDeps {
   readonly metrics: MetricsRegistry;
   /** Without it, the port is not encrypted. */
   readonly tls?: ServerTls | undefined;
+  /** Without it, every user may speak HTTP/2. The HTTP/1.1 server asks it for each request, because probes are open. */
+  readonly gate?: UserGate | undefined;
 }
 
 export interface Front {
@@ -62,9 +64,8 @@ export interface Front {
   destroy(): Promise<void>;
 }
 
-/** Connections beyond the limit that are being told so, and for how long. Further ones are closed unanswered. */
+/** Connections beyond the limit that are being told so. Further ones are closed unanswered. */
 const SURPLUS_MAX = 16;
-const SURPLUS_MS = 2000;
 /** At the open-file limit, they take descriptors from the reserve of the process. */
 const SURPLUS_FILES_MAX = 2;
 
@@ -81,7 +82,8 @@ type Refusal =
   | "http1"
   | "silence"
   | "connection_limit"
-  | "open_files";
+  | "open_files"
+  | "user";
 
 const REFUSAL_TEXT: Readonly<Record<Refusal, string>> = {
   tls: "connection closed: TLS is not expected on this port",
@@ -93,6 +95,7 @@ const REFUSAL_TEXT: Readonly<Record<Refusal, string>> = {
   silence: "connection closed: nothing was sent in time",
   connection_limit: "connection closed: too many connections",
   open_files: "connection closed: the open-file limit is too low; raise it with ulimit -n",
+  user: "connection closed: its user is not admitted",
 };
 
 /** For people who open the port in a browser, or with curl, without TLS. */
@@ -221,7 +224,7 @@ class FrontListener implements Front {
     }
     this.noteRefusal(socket, reason);
     this.surplus.add(socket);
-    const timer = startAwakeTimer(() => socket.destroy(), SURPLUS_MS);
+    const timer = startAwakeTimer(() => socket.destroy(), REFUSAL_MS);
     socket.once("close", () => {
       timer.stop();
       this.surplus.delete(socket);
@@ -280,7 +283,21 @@ class FrontListener implements Front {
     }
     assert(socket.listenerCount("readable") === 0, "the front stops reading before the hand-over");
     socket.unshift(head);
-    handler(socket);
+    const { gate } = this.deps;
+    if (gate === undefined || handler !== this.handlers.h2) handler(socket);
+    else void this.admit(socket, gate, handler);
+  }
+
+  private async admit(socket: Socket, gate: UserGate, handler: (socket: Socket) => void): Promise<void> {
+    const refusal = await gate(socket);
+    if (socket.destroyed) return;
+    // The server may have shut down meanwhile.
+    if (this.closing !== undefined) socket.destroy();
+    else if (refusal === undefined) handler(socket);
+    else {
+      this.noteRefusal(socket, "user", refusal);
+      refuseUser(socket, refusal);
+    }
   }
 
   private refuse(socket: Socket, reason: Refusal, why?: string): void {

@@ -11,7 +11,14 @@ import { type MethodName, methodsOf, serviceDefinition } from "../../format/pb/i
 import { type AccessRules, accessInterceptor } from "../../rpc/access/index.js";
 import { directRead } from "../../rpc/grpc/index.js";
 import { LINK_SERVICE, type LinkStreams, type TimestampSource } from "../../rpc/link/index.js";
-import { type Front, type GrpcInjector, grpcInjector, listenFront, type ServerTls } from "../../rpc/net/index.js";
+import {
+  type Front,
+  type GrpcInjector,
+  grpcInjector,
+  listenFront,
+  type ServerTls,
+  type UserGate,
+} from "../../rpc/net/index.js";
 import type { DiskHealth } from "../raftstore/index.js";
 import type { Storage } from "../storage/index.js";
 import { ReadBudget } from "./admission/budget.js";
@@ -46,6 +53,8 @@ export interface ListenDeps {
   readonly kernels: Kernels;
   /** Without it, the port is not encrypted. */
   readonly tls?: ServerTls | undefined;
+  /** Without it, the port admits every user of the machine. */
+  readonly gate?: UserGate | undefined;
   /** Without them, every client may do everything. */
   readonly access?: AccessRules | undefined;
   /** Given for a store that serves links too. */

@@ -7,7 +7,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { TLSSocket } from "node:tls";
 import { errorMessage, isJsonObject, type JsonObject, KIB, type Logger } from "../../base/index.js";
-import { type AccessRules, guardedListener, httpNeed } from "../../rpc/access/index.js";
+import { type AccessRules, gatedListener, guardedListener, httpNeed } from "../../rpc/access/index.js";
 import {
   type FrontDeps,
   forbid,
@@ -239,10 +239,10 @@ function needsCertificate({ method = "", url = "" }: IncomingMessage, { access, 
 
 /** Listens. Throws RUTILE:Net:AddressInUse or RUTILE:Net:Listen. */
 export async function listenStatus(options: StatusOptions, deps: StatusDeps): Promise<StatusServer> {
-  const listener = (request: IncomingMessage, response: ServerResponse): void => {
+  const listener = gatedListener(deps.gate, (request, response) => {
     if (needsCertificate(request, deps) && !isCertified(request.socket as TLSSocket)) forbid(response, UNCERTIFIED);
     else void handle(request, response, deps.sources, deps.logger);
-  };
+  });
   const { access } = deps;
   const http = http1Injector(access === undefined ? listener : guardedListener(access, listener), HTTP1_DEFAULTS, {
     names: [options.host, ...(options.hostNames ?? [])],

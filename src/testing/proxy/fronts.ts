@@ -2,6 +2,7 @@
  * The fronts of PD and the stores: each has a TCP proxy whose address it advertises; for a store,
  * the proxy leads to a gRPC relay. This class also decides from which party a connection comes.
  */
+import type { UserGate } from "../../rpc/net/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
 import type { Network, Party } from "../network.js";
 import type { RpcFaults } from "../rpc_faults.js";
@@ -21,6 +22,7 @@ interface Front {
 export interface FrontsDeps {
   readonly network: Network;
   readonly faults: RpcFaults;
+  readonly gate: UserGate | undefined;
   /** Process ids of members. */
   readonly pids: () => ReadonlyMap<number, number | "pd">;
   /** The cluster's certificates; read when the first front opens. */
@@ -42,13 +44,14 @@ export class Fronts {
    * process; each gets a separate port.
    */
   async open(party: number | "pd", users: readonly number[], port = 0): Promise<void> {
-    const { faults, network } = this.#deps;
+    const { faults, gate, network } = this.#deps;
     const tls = this.#deps.tls();
-    const relay = party === "pd" ? undefined : new RpcRelay({ store: party, network, faults, tls });
+    const relay = party === "pd" ? undefined : new RpcRelay({ store: party, network, faults, gate, tls });
     const relayPort = (await relay?.listen()) ?? 0;
     const proxy = new TcpProxy({
       party,
       network,
+      gate,
       identify: (theirs, ours) => this.#identify(theirs, ours),
       onConnect: (localPort, source) => relay?.announce(localPort, source),
     });

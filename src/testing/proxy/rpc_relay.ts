@@ -4,7 +4,6 @@
  * reports which party opened each connection.
  */
 
-import { once } from "node:events";
 import {
   type ClientHttp2Session,
   type ClientHttp2Stream,
@@ -18,17 +17,17 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from "node:http2";
-import type { AddressInfo } from "node:net";
 import { MIB, rethrowAssertion } from "../../base/index.js";
 import { sleep } from "../../base/timers/index.js";
 import { FrameSplitter, frameOf, mayWidenRequests, messageOf } from "../../rpc/grpc/index.js";
 import { LINK_PATH } from "../../rpc/link/index.js";
-import { LOOPBACK } from "../../rpc/net/index.js";
+import { LOOPBACK, type UserGate } from "../../rpc/net/index.js";
 import { type ClientTls, connectSession } from "../../rpc/tls/index.js";
 import type { Network, Party } from "../network.js";
 import { contextOf, errorResponse, regionError } from "../region_errors.js";
 import type { RpcFaults } from "../rpc_faults.js";
 import { declineCalls, filterBatch } from "./batch_filter.js";
+import { GatedServer } from "./gated_server.js";
 
 /** The same as TiKV's, so that the relay does not limit the throughput. */
 const WINDOW_BYTES = 2 * MIB;
@@ -45,6 +44,7 @@ export interface RelayOptions {
   readonly store: number;
   readonly network: Network;
   readonly faults: RpcFaults;
+  readonly gate?: UserGate | undefined;
   /** The cluster's certificates, for both sides of the relay; undefined = without TLS. */
   readonly tls?: ClientTls | undefined;
 }
@@ -52,6 +52,7 @@ export interface RelayOptions {
 export class RpcRelay {
   readonly #options: RelayOptions;
   readonly #server: Http2Server | Http2SecureServer;
+  readonly #port: GatedServer;
   readonly #sources = new Map<number, Party>();
   readonly #upstreams = new Map<ServerHttp2Session, ClientHttp2Session>();
   #targetPort = 0;
@@ -63,20 +64,21 @@ export class RpcRelay {
       settings: { initialWindowSize: WINDOW_BYTES },
     };
     const texts = options.tls?.certificates.current().texts;
+    // The store sees only the relay's certificate.
+    const requestCert = texts?.ca !== undefined;
     this.#server =
       texts === undefined
         ? createServer(session)
-        : createSecureServer({ ...session, ca: texts.ca, cert: texts.cert, key: texts.key });
+        : createSecureServer({ ...session, ca: texts.ca, cert: texts.cert, key: texts.key, requestCert });
     this.#server.on("session", (session) => this.#onSession(session));
     this.#server.on("stream", (stream, headers) => this.#onStream(stream, headers));
     this.#server.on("sessionError", () => undefined);
+    this.#port = new GatedServer(options.gate, {}, (socket) => this.#server.emit("connection", socket.resume()));
   }
 
   /** Opens the relay on a free port and returns it. */
   async listen(): Promise<number> {
-    this.#server.listen(0, LOOPBACK);
-    await once(this.#server, "listening");
-    return (this.#server.address() as AddressInfo).port;
+    return this.#port.listen(0);
   }
 
   /** Sets the port on which the store listens. */
@@ -94,7 +96,7 @@ export class RpcRelay {
       upstream.destroy();
       session.destroy();
     }
-    await new Promise((resolve) => this.#server.close(resolve));
+    await this.#port.close();
   }
 
   #onSession(session: ServerHttp2Session): void {

@@ -3,10 +3,10 @@
  * delayed, held or cut, each direction separately. The proxy copies bytes without interpreting
  * them.
  */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
-import { LOOPBACK } from "../../rpc/net/index.js";
+import { connect, type Socket } from "node:net";
+import { LOOPBACK, type UserGate } from "../../rpc/net/index.js";
 import type { Network, Party } from "../network.js";
+import { GatedServer } from "./gated_server.js";
 import { ProxyPipe, resetSocket } from "./pipe.js";
 
 /** Returns the party that opened a connection, from the connection's remote and local port. */
@@ -16,6 +16,8 @@ export interface ProxyOptions {
   /** The member to which this proxy leads. */
   readonly party: Party;
   readonly network: Network;
+  /** The member sees only the proxy's user. */
+  readonly gate?: UserGate | undefined;
   /** Used for connections to listeners without a fixed source. */
   readonly identify: IdentifySource;
   /** Called with the local port from which a connection of `source` continues to the target. */
@@ -30,7 +32,7 @@ interface Connection {
 
 export class TcpProxy {
   readonly #options: ProxyOptions;
-  readonly #servers: Server[] = [];
+  readonly #servers: GatedServer[] = [];
   readonly #connections = new Set<Connection>();
   #targetPort: number | undefined;
 
@@ -42,14 +44,12 @@ export class TcpProxy {
    * Opens a listener; port 0: a free one. Returns its port. `source`: the only party that uses it.
    */
   async listen(port: number, source?: Party): Promise<number> {
-    // pauseOnConnect: nothing may be read before both sides are connected.
-    const server = createServer({ pauseOnConnect: true, noDelay: true, allowHalfOpen: true }, (socket) =>
+    // The socket stays paused: nothing may be read before both sides are connected.
+    const server = new GatedServer(this.#options.gate, { allowHalfOpen: true }, (socket) =>
       this.#accept(socket, source),
     );
     this.#servers.push(server);
-    server.listen(port, LOOPBACK);
-    await once(server, "listening");
-    return (server.address() as AddressInfo).port;
+    return server.listen(port);
   }
 
   /**
@@ -70,12 +70,11 @@ export class TcpProxy {
 
   async close(): Promise<void> {
     this.reset();
-    await Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))));
+    await Promise.all(this.#servers.map((server) => server.close()));
   }
 
   #accept(outer: Socket, known: Party | undefined): void {
     const { identify, network, onConnect, party } = this.#options;
-    outer.on("error", () => undefined);
     const source = known ?? identify(outer.remotePort ?? 0, outer.localPort ?? 0);
     const towards = network.link(source, party);
     const back = network.link(party, source);
