@@ -8,6 +8,7 @@ import { type Engine, ifReadersLeft, openEngine, type ReadOnlyOptions } from "..
 import { ClientKeyReader, pageListener, StoreHttp } from "../pd/dashboard/index.js";
 import { type PdDeps, type PdView, startElectedPd, startPd } from "../pd/index.js";
 import { addressOf } from "../pd_client/index.js";
+import { certificateGate } from "../rpc/access/index.js";
 import type { Link } from "../rpc/link/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
 import type { NodeBackup } from "./continuous_backup/start.js";
@@ -120,8 +121,10 @@ export async function startPdNode(
     },
     clock,
     logger,
-    tls,
-    gate: gateOf(config, tls, config["client-urls"][0] as string, dataDir),
+    tls: tls && { server: tls.probed, client: tls.client },
+    gate: tls?.probed.certificates.hasCa
+      ? certificateGate
+      : gateOf(config, config["client-urls"][0] as string, dataDir),
     access: tls?.access,
     metrics,
     metricsText: () => metrics.scrape(),

@@ -369,7 +369,7 @@ async function bindStore(
     logger,
     diagnostics,
     tls: tls?.server,
-    gate: gateOf(config, tls, config["server.addr"], dataDir, join(dataDir, ENGINE_DIR)),
+    gate: gateOf(config, config["server.addr"], dataDir, join(dataDir, ENGINE_DIR)),
     access: tls?.access,
   };
   const options = serverOptions(config);
@@ -425,8 +425,8 @@ async function bindStatus(
   };
   const logger = env.logger.child({ component: "status" });
   const { clock, metrics } = env;
-  const gate = gateOf(config, tls, configured, facts.dataDir, join(facts.dataDir, ENGINE_DIR));
-  const deps = { sources, logger, clock, metrics, gate, tls: tls?.status, access: tls?.access };
+  const gate = gateOf(config, configured, facts.dataDir, join(facts.dataDir, ENGINE_DIR));
+  const deps = { sources, logger, clock, metrics, gate, tls: tls?.probed, access: tls?.access };
   const wanted = { flag: "--status-addr", address, retry: env.options.portRetry };
   const hostNames = [
     facts.advertiseAddr,

@@ -1,6 +1,6 @@
 /** TLS of a process: its certificates by the configuration, and whom its ports admit without them. */
 import { resolve } from "node:path";
-import { isLoopback, ownHosts, type PdConfig, type TikvConfig, tlsPaths } from "../base/config/index.js";
+import { checksClients, isLoopback, ownHosts, type PdConfig, type TikvConfig, tlsPaths } from "../base/config/index.js";
 import type { Logger } from "../base/index.js";
 import { AccessRules, localUsersGate, remedyForIdle } from "../rpc/access/index.js";
 import type { ServerTls, UserGate } from "../rpc/net/index.js";
@@ -8,10 +8,10 @@ import { Certificates, type ClientTls, commonNames } from "../rpc/tls/index.js";
 import type { ReadyInfo } from "./process/ready_file.js";
 
 export interface NodeTls {
-  /** For ports of the protocol, where clients need a certificate if there is a CA. */
+  /** For a store's port, where clients need a certificate if there is a CA. */
   readonly server: ServerTls;
-  /** For the status port: as in TiKV, probes and scrapers need a certificate only if names are restricted. */
-  readonly status: ServerTls;
+  /** For PD's port and the status port: probes and scrapers need a certificate only if names are restricted. */
+  readonly probed: ServerTls;
   /** For connections to other members, which show the same certificate. */
   readonly client: ClientTls;
   /** Undefined without rules: then every client may do everything. */
@@ -42,7 +42,7 @@ export function openTls(config: PdConfig | TikvConfig, logger: Logger): NodeTls 
   return {
     access: rules.length === 0 ? undefined : new AccessRules(rules, members, isV2),
     server: { ...shared, needsClientCertificate: true },
-    status: { ...shared, needsClientCertificate: allowedNames.length > 0 },
+    probed: { ...shared, needsClientCertificate: allowedNames.length > 0 },
     client: { certificates, serverName: "" },
   };
 }
@@ -58,12 +58,11 @@ export function shownTls(config: PdConfig | TikvConfig): Pick<ReadyInfo, "tls"> 
 /** Returns the gate of the port at `address`, as `localUsersGate` does; undefined if the port admits every user. */
 export function gateOf(
   config: PdConfig | TikvConfig,
-  tls: NodeTls | undefined,
   address: string,
   dir: string,
   engine?: string,
 ): UserGate | undefined {
-  return tls !== undefined || config["security.insecure"] || !isLoopback(address)
+  return checksClients(config) || config["security.insecure"] || !isLoopback(address)
     ? undefined
     : localUsersGate(dir, engine);
 }

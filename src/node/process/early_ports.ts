@@ -23,27 +23,25 @@ export async function whileLive(
   const ports = [
     {
       address: config["client-urls"][0] ?? "",
-      tls: tls?.server,
       key: "dashboard.allowed-hosts",
       advertised: config["advertise-client-urls"],
     },
     {
       address: config["server.status-addr"],
-      tls: tls?.status,
       key: "server.status-allowed-hosts",
       advertised: [config["server.advertise-addr"], config["server.advertise-status-addr"]],
     },
   ] as const;
   const closers: (() => Promise<void>)[] = [];
   try {
-    for (const { address, advertised, key, tls } of ports) {
+    for (const { address, advertised, key } of ports) {
       const at = parseAddress(address);
       if (at === undefined || at.port === 0) continue;
       const names = [at.host, ...advertised, ...config[key]];
       const http = http1Injector(answer, HTTP1_DEFAULTS, { names, key });
       // gRPC is refused as by a closed port, and that is not worth a line of the log.
       const handlers = { http1: http.inject, h2: (socket: Socket) => void socket.destroy() };
-      const deps = { clock, logger, tls, metrics: NULL_METRICS };
+      const deps = { clock, logger, tls: tls?.probed, metrics: NULL_METRICS };
       try {
         const front = await listenFront({ ...FRONT_DEFAULTS, ...at }, handlers, deps);
         closers.push(() => front.destroy().finally(() => http.shutdown()));

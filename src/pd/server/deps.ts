@@ -76,7 +76,7 @@ export interface PdDeps {
   readonly sendOrder?: OrderSink;
   /** For the client port, and for connections to stores; without it they are not encrypted. */
   readonly tls?: { readonly server: ServerTls; readonly client: ClientTls } | undefined;
-  /** Without it, the client port admits every user of the machine. */
+  /** Without it, the client port admits all that TLS lets in. */
   readonly gate?: UserGate | undefined;
   /** Without them, every client may do everything. */
   readonly access?: AccessRules | undefined;

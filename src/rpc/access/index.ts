@@ -1,4 +1,5 @@
 export type { StoreFacts } from "./authorizer.js";
+export { certificateGate } from "./certificate_gate.js";
 export { accessInterceptor, guardedListener } from "./interceptor.js";
 export { gatedListener, localUsersGate } from "./local_users.js";
 export { httpNeed } from "./needs.js";

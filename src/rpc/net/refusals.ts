@@ -6,7 +6,7 @@ import { PORT_FULL_TEXT } from "../tls/index.js";
 import { sniff } from "./sniff.js";
 
 /**
- * Returns why the user at the other end of a loopback connection is refused; undefined if the user is admitted. It
+ * Returns why the user at the other end of a connection is refused; undefined if the user is admitted. It
  * destroys a socket whose peer has gone.
  */
 export type UserGate = (socket: Socket) => Promise<string | undefined>;

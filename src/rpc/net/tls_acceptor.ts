@@ -9,7 +9,7 @@ import { Revocation } from "./revocation.js";
 
 export interface ServerTls {
   readonly certificates: Certificates;
-  /** Whether clients without a certificate of the authority are refused. */
+  /** Whether clients without a certificate are refused. Those with a wrong one always are. */
   readonly needsClientCertificate: boolean;
   /** Common names that clients' certificates may have; empty = all. */
   readonly allowedNames: readonly string[];
@@ -43,6 +43,10 @@ export class TlsAcceptor {
     });
     const revocation = certificates.source.secretFile ? new Revocation(certificates) : undefined;
     this.server.on("secureConnection", (socket) => {
+      if (!socket.authorized && hasCertificate(socket)) {
+        events.onRefused(socket, explainServerError(socket.authorizationError));
+        return;
+      }
       const name = peerName(socket);
       const { allowedNames } = tls;
       if (allowedNames.length === 0 || (name !== undefined && allowedNames.includes(name))) {
@@ -76,7 +80,11 @@ export class TlsAcceptor {
  * for a resumed session of TLS 1.3 that began without any certificate.
  */
 export function isCertified(socket: TLSSocket): boolean {
-  return socket.authorized && socket.getPeerCertificate()?.raw !== undefined;
+  return socket.authorized && hasCertificate(socket);
+}
+
+function hasCertificate(socket: TLSSocket): boolean {
+  return socket.getPeerCertificate()?.raw !== undefined;
 }
 
 /** Returns the common name of a client's certificate; undefined without one that was verified. */

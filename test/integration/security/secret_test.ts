@@ -45,6 +45,14 @@ test("only those with the secret or a certificate from it get in, and the direct
   assert.match(await app.get("k").then(String, String), /may not|denied/i);
   await app.close();
 
+  const stranger = { certificates: new Certificates({ ca: tls.ca }, NAMES), serverName: "" };
+  const answers = (address: string, ...paths: string[]) =>
+    Promise.all(paths.map(async (path) => (await askHttp(address, path, {}, stranger)).status));
+  for (const address of [pd, status]) assert.equal(await answers(address, "/live", "/metrics"), [200, 200], address);
+  assert.equal(await answers(pd, "/ready", "/", "/pd/api/v1/regions"), [200, 403, 403]);
+  assert.equal(await answers(status, "/key-load", "/config"), [403, 403]);
+  assert.match(await open(`rutile://${pd}`, { tls: { ca: tls.ca } }).then(String, String), "a client certificate");
+
   const member = { certificates: new Certificates({ secret }, NAMES), serverName: "" };
   for (const [address, path] of [
     [pd, "/pd/api/v1/config"],
@@ -65,6 +73,23 @@ test("only those with the secret or a certificate from it get in, and the direct
     assert.is((await runCtl("--pd", `${(await again.ready()).pd}`, "get", "k")).out, "v", `${more}`);
     await again.stop();
   }
+});
+
+test("without access rules too, PD serves only probes to a caller without a certificate", async () => {
+  const secret = newSecret();
+  const server = new Rutile(["pd", "--memory", "--client-urls", "127.0.0.1:0"], { env: { RUTILE_SECRET: secret } });
+  const pd = `${(await server.ready()).pd}`;
+  const { ca } = new Certificates({ secret }, NAMES).current().texts;
+  const { cert, key } = new Certificates({ secret: newSecret() }, NAMES).current().texts;
+  const ask = (path: string, files: object) =>
+    askHttp(pd, path, {}, { certificates: new Certificates(files, NAMES), serverName: "" }).then(
+      ({ status }) => status,
+      () => "closed",
+    );
+  assert.equal([await ask("/live", { ca }), await ask("/pd/api/v1/members", { ca })], [200, 403]);
+  assert.is(await ask("/pd/api/v1/members", { ca, cert, key }), "closed");
+  assert.match(await open(`rutile://${pd}`, { tls: { ca } }).then(String, String), "requires a client certificate");
+  await server.stop();
 });
 
 test("a listener beyond loopback is refused with the commands to run", async () => {
