@@ -37,6 +37,8 @@ export const CAPABILITIES = {
   "shared-lock": { isLasting: true },
   /** The beats by which stores watch each other, and the quick elections that follow from them. */
   "store-liveness": { isLasting: false },
+  /** Raw writes are ordered with swaps without `for_cas`, which is slow. Clients ask each store's record. */
+  "swap-order": { isLasting: false },
   /** Lock and write records of transactional values that expire. */
   "txn-expiry": { isLasting: true },
   /** Ids of raw writes. Clients ask each store's record: an older one would serve such writes slowly. */

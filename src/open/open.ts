@@ -16,7 +16,7 @@ import { IN_MEMORY, type OpenOptions, type OpenTarget, type Place, placeOf } fro
 
 const OPEN_OPTIONS = [
   ...["config", "shared", "readOnly", "createIfMissing", "clock"],
-  ...CONNECT_OPTIONS.filter((name) => !["pdEndpoints", "cf", "atomic"].includes(name)),
+  ...CONNECT_OPTIONS.filter((name) => !["pdEndpoints", "cf"].includes(name)),
 ];
 
 /** Loaded on demand, so that a program that opens only clusters loads no server. */

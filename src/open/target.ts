@@ -18,7 +18,7 @@ import { invalidArgument, parseTarget } from "../client/internal.js";
  */
 export type OpenTarget = string | URL | readonly string[];
 
-export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf" | "atomic"> {
+export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf"> {
   /**
    * Settings from the config file, such as `{ "gc.life-time": "1h" }`, for a directory or ":memory:". A cluster has its
    * own configuration, and ignores this option, but refuses the settings of a continuous backup.

@@ -172,7 +172,7 @@ export class ClusterLoad {
 
   /** No operation is repeated, but PD is asked until it answers: it may be cut off, or busy. */
   private async client(retries: { retryBudgetMs?: number } = { retryBudgetMs: 0 }): Promise<RawClient> {
-    const options = { timeoutMs: CONNECT_MS, ...retries, atomic: true };
+    const options = { timeoutMs: CONNECT_MS, ...retries };
     const client = await eventually("a client's first answer of PD", () =>
       this.cluster.client(options).catch(() => undefined),
     );

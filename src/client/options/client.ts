@@ -118,11 +118,6 @@ export interface GivenRawOptions extends GivenOptions {
    * @default ""
    */
   readonly cf?: string | undefined;
-  /**
-   * Makes puts and deletes atomic with respect to the compare-and-swap calls of other clients. Such writes are slower.
-   * @default false
-   */
-  readonly atomic?: boolean | undefined;
 }
 
 /**
@@ -165,7 +160,6 @@ export const CLIENT_DEFAULTS: Omit<ClientOptions, "pdEndpoints"> = {
 export const RAW_CLIENT_DEFAULTS: Omit<RawClientOptions, "pdEndpoints"> = {
   ...CLIENT_DEFAULTS,
   cf: "",
-  atomic: false,
 };
 
 /**

@@ -98,7 +98,6 @@ const CONFIG_KINDS: Readonly<Record<keyof ConnectOptions, OptionKind>> = {
   connectTimeoutMs: numberFrom(1),
   internalKeys: BOOLEAN,
   cf: TEXT,
-  atomic: BOOLEAN,
   isolation: ISOLATION,
   asyncCommit: BOOLEAN,
   onePc: BOOLEAN,

@@ -142,8 +142,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
 
   /**
    * Writes `value` if the key's current value is `expected`. If `expected` is undefined, the key must have no value.
-   * With a client from open(), the call is atomic with respect to all other writes. On raw pairs, it is atomic with
-   * respect to other swaps, and to the puts and deletes of clients that set `atomic`.
+   * The call is atomic with respect to all other writes.
    */
   async compareAndSwap(
     key: KeyLike,

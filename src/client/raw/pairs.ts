@@ -67,14 +67,14 @@ export class RawPairs implements PairAccess {
   }
 
   async put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
-    const { atomic: forCas, cf } = this.#requests.options;
-    const body = { key, value, cf, ttl: rawTtl(options.ttlSeconds), forCas };
+    const { cf } = this.#requests.options;
+    const body = { key, value, cf, ttl: rawTtl(options.ttlSeconds) };
     await this.#write([key], options, (rest) => this.#requests.point("RawPut", key, body, rest));
   }
 
   async delete(key: Uint8Array, options: OperationOptions): Promise<void> {
-    const { atomic: forCas, cf } = this.#requests.options;
-    const body = { key, cf, forCas };
+    const { cf } = this.#requests.options;
+    const body = { key, cf };
     await this.#write([key], options, (rest) => this.#requests.point("RawDelete", key, body, rest));
   }
 

@@ -18,20 +18,20 @@ const PAIR_LIMIT: ChunkLimit<WirePair> = {
 
 /** Writes pairs with distinct keys; those without a TTL of their own get that of `options`. */
 export function putAll(requests: RawRequests, pairs: readonly WirePair[], options: PutOptions): Promise<void> {
-  const { atomic: forCas, cf } = requests.options;
+  const { cf } = requests.options;
   const ttlOf = ({ ttl }: WirePair): number => rawTtl(ttl ?? options.ttlSeconds);
   return requests.chunks("RawBatchPut", pairs, PAIR_LIMIT, options, async (region, items, op) => {
     const ttls = items.some((pair) => ttlOf(pair) > 0) ? items.map(ttlOf) : [];
-    const body = { pairs: items.map(({ key, value }) => ({ key, value })), cf, forCas, ttls };
+    const body = { pairs: items.map(({ key, value }) => ({ key, value })), cf, ttls };
     return requests.parts.sender.send(region, "RawBatchPut", body, op);
   });
 }
 
 /** Deletes keys. */
 export function deleteAll(requests: RawRequests, keys: readonly Keyed[], options: OperationOptions): Promise<void> {
-  const { atomic: forCas, cf } = requests.options;
+  const { cf } = requests.options;
   return requests.chunks("RawBatchDelete", keys, KEY_LIMIT, options, async (region, items, op) => {
-    const body = { keys: items.map(({ key }) => key), cf, forCas };
+    const body = { keys: items.map(({ key }) => key), cf };
     return requests.parts.sender.send(region, "RawBatchDelete", body, op);
   });
 }

@@ -18,6 +18,7 @@ const UPGRADE_CHECK_MS = 60_000;
 /** What a store understands, of the capabilities that concern a client. */
 interface StoreVersion {
   readonly "write-ids": boolean;
+  readonly "swap-order": boolean;
   readonly link: boolean;
   readonly "link-txn": boolean;
   readonly "lock-read": boolean;
@@ -106,6 +107,7 @@ export class StoreCache {
   #noteVersion(storeId: number, buildId: string): void {
     this.#versions.set(storeId, {
       "write-ids": understands(buildId, "write-ids"),
+      "swap-order": understands(buildId, "swap-order"),
       link: understands(buildId, "link"),
       "link-txn": understands(buildId, "link-txn"),
       "lock-read": understands(buildId, "lock-read"),

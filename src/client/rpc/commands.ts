@@ -52,14 +52,13 @@ export function isBatched(command: CommandName): boolean {
   return !UNARY_ONLY.has(command);
 }
 
-const RAW_WRITES: ReadonlySet<CommandName> = new Set([
-  "RawPut",
-  "RawBatchPut",
-  "RawDelete",
-  "RawBatchDelete",
-  "RawDeleteRange",
-  "RawCompareAndSwap",
-]);
+const WITH_FOR_CAS: ReadonlySet<CommandName> = new Set(["RawPut", "RawBatchPut", "RawDelete", "RawBatchDelete"]);
+const RAW_WRITES: ReadonlySet<CommandName> = new Set([...WITH_FOR_CAS, "RawDeleteRange", "RawCompareAndSwap"]);
+
+/** Returns whether the command's request has the field without which a concurrent swap on TiKV may undo it. */
+export function hasForCas(command: CommandName): boolean {
+  return WITH_FOR_CAS.has(command);
+}
 
 /** Returns whether the command's request has a field for the id of its attempt. */
 export function isRawWrite(command: CommandName): boolean {

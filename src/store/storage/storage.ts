@@ -47,6 +47,7 @@ import { CausalTs } from "./raw/causal_ts.js";
 import { nowSeconds, type RawDeps } from "./raw/context.js";
 import { GroupedGets, type GroupedGetsResult } from "./raw/grouped_gets.js";
 import { RawReads } from "./raw/read.js";
+import { SwapOrder } from "./raw/swap_order.js";
 import { TtlChecker, type TtlCheckerDeps } from "./raw/ttl_checker.js";
 import { TxnGate } from "./raw/txn_gate.js";
 import { RawWrites } from "./raw/write.js";
@@ -227,6 +228,7 @@ export class RaftStorage implements Storage, BatchPath {
   readonly keySizeMaxBytes: number;
   readonly entrySizeMaxBytes: number;
   readonly rawKeyPrefix: Uint8Array = Uint8Array.of(CF_PREFIX.default, 0x7a);
+  readonly swaps = new SwapOrder();
   readonly jobs: JobScheduler;
   readonly ttlChecker: TtlChecker;
   /** Absent when GC is off or PD cannot be asked. */
@@ -296,7 +298,7 @@ export class RaftStorage implements Storage, BatchPath {
     const reads = new RawReads(raw, this.pool, checksumWith(deps.kernels));
     const causalTs = new CausalTs(deps);
     this.causalTs = causalTs;
-    const writes = new RawWrites(raw, latches, causalTs, router.writeMemory);
+    const writes = new RawWrites(raw, latches, this.swaps, causalTs, router.writeMemory);
     const unlogged = new UnloggedWrites(deps);
     this.unlogged = unlogged;
     const rawCalls = rawStorage(reads, writes, unlogged, format.versioned);
@@ -476,16 +478,19 @@ export class RaftStorage implements Storage, BatchPath {
   ): Promise<Reply<void>> | undefined {
     // With the term, the write is refused if another store can have written its keys since.
     const header = { ...region.header, term: region.peer.term };
-    return this.causalTs.tryWith(region.peer, count, ({ place, ts }) =>
+    const written = this.causalTs.tryWith(region.peer, count, ({ place, ts }) =>
       this.writeBatch({ ...region, header }, build(ts), place),
     );
+    return written && this.swaps.note(header.regionId, written);
   }
 
   writeBytes(region: RegionView, representation: Uint8Array): Promise<Reply<void>> {
-    if (this.unlogged.passes()) return this.writeBatch(region, representation);
+    const { regionId } = region.header;
+    if (this.unlogged.passes()) return this.swaps.note(regionId, this.writeBatch(region, representation));
     // The caller uses its memory again.
     const own = representation.slice();
-    return this.unlogged.guard(() => this.writeBatch(region, own));
+    const written = this.unlogged.guard(() => this.writeBatch(region, own));
+    return this.swaps.note(regionId, written);
   }
 
   private async writeBatch(region: RegionView, representation: Uint8Array, place?: WritePlace): Promise<Reply<void>> {

@@ -18,6 +18,7 @@ import type { ChangeFeed } from "./feed/endpoint.js";
 import type { ManualCompaction } from "./gc/space/manual.js";
 import type { Importer } from "./import/importer.js";
 import type { GroupedGetsResult } from "./raw/grouped_gets.js";
+import type { SwapOrder } from "./raw/swap_order.js";
 import type { ChecksumResult, KvPair, RawPair, RawScanOptions } from "./raw/types.js";
 import type { RegionAdmin } from "./region/admin.js";
 import type { RegionView } from "./region/views.js";
@@ -88,6 +89,8 @@ export interface BatchPath {
    * object.
    */
   region(id: number): RegionView | undefined;
+  /** Writes of keys that are being swapped must go to `RawStorage`, where they wait. */
+  readonly swaps: Pick<SwapOrder, "hasSwaps" | "isSwapping">;
   /** As `region`, unless the keys of raw commands need a check (raw/txn_gate.ts). */
   rawRegion(id: number): RegionView | undefined;
   /** Seconds since the epoch, for TTL decisions of this turn. */

@@ -40,7 +40,7 @@ test("the client has text, JSON and transactions in API V2, and stop closes it",
 
 test("the client stands in for a RawClient, and needs no store to connect", async () => {
   await withCluster({ "storage.enable-ttl": true }, async (cluster) => {
-    const client = await cluster.client({ atomic: true });
+    const client = await cluster.client();
     assert.is(client.apiVersion, "V1TTL");
     const raw: RawClient = client;
     assert.is((await raw.compareAndSwap("k", undefined, "v")).swapped, true);

@@ -12,15 +12,15 @@ export const TWINS = ["a-twin", "z-twin"];
 export interface Registers {
   /** All of them, in order. */
   readonly all: readonly string[];
-  /** The lower half. Their writes take no latches, so they can use the fast path and deleteRange. */
+  /** The lower half, in which ranges are deleted. */
   readonly plain: readonly string[];
-  /** The upper half. Their writes are atomic with compare-and-swap. */
-  readonly atomic: readonly string[];
+  /** The upper half, which is swapped too. */
+  readonly swapped: readonly string[];
 }
 
 export function registersOf(count: number): Registers {
   const all = Array.from({ length: count }, (_, i) => keyAt(i));
-  return { all, plain: all.slice(0, count >>> 1), atomic: all.slice(count >>> 1) };
+  return { all, plain: all.slice(0, count >>> 1), swapped: all.slice(count >>> 1) };
 }
 
 /** Returns the keys at which regions may be split, in order: at and between the others. */

@@ -13,8 +13,7 @@ export class RawWorker extends CallsWorker {
       const sentUs = host.localUs;
       return ({ key, value }) => model.history.call(number, key, model.writeOf(value), sentUs);
     });
-    const plain = new SimRawClient({ ...ports, rpc }, configOf(deps));
-    super(deps, plain, new SimRawClient({ ...ports, rpc }, { ...configOf(deps), atomic: true }));
+    super(deps, new SimRawClient({ ...ports, rpc }, configOf(deps)));
   }
 
   protected override ownSteps(): Weighted[] {

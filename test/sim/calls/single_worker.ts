@@ -37,7 +37,7 @@ export class SingleWorker extends CallsWorker {
     const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: [], ...configOf(deps), ...ways };
     const transactions = new Transactions(partsOver(deps.ports, options), options);
     const client = new SingleCalls(transactions);
-    super(deps, client, client);
+    super(deps, client);
     this.transactions = transactions;
   }
 

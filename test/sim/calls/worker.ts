@@ -66,11 +66,9 @@ export abstract class CallsWorker {
   /** Each step is listed as often as its weight says. */
   private readonly steps: readonly Step[];
 
-  /** `atomic` is the client for the keys that are swapped. */
   constructor(
     protected readonly deps: WorkerDeps,
     protected readonly plain: PairOperations<TextForm>,
-    private readonly atomic: PairOperations<TextForm>,
   ) {
     const weights: Weighted[] = [
       [12, () => this.get(this.someKey())],
@@ -120,7 +118,7 @@ export abstract class CallsWorker {
   put(key: string, mayExpire = true): Promise<boolean> {
     const { model, prng } = this.deps;
     const { ttlSeconds, value } = model.fresh(prng, mayExpire);
-    return this.write([[key, value]], () => this.writerOf(key).put(key, value, { ttlSeconds }));
+    return this.write([[key, value]], () => this.plain.put(key, value, { ttlSeconds }));
   }
 
   /** By 0 it only reads the counter. */
@@ -130,13 +128,13 @@ export abstract class CallsWorker {
     model.increments.push(increment);
     return this.attempt(
       async () => {
-        const { atomic } = this;
+        const { plain } = this;
         // Only the first increments give it an expiry; the later ones must keep that.
         const options = model.hasTtl && !model.counterExpires ? { ttlSeconds: LONG_TTL_SECONDS } : {};
-        const sum = await (by === 0 ? atomic.get(COUNTER) : atomic.increment(COUNTER, by, options));
+        const sum = await (by === 0 ? plain.get(COUNTER) : plain.increment(COUNTER, by, options));
         increment.end = { sum: Number(sum ?? 0), returnedUs: host.localUs };
         if (by === 0 && model.counterExpires) {
-          model.expectLongTtl(COUNTER, await atomic.getKeyTtl(COUNTER), host.localUs);
+          model.expectLongTtl(COUNTER, await plain.getKeyTtl(COUNTER), host.localUs);
         }
         model.counterExpires ||= by === 1 && model.hasTtl;
       },
@@ -155,16 +153,16 @@ export abstract class CallsWorker {
 
   private delete(): Promise<boolean> {
     const key = this.someKey();
-    return this.write([[key, null]], () => this.writerOf(key).delete(key));
+    return this.write([[key, null]], () => this.plain.delete(key));
   }
 
   private swap(): Promise<boolean> {
     const { model, prng } = this.deps;
-    const key = this.someKey(model.registers.atomic);
+    const key = this.someKey(model.registers.swapped);
     const expected = prng.pick(this.remembered.get(key) ?? [null]);
     const { ttlSeconds, value } = model.fresh(prng);
     return this.record([[key, model.swapOf(expected, value)]], async () => {
-      const { previous, swapped } = await this.atomic.compareAndSwap(key, expected ?? undefined, value, { ttlSeconds });
+      const { previous, swapped } = await this.plain.compareAndSwap(key, expected ?? undefined, value, { ttlSeconds });
       return [{ seen: previous ?? null, swapped }];
     });
   }
@@ -201,8 +199,8 @@ export abstract class CallsWorker {
 
   private batchWrite(): Promise<boolean> {
     const { model, prng } = this.deps;
-    const keys = this.someKeys(prng.pick([model.registers.plain, model.registers.atomic]));
-    const client = this.writerOf(keys[0] as string);
+    const keys = this.someKeys(prng.pick([model.registers.plain, model.registers.swapped]));
+    const client = this.plain;
     const how = prng.pick(["batchPut", "batchPut", "batch", "batch", "batchDelete"] as const);
     const deletes = keys.slice(0, { batchPut: 0, batch: 1, batchDelete: keys.length }[how]);
     const puts = keys.slice(deletes.length).map((key) => ({ key, ...model.fresh(prng) }));
@@ -248,10 +246,6 @@ export abstract class CallsWorker {
       else model.expect(`getKeyTtl(${first})`, seconds, Infinity);
     };
     return this.attempt(prng.pick(model.hasTtl ? [...calls, readTtl] : calls));
-  }
-
-  private writerOf(key: string): PairOperations<TextForm> {
-    return this.deps.model.registers.atomic.includes(key) ? this.atomic : this.plain;
   }
 
   protected someKey(keys = this.deps.model.registers.all): string {

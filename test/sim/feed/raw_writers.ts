@@ -38,7 +38,7 @@ export class RawWriters {
     this.host = prng.pick(cluster.clientHosts);
     this.ports = clientPorts(cluster, this.host, prng, "raw");
     const requestTimeoutMs = cluster.deps.options.requestTimeoutUs / 1000;
-    const config = { timeoutMs: 2_000, requestTimeoutMs, atomic: true };
+    const config = { timeoutMs: 2_000, requestTimeoutMs };
     this.client = new SimRawClient(this.ports, config);
     this.requests = rawRequestsOver(this.ports, config);
   }

@@ -19,7 +19,7 @@ import {
 import { mergeRepresentations } from "../../../engine/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { WRITE_ID_BYTES } from "../../../format/region/index.js";
-import { API_VERSION, type RegionView, type Reply } from "../../storage/index.js";
+import { API_VERSION, type BatchPath, type RegionView, type Reply } from "../../storage/index.js";
 import { failureToProto } from "../error_map.js";
 import type { ContextChecker } from "./contexts.js";
 import type { TurnDeps } from "./deps.js";
@@ -54,12 +54,12 @@ export class GroupedRawWrites {
     private readonly checker: ContextChecker,
   ) {}
 
-  /** Submits the planned writes. Those for which API V2 has no timestamps at hand go to `alone`. */
+  /** Submits the planned writes. Those that must wait for a swap, or for timestamps in API V2, go to `alone`. */
   submit(tables: TurnTables, prefix: KeyPrefix, alone: SlowRequest[]): void {
     const { counters, storage } = this.deps;
     const { batch } = storage;
     let mustWait = false;
-    for (const group of this.groups(tables)) {
+    for (const group of this.groups(tables, alone)) {
       const { writes } = group;
       const region = withWriteIds(tables, group);
       let written: Promise<Reply<void>> | undefined;
@@ -83,9 +83,9 @@ export class GroupedRawWrites {
   }
 
   /** Assigns each command to a group of its region; each group fits into a raft entry. */
-  private groups(tables: TurnTables): Group[] {
+  private groups(tables: TurnTables, alone: SlowRequest[]): Group[] {
     const { regions, slots } = this.checker;
-    const { apiVersion, entrySizeMaxBytes: bytesMax } = this.deps.storage.batch;
+    const { apiVersion, entrySizeMaxBytes: bytesMax, swaps } = this.deps.storage.batch;
     const count = tables.get(BATCH_PARAM_WRITE_COMMAND_COUNT);
     const groups: Group[] = [];
     const open: Group[] = [];
@@ -94,6 +94,11 @@ export class GroupedRawWrites {
       const slot = slots[tables.word(command + BATCH_COMMAND_CONTEXT)] as number;
       const rows = Math.max(1, tables.word(command + BATCH_COMMAND_SUB_COUNT));
       const write = { command, from, end: from + rows * WRITE_ROW_BYTES };
+      from = write.end;
+      if (swaps.hasSwaps && meetsSwap(tables, write, swaps)) {
+        alone.push(tables.requestOf(command));
+        continue;
+      }
       const bytes = bytesOf(tables, write, apiVersion === API_VERSION.V2);
       let group = open[slot];
       if (group === undefined || group.bytes + bytes > bytesMax) {
@@ -103,7 +108,6 @@ export class GroupedRawWrites {
       }
       group.writes.push(write);
       group.bytes += bytes;
-      from = write.end;
     }
     return groups;
   }
@@ -188,6 +192,14 @@ function withWriteIds(tables: TurnTables, { region, writes }: Group): RegionView
   const writeIds = length === ids.length ? ids : ids.subarray(0, length);
   const { peer, term } = region;
   return { term, region: region.region, peer, header: { writeIds, ...region.header } };
+}
+
+function meetsSwap(tables: TurnTables, { from, end }: Write, swaps: BatchPath["swaps"]): boolean {
+  for (let row = from; row < end; row += WRITE_ROW_BYTES) {
+    const at = tables.word(row + WRITE_ROW_KEY_PTR);
+    if (swaps.isSwapping(tables.arena.u8.subarray(at, at + tables.word(row + WRITE_ROW_KEY_LENGTH)))) return true;
+  }
+  return false;
 }
 
 /** Returns an upper bound of the bytes that a write needs in a batch. */

@@ -1,6 +1,6 @@
 /**
  * Raw writes. Order of checks: API version, CF, key size, TTL, then context and keys right before
- * the write is submitted. Writes marked for CAS, and CAS itself, run under latches.
+ * the write is submitted. swap_order.ts orders swaps with all other writes, whether those are marked for CAS or not.
  * Source: tikv src/storage/mod.rs raw_put … raw_compare_and_swap_atomic.
  */
 
@@ -29,6 +29,7 @@ import type { CausalTs, Stamp } from "./causal_ts.js";
 import { nowSeconds, observeCommand, type RawDeps, rangeVersionFailure, versionFailure } from "./context.js";
 import { writeRangeDelete } from "./delete_range.js";
 import { withStored } from "./stored.js";
+import type { SwapOrder } from "./swap_order.js";
 import type { RawPair } from "./types.js";
 
 /** One change of an encoded key; `value` undefined = delete. */
@@ -44,6 +45,7 @@ type Changes = (from: number, to: number) => Change[];
 interface CheckedWrite {
   readonly cf: CfName;
   readonly keys: readonly Uint8Array[];
+  readonly userKeys: readonly Uint8Array[];
 }
 
 export interface CasResult {
@@ -55,6 +57,7 @@ export class RawWrites {
   constructor(
     private readonly deps: RawDeps,
     private readonly latches: LatchQueue,
+    private readonly order: SwapOrder,
     private readonly causalTs: CausalTs,
     private readonly memory: RegionRouter["writeMemory"],
   ) {}
@@ -79,7 +82,7 @@ export class RawWrites {
         value: format.encodeValue(pair.value, pair.ttl, now),
       }));
     };
-    return this.run(command, ctx, checked.value, options.forCas, changes);
+    return this.run(command, ctx, checked.value, changes);
   }
 
   async delete(
@@ -93,7 +96,7 @@ export class RawWrites {
     if (!checked.ok) return checked;
     const changes = (from: number, to: number): Change[] =>
       checked.value.keys.slice(from, to).map((key) => ({ key, value: undefined }));
-    return this.run(command, ctx, checked.value, options.forCas, changes);
+    return this.run(command, ctx, checked.value, changes);
   }
 
   /** Deletes `[startKey, endKey)`; an empty end is the end of all keys, if the region reaches it. */
@@ -122,7 +125,8 @@ export class RawWrites {
     const outside = rangeFailure(start, end, peer.value.region);
     if (outside !== undefined) return outside;
     const hasVersions = deps.options.apiVersion === API_VERSION.V2;
-    return this.timed(command, [start], () => writeRangeDelete(deps, ctx, cf.cf, { start, end }, hasVersions));
+    const write = () => writeRangeDelete(deps, ctx, cf.cf, { start, end }, hasVersions);
+    return this.timed(command, [start], () => this.order.write(ctx.regionId, "range", write));
   }
 
   compareAndSwap(ctx: RequestContext, cf: string, key: Uint8Array, request: CasRequest): Promise<Reply<CasResult>> {
@@ -132,12 +136,18 @@ export class RawWrites {
     if (!this.deps.format.ttlEnabled && request.ttl !== 0n && request.ttl !== "keep") {
       return Promise.resolve(keyFailure(TTL_NOT_ENABLED));
     }
-    return this.latched(command, checked.value.keys, async () => {
+    const { clock, metrics } = this.deps;
+    const { keys } = checked.value;
+    const queued = clock.monotonicMs();
+    const swap = async (): Promise<Reply<CasResult>> => {
+      metrics.observeLatchWait(command, clock.monotonicMs() - queued);
       for (;;) {
         const reply = await this.swap(ctx, checked.value, request);
         if (reply !== "expired") return reply;
       }
-    });
+    };
+    // The latch keeps the TTL pass off the key.
+    return this.timed(command, keys, () => this.order.swap(ctx.regionId, key, () => this.latches.with(keys, swap)));
   }
 
   /**
@@ -225,35 +235,14 @@ export class RawWrites {
     if ("error" in cf) return keyFailure(cf.error);
     const tooLarge = checkKeySize(userKeys, deps.options.maxKeySizeBytes);
     if (tooLarge !== undefined) return keyFailure(tooLarge);
-    return ok({ cf: cf.cf, keys: userKeys.map(deps.format.encodeKey) });
+    return ok({ cf: cf.cf, keys: userKeys.map(deps.format.encodeKey), userKeys });
   }
 
-  private run(
-    command: RawCommand,
-    ctx: RequestContext,
-    checked: CheckedWrite,
-    forCas: boolean,
-    changes: Changes,
-  ): Promise<Reply<void>> {
+  private run(command: RawCommand, ctx: RequestContext, checked: CheckedWrite, changes: Changes): Promise<Reply<void>> {
     const submit = (): Promise<Reply<void>> =>
       this.stamped(ctx, (header, stamp) => this.submit(header, checked, changes, stamp));
     const write = mayReachTxnData(checked.cf, checked.keys) ? () => this.deps.gate.write(ctx, submit) : submit;
-    return forCas ? this.latched(command, checked.keys, write) : this.timed(command, checked.keys, write);
-  }
-
-  private latched<T>(
-    command: RawCommand,
-    keys: readonly Uint8Array[],
-    action: () => Promise<Reply<T>>,
-  ): Promise<Reply<T>> {
-    const { clock, metrics } = this.deps;
-    const queued = clock.monotonicMs();
-    return this.timed(command, keys, () =>
-      this.latches.with(keys, () => {
-        metrics.observeLatchWait(command, clock.monotonicMs() - queued);
-        return action();
-      }),
-    );
+    return this.timed(command, checked.keys, () => this.order.write(ctx.regionId, checked.userKeys, write));
   }
 
   /** Calls `write`; in V2 with a timestamp, and with a header that carries the term of that. */

@@ -128,7 +128,6 @@ function byRawWrite(cf: "lock" | "write", method: "put" | "batchPut" | "compareA
     const client = await cluster.client({
       ...NO_DEADLINES,
       cf,
-      atomic: method === "compareAndSwap",
     });
     for (const key of ["k", "a longer key, which is no transaction's"]) {
       await client.put(key, "Even a value that begins like such a record is none");
