@@ -194,7 +194,7 @@ test("with TLS, only probes and metrics need no certificate, and under rules a c
       keyLoad: () => [],
     } as unknown as StatusSources;
     const deps = { sources, logger: NULL_LOGGER, clock: REAL_CLOCK, metrics: NULL_METRICS };
-    const port = await listenStatus({ host: "127.0.0.1", port: 0 }, { ...deps, tls: tls?.status, access: tls?.access });
+    const port = await listenStatus({ host: "127.0.0.1", port: 0 }, { ...deps, tls: tls?.probed, access: tls?.access });
     const ask = async (files: TlsFiles, method: string, path: string): Promise<number> => {
       const request = { method, ...(method === "POST" && { body: {} }) };
       return (await askHttp(`127.0.0.1:${port.port}`, path, request, clientTls(files))).status;
