@@ -29,7 +29,7 @@ function dashboard(info: ReadyInfo): string {
 
 /** Returns a command that writes a pair which open() reads, where the stores have transactions. */
 function tryIt(info: ReadyInfo): string {
-  return `${ctl(info)} put hello world${info.key_mode === "V1TTL" ? "" : " --txn"}`;
+  return `${ctl(info)} put hello world`;
 }
 
 const IN_MEMORY = "in memory, gone with the process";

@@ -26,6 +26,7 @@ export { BY_NAME, type Presence, processName } from "./records/presence.js";
 export { isLockKey } from "./records/recognize.js";
 export { recordText } from "./records/text.js";
 export { checkOneCluster } from "./region/one_cluster.js";
+export { defaultKind, hasRecords, PROBED_PAIRS, RECORD_CFS } from "./setup/default_kind.js";
 export {
   checkedOptions,
   connectInside,

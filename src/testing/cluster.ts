@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../base/config/index.js";
 import { isUnexpanded, Prng, reportedElsewhere, UNEXPANDED_TEXT } from "../base/index.js";
 import type { ApiVersionName, Client, ConnectOptions, KeyLike, RawClient } from "../client/index.js";
-import { connectLikeRaw } from "../client/internal.js";
+import { connectLikeRaw, defaultKind } from "../client/internal.js";
 import { kindOfBoundaries } from "../format/codec/index.js";
 import { writeCertificates } from "../node/index.js";
 import type { CertificatePaths } from "../node/local/index.js";
@@ -228,12 +228,15 @@ export class Cluster {
   }
 
   /**
-   * Returns a client like the one from connect(); stop() closes it. The client also supports everything that a
-   * RawClient does, so its `pd` uses bigints as ids, as the Cluster itself does.
+   * Returns a client like the one from open(); stop() closes it. With `kind: "raw"`, and by default if the cluster has
+   * only raw keys, it is like the one from connect(). Its `pd` uses bigints as ids, as the Cluster itself does.
    */
-  async client(config: ConnectOptions = {}): Promise<RawClient & Client> {
-    const { apiVersion = this.#apiVersion, pdEndpoints = this.pdEndpoints } = config;
-    const client = await connectLikeRaw({ tls: this.tls, ...config, apiVersion, pdEndpoints });
+  async client(options: ConnectOptions & KeyOptions = {}): Promise<RawClient & Client> {
+    const { kind, ...given } = options;
+    checkAll("the options", { kind }, KEY_OPTIONS);
+    const { apiVersion = this.#apiVersion, pdEndpoints = this.pdEndpoints } = given;
+    const config = { tls: this.tls, ...given, apiVersion, pdEndpoints };
+    const client = await connectLikeRaw(config, kind ?? (await defaultKind(config, this.#apiVersion)));
     // stop() may have been called meanwhile, before it could close this client.
     if (this.#stopping !== undefined) await client[Symbol.asyncDispose]();
     this.#clients.push(client);

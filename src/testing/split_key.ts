@@ -23,8 +23,7 @@ export interface SplitKey {
 
 /**
  * Without `kind`, a key that is encoded is a boundary already. Any other is in API V1 of the kind that
- * `usualKind` finds. In V2 it is a key of the default keyspace: an array as open() writes it, text and
- * bytes as `cluster.client()` does.
+ * `usualKind` finds. In V2 it is a transactional key of the default keyspace.
  */
 export async function splitKeyOf(
   given: KeyLike,
@@ -37,7 +36,7 @@ export async function splitKeyOf(
   const isBoundary = !kind && !isArray && isEncodedKey(key);
   if (version === "V2") {
     if (isBoundary) return { boundary: key, sent: keyToRaw(key) };
-    const prefix = keyspacePrefix(kind ?? (isArray ? "txn" : "raw"), DEFAULT_KEYSPACE_ID);
+    const prefix = keyspacePrefix(kind ?? "txn", DEFAULT_KEYSPACE_ID);
     const sent = concatBytes(prefix, key);
     return { boundary: keyFromRaw(sent), sent };
   }

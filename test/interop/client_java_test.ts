@@ -124,7 +124,7 @@ function loadWithTtl(pd: string) {
 
 (present ? test : test.skip)("RawKVClient loads pairs with a TTL into two regions of three stores", async () => {
   const { cluster, stop } = await startTxnCluster({ stores: 3, config: KEY_MODES.V1TTL });
-  const client = await cluster.client(NO_DEADLINES);
+  const client = await cluster.client({ ...NO_DEADLINES, kind: "raw" });
   try {
     await cluster.splitAt("k11000");
     await cluster.ready();

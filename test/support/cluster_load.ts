@@ -174,7 +174,7 @@ export class ClusterLoad {
   private async client(retries: { retryBudgetMs?: number } = { retryBudgetMs: 0 }): Promise<RawClient> {
     const options = { timeoutMs: CONNECT_MS, ...retries };
     const client = await eventually("a client's first answer of PD", () =>
-      this.cluster.client(options).catch(() => undefined),
+      this.cluster.client({ ...options, kind: "raw" }).catch(() => undefined),
     );
     this.opened.push(client);
     return client;

@@ -1,12 +1,12 @@
 /** Turns the keys that a user names into those that PD and single stores know. */
 import { concatBytes, EMPTY_BYTES, type KeyRange, startsWith, TikvError, ToolError } from "../../base/index.js";
+import type { RawClientConfig } from "../../client/index.js";
 import {
   inKeyspace,
   isEncodedKey,
   type KeyKind,
   keyFromRaw,
   keyspacePrefix,
-  kindInDoubt,
   kindOfBoundaries,
   parseArrayKey,
   prefixedRange,
@@ -15,13 +15,7 @@ import type { PdClient } from "../../pd_client/index.js";
 import { ClusterKinds, checkTransactional, mustPd, storeMode } from "../../tools/import_export/index.js";
 import { spelledKeyOf, spelledPrefixOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
-
-export const TXN_KEYS_HELP = "transactional keys, such as the keys of open() (default: detected from the cluster)";
-
-export interface KindFlags {
-  /** True with --txn, false with --no-txn, undefined without either. */
-  readonly txn?: boolean;
-}
+import { type KindFlags, unknownKinds, usesTxn } from "./kind.js";
 
 /** So many Regions show for which kind of keys a cluster was split. */
 const SAMPLED_REGIONS = 64;
@@ -38,33 +32,20 @@ async function prefixOf({ options }: CtlContext, pd: PdClient, kind: KeyKind): P
 /** The keys of TiDB's tables, which lie outside of all keyspaces, begin so. No text does. */
 const TABLE_START = Uint8Array.of(0x74, 0x80);
 
-/** Returns undefined if no store answers: PD takes questions and operators without them. */
-async function kindsOf(context: CtlContext): Promise<ClusterKinds | undefined> {
+/** PD takes questions and operators while no store answers. That works only if a flag names the kind of the keys. */
+async function kindsOf(
+  context: CtlContext,
+  config: RawClientConfig,
+  { txn }: KindFlags,
+): Promise<Pick<ClusterKinds, "mode" | "showsVersions">> {
   try {
-    return await ClusterKinds.of({ ...(await context.rawOptions()), cf: "" });
+    return await ClusterKinds.of(config);
   } catch (error) {
     if (!(error instanceof TikvError && error.code === "RUTILE:Client:StoreUnavailable")) throw error;
+    if (txn === undefined) throw unknownKinds(error);
     context.note("no store reports its key mode, so API V1 is assumed; see --api-version");
-    return undefined;
+    return { mode: "V1", showsVersions: false };
   }
-}
-
-async function isTxnInV1(
-  context: CtlContext,
-  pd: PdClient,
-  kinds: ClusterKinds | undefined,
-  keys: readonly Uint8Array[],
-  { txn }: KindFlags,
-): Promise<boolean> {
-  if (kinds?.showsVersions === true) {
-    if (txn !== false) return true;
-    throw new ToolError("the cluster holds transactional keys, so a raw key cannot be a boundary; omit --no-txn");
-  }
-  if (txn !== undefined) return txn;
-  if ((await splitKind(pd)) === "raw" || (await kinds?.seemsToHaveRaw({}))) return false;
-  if (kindInDoubt(keys) === "raw") return false;
-  context.note("no raw key was found, so the keys are treated as transactional; use --no-txn for raw keys");
-  return true;
 }
 
 /** Returns the boundaries at some keys. A key that is an encoded boundary already stays as it is. */
@@ -76,15 +57,14 @@ export async function boundariesAt(
 ): Promise<readonly Uint8Array[]> {
   const isBoundary = (key: Uint8Array): boolean => key.length === 0 || isEncodedKey(key);
   if (keys.every(isBoundary)) return keys;
-  const kinds = await kindsOf(context);
-  let prefix = EMPTY_BYTES;
-  if (kinds?.mode === "V2") {
-    const isTxn = flags.txn ?? (!(await kinds.seemsToHaveRaw({})) || (await kinds.isTransactional()));
-    prefix = await prefixOf(context, pd, isTxn ? "txn" : "raw");
-  } else if (kinds?.mode === "V1TTL") {
-    if (flags.txn === true) checkTransactional(kinds.mode, "omit --txn");
-    return keys;
-  } else if (!(await isTxnInV1(context, pd, kinds, keys, flags))) return keys;
+  const config = { ...(await context.rawOptions()), cf: "" };
+  const { mode, showsVersions } = await kindsOf(context, config, flags);
+  const isTxn = await usesTxn(config, flags, mode);
+  if (isTxn) checkTransactional(mode, "omit --txn");
+  else if (showsVersions) {
+    throw new ToolError("the cluster holds transactional keys, so a raw key cannot be a boundary; omit --no-txn");
+  } else if (mode !== "V2") return keys;
+  const prefix = mode === "V2" ? await prefixOf(context, pd, isTxn ? "txn" : "raw") : EMPTY_BYTES;
   return keys.map((key) => {
     if (isBoundary(key)) return key;
     const isWhole = inKeyspace(key) !== undefined || startsWith(key, TABLE_START);

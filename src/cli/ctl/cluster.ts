@@ -6,8 +6,9 @@ import { hasMajority } from "../../format/region/index.js";
 import type { LocatedRegion, PdClient } from "../../pd_client/index.js";
 import { askPd, mustPd, timeOf } from "../../tools/import_export/index.js";
 import { countFrom, idOf, spelledKeyOf, timestampOf } from "./arguments.js";
-import { boundariesAt, type KindFlags, splitKind, TXN_KEYS_HELP } from "./boundaries.js";
+import { boundariesAt, splitKind } from "./boundaries.js";
 import type { CtlContext } from "./context.js";
+import { type KindFlags, TXN_HELP } from "./kind.js";
 import { noteOutage } from "./outage.js";
 import { bytesText, type Row } from "./output.js";
 
@@ -135,7 +136,7 @@ export function addClusterCommands(ctl: Command, context: CtlContext): void {
     .description("shows one region, by its id or by a key that it contains")
     .argument("[id]", "region id", idOf)
     .option("--key <key>", "a string, 0x… for hex, an array, or an encoded boundary")
-    .option("--txn", `among ${TXN_KEYS_HELP}`)
+    .option("--txn", `among ${TXN_HELP}`)
     .option("--no-txn", "treat the key as a raw key")
     .action((id: number | undefined, flags: KindFlags) => {
       // With an id, the only --key is that of TLS.

@@ -40,8 +40,8 @@ Each command has its own --help.
 
 Examples:
   rutile ctl status                                      check whether any one host may fail now
-  rutile ctl put --txn hello world                       write a pair that open() and transactions can read
-  rutile ctl get hello                                   read it; needs --txn if there are also raw pairs
+  rutile ctl put hello world                             write a pair that open() and transactions can read
+  rutile ctl get hello                                   read it; --no-txn reads a raw key
   rutile ctl --data-dir ./data scan                      list the keys of open("./data"), even while it runs
   rutile ctl watch hello                                 print the changes of a key as they happen
   rutile ctl queue && rutile ctl lock                    list the queues and named locks of programs

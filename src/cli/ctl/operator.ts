@@ -4,9 +4,10 @@ import { toHex } from "../../base/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { askPd, checkOwnPd } from "../../tools/import_export/index.js";
 import { idOf, spelledKeyOf } from "./arguments.js";
-import { boundariesAt, type KindFlags, TXN_KEYS_HELP } from "./boundaries.js";
+import { boundariesAt } from "./boundaries.js";
 import type { CtlContext } from "./context.js";
 import { sendToPd } from "./http.js";
+import { type KindFlags, TXN_HELP } from "./kind.js";
 import type { Row } from "./output.js";
 
 interface OperatorJson {
@@ -142,7 +143,7 @@ export function addOperatorCommands(ctl: Command, context: CtlContext): void {
       "the store ids that the operator needs; for a split, the keys (strings, " +
         "0x… or arrays); for a merge, the adjacent Region",
     )
-    .option("--txn", `a split at ${TXN_KEYS_HELP}`)
+    .option("--txn", `a split at ${TXN_HELP}`)
     .option("--no-txn", "split at raw keys")
     .action((name: string, region: number, args: readonly string[], flags: KindFlags) =>
       sendToPd(context, "POST", async (pd) => {

@@ -56,7 +56,7 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
         if (rows.length > 0) return context.print(rows);
         const kinds = await ClusterKinds.of(await context.rawOptions());
         const isRaw = await kinds.seemsToHaveRaw(rangeOfKey(key));
-        const raw = "this is a raw key, which has no versions; ctl get prints its value";
+        const raw = "this is a raw key, which has no versions; ctl get --no-txn prints its value";
         context.missing(isRaw ? raw : "nothing is stored under this key", []);
       }),
     );

@@ -25,8 +25,9 @@ import {
   rangeNamed,
 } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
+import { namedTxn, usesTxn } from "../ctl/kind.js";
 import { readableIn } from "../ctl/point_in_time.js";
-import { exportFromCluster } from "./export_command.js";
+import { type ExportedKinds, exportedKinds, exportFromCluster } from "./export_command.js";
 import { addImportCommand } from "./import_command.js";
 import { addUsageCommand } from "./usage_command.js";
 
@@ -40,12 +41,12 @@ interface DataFlags extends RangeArguments, ArrayFlags {
 
 const EXPORT_HELP = `
 The export is written to FILE.part, which becomes FILE when it is complete. A killed export resumes when the same
-command runs again. With --txn, the file contains all keys as of one timestamp; without --txn, it contains each
-key as of the time it was read.
+command runs again. Without a flag, the file has both kinds of keys: each raw key as of the time it was read,
+then all transactional keys as of one timestamp.
 
 Examples:
   rutile ctl export pairs.jsonl
-  rutile ctl export --txn --prefix account/ accounts.csv
+  rutile ctl export --prefix account/ accounts.csv
   rutile ctl export --prefix '["user"]' --prefix '["order"]' shop.jsonl
   rutile ctl export - --format binary | ssh host rutile ctl import - --format binary`;
 
@@ -56,12 +57,9 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
     .description("writes pairs to a file")
     .argument("<file>", "output file; - for standard output")
     .addOption(formatOption())
-    .option(
-      "--txn",
-      "transactional keys, as of one timestamp (default: if there are no raw keys, or only a few stray ones)",
-    )
-    .option("--no-txn", "raw keys, even if there are only transactional keys")
-    .option("--at <time>", `with --txn: as of ${POINT_IN_TIME_HELP} (default: now)`, parsePointInTime)
+    .option("--txn", "only transactional keys, as open() uses (default: both kinds)")
+    .option("--no-txn", "only raw keys")
+    .option("--at <time>", `only transactional keys, as of ${POINT_IN_TIME_HELP} (default: now)`, parsePointInTime)
     .option("--no-ttl", "omit expiry times")
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
@@ -90,7 +88,8 @@ async function identityOf(
   { options }: CtlContext,
   pd: PdClient,
   format: FormatName,
-  { ttl = true, txn }: DataFlags,
+  { ttl = true }: DataFlags,
+  exported: ExportedKinds,
   selected: readonly RangeBounds[],
   at: bigint | undefined,
 ): Promise<string> {
@@ -102,8 +101,7 @@ async function identityOf(
     apiVersion,
     keyspace,
     cf,
-    // Version 0.1.0 wrote true here, and its unfinished files do not name their kind.
-    txn === true ? "txn" : false,
+    exported,
     ttl,
     format,
     `${at}`,
@@ -113,18 +111,18 @@ async function identityOf(
 }
 
 async function runExport(context: CtlContext, path: string, flags: DataFlags): Promise<void> {
-  const { ttl = true, txn } = flags;
-  if (flags.at !== undefined && txn !== true) {
-    throw new InvalidArgumentError("--at needs --txn: raw pairs have no versions");
-  }
+  const { ttl = true } = flags;
+  const txn = namedTxn(flags);
   const format = formatFor(path, flags);
   const progress = new ProgressLine();
   await context.usePd(async (pd) => {
     const at = flags.at && (await readableIn(context, pd, flags.at));
-    const selected = await selectedBy(context, flags, at);
-    const identity = (isTxn: boolean): Promise<string> =>
-      identityOf(context, pd, format, { ...flags, txn: isTxn }, selected, at);
-    const order = { path, format, selected, txn, at, ttl, identity, progress };
+    const config = await context.patientOptions();
+    const kinds = await ClusterKinds.of(config, at);
+    const exported = await exportedKinds(config, kinds, txn);
+    const selected = await selectedBy(flags, kinds, () => usesTxn(config, { txn }, kinds.mode));
+    const identity = await identityOf(context, pd, format, flags, exported, selected, at);
+    const order = { path, format, selected, kinds, exported, at, ttl, identity, progress };
     try {
       const done = await exportFromCluster(context, pd, order);
       progress.end();
@@ -139,15 +137,17 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
 }
 
 /** Returns the bounds of each prefix. A flag that is not given stays undefined, as in the identities on disk. */
-async function selectedBy(context: CtlContext, flags: DataFlags, at: bigint | undefined): Promise<RangeBounds[]> {
-  const { end, prefix, start, txn } = flags;
-  let kinds: ClusterKinds | undefined;
+async function selectedBy(
+  flags: DataFlags,
+  kinds: ClusterKinds,
+  isTxn: () => Promise<boolean>,
+): Promise<RangeBounds[]> {
+  const { end, prefix, start } = flags;
   const selected: RangeBounds[] = [];
   for (const given of boundsOf(flags)) {
     const named = await rangeNamed(given, flags, async (range) => {
-      kinds ??= await ClusterKinds.of(await context.patientOptions(), at, "certain");
-      // Only texts speak against the arrays: a question that fails must not lead to an empty export.
-      return range.prefix.length === 0 || kinds.hasTexts(range, txn);
+      // The bounds are arrays unless matching string keys exist, of the kind that a scan would show.
+      return range.prefix.length === 0 || kinds.hasKeys(range, await isTxn());
     });
     selected.push(
       named === given ? { start, end, prefix: prefix && given.prefix } : { start: named.start, end: named.end },

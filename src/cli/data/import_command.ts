@@ -18,6 +18,7 @@ import {
   withRawClient,
 } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
+import { usesTxn } from "../ctl/kind.js";
 import { ImportSide } from "./import_side.js";
 import { askLimits, checkPair, DEFAULT_SIZES, type ImportLimits } from "./store_limits.js";
 
@@ -31,9 +32,8 @@ interface ImportFlags extends ColumnChoice {
 /** An import goes on without the stores' sizes: the stores then refuse a pair themselves. */
 const SIZES_WAIT_MS = 2000;
 
-const RAW_NOTE =
-  "without a flag, these pairs are written as raw keys, which open() and transactions do not see; " +
-  "pass --txn to write transactional keys, or --no-txn to suppress this note";
+const UNNAMED_NOTE =
+  "pairs without a key_kind are imported as transactional keys, which open() uses; for raw keys, pass --no-txn";
 
 const HELP = `
 Reads CSV and TSV, JSON Lines, a JSON array, the output of etcdctl get -w json, and binary exports; each
@@ -62,8 +62,8 @@ export function addImportCommand(ctl: Command, context: CtlContext): void {
     .option("--ttl-column <name>", "the column or JSON member with the TTL in seconds (default: ttl)")
     .addOption(rowAsJson.conflicts("valueColumn"))
     .option("--columns <names>", "the columns of a table without a header, such as key,value", namesOf)
-    .option("--txn", "import as transactional keys (default: the kind that the file specifies, otherwise raw)")
-    .option("--no-txn", "import as raw keys, even if the file says that they are transactional")
+    .option("--txn", "import all pairs as transactional keys (default: the kind that the file names, otherwise as put)")
+    .option("--no-txn", "import all pairs as raw keys")
     .option("--no-ttl", "import pairs without their expiry")
     .option("--array", `parse the keys as arrays, such as ["user",10,7n]`)
     .option("--dry-run", "check the file against the cluster's limits, and write nothing")
@@ -75,22 +75,10 @@ function namesOf(list: string): string[] {
   return list.split(",");
 }
 
-function preparing(
-  flags: ImportFlags,
-  side: ImportSide,
-  limits: ImportLimits,
-  note: (text: string) => void,
-): ImportPlan["prepare"] {
-  // Stores of API V1 with TTL have only raw keys.
-  let owesNote = flags.txn === undefined && limits.mode !== "V1TTL";
-  return (found) => {
-    side.see(found);
-    const pairs = flags.ttl === false ? found.map((pair) => ({ ...pair, expires: 0 })) : found;
-    for (const pair of pairs) checkPair(pair, side.isTxn === true, limits);
-    if (owesNote && side.isTxn === false) {
-      owesNote = false;
-      note(RAW_NOTE);
-    }
+function preparing(flags: ImportFlags, side: ImportSide, limits: ImportLimits): ImportPlan["prepare"] {
+  return async (found) => {
+    const pairs = await side.withKinds(flags.ttl === false ? found.map((pair) => ({ ...pair, expires: 0 })) : found);
+    for (const pair of pairs) checkPair(pair, pair.isTxn === true, limits);
     return pairs;
   };
 }
@@ -127,23 +115,33 @@ async function dryLimits(context: CtlContext, pd: PdClient, side: ImportSide): P
 }
 
 async function runImport(context: CtlContext, path: string, flags: ImportFlags): Promise<void> {
-  const side = new ImportSide(flags.txn);
   const progress = new ProgressLine();
   const note = (text: string): void => {
     progress.end();
     context.note(text);
   };
+  let hasCluster = true;
+  const side = new ImportSide(flags.txn, async () => {
+    // A dry run without a cluster assumes an empty one.
+    const isTxn = !hasCluster || (await usesTxn(await context.patientOptions(), {}));
+    if (isTxn) note(UNNAMED_NOTE);
+    return isTxn;
+  });
   const plan = { path, format: flags.format, columns: flags, saveMs: SAVE_MS, progress, note };
   const dryRun = async (pd: PdClient): Promise<Totals> => {
-    const prepare = preparing(flags, side, await dryLimits(context, pd, side), note);
+    const limits = await dryLimits(context, pd, side);
+    hasCluster = limits.mode !== undefined;
+    const prepare = preparing(flags, side, limits);
     return importPairs({ ...plan, prepare, identity: undefined, writer: undefined });
   };
   const write = async (pd: PdClient): Promise<Totals> => {
     const config = await context.patientOptions();
     const cluster = await patiently(() => pd.clusterId());
     const { apiVersion, cf, keyspace } = config;
-    const identity = JSON.stringify([`${cluster}`, apiVersion, keyspace, cf, Object.entries(flags).sort()]);
-    const prepare = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS), note);
+    // Up to 0.7.0 an import without a flag chose other kinds, so its progress must not count.
+    const chosen = Object.entries({ txn: "by pair", ...flags }).sort();
+    const identity = JSON.stringify([`${cluster}`, apiVersion, keyspace, cf, chosen]);
+    const prepare = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS));
     const totals = await side.writing(config, (writer) => importPairs({ ...plan, prepare, identity, writer }));
     if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are skipped`);
     return totals;

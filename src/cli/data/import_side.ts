@@ -1,8 +1,6 @@
-/** Decides whether an import writes raw or transactional keys: by the flags, else by the file. */
-import { assert } from "../../base/index.js";
+/** Decides whether an import writes a pair as a raw or a transactional key: by the flags, the file, or the cluster. */
 import type { RawClientConfig } from "../../client/index.js";
 import {
-  DataError,
   type DataPair,
   liveTxnWriter,
   rawWriter,
@@ -11,33 +9,47 @@ import {
   withTxnClient,
 } from "../../tools/import_export/index.js";
 
-const MIXED =
-  "the file has both raw and transactional pairs; import each kind from a separate " +
-  "file, or pass --txn or --no-txn to write all of them as one kind";
+/** Returns a writer that passes each batch on to one of two. The pairs of a batch are of one kind. */
+function either(raw: Writer, txn: Writer): Writer {
+  let last = txn;
+  return {
+    get most() {
+      return last.most;
+    },
+    get expired() {
+      return raw.expired + txn.expired;
+    },
+    write(pairs) {
+      last = pairs[0]?.isTxn === true ? txn : raw;
+      return last.write(pairs);
+    },
+  };
+}
 
 export class ImportSide {
   /** The keys of locks that the writer has left out. */
   lockKeys = 0;
-  private _isTxn: boolean | undefined;
+  private isUsuallyTxn: Promise<boolean> | undefined;
 
-  /** `given`: true with --txn, false with --no-txn, undefined without either. */
-  constructor(private readonly given: boolean | undefined) {
-    this._isTxn = given;
-  }
+  /**
+   * `given`: true with --txn, false with --no-txn, undefined without either. `askCluster` is called once, at the first
+   * pair that names no kind: an import needs no right to read otherwise.
+   */
+  constructor(
+    private readonly given: boolean | undefined,
+    private readonly askCluster: () => Promise<boolean>,
+  ) {}
 
-  /** Undefined until a flag or the first pair of the file has decided it. */
-  get isTxn(): boolean | undefined {
-    return this._isTxn;
-  }
-
-  /** Takes note of the next pairs of the file. Throws DataError if the file mixes the kinds. */
-  see(pairs: readonly DataPair[]): void {
-    if (this.given !== undefined) return;
-    for (const pair of pairs) {
-      const { isTxn = false } = pair;
-      this._isTxn ??= isTxn;
-      if (isTxn !== this._isTxn) throw new DataError(MIXED, pair);
-    }
+  /** Returns the next pairs of the file, each with the kind as which it is written. */
+  async withKinds(pairs: readonly DataPair[]): Promise<readonly DataPair[]> {
+    const { given } = this;
+    if (given === undefined && pairs.some(({ isTxn }) => isTxn === undefined)) this.isUsuallyTxn ??= this.askCluster();
+    const usual = await this.isUsuallyTxn;
+    return pairs.map((pair) => {
+      const isTxn = given ?? pair.isTxn ?? usual === true;
+      const { expires, item, key, line, value } = pair;
+      return isTxn === pair.isTxn ? pair : { key, value, expires, line, item, isTxn };
+    });
   }
 
   /** Runs `work` with the writer of this import. */
@@ -47,32 +59,12 @@ export class ImportSide {
     return withRawClient(config, (raw) =>
       withTxnClient(txnConfig, (txn) =>
         work(
-          this.either(
+          either(
             rawWriter(raw),
             liveTxnWriter(txn, () => this.lockKeys++),
           ),
         ),
       ),
     );
-  }
-
-  /**
-   * Returns a writer that passes pairs on to one of two. A pipe can be read only once, so the choice
-   * has to wait until the import has seen its first pair.
-   */
-  private either(raw: Writer, txn: Writer): Writer {
-    const chosen = (): Writer => {
-      assert(this._isTxn !== undefined, "a pair is seen before it is written");
-      return this._isTxn ? txn : raw;
-    };
-    return {
-      get most() {
-        return chosen().most;
-      },
-      get expired() {
-        return raw.expired + txn.expired;
-      },
-      write: (pairs) => chosen().write(pairs),
-    };
   }
 }

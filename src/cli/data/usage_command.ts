@@ -46,7 +46,7 @@ async function groupsOf(
   given: Uint8Array[],
   flags: UsageFlags,
 ): Promise<Group[]> {
-  const { rangeBelow, usageBelow } = await import("../../client/internal.js");
+  const { isPassing, rangeBelow, usageBelow } = await import("../../client/internal.js");
   const { txn } = flags;
   const config = await context.rawOptions();
   const kinds = txn === true ? undefined : await ClusterKinds.of(config);
@@ -61,7 +61,7 @@ async function groupsOf(
       return groups.map((group) => ({ ...group, raw: true }));
     } catch (error) {
       rethrowAssertion(error);
-      if (!hasTxn) throw error;
+      if (!hasTxn || isPassing(error)) throw error;
       // A client may have the right to transactional keys only.
       notes.add(`raw keys are not included: ${errorMessage(error)}`);
       return [];

@@ -155,14 +155,16 @@ async function reach(located: Located, call: "raw" | "txn"): Promise<Reached> {
 /**
  * Returns the client of connect(), which can also stand in for a RawClient: without
  * connectTimeoutMs it waits for PD like any operation, its `pd` has bigints as ids, and raw
- * operations end as soon as close() is called.
+ * operations end as soon as close() is called. With the kind "txn", its single calls are those of open().
  */
-export async function connectLikeRaw(config: Located): Promise<RawClient & Client> {
+export async function connectLikeRaw(config: Located, kind: "raw" | "txn" = "raw"): Promise<RawClient & Client> {
   const { raw, txn } = optionsOf(config);
   const { connectTimeoutMs: timeoutMs, signal } = config;
   const limits = timeoutMs === undefined ? raw : { timeoutMs, retryBudgetMs: Number.POSITIVE_INFINITY };
   const closing = new AbortController();
-  const client = clientOn(await openConnection(raw, { ...limits, signal }), raw, txn, closing);
+  if (kind === "txn") checkNoColumnFamily(config.cf);
+  const connection = await openConnection(raw, { ...limits, signal });
+  const client = kind === "txn" ? transactionalOn(connection, txn) : clientOn(connection, raw, txn, closing);
   const closeAll = client.close.bind(client);
   const close = (): Promise<void> => {
     closing.abort();

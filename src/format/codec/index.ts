@@ -49,7 +49,6 @@ export {
   isExpired,
   rawValueSuffix,
 } from "./raw_value.js";
-export { isMainlyTransactional, STRAY_PAIRS_LIMIT } from "./stray_pairs.js";
 export * from "./timestamp.js";
 export { looksVersioned, txnRecordOf } from "./txn_record.js";
 export {

@@ -8,6 +8,7 @@ import { type Client, connect, type KeyRange, type KvPair, type Transaction } fr
 import {
   connectTransactional,
   connectTxnAdmin,
+  defaultKind,
   scanWithExpiry,
   secondsLeft,
   type TxnAdmin,
@@ -18,19 +19,17 @@ import {
   arrayKeyText,
   arrayPrefixRange,
   encodeArrayKey,
-  isMainlyTransactional,
   type KeyKind,
   parseArrayKey,
-  STRAY_PAIRS_LIMIT,
 } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
-import { type ClientTls, isPortless } from "../../rpc/tls/index.js";
+import type { ClientTls } from "../../rpc/tls/index.js";
 import { previewOf, shownAlone } from "./values.js";
 import type { ChangedJson, KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
 
 /** Which keys are meant. */
 export interface KeyPlace {
-  /** undefined = raw ones, unless the cluster is one of transactional keys. */
+  /** undefined = the cluster's default kind. */
   readonly kind: KeyKind | undefined;
   /** Its name; undefined = the default one, or none outside API V2. */
   readonly keyspace: string | undefined;
@@ -108,25 +107,10 @@ export class ClientKeyReader implements KeyReader {
     return texts.examined === 0 ? encodeArrayKey(parts) : start;
   }
 
-  /** In API V1, raw requests also see the long values of transactions: there they prove nothing. */
-  private async usualKind(keyspace: string | undefined): Promise<KeyKind> {
-    const isTransactional = async (client: Client): Promise<boolean> => {
-      const some = { limit: STRAY_PAIRS_LIMIT, keyOnly: true };
-      const raw = client.apiVersion === "V2" ? await client.count(some) : 0;
-      if (raw === some.limit) return false;
-      // Past locks, as the list reads.
-      const keys = await client.transaction((txn) => txn.scan({ ...some, limit: raw + 1 }).toArray(), {
-        isolation: "readCommitted",
-      });
-      return isMainlyTransactional(keys.length, raw, isPortless(this.deps.endpoint()));
-    };
-    try {
-      return (await this.withClient(keyspace, isTransactional)) ? "txn" : "raw";
-    } catch (error) {
-      // Stores that hold raw keys may refuse the question.
-      if (error instanceof TikvError) return "raw";
-      throw error;
-    }
+  private usualKind(keyspace: string | undefined): Promise<KeyKind> {
+    return this.withClient(keyspace, ({ apiVersion }) =>
+      defaultKind({ ...this.config(keyspace), apiVersion }, apiVersion),
+    );
   }
 
   private async listIn(

@@ -25,6 +25,8 @@ export interface ExportState extends SavedTotals {
   readonly next: string;
   /** Of the snapshot; raw exports have none. */
   readonly timestamp: string | undefined;
+  /** Whether `next` is a key of the plan's `rawBefore`. */
+  readonly isInRawBefore?: boolean;
   /** As in Exported; older versions do not save these. */
   readonly hasExpiry?: boolean;
   readonly hasLargePair?: boolean;
@@ -40,6 +42,11 @@ export interface ExportPlan {
   readonly identity: string;
   /** Returns the reader of the pairs; `saved`: the timestamp of an export that resumes. */
   readonly open: (saved: bigint | undefined) => Promise<Reader<Batch>>;
+  /**
+   * Raw pairs that the file has before the pairs of `open`. They come first because stores of API V1 refuse some raw
+   * writes once they hold transactional keys.
+   */
+  readonly rawBefore?: Reader | undefined;
   /** Returns the share of the range that lies before a key, if that is known. */
   readonly shareBefore: (key: Uint8Array) => number | undefined;
   readonly saveMs: number;
@@ -107,42 +114,57 @@ function encode(plan: ExportPlan, batch: Batch): Promise<Uint8Array> {
   return encodeBlock(batch, plan.isTxn === true);
 }
 
-async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promise<Exported> {
-  const { progress, range } = plan;
-  const encoder = encoderOf(plan);
-  const { saved } = output;
-  let totals = saved === undefined ? NO_TOTALS : loadedTotals(saved);
-  if (saved !== undefined) plan.onResume(totals.pairs);
+function openReader(plan: ExportPlan, saved: ExportState | undefined): Promise<Reader<Batch>> {
   const savedTs = saved?.timestamp === undefined ? undefined : BigInt(saved.timestamp);
-  const reader = await plan.open(savedTs).catch((error: unknown) => {
+  return plan.open(savedTs).catch((error: unknown) => {
     if (savedTs === undefined || !(error instanceof GcTooEarlyError)) throw error;
     const fix = `delete ${plan.path}.part.json and start over`;
     throw new ToolError(
       `GC has passed ${savedTs}, the timestamp of this export, or a restore happened after it; ${fix}`,
     );
   });
+}
+
+async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promise<Exported> {
+  const { progress, range, rawBefore } = plan;
+  const { saved } = output;
+  let totals = saved === undefined ? NO_TOTALS : loadedTotals(saved);
+  if (saved !== undefined) plan.onResume(totals.pairs);
   let next = saved === undefined ? range.start : fromHex(saved.next);
   let hasExpiry = saved?.hasExpiry === true;
   let hasLargePair = saved?.hasLargePair === true;
+  // Undefined during `rawBefore`, so that no snapshot grows old meanwhile.
+  let reader: Reader<Batch> | undefined;
   const state = (): ExportState => ({
     ...savedTotals(totals),
     next: toHex(next ?? EMPTY_BYTES),
-    timestamp: reader.timestamp?.toString(),
+    timestamp: reader?.timestamp?.toString(),
+    isInRawBefore: reader === undefined,
     hasExpiry,
     hasLargePair,
   });
-  if (saved === undefined) await output.write(encoder.head, state);
-  const rest = next === undefined ? range : { ...range, start: next };
-  const source = plan.format === "binary" ? (reader.inBlocks ?? reader) : reader;
-  for await (const { batch, encoding } of ahead(encodedBatches(plan, source.read(rest)))) {
-    const facts = factsOf(batch);
-    totals = withPairs(totals, batch);
-    const bytes = await encoding;
-    hasExpiry ||= facts.hasExpiry;
-    hasLargePair ||= facts.hasLargePair;
-    next = nextKey(facts.lastKey);
-    await output.write(output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes, state);
-    progress.show(totals, () => plan.shareBefore(facts.lastKey));
+  const copy = async (from: Reader<Batch>, part: ExportPlan): Promise<void> => {
+    const rest = next === undefined ? range : { ...range, start: next };
+    const source = part.format === "binary" ? (from.inBlocks ?? from) : from;
+    for await (const { batch, encoding } of ahead(encodedBatches(part, source.read(rest)))) {
+      const facts = factsOf(batch);
+      totals = withPairs(totals, batch);
+      const bytes = await encoding;
+      hasExpiry ||= facts.hasExpiry;
+      hasLargePair ||= facts.hasLargePair;
+      next = nextKey(facts.lastKey);
+      await output.write(output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes, state);
+      progress.show(totals, () => part.shareBefore(facts.lastKey));
+    }
+  };
+  const beginsRaw = rawBefore !== undefined && (saved === undefined || saved.isInRawBefore === true);
+  if (!beginsRaw) reader = await openReader(plan, saved);
+  if (saved === undefined) await output.write(encoderOf(plan).head, state);
+  if (beginsRaw) {
+    await copy(rawBefore, { ...plan, isTxn: false, shareBefore: () => undefined });
+    next = range.start;
   }
+  reader ??= await openReader(plan, undefined);
+  await copy(reader, plan);
   return { totals, timestamp: reader.timestamp, hasExpiry, hasLargePair };
 }

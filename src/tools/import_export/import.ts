@@ -33,7 +33,7 @@ export interface ImportPlan {
   /** Undefined: the file is only read and checked. */
   readonly writer: Writer | undefined;
   /** Returns the pairs as they are written. Throws DataError if the cluster cannot hold them. */
-  readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[];
+  readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[] | Promise<readonly DataPair[]>;
   readonly saveMs: number;
   readonly progress: ProgressLine;
   readonly note: (text: string) => void;
@@ -150,16 +150,22 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
   let totals = NO_TOTALS;
   const nowSeconds = Math.floor(Date.now() / 1000);
   let foundExpired = 0;
+  let isTxn: boolean | undefined;
   try {
     const decode = fileDecoder(path, format, nowSeconds, { ...columns, note });
     for await (const found of decode(count())) {
-      const pairs = plan.prepare(found);
+      const pairs = await plan.prepare(found);
       const known = Math.min(pairs.length, Math.max(0, journal.written - totals.pairs));
       totals = withPairs(totals, pairs);
       for (const { expires } of pairs) if (expires > 0 && expires <= nowSeconds) foundExpired++;
       if (queue !== undefined) {
         queue.skip(known);
-        for (const pair of pairs.slice(known)) await queue.put(pair);
+        for (const pair of pairs.slice(known)) {
+          // A raw and a transactional pair may have the same key, and they have different writers.
+          if (pair.isTxn !== isTxn) await queue.end();
+          isTxn = pair.isTxn;
+          await queue.put(pair);
+        }
         await journal.save(queue.written);
       }
       progress.show(totals, () => size && readBytes / size);

@@ -47,4 +47,4 @@ export {
 } from "./sides.js";
 export { pointInTimeText, timeOf } from "./time.js";
 export { type SavedTotals, savedTotals, summedTotals, totalsText } from "./totals.js";
-export { hasRecords, rawPairs, withRawOnlyReader } from "./versions.js";
+export { rawPairs, withRawOnlyReader } from "./versions.js";

@@ -4,27 +4,11 @@
  */
 import { compareBytes, nextKey, toHex } from "../../base/index.js";
 import type { KeyRange, KvPair, RawClient, RawClientConfig } from "../../client/index.js";
+import { RECORD_CFS, unlessRawRefused } from "../../client/internal.js";
 import { keyTruncateTs, looksVersioned, txnRecordOf } from "../../format/codec/index.js";
 import { batches, batchesOfPage, type Reader, withExportScanner, withoutExpiry, withRawClient } from "./sides.js";
 
-/** The column families that hold records: of locks, and of commits and rollbacks. */
-const RECORD_CFS = ["lock", "write"] as const;
 const PAGE = 1024;
-
-/** Returns whether stores of API V1 hold a record among the first `limit` pairs of each family. */
-export async function hasRecords(config: RawClientConfig, limit = Infinity): Promise<boolean> {
-  const { unlessRawRefused } = await import("../../client/internal.js");
-  for (const cf of RECORD_CFS) {
-    const search = withRawClient({ ...config, cf }, async (client) => {
-      for await (const pair of client.scan({ limit })) {
-        if (txnRecordOf(cf, pair.key, pair.value) !== undefined) return true;
-      }
-      return false;
-    });
-    if ((await unlessRawRefused(search)) ?? true) return true;
-  }
-  return false;
-}
 
 /** Returns the raw ones among pairs of one column family. */
 type RawOnly = (pairs: readonly KvPair[]) => Promise<readonly KvPair[]>;
@@ -92,7 +76,6 @@ export async function* rawPairs(
 
 /** A store that guards its records has left out all long values itself. */
 async function withoutLongValues(...given: Parameters<typeof checkedByRecords>): Promise<readonly KvPair[]> {
-  const { unlessRawRefused } = await import("../../client/internal.js");
   return (await unlessRawRefused(checkedByRecords(...given))) ?? given[0];
 }
 

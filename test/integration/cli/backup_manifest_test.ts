@@ -23,7 +23,7 @@ test("a backup that fails in a file has no manifest", async () => {
   const { pdEndpoints } = cluster;
   const pd = patientPd(pdEndpoints);
   try {
-    await (await cluster.client()).put("k", "v");
+    await (await cluster.client({ kind: "raw" })).put("k", "v");
     const folder = tmpDir("backup");
     const session = { pd, config: { pdEndpoints }, progress: new Killed() };
     assert.is(await backUp(folder, session).catch((error: Error) => error.message), "killed");

@@ -100,7 +100,7 @@ test("API V1: raw keys that look like versions stay, beside transactions and the
       await open.commit({ signal: ending.signal }).catch(() => {});
       await txn.close();
       await withRawClient(unguarded(pd), (raw) => raw.batchPut(alike.map((key) => ({ key, value: "raw" }))));
-      assert.match((await ctl(pd, "export", join(tmpDir("export"), "a.bin"))).error, /--txn/);
+      assert.match((await ctl(pd, "export", join(tmpDir("export"), "a.bin"))).out, /, timestamp \d+$/);
     },
     async (pd, leftOut, folder) => {
       const values = await withRawClient(unguarded(pd), (raw) => raw.batchGet(alike));
@@ -213,7 +213,7 @@ test("API V2: the keys of TiDB come back, and an archived keyspace is named", ()
       await http(pd, "POST", "v2/keyspaces", { name: "gone" });
       for (const state of ["DISABLED", "ARCHIVED"]) await http(pd, "PUT", "v2/keyspaces/gone/state", { state });
       await ctl(pd, "put", "--txn", "k", "v");
-      assert.match((await ctl(pd, "export", join(tmpDir("export"), "a.bin"))).error, /--txn/);
+      assert.match((await ctl(pd, "export", join(tmpDir("export"), "a.bin"))).out, /, timestamp \d+$/);
     },
     async (pd, leftOut) => {
       assert.equal(await tidbKeys(pd), ["schema", "row"]);
@@ -233,7 +233,7 @@ for (const format of [1, 2, 3, 4]) {
     const { pd } = node.ready;
     try {
       await ctl(pd, "restore", folder);
-      assert.is((await ctl(pd, "get", "k")).out, "raw");
+      assert.is((await ctl(pd, "get", "--no-txn", "k")).out, "raw");
       assert.is((await ctl(pd, "get", "--txn", "k")).out, "txn");
       assert.is(((await http(pd, "GET", "v1/schedulers")) as string[]).length, 4);
       if (format === 2) assert.equal(await tidbKeys(pd), ["schema", "row"]);

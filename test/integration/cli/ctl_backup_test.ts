@@ -132,7 +132,7 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
     node = await startRutile({ config: V2, dataDir });
     assert.is(await ctl(node, "restore", folder), printed);
     const v2 = ["--api-version", "V2", "--keyspace", "shop"];
-    assert.is(await ctl(node, ...v2, "get", "k"), "raw of shop");
+    assert.is(await ctl(node, ...v2, "get", "--no-txn", "k"), "raw of shop");
     assert.is(await ctl(node, ...v2, "get", "--txn", "k"), "txn of shop");
     const again = join(tmpDir("backup"), "again");
     await ctl(node, "backup", again);
@@ -168,7 +168,7 @@ test("API V1: raw keys beside transactional ones, and those of all column famili
   const [mixed, raw, again] = ["mixed", "raw", "again"].map((name) => join(backups, name));
   assert.ok(mixed && raw && again);
   try {
-    await ctl(node, "put", "hello", "world");
+    await ctl(node, "put", "--no-txn", "hello", "world");
     const txn = await TxnClient.connect({ pdEndpoints: [node.ready.pd] });
     // Long values and short ones are stored in different column families.
     await txn.transaction(async (writer) => {

@@ -104,9 +104,9 @@ test("get, put, delete and scan of transactional keys, now and as of a timestamp
   assert.is(await ctl("get", "--txn", "--at", timestamp, "t/a"), "old");
   assert.is(await ctl("scan", "--txn", "--prefix", "t/"), "key  value\nt/a  new");
   assert.is(await ctl("scan", "--txn", "--at", timestamp, "--reverse"), "key  value\nt/a  old");
-  const raw = await runCtl(...globals(), "get", "t/a");
+  const raw = await runCtl(...globals(), "get", "--no-txn", "t/a");
   assert.is(raw.code, 1);
-  assert.match(raw.error, /^not found; .* --txn$/);
+  assert.is(raw.error, "not found");
   const future = await runCtl(...globals(), "get", "--txn", "--at", `${2n ** 62n}`, "t/a");
   assert.match(future.error, /^error: the timestamp \d+ is in the future; it is \d+ now$/);
 });
@@ -159,7 +159,7 @@ test("pipes: one process exports into another that imports, as transactions", as
   assert.is(summaryOf(ran.stdout.trim()), summaryOf(ran.stderr.trim()));
   assert.is(await ctl("get", "--txn", "r/n77"), "77".repeat(9));
   const head = await runAsync("sh", ["-c", `${rutile} export --no-ttl - | head -n 1`], process.env, PIPE_MS);
-  assert.equal([head.stdout, head.stderr.includes("rror")], ['{"key":"r/a","value":"1"}\n', false]);
+  assert.equal([head.stdout, head.stderr.includes("rror")], ['{"key":"r/a","value":"1","key_kind":"raw"}\n', false]);
 });
 
 test("what is wrong is named: file, line and cause, or the flag", async () => {
@@ -169,8 +169,8 @@ test("what is wrong is named: file, line and cause, or the flag", async () => {
     [["import", file], 1, `error: ${file}: line 3: ttl is "soon"; expected whole seconds from now`],
     [["import", join(folder, "none.csv")], 1, "error: ENOENT: no such file or directory"],
     [["export", "x.doc"], 2, "error: FILE does not end in .jsonl, .csv or .bin; specify --format"],
-    [["export", "--at", "5", "x.csv"], 2, "error: --at needs --txn"],
-    [["scan", "--at", "5"], 2, "error: --at needs --txn"],
+    [["export", "--no-txn", "--at", "5", "x.csv"], 2, "error: raw keys have no versions"],
+    [["scan", "--no-txn", "--at", "5"], 2, "error: raw keys have no versions"],
   ] as const) {
     const ran = await runCtl(...globals(), ...args);
     assert.is(ran.code, code, ran.error);

@@ -45,7 +45,7 @@ async function withCluster(mode: keyof typeof KEY_MODES, work: (rig: Rig) => Pro
     const flags = ["--pd", cluster.pdEndpoints.join(), "--timeout", "60"];
     await work({
       cluster,
-      client: await cluster.client(),
+      client: await cluster.client({ kind: "raw" }),
       ctl: (...args) => runCtl(...flags, ...args),
     });
   } finally {
@@ -80,10 +80,10 @@ async function assertBoth({ ctl }: Rig, row: string, flags: string[], expected?:
 async function assertSizes(rig: Rig, isTxn: boolean, ttlSeconds: number): Promise<void> {
   const options = { ttlSeconds: ttlSeconds || Infinity };
   const { cluster } = rig;
-  const client = await cluster.client();
+  const client = await cluster.client({ kind: "raw" });
   const put = (key: string, value: string): Promise<void> =>
     isTxn ? client.transaction((txn) => txn.put(key, value, options)) : client.put(key, value, options);
-  const flags = isTxn ? ["--txn"] : [];
+  const flags = [isTxn ? "--txn" : "--no-txn"];
   const key = "k".repeat(await greatest(KEY_BYTES, (length) => put("k".repeat(length), "v")));
   await assertBoth(rig, `${key},v,${ttlSeconds}`, flags);
   await assertBoth(rig, `${key}k,v,${ttlSeconds}`, flags, /: line 3: the key .*max-key-size/);
@@ -153,7 +153,7 @@ test("a dry run without a cluster says so, and checks the default limits", async
     writeFileSync(file, `key,value,ttl\na,1,600\n${"k".repeat(8193)},1\n`);
     const { code, error } = await runCtl("--pd", pd, "import", "--dry-run", file);
     assert.is(code, 1);
-    assert.match(error, /^no cluster answers at .*\nerror: .*: line 3: the key .* limit of 8KiB/);
+    assert.match(error, /^no cluster answers at .*\n.*key_kind.*\nerror: .*: line 3: the key .* limit of 8KiB/);
   } finally {
     mute.close();
   }

@@ -1,15 +1,19 @@
 /**
- * The key commands of `rutile ctl` find out whether a cluster has raw or transactional keys, in each
- * key mode, and take the right ones or name the flag.
+ * `rutile ctl`, the dashboard and the client of a test cluster use the keys of open(), unless there are only raw keys.
  * @full
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ClusterKinds } from "../../../src/tools/import_export/index.js";
-import { PATIENT, rejection } from "../../support/client/cluster.js";
+import { EMPTY_BYTES } from "../../../src/base/index.js";
+import { open } from "../../../src/open/index.js";
+import { ClientKeyReader } from "../../../src/pd/dashboard/keys.js";
+import type { Cluster } from "../../../src/testing/index.js";
+import { PATIENT } from "../../support/client/cluster.js";
 import { type Ran, runCtl } from "../../support/client/ctl.js";
+import { eventually } from "../../support/eventually.js";
+import { SMALL } from "../../support/open/owner.js";
 import { tmpDir } from "../../support/tmp.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
@@ -19,10 +23,13 @@ const folder = tmpDir("kinds");
 
 type Ctl = (...args: string[]) => Promise<Ran>;
 
-async function on(config: Record<string, number | boolean>, work: (ctl: Ctl) => Promise<void>): Promise<void> {
+async function on(
+  config: Record<string, number | boolean>,
+  work: (ctl: Ctl, cluster: Cluster) => Promise<void>,
+): Promise<void> {
   const { cluster, stop } = await startTxnCluster({ config });
   const pd = cluster.pdEndpoints[0] as string;
-  await work((...args) => runCtl("--pd", pd, "--timeout", "60", ...args)).finally(stop);
+  await work((...args) => runCtl("--pd", pd, "--timeout", "60", ...args), cluster).finally(stop);
 }
 
 /** Asserts that a command succeeded, and that its notes are as expected. */
@@ -32,69 +39,103 @@ function succeeded({ code, error, out }: Ran, notes = /^$/): string {
   return out;
 }
 
-function keysIn(file: string): string[] {
-  const lines = readFileSync(file, "utf8").split("\n").slice(0, -1);
-  return lines.map((line) => JSON.parse(line).key);
+function pairsIn(jsonl: string): string[] {
+  const pairs = jsonl.trim().split("\n");
+  return pairs.map((line) => JSON.parse(line)).map(({ key, key_kind, value }) => `${key_kind} ${key} ${value}`);
 }
 
+async function exported(ctl: Ctl, ...flags: string[]): Promise<string[]> {
+  const file = join(folder, "seen.jsonl");
+  succeeded(await ctl("export", file, ...flags));
+  return pairsIn(readFileSync(file, "utf8"));
+}
+
+async function kindOnPage({ pdEndpoints }: Cluster): Promise<string | undefined> {
+  const reader = new ClientKeyReader({ endpoint: () => pdEndpoints.join(), tls: undefined });
+  const query = { start: EMPTY_BYTES, prefix: EMPTY_BYTES, contains: EMPTY_BYTES, limit: 9 };
+  return (await reader.list({ kind: undefined, keyspace: undefined }, query)).kind;
+}
+
+const own = join(folder, "own.csv");
+writeFileSync(own, "key,value\nown,1\n");
+
 for (const [mode, config] of Object.entries(MODES)) {
-  test(`${mode}: transactional keys are taken or named, and never shown as stored`, () =>
-    on(config, async (ctl) => {
-      const file = join(folder, `${mode}.jsonl`);
-      succeeded(await ctl("put", "--txn", "t/short", "1"));
-      succeeded(await ctl("put", "--txn", "t/long", LONG));
-
-      assert.is(succeeded(await ctl("get", "t/short")), "1");
-      assert.is((await ctl("get", "--no-txn", "t/short")).error, "not found");
-      assert.is((await ctl("get", "t/none")).error, "not found");
-      assert.is(succeeded(await ctl("scan", "--keys-only")), "key\nt/long\nt/short");
+  test(`${mode}: an empty cluster is transactional`, () =>
+    on(config, async (ctl, cluster) => {
+      assert.is(await kindOnPage(cluster), "txn");
+      const client = await cluster.client(PATIENT);
+      const [{ id }] = JSON.parse(succeeded(await ctl("--json", "region", "--key", "m")));
+      succeeded(await ctl("operator", "add", "split-region", `${id}`, "m"));
+      await eventually("the split", async () => /"from": ?"(txn\/0 )?m"/.test((await ctl("--json", "regions")).out));
+      succeeded(await ctl("put", "long", LONG));
+      succeeded(await ctl("import", own), /as transactional keys.* --no-txn/);
+      await client.put("gone", "soon");
+      succeeded(await ctl("delete", "gone"));
+      assert.equal(await exported(ctl), [`txn long ${LONG}`, "txn own 1"]);
+      assert.is(await client.text.get("own"), "1");
+      assert.is(succeeded(await ctl("get", "own", "--at", `${await client.timestamp()}`)), "1");
+      assert.is((await ctl("get", "--no-txn", "own")).error, "not found");
       assert.is(succeeded(await ctl("scan", "--no-txn")), "(none)");
-      assert.is(succeeded(await ctl("scan", "--prefix", "u")), "(none)");
-      assert.is((await ctl("delete", "t/short")).code, 1);
-      assert.match(succeeded(await ctl("export", "--no-txn", file)), /^0 pairs/);
+    }));
 
-      for (const name of ["csv", "bin", "jsonl"].map((ending) => join(folder, `${mode}.${ending}`))) {
-        assert.match(succeeded(await ctl("export", name), /as with --txn/), /^2 pairs/);
-        succeeded(await ctl("delete", "--txn", "t/long"));
-        succeeded(await ctl("import", name));
-        assert.is(succeeded(await ctl("get", "--txn", "t/long")), LONG);
+  test(`${mode}: raw keys are the default only while there are no others, and an export has both kinds`, () =>
+    on(config, async (ctl, cluster) => {
+      const raw = await cluster.client({ ...PATIENT, kind: "raw" });
+      await raw.batchPut(Array.from({ length: 150 }, (_, i) => ({ key: `r${i}`, value: "raw" })));
+      succeeded(await ctl("put", "k", "raw"));
+      succeeded(await ctl("import", own));
+      assert.equal([await kindOnPage(cluster), await raw.text.get("own")], ["raw", "1"]);
+      assert.is(await (await cluster.client(PATIENT)).text.get("k"), "raw");
+      assert.is(succeeded(await ctl("get", "k")), "raw");
+
+      succeeded(await ctl("put", "--txn", "k", "first"));
+      succeeded(await ctl("put", "k", LONG), /a raw key with this name.* --no-txn/);
+      assert.equal([await kindOnPage(cluster), succeeded(await ctl("get", "k"))], ["txn", LONG]);
+      assert.is(await (await cluster.client(PATIENT)).text.get("k"), LONG);
+      assert.match((await ctl("get", "own")).error, /^not found; .* --no-txn$/);
+      assert.match((await ctl("mvcc", "own")).error, "this is a raw key");
+      assert.is(succeeded(await ctl("scan", "--keys-only"), /also has raw keys/), "key\nk");
+      assert.equal(await exported(ctl, "--txn"), [`txn k ${LONG}`]);
+      assert.equal(await exported(ctl, "--prefix", "k", "--prefix", "o"), ["raw k raw", "raw own 1", `txn k ${LONG}`]);
+
+      const all = await exported(ctl);
+      assert.is(all.length, 153);
+      for (const file of ["csv", "bin", "jsonl"].map((ending) => join(folder, `${mode}.${ending}`))) {
+        succeeded(await ctl("export", file));
+        await on(config, async (other) => {
+          succeeded(await other("import", file));
+          assert.equal(await exported(other), all);
+        });
       }
-      assert.equal(keysIn(file), ["t/long", "t/short"]);
+    }));
 
-      const own = join(folder, "own.csv");
-      writeFileSync(own, "key,value\nr/1,a\nu/2,b\n");
-      succeeded(await ctl("import", own), /written as raw keys.* --txn/);
-      succeeded(await ctl("export", file), /contains the raw keys.* --txn/);
-      assert.equal(keysIn(file), ["r/1", "u/2"]);
-      assert.is(succeeded(await ctl("scan", "--keys-only"), /--txn/), "key\nr/1\nu/2");
-      assert.is(succeeded(await ctl("scan", "--keys-only", "--reverse"), /--txn/), "key\nu/2\nr/1");
-
-      assert.match((await ctl("get", "--txn", "r/1")).error, /^not found; .* without --txn to use it$/);
-      assert.match(JSON.parse((await ctl("--json", "get", "--txn", "r/1")).out).hint, "--txn");
-      succeeded(await ctl("delete", "t/short"), /--txn/);
-      assert.match((await ctl("mvcc", "r/1")).error, "this is a raw key");
-      succeeded(await ctl("scan", "--txn", "--prefix", "r/"), /without --txn/);
-      succeeded(await ctl("export", "--txn", "--prefix", "r/", file), /without --txn/);
+  test(`${mode}: a cluster that does not tell its kinds of keys is an error`, () =>
+    on(config, async (_, cluster) => {
+      cluster.dropRequests(1, { method: "RawScan" });
+      const ran = await runCtl("--pd", cluster.pdEndpoints.join(), "--timeout", "1", "put", "k", "v");
+      assert.is(ran.code, 1);
+      cluster.clearRequestFaults();
+      assert.is(await (await cluster.client(PATIENT)).count(), 0);
     }));
 }
 
-test("an import speaks of raw keys before it writes them, and tables shorten long values", () =>
-  on({}, async (ctl) => {
-    const [file, value] = [join(folder, "long.csv"), "v".repeat(5000)];
-    writeFileSync(file, `key,value\nk,${value}\n`);
-    succeeded(await ctl("import", "--dry-run", file), /raw keys, which open\(\) .* not see/);
-    succeeded(await ctl("import", "--no-txn", "--dry-run", file));
-    succeeded(await ctl("import", "--txn", file));
-    for (const command of [
-      ["scan", "--txn"],
-      ["mvcc", "k"],
-    ]) {
+test("ctl writes the keys of a directory, and tables shorten long values", async () => {
+  const dir = tmpDir("kinds");
+  const ctl: Ctl = (...args) => runCtl("--data-dir", dir, "--timeout", "60", ...args);
+  const value = "v".repeat(5000);
+  const db = await open(dir, { config: SMALL, ...PATIENT });
+  try {
+    succeeded(await ctl("put", "k", value));
+    assert.is(await db.text.get("k"), value);
+    for (const command of [["scan"], ["mvcc", "k"]]) {
       const table = succeeded(await ctl(...command), /^long values are shortened; --full/);
       assert.match(table, / v{100} … \(5000 bytes\)/);
       for (const flag of ["--full", "--json"]) assert.match(succeeded(await ctl(flag, ...command)), value);
     }
-    assert.is(succeeded(await ctl("get", "--txn", "k")), value);
-  }));
+  } finally {
+    await db.close();
+  }
+});
 
 test("V1 with TTLs: raw keys need no flag, and transactional ones are refused with the reason", () =>
   on({ "storage.enable-ttl": true }, async (ctl) => {
@@ -107,23 +148,5 @@ test("V1 with TTLs: raw keys need no flag, and transactional ones are refused wi
     for (const args of [["get", "a"], ["put", "a", "2"], ["scan"], ["export", file]])
       assert.match((await ctl(...args, "--txn")).error, /no transactional keys; omit --txn/);
   }));
-
-test("an export waits for the answer about the kinds of keys, or fails, and never guesses", async () => {
-  const { cluster, stop } = await startTxnCluster({ config: MODES.V2 });
-  const ctl: Ctl = (...args) => runCtl("--pd", cluster.pdEndpoints[0] as string, "--timeout", "60", ...args);
-  try {
-    succeeded(await ctl("put", "--txn", "k", "v"));
-    // Longer than the wait for a hint.
-    cluster.delayRequests(5500, { method: "KvScan", count: 1 });
-    assert.match((await ctl("export", join(folder, "slow.jsonl"))).out, /^1 pair/);
-
-    cluster.dropRequests(1, { method: "KvScan" });
-    const hasty = { ...PATIENT, pdEndpoints: cluster.pdEndpoints, apiVersion: "V2", timeoutMs: 300 } as const;
-    const kinds = await ClusterKinds.of(hasty, undefined, "certain");
-    assert.match(await rejection(kinds.hasTransactional({})), "RUTILE:Client:Timeout");
-  } finally {
-    await stop();
-  }
-});
 
 test.run();

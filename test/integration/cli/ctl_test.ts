@@ -11,8 +11,13 @@ import { type Ran, runCtl, runCtlWith } from "../../support/client/ctl.js";
 
 type Run = (...args: string[]) => Promise<Ran>;
 
+/** The scripted stores have only raw commands. */
 function withCtl(body: (run: Run, parts: ClientCluster) => Promise<void>): Promise<void> {
-  return withCluster((parts) => body((...args) => runCtl("--pd-endpoints", parts.pd.address, ...args), parts));
+  const kindOf = (args: string[]): string[] =>
+    args.some((it) => /^(get|put|delete|scan)$/.test(it)) ? ["--no-txn"] : [];
+  return withCluster((parts) =>
+    body((...args) => runCtl("--pd-endpoints", parts.pd.address, ...args, ...kindOf(args)), parts),
+  );
 }
 
 test("put, get, delete", () =>
@@ -63,7 +68,7 @@ test("get gives back what was put: lines, and any bytes", () =>
     assert.is(JSON.parse((await run("--json", "scan", "json")).out)[0].value, lines);
     assert.is((await run("scan", "json")).out.split("\n").length, 2, "a pair is a line");
     const all = Uint8Array.from({ length: 256 }, (_, byte) => byte);
-    const put = await runCtlWith(all, "--pd", pd.address, "put", "all", "--raw");
+    const put = await runCtlWith(all, "--pd", pd.address, "put", "all", "--raw", "--no-txn");
     assert.equal(put, { out: "ok", error: "", code: 0 });
     assert.equal(Buffer.from((await run("get", "all", "--raw")).out, "latin1"), Buffer.from(all));
     await run("put", "escape", "\u001b[2J");

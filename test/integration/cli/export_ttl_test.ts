@@ -22,9 +22,9 @@ const PAIRS = [
   { key: "d", value: "12345678\u0001", ttlSeconds: 24 * HOUR },
 ];
 
-async function checkExport(pd: string): Promise<void> {
+async function checkExport(pd: string, ...flags: string[]): Promise<void> {
   const file = join(tmpDir("ttl"), "pairs.jsonl");
-  const { code, error } = await runCtl("--pd", pd, "--timeout", "60", "export", file);
+  const { code, error } = await runCtl("--pd", pd, "--timeout", "60", "export", file, ...flags);
   assert.is(code, 0, error);
   const lines = readFileSync(file, "utf8").trim().split("\n");
   const found = lines.map((line) => {
@@ -60,7 +60,7 @@ test("a store that tells no TTLs in a scan is asked for each", () =>
   withCluster(async ({ pd, stores }) => {
     const client = await RawClient.connect({ pdEndpoints: [pd.address], apiVersion: "auto" });
     await client.batchPut(PAIRS).finally(() => client.close());
-    await checkExport(pd.address);
+    await checkExport(pd.address, "--no-txn");
     const asked = stores.flatMap(({ log }) => log).filter((name) => name === "*RawGetKeyTTL");
     assert.is(asked.length, PAIRS.length);
   }));

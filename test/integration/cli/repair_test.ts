@@ -74,7 +74,7 @@ test("replicas agree, and show their rows, versions and log entries", async () =
 });
 
 test("replicas are compared while they are written", async () => {
-  const client = await cluster.client();
+  const client = await cluster.client({ kind: "raw" });
   let isOver = false;
   const writers = Array.from({ length: 8 }, async (_, writer) => {
     for (let i = 0; !isOver; i++) await client.put(`b${writer}`, `${i}`).catch(() => {});

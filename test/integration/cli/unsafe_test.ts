@@ -50,7 +50,7 @@ test("stores that live, and requests that make no sense, are refused", async () 
 
 test("the loss is said first; then all keys are served again, and replicated", async () => {
   const { id } = await cluster.splitAt("m");
-  const client = await cluster.client({ timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS });
+  const client = await cluster.client({ kind: "raw", timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS });
   // Store 0 gets "a" for sure, and gives up the region of "x".
   await post("config", { "halt-scheduling": "true" });
   await cluster.transferLeader((await cluster.regions())[0]?.id as bigint, 0);

@@ -58,7 +58,7 @@ test("a write that a full store has refused is known not to have happened, and n
       return late.put(`k${at}`, "v").catch(({ code }: ClientError) => code);
     });
     const kinds = await ClusterKinds.of({ pdEndpoints: [server.ready.pd], apiVersion: "V2" });
-    assert.match(`${await kinds.hasTransactional({}).catch(errorMessage)}`, "limit of connections");
+    assert.match(`${await kinds.hasKeys({}, true).catch(errorMessage)}`, "limit of connections");
     for (const code of await Promise.all(outcomes)) assert.match(`${code}`, /Unavailable$/);
   } finally {
     for (const client of [late, ...clients]) await client.close();

@@ -38,7 +38,7 @@ async function callsOf(kernel: KernelName, stores: readonly number[] = STORES): 
 }
 
 test("raw commands and transactions run all four hot paths in WebAssembly", async () => {
-  const { text } = await cluster.client(NO_DEADLINES);
+  const { text } = await cluster.client({ ...NO_DEADLINES, kind: "raw" });
   await Promise.all(KEYS.map((key) => text.put(key, key)));
   assert.equal(await Promise.all(KEYS.map((key) => text.get(key))), KEYS);
   await Promise.all(KEYS.map((key) => text.transaction(async (txn) => txn.put(key, key))));
@@ -75,7 +75,7 @@ test("every follower decodes the entries that it receives by kernel", async () =
 
 test("a store that starts again decodes its stored log by kernel", async () => {
   await cluster.kill(1);
-  const client = await cluster.client(NO_DEADLINES);
+  const client = await cluster.client({ ...NO_DEADLINES, kind: "raw" });
   await client.put("missed", "by store 1");
   await Promise.all([cluster.kill(0), cluster.kill(2)]);
   // Store 1 lacks entries. So store 0 leads, receives none, and reads those from its log.

@@ -29,7 +29,7 @@ each("large gets wait for the budget on each leader, and give it back", async ()
   const cluster = new Cluster({ stores: 3, mode: "inProcess", dataDir: tmpDir("budget"), config });
   await cluster.start();
   await cluster.ready();
-  const db = await cluster.client(PATIENT);
+  const db = await cluster.client({ ...PATIENT, kind: "raw" });
   const metricsOf = async (store: number): Promise<string> =>
     (await fetch(`http://${cluster.stores[store]?.statusAddress}/metrics`)).text();
   const lead = async (store: number): Promise<void> => {

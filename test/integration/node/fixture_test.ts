@@ -46,6 +46,18 @@ test("exports of both kinds give their pairs and their kind", async () => {
   }
 });
 
+test("an export of both kinds names the kind of each pair", async () => {
+  for (const ending of ["jsonl", "csv", "bin"]) {
+    const path = join(FIXTURES, "exports", `both.${ending}`);
+    const read: string[] = [];
+    for await (const pairs of FORMATS[formatOf(path) as FormatName].decoder(0)(createReadStream(path))) {
+      read.push(...pairs.map((pair) => `${pair.isTxn} ${shown(pair)}`));
+    }
+    const expected = [false, true].flatMap((isTxn) => PAIRS.map((pair) => `${isTxn} ${pair}`));
+    assert.equal(read, expected, path);
+  }
+});
+
 if (binding === "rocksdb" || requires("librocksdb", librocksdbPresent)) {
   test(`the directory opens with ${binding}, and serves its raw and transactional pairs`, async () => {
     const dataDir = copyFixture("start_0_2");

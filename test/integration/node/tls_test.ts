@@ -35,7 +35,7 @@ test("start: raw and transactional clients, ctl and the status page, all by TLS"
   await txn.transaction(async (t) => t.put("b", "2"));
   await txn.close();
   const ctl = (...args: string[]) => runCtl("--pd", pd, ...flags, ...args);
-  assert.is((await ctl("get", "a")).out, "1");
+  assert.is((await ctl("get", "--no-txn", "a")).out, "1");
   assert.match((await ctl("stores")).out, new RegExp(store));
   const page = await ctl("--json", "txn");
   assert.is(JSON.parse(page.out)[0].problem, undefined);

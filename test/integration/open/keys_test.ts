@@ -97,19 +97,8 @@ async function on(mode: KeyModeName, kind: Kind, work: (site: Site) => Promise<v
 
 async function assertPairs(site: Site, { key, prefix, typed }: Form): Promise<void> {
   const { db, kind, mode } = site;
-  const flags = kind === "txn" ? ["--txn"] : [];
-  for (const args of kind === "txn"
-    ? [
-        ["put", typed(1), "new"],
-        ["delete", typed(1)],
-      ]
-    : []) {
-    const { code, error } = await site.run(...args);
-    assert.equal([code, error.includes(typed(1)), error.includes("--txn")], [1, true, true], error);
-    assert.equal(await site.rows("scan", "--no-txn"), []);
-  }
   assert.is(await site.out("get", typed(1)), "old");
-  await site.out("put", ...flags, typed(1), "new");
+  await site.out("put", typed(1), "new");
   const scanned = await site.rows("scan", "--prefix", prefix);
   assert.equal(
     scanned.map((row) => row.key),
@@ -120,13 +109,13 @@ async function assertPairs(site: Site, { key, prefix, typed }: Form): Promise<vo
   for (const ending of Array.isArray(key(1)) ? ["jsonl", "csv"] : ["jsonl"]) {
     const file = join(folder, `pairs.${ending}`);
     assert.match(await site.out("export", "--prefix", prefix, file), /^4 pairs/);
-    await site.out("delete", ...flags, typed(1));
+    await site.out("delete", typed(1));
     assert.is(await db.get(key(1)), undefined);
     await site.out("import", file);
     assert.is(await db.text.get(key(1)), "new");
   }
   if (kind === "txn" || mode === "V2") {
-    const line = await site.out("watch", flags[0] ?? "--no-txn", "--initial", "--limit", "1", typed(2));
+    const line = await site.out("watch", kind === "txn" ? "--txn" : "--no-txn", "--initial", "--limit", "1", typed(2));
     assert.is(JSON.parse(line).key, typed(2));
   }
   const hex = (text: string) => (text.startsWith("0x") ? text.slice(2) : toHex(utf8(text)));
@@ -272,7 +261,7 @@ for (const [mode, kind] of SITES) {
 test("splits of an empty cluster of V1 leave transactions working, and no raw one follows them", () =>
   on("V1", "txn", async (site) => {
     const { id } = await site.cluster.splitAt("m");
-    assert.match((await site.run("operator", "add", "split-region", `${id}`, "the long key")).error, "--no-txn");
+    await site.out("operator", "add", "split-region", `${id}`, "the long key");
     await eventually("three regions", async () => (await site.cluster.regions()).length === 3);
     await site.db.batchPut(["a", "m", "z"].map((key) => ({ key, value: "1" })));
     assert.is(await site.db.count(), 3);

@@ -43,12 +43,12 @@ async function assertArrays(db: Client, ctl: Ctl): Promise<void> {
   });
   assert.match(await out("mvcc", '["user",9]'), "u9");
 
-  await ctl("put", "--txn", "--array", '["new",7n,true,0x00]', "1");
+  await ctl("put", "--array", '["new",7n,true,0x00]', "1");
   assert.is(await db.text.get(["new", 7n, true, Uint8Array.of(0)]), "1");
-  await ctl("delete", "--txn", '["user",9]');
+  await ctl("delete", '["user",9]');
   assert.is(await db.get(["user", 9]), undefined);
   // A text of that spelling is still a key of its own, and comes first.
-  assert.match((await ctl("put", "--txn", "[1]", "text")).error, "pass --array");
+  assert.match((await ctl("put", "[1]", "text")).error, "pass --array");
   await db.text.put([1], "array");
   assert.equal([await out("get", "[1]"), await out("get", "--array", "[1]")], ["text", "array"]);
   assert.is(await db.text.get("[1]"), "text");
@@ -72,12 +72,9 @@ for (const version of ["1", "2"]) {
         assert.is(await db.text.get("hello"), "world");
         await assertArrays(db, ctl);
         await assertPage(pd);
-        assert.match((await ctl("delete", "hello")).error, /^error: "hello" is a transactional key/);
-        // A new key without a flag is raw. In V1 it is a stray; in V2 reads are raw beside it.
-        assert.match((await ctl("put", "plain", "1")).out, "ok");
-        assert.is(await db.text.get("plain"), undefined);
-        const { error, out } = await ctl("get", "hello");
-        assert.match(out + error, version === "1" ? /^world$/ : /^not found; .* --txn$/);
+        await ctl("delete", "hello");
+        await ctl("put", "plain", "1");
+        assert.equal([await db.get("hello"), await db.text.get("plain")], [undefined, "1"]);
       } finally {
         await db.close();
       }

@@ -61,8 +61,8 @@ test("in API V2 a key of a split is the key that the cluster's client writes", a
     await client.put("k", "v");
     assert.equal(await client.get("k"), utf8("v"));
     const { startKey } = await cluster.splitAt("m");
-    assert.is(toHex(startKey), toHex(boundaryAt("V2", "raw", "m")));
-    const encoded = boundaryAt("V2", "txn", "m");
+    assert.is(toHex(startKey), toHex(boundaryAt("V2", "txn", "m")));
+    const encoded = boundaryAt("V2", "raw", "m");
     assert.is(toHex((await cluster.splitAt(encoded)).startKey), toHex(encoded));
   });
 });
@@ -70,7 +70,7 @@ test("in API V2 a key of a split is the key that the cluster's client writes", a
 test("starts, is ready, serves, says what it has", async () => {
   const labels = ["zone=z1", "zone=z2"];
   await withCluster({ stores: 2, labels }, async (cluster) => {
-    const client = await cluster.client();
+    const client = await cluster.client({ kind: "raw" });
     await client.put("k", "v");
     assert.equal(await client.get("k"), utf8("v"));
     const [first, second] = cluster.stores;
@@ -109,7 +109,7 @@ test("a start that fails half way closes what it has begun", async () => {
 test("region errors reach the client and end after their count, in calls and in batches", async () => {
   await withCluster({}, async (cluster) => {
     for (const batchCommands of [true, false]) {
-      const client = await cluster.client({ batchCommands });
+      const client = await cluster.client({ kind: "raw", batchCommands });
       await client.put("k", "v");
       const before = cluster.faultsHit;
       cluster.injectRegionError(0, "epochNotMatch", { method: "RawGet", count: 2 });
@@ -126,7 +126,7 @@ test("region errors reach the client and end after their count, in calls and in 
 test("requests are delayed and dropped; others pass beside them", async () => {
   await withCluster({}, async (cluster) => {
     for (const batchCommands of [true, false]) {
-      const client = await cluster.client({ batchCommands });
+      const client = await cluster.client({ kind: "raw", batchCommands });
       await client.put("k", "v");
       cluster.delayRequests(150, { method: "RawGet", count: 1 });
       const slow = milliseconds(() => client.get("k"));
@@ -143,7 +143,7 @@ test("requests are delayed and dropped; others pass beside them", async () => {
 
 test("a cut between clients and a store is felt and heals; a delayed link slows each answer", async () => {
   await withCluster({}, async (cluster) => {
-    const client = await cluster.client();
+    const client = await cluster.client({ kind: "raw" });
     await client.put("k", "v");
     cluster.cut({ from: "clients", to: 0 });
     await failsWithin(client, "k");
@@ -157,7 +157,7 @@ test("a cut between clients and a store is felt and heals; a delayed link slows 
 
 test("a store that is killed is gone for clients; it comes back with its data", async () => {
   await withCluster({}, async (cluster) => {
-    const client = await cluster.client();
+    const client = await cluster.client({ kind: "raw" });
     await client.put("k", "v");
     const { address, pid } = cluster.stores[0] as { address: string; pid: number | null };
     await cluster.kill(0);
@@ -177,7 +177,7 @@ test("PD can be killed and started again", async () => {
   await withCluster({ config }, async (cluster) => {
     await cluster.killPd();
     await cluster.startPd();
-    const client = await cluster.client();
+    const client = await cluster.client({ kind: "raw" });
     await client.put("k", "v");
     await cluster.ready();
   });
@@ -189,7 +189,7 @@ test("a paused store does not answer and goes on afterwards", async () => {
       assert.throws(() => cluster.pause(0), /mode "processes" only/);
       return;
     }
-    const client = await cluster.client();
+    const client = await cluster.client({ kind: "raw" });
     await client.put("k", "v");
     cluster.pause(0);
     await failsWithin(client, "k");

@@ -75,7 +75,7 @@ test("shows the cluster and its regions", async () => {
 
 test("verbs do what the methods do", async () => {
   await withApi(async (api, cluster) => {
-    const client = await cluster.client();
+    const client = await cluster.client({ kind: "raw" });
     await client.put("k", "v");
     const inject = { store: 0, error: "epochNotMatch", method: "RawGet", count: 1 };
     assert.is((await post(api, "inject-region-error", inject)).status, 200);

@@ -133,7 +133,7 @@ for (const mode of ["V1", "V2"] as const) {
 
       await output("put", "--no-txn", "raw/1", "value");
       const mixed = ["export", join(folder, "mixed.jsonl"), ...flagsOf("raw/", "a/")];
-      assert.match(await refused(...base, ...mixed), /one --prefix has only .* keys, and another has/);
+      assert.match(await output(...mixed), /^3 pairs/);
       assert.match(await output(...mixed, "--txn"), /^2 pairs/);
 
       const txn = await db.begin({ pessimistic: true });

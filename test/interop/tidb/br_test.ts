@@ -43,7 +43,7 @@ async function pairsOf(client: RawClient): Promise<string> {
 
 check("br backs up raw pairs of three regions and restores them, in each compression", () =>
   withCluster({}, async (cluster, pd) => {
-    const client = await cluster.client(NO_DEADLINES);
+    const client = await cluster.client({ ...NO_DEADLINES, kind: "raw" });
     const pairs = Array.from({ length: 3000 }, (_, i) => [`k${1000 + i}`, `${i}`.repeat(i % 150)] as const);
     await client.batchPut(pairs.map(([key, value]) => ({ key, value: value || "-" })));
     await client.put("z", "outside of the range");

@@ -113,16 +113,19 @@ test("CSV: no cell is a formula, in no spreadsheet's locale", async () => {
       assert.not.match(cell, /^["'\s]*[=+\-@＝]/.test(cell) && !/^"?'/.test(cell) ? cell : /^\b$/);
     }
   }
-  assert.match(text, /^'=1\+1,'=1\+1,,,$/m);
+  assert.match(text, /^'=1\+1,'=1\+1,,,,raw$/m);
 });
 
 test("text formats say what they are", async () => {
   const pairs = [pair("a", "1"), pair(Uint8Array.of(255), "x", 7)];
   assert.is(
     (await write("jsonl", pairs)).toString(),
-    '{"key":"a","value":"1"}\n{"key64":"/w==","value":"x","expires":7}\n',
+    '{"key":"a","value":"1","key_kind":"raw"}\n{"key64":"/w==","value":"x","expires":7,"key_kind":"raw"}\n',
   );
-  assert.is((await write("csv", pairs)).toString(), "key,value,key64,value64,expires\na,1,,,\n,x,/w==,,7\n");
+  assert.is(
+    (await write("csv", pairs)).toString(),
+    "key,value,key64,value64,expires,key_kind\na,1,,,,raw\n,x,/w==,,7,raw\n",
+  );
 });
 
 /** A file as it should be, and ways in which people save it. */

@@ -102,7 +102,7 @@ test("an export leaves out the pair with the empty key, and says so", async () =
   const onEmptyKey = (): void => void notes++;
   const { totals } = await exportPairs(planOf(path, { timestamp: undefined, read }, { onEmptyKey }));
   assert.equal([totals.pairs, notes], [1, 1]);
-  assert.is(readFileSync(path, "utf8"), '{"key":"k0001","value":"value 1"}\n');
+  assert.is(readFileSync(path, "utf8"), '{"key":"k0001","value":"value 1","key_kind":"raw"}\n');
 });
 
 test("another export to the same file begins anew", async () => {
@@ -269,6 +269,18 @@ test("bytes are synced before progress counts them, and before the file gets its
     [3, false, false],
     [4, true, false],
   ]);
+});
+
+test("an export of both kinds resumes in either of them", async () => {
+  const dir = tmpDir("both");
+  const both = (name: string, raw: number, txn: number): ExportPlan =>
+    planOf(join(dir, name), readerOf(txn, 5n), { isTxn: true, rawBefore: readerOf(raw) });
+  assert.is((await exportPairs(both("whole", COUNT, COUNT))).totals.pairs, 2 * COUNT);
+  assert.is(await failure(exportPairs(both("cut", 100, 0))), "killed");
+  assert.is(await failure(exportPairs(both("cut", COUNT, 0))), "killed");
+  assert.is(await failure(exportPairs(both("cut", COUNT, 100))), "killed");
+  await exportPairs(both("cut", 0, COUNT));
+  assert.is(readFileSync(join(dir, "cut"), "utf8"), readFileSync(join(dir, "whole"), "utf8"));
 });
 
 test.run();

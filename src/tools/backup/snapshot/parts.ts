@@ -2,11 +2,10 @@
 
 import { EMPTY_BYTES, nextKey, ToolError, utf8 } from "../../../base/index.js";
 import type { ApiVersionName, KeyRange, RawClient, RawClientConfig } from "../../../client/index.js";
-import { FOR_BACKUPS } from "../../../client/internal.js";
+import { FOR_BACKUPS, hasRecords } from "../../../client/internal.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {
   type Batch,
-  hasRecords,
   type KeyChange,
   type Reader,
   rawChangeWriter,

@@ -121,13 +121,13 @@ function* batchesOf({ content, count, isTxn }: Block, before: number): Generator
     const keyAt = at + PAIR_HEAD_BYTES;
     const valueAt = keyAt + content.readUInt32LE(at);
     const end = valueAt + content.readUInt32LE(at + 4);
-    const pair = {
+    pairs.push({
       key: content.subarray(keyAt, valueAt),
       value: content.subarray(valueAt, end),
       expires: Math.min(content.readDoubleLE(at + 8), EXPIRES_MAX),
       item: before + i,
-    };
-    pairs.push(isTxn ? { isTxn, ...pair } : pair);
+      isTxn,
+    });
     at = end;
     if (pairs.length < BATCH_PAIRS && i < count) continue;
     yield pairs;

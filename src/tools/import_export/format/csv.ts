@@ -7,12 +7,12 @@ import { EMPTY_BYTES, utf8 } from "../../../base/index.js";
 import { CellReader } from "./cells.js";
 import { type Layout, layoutOf, missingIn, missingText, noteUnread, plainName, type ReadOptions } from "./columns.js";
 import { findTable } from "./csv_header.js";
-import { checkFitsText, FIELDS, type Field, type Fields, keyFields, pairOf, TXN_KIND, textOrBase64 } from "./fields.js";
+import { checkFitsText, FIELDS, type Field, type Fields, keyFields, kindName, pairOf, textOrBase64 } from "./fields.js";
 import { Notes } from "./notes.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
 import { openText } from "./text.js";
 
-const COLUMNS = ["key", "value", "key64", "value64", "expires"] as const satisfies Field[];
+const COLUMNS = ["key", "value", "key64", "value64", "expires", "key_kind"] as const satisfies Field[];
 /** A formula, with the apostrophes that protect it. Spreadsheets take the wide signs too. */
 const FORMULA = /^'*[=+\-@＝＋－＠]/;
 /** Control characters; and a formula after what another spreadsheet takes for a separator. */
@@ -36,12 +36,11 @@ function lineOf(pair: DataPair): string {
   return `${[keyText, valueText, key64, value64].map(cellOf).join(",")},${time}`;
 }
 
-/** `isTxn`: whether a further column says that the pairs are transactional. */
+/** `isTxn`: whether the last column says that the pairs are transactional, or raw. */
 export function csvEncoder(isTxn: boolean): Encoder {
-  const columns: readonly Field[] = isTxn ? [...COLUMNS, "key_kind"] : COLUMNS;
-  const lineEnd = isTxn ? `,${TXN_KIND}\n` : "\n";
+  const lineEnd = `,${kindName(isTxn)}\n`;
   return {
-    head: utf8(`${columns.join(",")}\n`),
+    head: utf8(`${COLUMNS.join(",")}\n`),
     encode: async (pairs) => utf8(pairs.map((pair) => lineOf(pair) + lineEnd).join("")),
     end: async () => EMPTY_BYTES,
   };

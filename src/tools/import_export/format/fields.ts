@@ -1,14 +1,11 @@
 /** The fields of text formats: text as it is, any other bytes as base64 in a field of their own. */
 import { isUtf8 } from "node:buffer";
 import { equalBytes, MIB } from "../../../base/index.js";
-import { arrayKeyText, encodeArrayKey, parseArrayKey } from "../../../format/codec/index.js";
+import { arrayKeyText, encodeArrayKey, type KeyKind, parseArrayKey } from "../../../format/codec/index.js";
 import type { Notes } from "./notes.js";
 import { DataError, type DataPair, EXPIRES_MAX, type Place, placeText, quoted, RECORD_BYTES_MAX } from "./pair.js";
 
-/**
- * Columns of CSV and members of JSON Lines. `ttl` is only read: seconds from now on. `key_kind` is
- * only written for transactional pairs.
- */
+/** Columns of CSV and members of JSON Lines. `ttl` is only read: seconds from now on. */
 export const FIELDS = ["key", "value", "key64", "value64", "expires", "ttl", "key_kind"] as const;
 export type Field = (typeof FIELDS)[number];
 export type Fields = { [F in Field]?: string | undefined } & {
@@ -16,8 +13,8 @@ export type Fields = { [F in Field]?: string | undefined } & {
   isArray?: boolean | undefined;
 };
 
-/** What `key_kind` says of a transactional pair. */
-export const TXN_KIND = "txn";
+/** PERSISTED: returns what `key_kind` says of a pair. */
+export const kindName = (isTxn: boolean): KeyKind => (isTxn ? "txn" : "raw");
 
 /** Longer text is written as base64: escapes can make it six times as long, too long for a record. */
 const TEXT_BYTES_MAX = 10 * MIB;
@@ -104,10 +101,10 @@ function secondsOf(given: string | undefined, name: "ttl" | "expires"): number {
   throw new DataError(`${name} is ${quoted(text)}; expected ${expected}`);
 }
 
-function isTxnKind(kind: string | undefined): boolean {
-  const name = kind?.trim().toLowerCase() ?? "raw";
-  if (name === "raw" || name === TXN_KIND) return name === TXN_KIND;
-  throw new DataError(`key_kind is ${quoted(name)}; expected "raw" or "${TXN_KIND}"`);
+function isTxnKind(kind: string): boolean {
+  const name = kind.trim().toLowerCase();
+  if (name === "raw" || name === "txn") return name === "txn";
+  throw new DataError(`key_kind is ${quoted(name)}; expected "raw" or "txn"`);
 }
 
 /** These times, taken as milliseconds, lie between the years 2001 and 2286. */
@@ -130,5 +127,5 @@ export function pairOf(fields: Fields, place: Place, nowSeconds: number, notes: 
   }
   const expires = Math.min(ttl > 0 ? nowSeconds + ttl : time, EXPIRES_MAX);
   const pair = { key, value, expires, line: place.line, item: place.item };
-  return isTxnKind(fields.key_kind) ? { isTxn: true, ...pair } : pair;
+  return fields.key_kind === undefined ? pair : { isTxn: isTxnKind(fields.key_kind), ...pair };
 }

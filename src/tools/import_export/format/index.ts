@@ -21,7 +21,7 @@ export {
 
 interface Format {
   readonly encoder: Encoder;
-  /** For transactional pairs: its files say that they hold these. */
+  /** For transactional pairs. Both encoders begin and end a file alike, so one file can have pairs of both. */
   readonly txnEncoder: Encoder;
   /** `nowSeconds`: from when a `ttl` in text formats counts. */
   readonly decoder: (nowSeconds: number, options?: ReadOptions) => Decoder;

@@ -12,7 +12,7 @@ import {
   noteUnread,
   type ReadOptions,
 } from "./columns.js";
-import { checkFitsText, type Fields, keyFields, pairOf, TXN_KIND, textOrBase64 } from "./fields.js";
+import { checkFitsText, type Fields, keyFields, kindName, pairOf, textOrBase64 } from "./fields.js";
 import { jsonArrayOf, nestedKeyFields } from "./json_key.js";
 import { JsonReader } from "./json_reader.js";
 import { Notes } from "./notes.js";
@@ -29,12 +29,12 @@ function lineOf(pair: DataPair, isTxn: boolean): string {
   const [valueText, value64] = textOrBase64(value, isAnyText);
   const fields: Record<string, unknown> = { key: shown, key64, value: valueText, value64 };
   if (expires > 0) fields.expires = expires;
-  if (isTxn) fields.key_kind = TXN_KIND;
+  fields.key_kind = kindName(isTxn);
   // JSON.stringify leaves DEL and the C1 controls as they are, and the line may go to a terminal.
   return `${escapeControls(JSON.stringify(fields))}\n`;
 }
 
-/** `isTxn`: whether each line says that its pair is transactional. */
+/** `isTxn`: whether each line says that its pair is transactional, or raw. */
 export function jsonlEncoder(isTxn: boolean): Encoder {
   return {
     head: EMPTY_BYTES,

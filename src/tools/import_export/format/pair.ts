@@ -15,8 +15,8 @@ export interface DataPair extends Place {
   readonly value: Uint8Array;
   /** Unix seconds; 0: never. */
   readonly expires: number;
-  /** Set by a decoder if the file says that the pair is transactional. */
-  readonly isTxn?: true;
+  /** Set by a decoder if the file says whether the pair is transactional or raw. */
+  readonly isTxn?: boolean;
 }
 
 /** What the last line of an export and of its import shows. */

@@ -103,7 +103,7 @@ const byDownload = (isRawKv: boolean): Way =>
 
 const byTransaction: Way = async (cluster, expiresTs) => {
   const ttlSeconds = expiresTs === 0n ? Infinity : 100_000;
-  const client = await cluster.client(NO_DEADLINES);
+  const client = await cluster.client({ ...NO_DEADLINES, kind: "raw" });
   await client.transaction((txn) => txn.put("k", value, { ttlSeconds }));
 };
 
@@ -125,10 +125,7 @@ function byCtl(save: readonly string[], load: readonly string[]): Way {
 
 function byRawWrite(cf: "lock" | "write", method: "put" | "batchPut" | "compareAndSwap"): Way {
   return async (cluster, expiresTs) => {
-    const client = await cluster.client({
-      ...NO_DEADLINES,
-      cf,
-    });
+    const client = await cluster.client({ kind: "raw", ...NO_DEADLINES, cf });
     for (const key of ["k", "a longer key, which is no transaction's"]) {
       await client.put(key, "Even a value that begins like such a record is none");
     }

@@ -89,7 +89,7 @@ class Loader {
 async function checkLoads(cluster: Cluster, mode: KeyModeName, kind: Kind): Promise<void> {
   const loader = new Loader(cluster, mode, kind);
   const reader = await (kind === "raw"
-    ? cluster.client(NO_DEADLINES)
+    ? cluster.client({ ...NO_DEADLINES, kind: "raw" })
     : wiredClient(cluster, new Wire(), { apiVersion: "auto", ...NO_DEADLINES }));
   const has = async (key: string) =>
     (await (reader instanceof TxnClient ? await reader.snapshot() : reader).get(key)) !== undefined;

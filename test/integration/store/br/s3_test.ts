@@ -98,7 +98,7 @@ check("rutile ctl backs up to S3, goes on after an interruption, verifies and re
     value: randomBytes(100_000),
   }));
   await withCluster(async (cluster, pd) => {
-    const client = await cluster.client(NO_DEADLINES);
+    const client = await cluster.client({ ...NO_DEADLINES, kind: "raw" });
     await client.batchPut(pairs);
     await client.transaction((txn) => txn.put("t", "1"));
     await interruptBackup(url, pd);
@@ -112,7 +112,7 @@ check("rutile ctl backs up to S3, goes on after an interruption, verifies and re
   await withCluster(async (cluster, pd) => {
     const restored = await runCtl("--pd", pd, "restore", url);
     assert.is(restored.code, 0, restored.error);
-    const client = await cluster.client(NO_DEADLINES);
+    const client = await cluster.client({ ...NO_DEADLINES, kind: "raw" });
     for (const { key, value } of pairs) assert.ok(value.equals((await client.get(key)) ?? Buffer.of()), key);
     assert.is(Buffer.from((await client.transaction((txn) => txn.get("t"))) ?? []).toString(), "1");
   });

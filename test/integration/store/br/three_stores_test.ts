@@ -37,7 +37,7 @@ async function withStores<T>(work: (cluster: Cluster, stores: Client[], dataDir:
 
 function backUp(): Promise<backup.File[]> {
   return withStores(async (cluster, stores) => {
-    const client = await cluster.client(NO_DEADLINES);
+    const client = await cluster.client({ ...NO_DEADLINES, kind: "raw" });
     await client.transaction(async (txn) => {
       await txn.put("lasts", LONG);
       await txn.put("expires", "1", { ttlSeconds: 100_000 });
@@ -97,7 +97,7 @@ test("a new leader ingests what it has downloaded as a follower, and restored va
     assert.ok((await ingestAt(old))?.notLeader);
     await eventually("the new leader ingests", async () => (await ingestAt(next)) === null);
     await cluster.kill(next);
-    const client = await cluster.client(NO_DEADLINES);
+    const client = await cluster.client({ ...NO_DEADLINES, kind: "raw" });
     const read = async (): Promise<(string | undefined)[]> => {
       const values = await client.transaction((txn) => Promise.all(["lasts", "expires"].map((key) => txn.get(key))));
       return values.map((value) => value && utf8Decode(value));

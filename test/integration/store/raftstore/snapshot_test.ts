@@ -58,7 +58,7 @@ if (!bindingPresent(binding) || binding === "memory") {
     try {
       await cluster.start();
       await cluster.ready();
-      const client = await cluster.client();
+      const client = await cluster.client({ kind: "raw" });
       await fill(client, "a", 200, 20);
       const away = ((await cluster.leaderOf("a0")) + 1) % 3;
       const others = [0, 1, 2].filter((store) => store !== away);

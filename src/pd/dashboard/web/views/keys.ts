@@ -40,7 +40,7 @@ function valueQuery({ query }: Page): Query {
 
 /** Returns the kind of keys that is shown: without a choice of the reader, that of the server. */
 function kindOf(page: Page): string {
-  return page.query.get("kind") ?? found?.answer.kind ?? "raw";
+  return page.query.get("kind") ?? found?.answer.kind ?? "txn";
 }
 
 function keyText(hex: string, array: string | undefined, max?: number): Child {
@@ -198,7 +198,8 @@ function list(page: Page, { examined, next, pairs }: KeysJson): Child {
   const from = (start: string | undefined): string => hrefOf("keys", given(page, { start, key: undefined }));
   const isSearch = Boolean(page.query.get("contains"));
   const none = isSearch || page.query.get("prefix") ? "No key fits." : "No key from here on.";
-  const hint = kindOf(page) === "txn" ? "" : " Keys that transactions wrote are under Transactional.";
+  const hint =
+    kindOf(page) === "txn" ? " Raw keys are under Raw." : " Keys that transactions wrote are under Transactional.";
   const empty = next === undefined ? none + hint : "No key fits so far; Next searches further.";
   return [
     table("Keys", columns(page, pairs), pairs, ({ key }) => key, empty),

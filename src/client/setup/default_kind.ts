@@ -1,0 +1,58 @@
+/** Which kind of keys a tool uses when its user names none: the rule of ctl, the dashboard and test clusters. */
+import { type KeyKind, txnRecordOf } from "../../format/codec/index.js";
+import type { ApiVersionName } from "../options/client.js";
+import { isDefaultCf } from "../options/rules.js";
+import type { RawClientConfig } from "../raw/client.js";
+import { RawClient } from "../raw/client.js";
+import { unlessRawRefused } from "../raw/ranges.js";
+import { TxnClient } from "../txn/txn_client.js";
+import type { KvPair } from "../types.js";
+
+/** The column families that hold records: of locks, and of commits and rollbacks. */
+export const RECORD_CFS = ["lock", "write"] as const;
+/** Pairs of a column family among which a tool looks for a record of a transaction. */
+export const PROBED_PAIRS = 1024;
+
+async function hasRawPair(config: RawClientConfig, limit: number, fits?: (pair: KvPair) => boolean): Promise<boolean> {
+  const client = await RawClient.connect({ ...config, scansFillCache: false });
+  try {
+    for await (const pair of client.scan({ limit, keyOnly: fits === undefined })) if (fits?.(pair) ?? true) return true;
+    return false;
+  } finally {
+    client.close();
+  }
+}
+
+/** Returns whether stores of API V1 hold a record among the first `limit` pairs of each family. */
+export async function hasRecords(config: RawClientConfig, limit = Infinity): Promise<boolean> {
+  for (const cf of RECORD_CFS) {
+    const isRecord = ({ key, value }: KvPair): boolean => txnRecordOf(cf, key, value) !== undefined;
+    // Only a store that guards transactional data refuses this scan.
+    if ((await unlessRawRefused(hasRawPair({ ...config, cf }, limit, isRecord))) ?? true) return true;
+  }
+  return false;
+}
+
+async function hasTxnPair(config: RawClientConfig): Promise<boolean> {
+  const client = await TxnClient.connect(config);
+  try {
+    // This level reads past locks, so the question neither waits for them nor resolves them.
+    const first = await client.transaction((txn) => txn.scan({ limit: 1, keyOnly: true }).toArray(), {
+      isolation: "readCommitted",
+    });
+    return first.length > 0;
+  } finally {
+    await client.close();
+  }
+}
+
+/**
+ * Returns "txn", the keys of open(), unless there can be no such keys, or the cluster has raw keys and no others. In
+ * API V2 only the keyspace of `config` counts. Throws if the stores do not answer: a guess could hide or misplace keys.
+ */
+export async function defaultKind(config: RawClientConfig, mode: ApiVersionName): Promise<KeyKind> {
+  if (mode === "V1TTL" || !isDefaultCf(config.cf ?? "")) return "raw";
+  // In API V1, transactions cannot read Regions that were split at raw keys, so the records are looked for instead.
+  const hasTxn = await (mode === "V1" ? hasRecords(config, PROBED_PAIRS) : hasTxnPair(config));
+  return !hasTxn && (await hasRawPair(config, 1)) ? "raw" : "txn";
+}
