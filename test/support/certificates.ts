@@ -7,7 +7,8 @@ import {
   type Issued,
   issueAuthority,
   issueCertificate,
-  type TlsFiles,
+  newSecret,
+  type TlsSource,
 } from "../../src/rpc/tls/index.js";
 import { tmpDir } from "./tmp.js";
 
@@ -56,7 +57,14 @@ export class TestAuthority {
   }
 }
 
+/** Returns the path of a file with a new secret. */
+export function newSecretFile(): string {
+  const file = join(tmpDir("secret"), "secret");
+  writeFileSync(file, newSecret(), { mode: 0o600 });
+  return file;
+}
+
 /** Returns how a client secures its connections with `files`. */
-export function clientTls(files: TlsFiles, serverName = ""): ClientTls {
+export function clientTls(files: TlsSource, serverName = ""): ClientTls {
   return { certificates: new Certificates(files, NAMES), serverName };
 }

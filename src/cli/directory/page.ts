@@ -39,6 +39,6 @@ async function showPage(context: CtlContext, port: number | undefined): Promise<
     // A cluster that cannot be reached is an error now, and not later in the browser.
     const url = await leaderUrl(pd);
     if (pd.tls === undefined && port === undefined) show(new URL(PAGE_PATH, url).href);
-    else await servePage({ find: followLeader(pd), tls: pd.tls }, port ?? 0, show);
+    else await servePage({ find: followLeader(pd, address), tls: pd.tls }, port ?? 0, show);
   });
 }

@@ -33,21 +33,26 @@ async function passOn(
   path: string,
   response: ServerResponse,
 ): Promise<void> {
-  const { address, deposed } = await find();
+  const { address, deposed, detour } = await find();
   if (response.destroyed) return;
-  const asked = openHttp(address, path, { method, signal: deposed }, tls);
   const following = startInterval(() => void find().catch(rethrowAssertion), FOLLOW_MS);
-  response.once("close", () => {
-    following.stop();
-    asked.destroy();
-  });
-  asked.on("error", (error) => refuse(response, 502, errorMessage(error)));
-  asked.on("response", (answer) => {
-    const { headers, statusCode = 502 } = answer;
-    if (statusCode === TO_LEADER) refuse(response, 503, "another PD has just become the leader");
-    else pipeline(answer, response.writeHead(statusCode, headers), () => {});
-  });
-  asked.end();
+  response.once("close", () => following.stop());
+  const ask = (at: string, next?: string): void => {
+    const asked = openHttp(at, path, { method, signal: deposed }, tls);
+    response.once("close", () => asked.destroy());
+    asked.on("error", (error) => {
+      const isOver = response.headersSent || response.destroyed || deposed?.aborted === true;
+      if (next === undefined || isOver) refuse(response, 502, errorMessage(error));
+      else ask(next);
+    });
+    asked.on("response", (answer) => {
+      const { headers, statusCode = 502 } = answer;
+      if (statusCode === TO_LEADER) refuse(response, 503, "another PD has just become the leader");
+      else pipeline(answer, response.writeHead(statusCode, headers), () => {});
+    });
+    asked.end();
+  };
+  ask(address, detour);
 }
 
 /** Serves until a signal. Every user of the machine reaches the port, so its paths begin with a secret. */
