@@ -18,13 +18,14 @@ RUN npm install --prefix . --cache .npm --no-audit --no-fund ./rutile-*.tgz \
  && rm -rf .npm rutile-*.tgz
 ENV PATH=/opt/rutile/node_modules/.bin:$PATH
 
+# These addresses need a secret, which is no part of the image: docker run -e RUTILE_SECRET …
 ENV RUTILE_DATA_DIR=/var/lib/rutile \
-    RUTILE_CLIENT_URLS=http://0.0.0.0:2379 \
+    RUTILE_CLIENT_URLS=0.0.0.0:2379 \
     RUTILE_SERVER_ADDR=0.0.0.0:20160 \
     RUTILE_SERVER_STATUS_ADDR=0.0.0.0:20180
 # What clients are told to connect to. These fit ports that are published under the same numbers,
 # for clients on the same host. The flag --host replaces all five addresses.
-ENV RUTILE_ADVERTISE_CLIENT_URLS=http://127.0.0.1:2379 \
+ENV RUTILE_ADVERTISE_CLIENT_URLS=127.0.0.1:2379 \
     RUTILE_SERVER_ADVERTISE_ADDR=127.0.0.1:20160
 
 WORKDIR /var/lib/rutile

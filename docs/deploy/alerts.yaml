@@ -1,5 +1,6 @@
 # Alert rules for Prometheus: name this file under rule_files, and scrape every PD and every store in a job
-# "rutile". Only the leading PD judges the cluster, hence max(). With several clusters, add by (LABEL) to it.
+# "rutile", as docs/operate/monitoring.md shows. Only the leading PD judges the cluster, hence max().
+# With several clusters, add by (LABEL) to it.
 groups:
   - name: rutile
     rules:

@@ -1,6 +1,9 @@
 # One PD and three stores, each in its own container: docker compose -f compose.roles.yaml up --wait
-# Clients join this network and connect to rutile://pd:2379.
+# Clients join this network and connect to rutile://SECRET@pd.
 name: rutile
+
+x-secret: &secret
+  RUTILE_SECRET: ${RUTILE_SECRET:?export the secret that rutile secret has printed}
 
 x-member: &member
   build: .
@@ -20,7 +23,7 @@ x-store: &store
   <<: *member
   command: ["store"]
   healthcheck:
-    test: ["CMD", "node", "-e", "fetch('http://127.0.0.1:20180/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
+    test: ["CMD", "node", "-e", "https.get('https://127.0.0.1:20180/ready', { rejectUnauthorized: false }, (r) => process.exit(r.statusCode === 200 ? 0 : 1))"]
     interval: 10s
     start_period: 5m
 
@@ -29,18 +32,20 @@ services:
     <<: *member
     command: ["pd"]
     environment:
-      RUTILE_ADVERTISE_CLIENT_URLS: http://pd:2379
-    # For the dashboard, at http://127.0.0.1:2379/. There is no TLS, so only this host may reach it.
+      <<: *secret
+      RUTILE_ADVERTISE_CLIENT_URLS: pd:2379
+    # For `rutile ctl dashboard` on this machine.
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["pd:/var/lib/rutile"]
     healthcheck:
-      test: ["CMD", "node", "-e", "fetch('http://127.0.0.1:2379/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
+      test: ["CMD", "node", "-e", "https.get('https://127.0.0.1:2379/ready', { rejectUnauthorized: false }, (r) => process.exit(r.statusCode === 200 ? 0 : 1))"]
       interval: 10s
       start_period: 5m
 
   store-1:
     <<: *store
     environment:
+      <<: *secret
       RUTILE_PD_ENDPOINTS: pd:2379
       RUTILE_SERVER_ADVERTISE_ADDR: store-1:20160
     volumes: ["store-1:/var/lib/rutile"]
@@ -48,6 +53,7 @@ services:
   store-2:
     <<: *store
     environment:
+      <<: *secret
       RUTILE_PD_ENDPOINTS: pd:2379
       RUTILE_SERVER_ADVERTISE_ADDR: store-2:20160
     volumes: ["store-2:/var/lib/rutile"]
@@ -55,6 +61,7 @@ services:
   store-3:
     <<: *store
     environment:
+      <<: *secret
       RUTILE_PD_ENDPOINTS: pd:2379
       RUTILE_SERVER_ADVERTISE_ADDR: store-3:20160
     volumes: ["store-3:/var/lib/rutile"]

@@ -1,9 +1,11 @@
-# Three hosts, of which any may fail. Clients join this network and connect to rutile://host-1,host-2,host-3.
+# Three hosts, of which any may fail. Clients join this network and connect to rutile://SECRET@host-1,host-2,host-3.
 # A host listens only on the address of its name, not on the container's 127.0.0.1.
 name: rutile
 
 x-host: &host
   build: .
+  environment:
+    RUTILE_SECRET: ${RUTILE_SECRET:?export the secret that rutile secret has printed}
   # Reaps the processes that etcd leaves behind when it ends.
   init: true
   # With on-failure, Docker would not start them after a reboot.
@@ -26,12 +28,12 @@ services:
   host-1:
     <<: *host
     command: ["start", "--data-dir", "/var/lib/rutile", "--host", "host-1", "--join", "host-1,host-2,host-3"]
-    # For the dashboard, at http://127.0.0.1:2379/. There is no TLS, so only this machine may reach it.
+    # For `rutile ctl dashboard` on this machine.
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["store-1:/var/lib/rutile"]
     healthcheck:
       <<: *patience
-      test: ["CMD", "node", "-e", "fetch('http://host-1:20180/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
+      test: ["CMD", "node", "-e", "https.get('https://host-1:20180/ready', { rejectUnauthorized: false }, (r) => process.exit(r.statusCode === 200 ? 0 : 1))"]
 
   host-2:
     <<: *host
@@ -39,7 +41,7 @@ services:
     volumes: ["store-2:/var/lib/rutile"]
     healthcheck:
       <<: *patience
-      test: ["CMD", "node", "-e", "fetch('http://host-2:20180/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
+      test: ["CMD", "node", "-e", "https.get('https://host-2:20180/ready', { rejectUnauthorized: false }, (r) => process.exit(r.statusCode === 200 ? 0 : 1))"]
 
   host-3:
     <<: *host
@@ -47,7 +49,7 @@ services:
     volumes: ["store-3:/var/lib/rutile"]
     healthcheck:
       <<: *patience
-      test: ["CMD", "node", "-e", "fetch('http://host-3:20180/ready').then((r) => process.exit(r.ok ? 0 : 1))"]
+      test: ["CMD", "node", "-e", "https.get('https://host-3:20180/ready', { rejectUnauthorized: false }, (r) => process.exit(r.statusCode === 200 ? 0 : 1))"]
 
 # compose.roles.yaml has the same names, on purpose: a host refuses the data of its stores, and so no
 # empty cluster starts beside one that was made with that file.

@@ -1,4 +1,5 @@
-# Three hosts, of which any may fail. Programs open rutile://rutile-0.rutile,rutile-1.rutile,rutile-2.rutile.
+# Three hosts, of which any may fail. Programs open rutile://SECRET@rutile-0.rutile,rutile-1.rutile,rutile-2.rutile.
+# First: rutile secret > ~/secret && kubectl create secret generic rutile --from-file=secret=$HOME/secret
 apiVersion: v1
 kind: Service
 metadata:
@@ -80,22 +81,23 @@ spec:
           args: [start, --join, "rutile-0.rutile,rutile-1.rutile,rutile-2.rutile"]
           # A pod listens on its address and advertises its name, which DNS may not have renewed yet.
           env:
+            - { name: RUTILE_SECRET, valueFrom: { secretKeyRef: { name: rutile, key: secret } } }
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: RUTILE_NAME, value: "$(POD_NAME)" }
-            - { name: RUTILE_CLIENT_URLS, value: "http://$(POD_IP):2379" }
+            - { name: RUTILE_CLIENT_URLS, value: "$(POD_IP):2379" }
             - { name: RUTILE_SERVER_ADDR, value: "$(POD_IP):20160" }
             - { name: RUTILE_SERVER_STATUS_ADDR, value: "$(POD_IP):20180" }
-            - { name: RUTILE_ADVERTISE_CLIENT_URLS, value: "http://$(POD_NAME).rutile:2379" }
+            - { name: RUTILE_ADVERTISE_CLIENT_URLS, value: "$(POD_NAME).rutile:2379" }
             - { name: RUTILE_SERVER_ADVERTISE_ADDR, value: "$(POD_NAME).rutile:20160" }
             - { name: RUTILE_SERVER_ADVERTISE_STATUS_ADDR, value: "$(POD_NAME).rutile:20180" }
           livenessProbe:
-            httpGet: { path: /live, port: 2379 }
+            httpGet: { path: /live, port: 2379, scheme: HTTPS }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 12
           readinessProbe:
-            httpGet: { path: /ready, port: 20180 }
+            httpGet: { path: /ready, port: 20180, scheme: HTTPS }
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

@@ -5,16 +5,20 @@ import { resolve } from "node:path";
 import * as assert from "uvu/assert";
 import { eventually } from "../support/eventually.js";
 import { Application } from "../support/hosts/application.js";
-import { Machines, randomNetwork } from "../support/hosts/machines.js";
+import { Machines, passesProbe, randomNetwork } from "../support/hosts/machines.js";
 import { Rutile } from "../support/process/rutile.js";
 
 interface Probe {
-  readonly httpGet: { readonly path: string; readonly port: number };
+  readonly httpGet: { readonly path: string; readonly port: number; readonly scheme: string };
 }
 
 interface Container {
   readonly args: string[];
-  readonly env: readonly { readonly name: string; readonly value?: string }[];
+  readonly env: readonly {
+    readonly name: string;
+    readonly value?: string;
+    readonly valueFrom?: { readonly secretKeyRef?: object };
+  }[];
   readonly livenessProbe: Probe;
   readonly readinessProbe: Probe;
 }
@@ -23,6 +27,10 @@ const { metadata, spec } = JSON.parse(readFileSync("set.json", "utf8"));
 const container: Container = spec.template.spec.containers[0];
 const network = randomNetwork();
 let addresses = 0;
+const machines = new Machines();
+const secret = await machines.shareSecret();
+// As `kubectl exec` does.
+machines.env = { RUTILE_SECRET: secret };
 
 class Pod {
   ip = "";
@@ -40,9 +48,9 @@ class Pod {
     const names = pods.flatMap(({ host, ip }) => (ip === "" ? [] : [`${ip} ${host}\n`]));
     writeFileSync("hosts", `127.0.0.1 localhost\n${names.join("")}`);
     const fields: Record<string, string> = { POD_NAME: this.name, POD_IP: this.ip };
-    const variables = container.env.map(({ name, value = `$(${name})` }) => [
+    const variables = container.env.map(({ name, value = `$(${name})`, valueFrom }) => [
       name,
-      value.replace(/\$\((\w+)\)/g, (_, field) => fields[field] as string),
+      valueFrom?.secretKeyRef ? secret : value.replace(/\$\((\w+)\)/g, (_, field) => fields[field] as string),
     ]);
     mkdirSync(this.name, { recursive: true });
     for (const { command } of spec.template.spec.initContainers)
@@ -53,20 +61,16 @@ class Pod {
     await this.passes(container.readinessProbe);
   }
 
-  private async passes({ httpGet: { path, port } }: Probe): Promise<void> {
+  private async passes({ httpGet: { path, port, scheme } }: Probe): Promise<void> {
     await eventually(`${path} of ${this.name}`, () => {
       assert.is(this.process?.child.exitCode, null, this.process?.stderr);
-      return fetch(`http://${this.ip}:${port}${path}`).then(
-        ({ ok }) => ok,
-        () => false,
-      );
+      return passesProbe(`${scheme}://${this.ip}:${port}${path}`);
     });
   }
 }
 
 const pods: Pod[] = Array.from({ length: spec.replicas }, (_, at) => new Pod(`${metadata.name}-${at}`));
 const list = pods.map(({ host }) => host).join();
-const machines = new Machines();
 const startMs = Date.now();
 
 async function isWhole(after: string, application?: Application): Promise<void> {
@@ -78,7 +82,7 @@ async function isWhole(after: string, application?: Application): Promise<void> 
 try {
   await Promise.all(pods.map((pod) => pod.start()));
   await isWhole("the first start");
-  const application = await Application.start(`rutile://${list}`);
+  const application = await Application.start(`rutile://${secret}@${list}`);
   for (const pod of pods.toReversed()) {
     await pod.process?.stop();
     await pod.start();

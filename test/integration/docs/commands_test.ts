@@ -11,6 +11,7 @@ import * as assert from "uvu/assert";
 import { registerCert } from "../../../src/cli/cert.js";
 import { registerCtl } from "../../../src/cli/ctl/command.js";
 import { registerPd } from "../../../src/cli/pd.js";
+import { registerSecret } from "../../../src/cli/secret.js";
 import { registerStart } from "../../../src/cli/start.js";
 import { registerStore } from "../../../src/cli/store.js";
 import { registerUp } from "../../../src/cli/up.js";
@@ -24,7 +25,8 @@ import { ROOT } from "../../tidy/sources.js";
 const test = suite("commands of the manual");
 
 const program = new Command("rutile");
-for (const register of [registerCert, registerStart, registerUp, registerPd, registerStore]) register(program);
+for (const register of [registerCert, registerSecret, registerStart, registerUp, registerPd, registerStore])
+  register(program);
 registerCtl(program);
 
 /** Returns what is wrong with the words after `rutile`, undefined = nothing. */

@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { newSecretFile } from "../../support/certificates.js";
 import { blocksOf, PAGES } from "../../support/docs/pages.js";
 import { runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -18,16 +19,38 @@ function roleOf(text: string): string {
   return name?.startsWith("store") ? "store" : "start";
 }
 
+const secretFile = newSecretFile();
+
+/** Also asserts that no port would be open to strangers, which --config-check refuses. */
+async function assertValid(args: readonly string[]): Promise<void> {
+  const checked = await runRutile([...args, "--config-check"]);
+  assert.equal(checked, { code: 0, stdout: "rutile: the configuration is valid\n", stderr: "" }, args.join(" "));
+}
+
+test("each command that starts a member on the network is valid", async () => {
+  const text = PAGES.flatMap((page) => blocksOf(page, "sh").map(({ text }) => text.replaceAll("\\\n", ""))).join("");
+  // The lines for the second and the third host differ only in addresses.
+  const lines = text.match(/^rutile (start|pd|store) .*--(host|addr|client-urls) \S*10\.0\.0\.1\b.*/gm) ?? [];
+  assert.ok(lines.length > 5);
+  for (const line of new Set(lines.filter((it) => !it.includes("--config ")))) {
+    await assertValid(
+      line
+        .split(/ +/)
+        .slice(1)
+        .map((word) => (word === "secret" ? secretFile : word)),
+    );
+  }
+});
+
 for (const { line, page, text } of PAGES.flatMap((page) => blocksOf(page, "toml"))) {
+  // test/interop/tidb/page_test.ts gives this file to TiDB.
+  if (text.startsWith("# tidb.toml")) continue;
   test(`${page}:${line} is valid`, async () => {
     const file = join(tmpDir("files"), "rutile.toml");
-    writeFileSync(file, text);
+    writeFileSync(file, text.replace("/etc/rutile/secret", secretFile));
     // Rules need TLS, which the manual gives by this flag if the file has no authority.
     const certs = /access-rules/.test(text) && !/ca-path/.test(text) ? ["--certs", "certs"] : [];
-    const checked = await runRutile([roleOf(text), "--config", file, ...certs, "--config-check"]);
-    assert.is(checked.stderr, "");
-    assert.is(checked.stdout, "rutile: the configuration is valid\n");
-    assert.is(checked.code, 0);
+    await assertValid([roleOf(text), "--config", file, ...certs]);
   });
 }
 

@@ -28,6 +28,8 @@ async function hasMembers(machines: Machines, at: number, ...names: string[]): P
 
 withEtcd("the manual's PDs join, and a host takes the key mode of stores that run apart", () =>
   Machines.during(async (machines) => {
+    const secret = { RUTILE_SECRET: await machines.shareSecret(1, 2, 3) };
+    for (const each of [machines, machines.at(4), machines.at(5)]) each.env = secret;
     const block = blocksOf("docs/operate/cluster.md", "sh").find(({ text }) => /^rutile pd .*--join/m.test(text));
     await Promise.all(
       block?.text

@@ -19,12 +19,12 @@ const test = suite("bad host");
 const REFUSED: readonly (readonly [string, readonly string[], RegExp])[] = [
   [
     "an address of another host",
-    ["--addr", "203.0.113.1:20160"],
+    ["--addr", "203.0.113.1:20160", "--insecure"],
     /^rutile: cannot listen on 203\.0\.113\.1:20160: .*EADDRNOTAVAIL.*\n$/,
   ],
   [
     "an address whose host has no name",
-    ["--addr", "no-host.invalid:20160"],
+    ["--addr", "no-host.invalid:20160", "--insecure"],
     /^rutile: cannot listen on no-host\.invalid:20160: .*(ENOTFOUND|EAI_AGAIN).*\n$/,
   ],
   [

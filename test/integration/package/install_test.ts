@@ -218,8 +218,8 @@ function onLoopback(machines: Machines, words: readonly string[]): string[] {
 }
 
 /** Returns the services of compose.yaml, which must have the manual's three lines. */
-function composeHosts(machines: Machines): [string, Service][] {
-  const services = [...composeServices("compose.yaml")];
+function composeHosts(machines: Machines, secret: string): [string, Service][] {
+  const services = [...composeServices("compose.yaml", secret)];
   assert.is(services.length, 3);
   return services.map(([name, service], at) => {
     const line = sameLine(at + 1).replace(" data ", " /var/lib/rutile ");
@@ -231,8 +231,8 @@ function composeHosts(machines: Machines): [string, Service][] {
 }
 
 /** Writes a pair with the image's own `rutile ctl`, as `docker exec` would. */
-function assertTakesPair(image: Image, { ready }: Container): void {
-  assert.is(image.exec(["rutile", "ctl", "--pd-endpoints", ready.pd as string, "put", "k", "v"]), "");
+function assertTakesPair({ exec, ready }: Container): void {
+  assert.is(exec(["rutile", "ctl", "--pd-endpoints", ready.pd as string, "put", "k", "v"]), "");
 }
 
 if (registry && isFrom("tarball")) {
@@ -259,25 +259,27 @@ if (registry && isFrom("tarball")) {
 if (registry && isFrom("image")) {
   test("the Dockerfile's commands work for a user without rights, alone and as in compose.roles.yaml", async () => {
     const image = builtImage();
+    const machines = new Machines();
+    const secret = await machines.shareSecret();
     await withContainers(async (running) => {
-      running.push(await image.run("alone"));
-      assertTakesPair(image, running[0] as Container);
-      const services = composeServices("compose.roles.yaml");
+      running.push(await image.run("alone", { environment: { RUTILE_SECRET: secret } }));
+      assertTakesPair(running[0] as Container);
+      const services = composeServices("compose.roles.yaml", secret);
       assert.equal([...services.keys()], ["pd", "store-1", "store-2", "store-3"]);
       for (const [name, service] of services) {
         const { RUTILE_ADVERTISE_CLIENT_URLS: url, RUTILE_SERVER_ADVERTISE_ADDR: address } = service.environment;
-        assert.is(url ?? address, name === "pd" ? "http://pd:2379" : `${name}:20160`);
+        assert.is(url ?? address, name === "pd" ? "pd:2379" : `${name}:20160`);
         const container = await image.run(name, service, running[1]?.ready.pd ?? "");
         running.push(container);
         const { pd, status } = container.ready;
         const inner = name === "pd" ? "127.0.0.1:2379" : "127.0.0.1:20180";
         const check = service.check.map((word) => word.replace(inner, String(pd ?? status)));
         assert.not.equal(check, service.check, "the check asks the member's own port");
-        await eventually(`${name} is healthy`, () => image.exec(check) === "");
+        await eventually(`${name} is healthy`, () => container.exec(check) === "");
       }
-      assertTakesPair(image, running[1] as Container);
+      assertTakesPair(running[1] as Container);
     });
-    for (const [name, service] of composeHosts(new Machines())) {
+    for (const [name, service] of composeHosts(machines, secret)) {
       const outcome = await image.run(name, service).then(({ stop }) => stop(), String);
       assert.match(String(outcome), "holds the data of one store", "no empty cluster starts");
     }
@@ -288,20 +290,22 @@ if (registry && isFrom("image") && etcdPresent()) {
   test("the Dockerfile's image runs compose.yaml as three hosts, of which any may fail", async () => {
     const image = builtImage();
     const machines = new Machines();
+    const secret = await machines.shareSecret();
     await withContainers(async (running) => {
-      const starts = composeHosts(machines).map(async ([name, service]) => {
+      const starts = composeHosts(machines, secret).map(async ([name, service]) => {
         const container = await image.run(name, { ...service, volume: `empty-${service.volume}` });
         running.push(container);
         assert.match(service.check.join(), `//${container.ready.status}/`, "its own port");
-        await eventually(`${name} is healthy`, () => image.exec(service.check) === "");
+        await eventually(`${name} is healthy`, () => container.exec(service.check) === "");
       });
       await Promise.all(starts);
       const shown = [...textOf("docs/operate/deploy.md").matchAll(/^docker compose exec \S+ (.*)/gm)];
       assert.match(shown.at(-1)?.[1] ?? "", / status$/);
       for (const [, line = ""] of shown) {
         const words = onLoopback(machines, line.split(" "));
-        await eventually(line, () => image.exec(words) === "");
+        await eventually(line, () => running[0]?.exec(words) === "");
       }
+      assert.is((await machines.run("rutile ctl --pd 10.0.0.1 --timeout 1 stores")).code, 1, "it needs the secret");
     });
   });
 }

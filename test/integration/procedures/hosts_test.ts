@@ -1,5 +1,5 @@
 /**
- * The life of a cluster by the manual's own lines, with TLS and rules: from the directory of an older
+ * The life of a cluster by the manual's own lines, with a secret and rules: from the directory of an older
  * version to three hosts, through their losses, to five and back. An application, client-go and TiDB work
  * on it all the time.
  * @full
@@ -7,7 +7,7 @@
  * @cluster
  */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
@@ -31,14 +31,15 @@ import { Tidb, tidbPresent } from "../../support/tidb/server.js";
 
 const SET_UP = sectionOf("docs/operate/cluster.md", "Three hosts");
 const RECOVERY = sectionOf("docs/operate/recovery.md", "Two hosts are lost");
-const SECURITY = sectionOf("docs/operate/security.md", "Three hosts");
+const RULES = `security.access-rules = [
+  { name = "app", prefix = "app/", allow = "write" },
+  { name = "tidb", prefix = "", allow = "admin" },
+]`;
 const linesOf = (section: string, pattern: RegExp): string[] =>
   section.split("\n").filter((line) => line.startsWith("rutile ") && pattern.test(line));
 const lineOf = (section: string, pattern: RegExp): string => linesOf(section, pattern)[0] as string;
 
-const PLAIN_STARTS = linesOf(SET_UP, /^rutile start/);
-const TLS_FLAGS = lineOf(SECURITY, /^rutile start/).replace(PLAIN_STARTS[0] as string, "");
-const STARTS = PLAIN_STARTS.map((line) => line + TLS_FLAGS);
+const STARTS = linesOf(SET_UP, /^rutile start/).map((line) => `${line} --config rutile.toml`);
 const STATUS = lineOf(SET_UP, / status$/);
 const REMOVE = lineOf(SET_UP, /host remove/);
 const URL = /open\("(rutile:.*?)"\)/.exec(SET_UP)?.[1] as string;
@@ -50,6 +51,7 @@ const story = new Story("hosts", old !== undefined);
 const { machines } = story;
 const [first, second, third] = STARTS.map((line) => machines.of(line)) as [Machine, Machine, Machine];
 const history = new GoHistory("V1");
+let secret = "";
 let application: Application | undefined;
 let tidb: Tidb | undefined;
 let orders: OrderLoad | undefined;
@@ -90,17 +92,12 @@ procedure(["Three hosts"], async () => {
     await db.put("app/old", "kept");
     await db.close();`;
   execFileSync(process.execPath, ["--input-type=module", "--eval", program], { cwd: first.dir });
-  await machines.must(lineOf(SECURITY, /^rutile cert/));
-  machines.ctlFlags = /^rutile ctl (--certs \S+)/.exec(lineOf(SECURITY, /^rutile ctl/))?.[1] as string;
-  for (const { dir } of [1, 2, 3, 4, 5].map((n) => machines.at(n))) {
-    mkdirSync(join(dir, "certs"));
-    for (const name of ["ca.pem", "server.pem", "server-key.pem"])
-      copyFileSync(join(machines.dir, "certs", name), join(dir, "certs", name));
-    writeFileSync(join(dir, "rutile.toml"), /```toml\n(.*?)```/s.exec(SECURITY)?.[1] as string);
-  }
+  secret = await machines.shareSecret(1, 2, 3, 4, 5);
+  await machines.must("rutile cert --secret-file secret --client app --client tidb");
+  for (const { dir } of [1, 2, 3, 4, 5].map((n) => machines.at(n))) writeFileSync(join(dir, "rutile.toml"), RULES);
 
   await first.start(STARTS[0]);
-  application = await Application.start(machines.local(URL), { tls: filesOf("app") });
+  application = await Application.start(machines.local(URL.replace("SECRET@", "")), { tls: filesOf("app") });
   const { ca, cert, key } = filesOf("tidb");
   const endpoints = [first, second, third].map(({ address }) => `${address}:2379`);
   const config = `security = { cluster-ssl-ca = "${ca}", cluster-ssl-cert = "${cert}", cluster-ssl-key = "${key}" }`;
@@ -123,7 +120,7 @@ procedure(["Three hosts"], async () => {
   const commandLine = readFileSync(`/proc/${first.etcdPid}/cmdline`, "utf8");
   const ownPort = /--listen-client-urls=https:\/\/([\d.:]+)/.exec(commandLine)?.[1] as string;
   const reaches = (address: string, name: string): Promise<boolean> =>
-    askHttp(address, "/version", {}, clientTls(filesOf(name))).then(
+    askHttp(address, "/version", {}, clientTls(name === "server" ? { secret } : filesOf(name))).then(
       ({ ok }) => ok,
       () => false,
     );
@@ -202,8 +199,7 @@ procedure(["Two hosts are lost"], async () => {
   await Promise.all([second.start(), third.start()]);
   await machines.tolerant(STATUS);
   await first.kill();
-  const db = await open(machines.local(URL), {
-    tls: filesOf("app"),
+  const db = await open(machines.local(URL).replace("SECRET", secret), {
     timeoutMs: LIMIT_MS,
     retryBudgetMs: LIMIT_MS,
   });

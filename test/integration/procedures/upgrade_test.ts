@@ -24,10 +24,12 @@ const HIBERNATED = 'tikv_raftstore_hibernated_peer_state{state="hibernated"}';
 const ALIVE = 'rutile_raftstore_neighbours{state="alive"}';
 /** With this key a new leader puts marks into its logs, which old followers must skip. */
 const CHECK_INTERVAL = "raftstore.consistency-check-interval";
+/** As the manual says for a cluster without certificates. */
+const UPGRADED: Program = { ...THIS_PROGRAM, env: { RUTILE_INSECURE: "1" } };
 
 async function upgrade(site: Site, store: Host, canDrain: boolean): Promise<void> {
-  if (canDrain) await site.drainAndRestart(store, THIS_PROGRAM);
-  else await store.restart(THIS_PROGRAM);
+  if (canDrain) await site.drainAndRestart(store, UPGRADED);
+  else await store.restart(UPGRADED);
   await site.hasState(store, "Up");
   await site.replicated();
 }
@@ -112,7 +114,7 @@ async function isRefused(site: Site, third: Host, old: Program): Promise<void> {
   for (const store of [third, site.newStore(old)]) {
     assert.match(await store.refusal(), /too old for this cluster, which has used merge/);
   }
-  third.program = THIS_PROGRAM;
+  third.program = UPGRADED;
   await third.start();
   await site.replicated();
 }
@@ -134,7 +136,7 @@ function pdFirst(old: Program): void {
     await site.start();
     await site.split(site.load.idleKey);
     const [first, second, third] = site.stores as [Host, Host, Host];
-    await site.pd.restart(THIS_PROGRAM);
+    await site.pd.restart(UPGRADED);
     first.settings[CHECK_INTERVAL] = '"300ms"';
     await upgrade(site, first, true);
     await workTogether(site, first, second);
@@ -168,7 +170,7 @@ function storesFirst(old: Program): void {
     for (const store of [second, third]) await upgrade(site, store, !IS_OLDEST);
     await site.check();
     // The new PD learns from the records of the old one what the stores understand.
-    await site.pd.restart(THIS_PROGRAM);
+    await site.pd.restart(UPGRADED);
     await usesEverything(site);
   });
   suite.run();

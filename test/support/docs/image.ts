@@ -29,17 +29,21 @@ export interface Service {
 
 export interface Container {
   readonly ready: Ready;
+  /** As Image.exec, with the variables of the service, which `docker exec` passes on. */
+  exec(command: readonly string[]): string;
   /** Sends SIGTERM, as `docker stop` does, and resolves with the exit code. */
   stop(): Promise<unknown>;
 }
 
-/** Returns the services of a compose file by name. It reads the forms of YAML that these files have. */
-export function composeServices(file: string): Map<string, Service> {
-  const [head = "", services = ""] = textOf(`docs/deploy/${file}`).split(/^(?:services|volumes):$/m);
+/** Returns the services of a compose file by name, in a shell that has `secret`. It reads only these files' YAML. */
+export function composeServices(file: string, secret: string): Map<string, Service> {
+  const [head = "", services = ""] = textOf(`docs/deploy/${file}`)
+    .replace(/\$\{RUTILE_SECRET:\?.*\}/, secret)
+    .split(/^(?:services|volumes):$/m);
   const merged = (block: string): string => {
-    const anchor = /<<: \*(\w+)/.exec(block)?.[1];
-    const shared = head.split("\n\n").find((part) => part.includes(`&${anchor}\n`));
-    return shared === undefined ? block : `${block}\n${merged(shared)}`;
+    const anchors = [...block.matchAll(/<<: \*(\w+)/g)].map(([, anchor]) => `&${anchor}\n`);
+    const shared = head.split("\n\n").filter((part) => anchors.some((anchor) => part.includes(anchor)));
+    return [block, ...shared.map(merged)].join("\n");
   };
   const entries = services.split("\n\n").flatMap((own): [string, Service][] => {
     const name = /^ {2}([\w-]+):$/m.exec(own)?.[1];
@@ -120,16 +124,21 @@ export class Image {
   }
 
   /** Runs a command as the image's user. Returns "" if it succeeds, else what it said. */
-  exec([program = "", ...args]: readonly string[]): string {
-    const options = { cwd: this.workdir, env: this.variables, encoding: "utf8", ...USER } as const;
+  private exec([program = "", ...args]: readonly string[], environment: Variables = {}): string {
+    const options = {
+      cwd: this.workdir,
+      env: { ...this.variables, ...environment },
+      encoding: "utf8",
+      ...USER,
+    } as const;
     const { error, status, stderr } = spawnSync(program, args, options);
     return status === 0 ? "" : `${program} ended with ${status}: ${error ?? stderr}`;
   }
 
   /** Starts a container. `pd` is the address that "pd:2379" stands for. */
-  async run(name: string, service?: Service, pd = ""): Promise<Container> {
-    const volume = this.ownDirectory(`/volumes/${service?.volume ?? name}`);
-    const env = { ...this.variables, ...service?.environment };
+  async run(name: string, service: Partial<Service>, pd = ""): Promise<Container> {
+    const volume = this.ownDirectory(`/volumes/${service.volume ?? name}`);
+    const env = { ...this.variables, ...service.environment };
     for (const [key, value] of Object.entries(env).filter(([key]) => key.startsWith("RUTILE_"))) {
       const local = value.replace(/[\w.-]+:\d+$/, "127.0.0.1:0").replace(this.root + this.volume, volume);
       env[key] = key === "RUTILE_PD_ENDPOINTS" ? value.replace("pd:2379", pd) : local;
@@ -137,7 +146,7 @@ export class Image {
     const readyFile = join(this.ownDirectory(`/run/${this.starts++}`), "ready.json");
     const [program = "", ...args] = [
       ...(this.lists.ENTRYPOINT ?? []),
-      ...(service?.command ?? this.lists.CMD ?? []).map((word) => word.replace(this.volume, volume)),
+      ...(service.command ?? this.lists.CMD ?? []).map((word) => word.replace(this.volume, volume)),
       ...["--ready-file", readyFile, "--stop-with-stdin"],
     ];
     const child = spawn(program, args, {
@@ -160,6 +169,6 @@ export class Image {
       child.kill("SIGTERM");
       return (await closed)[0];
     };
-    return { ready, stop };
+    return { ready, stop, exec: (command) => this.exec(command, service.environment) };
   }
 }

@@ -17,7 +17,7 @@ export async function takeTour(project: string): Promise<void> {
   const lines = blocksOf(TOUR, "sh").flatMap(({ text }) => text.trim().split("\n"));
   const commands = lines.filter((line) => line.startsWith(COMMAND));
   const main = join(project, "node_modules/.bin/rutile");
-  const [start = [], scan = [], exported = [], cert = [], restart = []] = commands.map((line) =>
+  const [start = [], scan = [], exported = [], secret = [], restart = []] = commands.map((line) =>
     line.slice(COMMAND.length).split(" "),
   );
   assert.is(commands.length, 5, "what the page runs is run here");
@@ -29,7 +29,7 @@ export async function takeTour(project: string): Promise<void> {
   };
   const serve = async (args: readonly string[], use: (pd: string) => Promise<void>) => {
     // The server does not run in the project's folder.
-    const own = args.map((word) => (/^(data|tls\.toml)$/.test(word) ? join(project, word) : word));
+    const own = args.map((word) => (/^(data|secret)$/.test(word) ? join(project, word) : word));
     const server = new Rutile([...own, ...ANY_PORTS], { main });
     try {
       await use((await server.ready()).pd as string);
@@ -60,7 +60,7 @@ export async function takeTour(project: string): Promise<void> {
     assert.match(pairs, '{"key":"visits","value":"2","key_kind":"txn"}\n');
   });
 
-  assert.equal(cert.slice(-2), [">", "tls.toml"]);
-  writeFileSync(join(project, "tls.toml"), run(main, cert.slice(0, -2)));
+  assert.equal(secret.slice(-2), [">", "secret"]);
+  writeFileSync(join(project, "secret"), run(main, secret.slice(0, -2)), { mode: 0o600 });
   await serve(restart, async (pd) => assert.is(visit(opening(encrypted, pd)), "Ada\n3\n"));
 }

@@ -3,7 +3,8 @@
  * network of loopback stands for 10.0.0.x, so that all can have the default ports.
  */
 import { randomInt } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { get } from "node:https";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HostFile } from "../../../src/pd/membership/rules/memory.js";
@@ -132,8 +133,8 @@ export class Machine {
 
 export class Machines {
   readonly dir = tmpDir("hosts");
-  /** Follows `rutile ctl` in every command. */
-  ctlFlags = "";
+  /** Of the commands that end by themselves. */
+  env: Record<string, string> = {};
   private readonly network = randomNetwork();
   private readonly all = new Map<number, Machine>();
 
@@ -156,8 +157,16 @@ export class Machines {
   }
 
   launch(line: string): Rutile {
-    const whole = line.replace(/^rutile ctl /, `$&${this.ctlFlags} `);
-    return new Rutile(this.wordsOf(whole), { isServer: false, cwd: this.dir });
+    return new Rutile(this.wordsOf(line), { isServer: false, cwd: this.dir, env: this.env });
+  }
+
+  /** Writes the manual's file `secret` for commands and for these hosts. Returns the secret. */
+  async shareSecret(...numbers: number[]): Promise<string> {
+    const secret = await this.must("rutile secret");
+    const file = join(this.dir, "secret");
+    writeFileSync(file, secret, { mode: 0o600 });
+    for (const number of numbers) copyFileSync(file, join(this.at(number).dir, "secret"));
+    return secret.trim();
   }
 
   /** Runs a command that ends by itself. Its output names the hosts as the manual does. */
@@ -224,6 +233,14 @@ export class Machines {
       .split(/\s+/)
       .slice(1);
   }
+}
+
+/** As `curl --fail --insecure` and the kubelet: without a certificate, and without a check of the server's. */
+export function passesProbe(url: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const request = get(url, { rejectUnauthorized: false }, (answer) => resolve(answer.resume().statusCode === 200));
+    request.on("error", () => resolve(false));
+  });
 }
 
 /** Returns the line that starts a host of the manual. */

@@ -36,9 +36,9 @@ const READ_KEYS_MAX = 512;
 type Value = string | undefined;
 
 /** Connects a client that outlasts every outage of a procedure. */
-export async function connectPatiently(pdEndpoints: readonly string[]): Promise<TextClient> {
+export async function connectPatiently(pdEndpoints: readonly string[], secretFile?: string): Promise<TextClient> {
   const patience = { timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS, connectTimeoutMs: LIMIT_MS };
-  return (await connect({ pdEndpoints, ...patience })).text;
+  return (await connect({ pdEndpoints, ...patience, ...(secretFile && { tls: { secretFile } }) })).text;
 }
 
 async function read(client: TextClient, kind: Kind, keys: readonly string[]): Promise<Value[]> {

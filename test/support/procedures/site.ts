@@ -19,10 +19,13 @@ export interface SiteOptions {
   readonly mode: Mode;
   /** Default: this build. */
   readonly program?: Program;
+  /** Without it, the members are plain, which loopback allows. */
+  readonly secretFile?: string;
   readonly pd?: Settings;
   readonly store?: Settings;
 }
 
+const SECRET_KEY = "security.secret-file";
 const POLL_MS = 150;
 const DRAIN_SECONDS = 60;
 const REGIONS_MAX = 1000;
@@ -35,11 +38,14 @@ const QUICK: Settings = {
 };
 
 /** Returns the keys of a configuration file in "Install PD and stores". Flags replace its addresses and paths. */
-function installed(file: string): Settings {
+function installed(file: string, secretFile: string | undefined): Settings {
   const block = blocksOf("docs/operate/cluster.md", "toml").find(({ text }) => text.includes(file));
   const lines = [...(block?.text ?? "").matchAll(/^(\S+) = (.+)$/gm)];
   assert.ok(lines.length > 0, `the manual shows ${file}`);
-  return Object.fromEntries(lines.map(([, key, value]) => [key, value]));
+  const settings = Object.fromEntries(lines.map(([, key, value]) => [key, value]));
+  const { [SECRET_KEY]: shown, ...others } = settings;
+  assert.ok(shown, `${file} names the secret`);
+  return secretFile === undefined ? others : { ...others, [SECRET_KEY]: JSON.stringify(secretFile) };
 }
 
 /** Waits until `condition` holds. While it throws, as when PD has no leader, it does not hold. */
@@ -91,7 +97,7 @@ export class Site {
 
   newPd(settings: Settings = {}): Host {
     const name = `pd-${this.pds.length + 1}`;
-    const all = { ...installed("pd.toml"), ...this.options.pd, ...settings };
+    const all = { ...installed("pd.toml", this.options.secretFile), ...this.options.pd, ...settings };
     const pd = new Host("pd", name, join(this.dir, name), this.program, all);
     this.pds.push(pd);
     return pd;
@@ -101,7 +107,7 @@ export class Site {
   newStore(program = this.program): Host {
     const name = `store-${this.stores.length + 1}`;
     const store = new Host("store", name, join(this.dir, name), program, {
-      ...installed("store-1.toml"),
+      ...installed("store-1.toml", this.options.secretFile),
       ...QUICK,
       ...MODES[this.options.mode].settings,
       "server.labels": `{ zone = "${name}", host = "${name}" }`,
@@ -126,7 +132,7 @@ export class Site {
     if (this.pds.length === 0) await this.newPd().start();
     while (this.stores.length < count) this.newStore();
     await Promise.all(this.stores.map((store) => this.addStore(store)));
-    this.load_ = new Load(await connectPatiently(this.endpoints), this.options.mode);
+    this.load_ = new Load(await connectPatiently(this.endpoints, this.options.secretFile), this.options.mode);
     this.load.resume();
     await this.replicated(Math.min(count, 3));
     for (let i = 0; i < 2; i++) await this.splitAnew();
@@ -136,7 +142,9 @@ export class Site {
   tryCtl(...args: (string | number)[]): Promise<Ran> {
     const running = this.pds.filter(({ isRunning }) => isRunning).map(({ address }) => address);
     const pd = running.length > 0 ? running : this.endpoints;
-    return runCtl("--json", "--pd", pd.join(), ...args.map(String));
+    const { secretFile } = this.options;
+    const secret = secretFile === undefined ? [] : ["--secret-file", secretFile];
+    return runCtl("--json", "--pd", pd.join(), ...secret, ...args.map(String));
   }
 
   /** Repeats `rutile ctl` until it succeeds, since leaders come and go on a busy machine. */

@@ -88,7 +88,6 @@ export class Tidb {
     const store = pd === undefined ? "unistore" : "tikv";
     const statusAddress = `status-host = "127.0.0.1", status-port = ${ports?.status ?? 0}`;
     const lines = [
-      config,
       `store = "${store}"`,
       `path = "${pd ?? dataDir ?? join(folder, "data")}"`,
       'host = "127.0.0.1"',
@@ -102,6 +101,8 @@ export class Tidb {
       `log = { level = "${options.logLevel ?? "warn"}", slow-query-file = "${join(folder, "slow")}" }`,
       `status = { report-status = ${ports !== undefined}, ${statusAddress} }`,
       `performance = { ${["run-auto-analyze = false", ...performance].join(", ")} }`,
+      // Last, because it may begin a table.
+      config,
     ];
     const configFile = join(folder, "tidb.toml");
     writeFileSync(configFile, lines.join("\n"));
