@@ -228,10 +228,7 @@ test("the client goes on after a page that the store has cut", async () => {
       assert.is(bytesOf(found), bytesOf(pairs));
     }
     assert.is((await db.checksum({}).finally(() => db.close())).checksum, checksumOf(pairs));
-    // Raw requests see the long values of transactions.
-    let longValues = 0;
-    for await (const _ of raw.scan({ reverse: true })) longValues++;
-    assert.is(longValues, 30);
+    for await (const { key } of raw.scan({ reverse: true })) assert.unreachable(`a raw scan shows ${key}`);
   } finally {
     raw.close();
     await txn.close();
