@@ -3,7 +3,7 @@ import { errorMessage } from "../../base/index.js";
 
 /** How a port refuses a connection for which it has no room. It has executed none of that connection's requests. */
 export const PORT_FULL_TEXT = "the server has reached its limit of connections";
-/** How a port begins its refusal of a local user, or of a caller without a certificate. It has executed no request either. */
+/** How a port begins its refusal of a user or of a caller without a certificate. It has executed no request either. */
 export const NOT_ADMITTED_TEXT = "the port does not admit this user";
 
 export function isNotAdmitted(message: string): boolean {

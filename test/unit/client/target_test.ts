@@ -45,7 +45,7 @@ for (const [target, message] of [
   ["", /contains no address/],
   ["rutile://", /contains no address/],
   ["http://h:1,ftp://h:1", /begins with ftp:\/\//],
-  ["rutile://me:secret@h:2379", /has a user or password/],
+  ["rutile://me:hunter2@h:2379", /accepts no user or password/],
   ["h:0", /"h:0" is not a valid address/],
   ["h:65536", /is not a valid address/],
   ["h:2379:1", /is not a valid address/],
@@ -63,7 +63,7 @@ for (const [target, message] of [
       assert.unreachable();
     } catch (error) {
       assert.match((error as Error).message, message);
-      assert.not.match((error as Error).message, /secret/);
+      assert.not.match((error as Error).message, /hunter2/);
     }
   });
 }

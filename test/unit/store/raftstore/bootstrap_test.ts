@@ -98,6 +98,7 @@ test("what a bootstrapped store holds, byte for byte", async () => {
     "raft 0102000000000000000203 0805120408051005",
     "raft 0103000000000000000201 120e08022204080110012a0408031001",
     "raft 0104 0000000000000000",
+    "raft 010c02 01",
   ]);
 });
 
@@ -138,7 +139,7 @@ for (const crashAfter of STEPS) {
     assert.is(regions.length, 1);
     assert.ok(pd.holds(regions[0] as Region));
     assert.is(engine.get("default", Uint8Array.of(1, 2)), undefined);
-    assert.is(dumpEngine(engine).length, 5);
+    assert.is(dumpEngine(engine).length, 6);
   });
 }
 
@@ -169,7 +170,7 @@ test("three stores race: one first region, two stores without", async () => {
     for (const engine of engines) {
       const own = engine === holders[0];
       // The losers keep what is of the store, and nothing else.
-      assert.is(dumpEngine(engine).length, own ? 5 : 2);
+      assert.is(dumpEngine(engine).length, own ? 6 : 3);
     }
   }
 });
