@@ -12,7 +12,7 @@ import {
   KEYSPACE_ID_NULL,
   keyspacePrefix,
   prefixedRange,
-  suitsBothKinds,
+  txnKeyFrom,
 } from "../format/codec/index.js";
 import { ClientError } from "./errors.js";
 import type { ApiVersionName } from "./options/client.js";
@@ -42,6 +42,7 @@ export interface KeyMode {
   toPd(wireKey: Uint8Array): Uint8Array;
   /**
    * Returns a region boundary as a key of requests; "" stays "". Throws Protocol if it is invalid.
+   * Both boundaries of a region give the same key if they are raw keys without a transactional key between them.
    */
   fromPd(boundary: Uint8Array): Uint8Array;
 }
@@ -74,7 +75,7 @@ const encodeBoundary = (key: Uint8Array): Uint8Array => (key.length === 0 ? key 
 const TXN_V1: KeyMode = {
   ...RAW_V1,
   toPd: encodeBoundary,
-  fromPd: (boundary) => (suitsBothKinds(boundary) ? boundary : decodeBoundary(boundary)),
+  fromPd: (boundary) => txnKeyFrom(boundary) ?? decodeBoundary(boundary),
 };
 
 /** Returns the key mode of an API version; `keyspaceId` is used in V2 only. */

@@ -62,8 +62,9 @@ export class RegionCache {
     return holds ? region : undefined;
   }
 
-  /** Adds a region. Returns false, and adds nothing, if a newer region overlaps it. */
+  /** Adds a region. Returns false, and adds nothing, if its range is empty or a newer region overlaps it. */
   insert(region: CachedRegion): boolean {
+    if (endsBefore(region.endKey, region.startKey)) return false;
     const first = Math.max(0, this.#lastAtOrBefore(region.startKey));
     let from = first;
     const before = this.#regions[first];

@@ -61,10 +61,14 @@ export class RegionLocator {
     return this.#find(op, find, async (timeoutMs, signal) => {
       const options = callOptions(timeoutMs, signal);
       if (end.length === 0) return this.#pd.getRegion(ABOVE_ALL_KEYS, options);
-      const found = await this.#pd.getRegion(boundary, options);
-      if (!found.ok || found.value === undefined) return found;
-      const startsThere = compareBytes(this.#mode.fromPd(found.value.startKey), end) === 0;
-      return startsThere ? this.#pd.getPrevRegion(boundary, options) : found;
+      let found = await this.#pd.getRegion(boundary, options);
+      // Several regions start at `end` if all but the last can hold only raw keys.
+      while (found.ok && found.value !== undefined) {
+        const { startKey } = found.value;
+        if (compareBytes(this.#mode.fromPd(startKey), end) !== 0) break;
+        found = await this.#pd.getPrevRegion(startKey, options);
+      }
+      return found;
     });
   }
 

@@ -1,11 +1,11 @@
 /**
  * Where the keys of users lie among the boundaries of Regions. Raw keys of API V1 are boundaries as they
- * are. All others are encoded, and a client of such keys refuses a Region with any other boundary. Ours also
- * takes one that suits both kinds.
+ * are. All others are encoded, and a client of such keys refuses a Region with any other boundary. Ours
+ * takes nearly all (txnKeyFrom).
  */
 import { memcomparableScan } from "../../base/kernel/index.js";
 import { API_VERSION, keyModeOf } from "./api_version.js";
-import { keyToRaw } from "./key.js";
+import { keyToRaw, userKeyFrom } from "./key.js";
 
 export type KeyKind = "raw" | "txn";
 
@@ -21,6 +21,17 @@ const PLAIN_BYTES = 8;
 /** Returns whether a boundary that is not encoded divides raw and encoded keys alike, both at that key. */
 export function suitsBothKinds(boundary: Uint8Array): boolean {
   return boundary.length <= PLAIN_BYTES && boundary.at(-1) !== 0;
+}
+
+/**
+ * Returns the first transactional key of API V1 at or above a boundary, which may be a raw key. Undefined if the
+ * boundary may lie among the versions of a key, or lies below all keys: an empty end would mean that there is none.
+ */
+export function txnKeyFrom(boundary: Uint8Array): Uint8Array | undefined {
+  if (boundary.length === 0 || isEncodedKey(boundary)) return wireKeyOf(boundary);
+  if (memcomparableScan(boundary, 0, boundary.length, 0) >= 0) return undefined;
+  const key = userKeyFrom(boundary);
+  return key.length > 0 ? key : undefined;
 }
 
 /** Returns a boundary as requests carry keys: without its encoding, if it has one. */

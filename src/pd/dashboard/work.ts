@@ -33,7 +33,7 @@ async function inTransaction<T>(client: Client, read: (txn: Transaction) => Prom
   try {
     return await client.transaction(read);
   } catch (error) {
-    // Its Regions are split at raw keys.
+    // A Region is split at a raw key that transactions cannot use.
     if (error instanceof ClientError && error.code === "RUTILE:Client:Protocol") return undefined;
     throw error;
   }

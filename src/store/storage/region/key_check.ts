@@ -1,7 +1,7 @@
 /** Whether keys and ranges lie in a region, as the failures of requests. Keys are region keys. */
 
 import { compareBytes, equalBytes, toHex } from "../../../base/index.js";
-import { keyFromRaw, suitsBothKinds } from "../../../format/codec/index.js";
+import { keyFromRaw, txnKeyFrom } from "../../../format/codec/index.js";
 import { keyNotInRegion, type Region } from "../../../format/region/index.js";
 import { checkKeysInRegion, type ReadDelegate } from "../../raftstore/index.js";
 import { type Failure, keyFailure, regionFailure } from "../errors.js";
@@ -32,11 +32,11 @@ export function scanStartFailure(start: Uint8Array, { region }: ReadDelegate): F
   return inside ? undefined : regionFailure(keyNotInRegion(start, region));
 }
 
-/** The same for a transactional scan. One that goes back from a raw boundary starts at its encoding. */
+/** The same for a transactional scan. One that goes back from a raw boundary starts at the first key above it. */
 export function txnScanStartFailure(start: Uint8Array, reverse: boolean, peer: ReadDelegate): Failure | undefined {
-  const { endKey } = peer.region;
-  const isRawEnd = reverse && endKey.length > 0 && suitsBothKinds(endKey) && equalBytes(start, keyFromRaw(endKey));
-  return isRawEnd ? undefined : scanStartFailure(start, peer);
+  const failure = scanStartFailure(start, peer);
+  const above = failure !== undefined && reverse ? txnKeyFrom(peer.region.endKey) : undefined;
+  return above !== undefined && above.length > 0 && equalBytes(start, keyFromRaw(above)) ? undefined : failure;
 }
 
 /**
