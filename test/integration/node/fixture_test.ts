@@ -38,9 +38,11 @@ test("exports of both kinds give their pairs and their kind", async () => {
       const decode = FORMATS[formatOf(path) as FormatName].decoder(0);
       const read: string[] = [];
       for await (const pairs of decode(createReadStream(path))) {
-        read.push(...pairs.map((pair) => `${pair.isTxn ? "txn" : "raw"} ${shown(pair)}`));
+        read.push(...pairs.map((pair) => `${pair.isTxn} ${shown(pair)}`));
       }
-      const expected = PAIRS.map((pair) => `${kind} ${pair}`);
+      // Such JSON Lines look like a user's own.
+      const isTxn = kind === "raw" && ending === "jsonl" ? undefined : kind === "txn";
+      const expected = PAIRS.map((pair) => `${isTxn} ${pair}`);
       assert.equal(read, expected, path);
     }
   }

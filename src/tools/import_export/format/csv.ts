@@ -5,7 +5,16 @@
  */
 import { EMPTY_BYTES, utf8 } from "../../../base/index.js";
 import { CellReader } from "./cells.js";
-import { type Layout, layoutOf, missingIn, missingText, noteUnread, plainName, type ReadOptions } from "./columns.js";
+import {
+  choosesColumns,
+  type Layout,
+  layoutOf,
+  missingIn,
+  missingText,
+  noteUnread,
+  plainName,
+  type ReadOptions,
+} from "./columns.js";
 import { findTable } from "./csv_header.js";
 import { checkFitsText, FIELDS, type Field, type Fields, keyFields, kindName, pairOf, textOrBase64 } from "./fields.js";
 import { Notes } from "./notes.js";
@@ -13,6 +22,8 @@ import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted }
 import { openText } from "./text.js";
 
 const COLUMNS = ["key", "value", "key64", "value64", "expires", "key_kind"] as const satisfies Field[];
+/** PERSISTED: the header of an export of raw pairs up to 0.7.0, which named only the transactional kind. */
+const OLD_RAW_HEADER = "key,value,key64,value64,expires";
 /** A formula, with the apostrophes that protect it. Spreadsheets take the wide signs too. */
 const FORMULA = /^'*[=+\-@＝＋－＠]/;
 /** Control characters; and a formula after what another spreadsheet takes for a separator. */
@@ -56,6 +67,8 @@ interface Header {
   readonly layout: Layout;
   /** The names as they are compared, to recognize the header when it comes again. */
   readonly plain: readonly string[];
+  /** The kind of all rows, if the header tells it. */
+  readonly kind: string | undefined;
 }
 
 function namesOf(cells: readonly string[]): string[] {
@@ -103,7 +116,8 @@ class Rows {
       if (twice !== undefined) throw new DataError(`the column ${quoted(twice)} appears twice`);
     }
     noteUnread(names, layout, "column", options, this.notes);
-    return { names, layout, plain: names.map(plainName) };
+    const kind = !choosesColumns(options) && names.join() === OLD_RAW_HEADER ? kindName(false) : undefined;
+    return { names, layout, plain: names.map(plainName), kind };
   }
 
   /** A byte-order mark in the middle of joined files hides the quotes of the first cell. */
@@ -126,14 +140,14 @@ class Rows {
     return isOurs && missingIn(layoutOf(cells, this.options), this.options).length === 0;
   }
 
-  private fields({ layout, names }: Header): Fields {
+  private fields({ kind, layout, names }: Header): Fields {
     const { reader } = this;
     for (let i = names.length; i < reader.count; i++) {
       if (reader.cell(i)?.trim() === "") continue;
       const quotes = `a cell that contains ${quoted(this.separator)} needs quotes around it`;
       throw new DataError(`cell ${i + 1} has no column in the header; ${quotes}`);
     }
-    const fields: Fields = { isArray: this.options.array };
+    const fields: Fields = { isArray: this.options.array, key_kind: kind };
     for (const [field, index] of layout) {
       const cell = reader.cell(index);
       if (cell !== undefined && cell !== "") fields[field] = textOf(cell);
