@@ -44,7 +44,7 @@ async function kindsOf(
     if (!(error instanceof TikvError && error.code === "RUTILE:Client:StoreUnavailable")) throw error;
     if (txn === undefined) throw unknownKinds(error);
     context.note("no store reports its key mode, so API V1 is assumed; see --api-version");
-    return { mode: "V1", showsVersions: false };
+    return { mode: "V1", showsVersions: async () => false };
   }
 }
 
@@ -58,10 +58,11 @@ export async function boundariesAt(
   const isBoundary = (key: Uint8Array): boolean => key.length === 0 || isEncodedKey(key);
   if (keys.every(isBoundary)) return keys;
   const config = { ...(await context.rawOptions()), cf: "" };
-  const { mode, showsVersions } = await kindsOf(context, config, flags);
+  const kinds = await kindsOf(context, config, flags);
+  const { mode } = kinds;
   const isTxn = await usesTxn(config, flags, mode);
   if (isTxn) checkTransactional(mode, "omit --txn");
-  else if (showsVersions) {
+  else if (await kinds.showsVersions({})) {
     throw new ToolError("the cluster holds transactional keys, so a raw key cannot be a boundary; omit --no-txn");
   } else if (mode !== "V2") return keys;
   const prefix = mode === "V2" ? await prefixOf(context, pd, isTxn ? "txn" : "raw") : EMPTY_BYTES;

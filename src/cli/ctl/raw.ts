@@ -191,7 +191,7 @@ async function printScan(
   flags: ScanFlags,
 ): Promise<void> {
   const { keysOnly: keyOnly = false, limit, reverse = false } = flags;
-  const hidesVersions = !site.isTxn && (await site.kinds()).showsVersions;
+  const hidesVersions = !site.isTxn && (await keys.some(async (it) => (await site.kinds()).showsVersions(it)));
   const scannedMax = limit + 1 + (hidesVersions ? PASSED_MAX : 0);
   let scanned = 0;
   const stored = async function* (): AsyncGenerator<KvPair> {

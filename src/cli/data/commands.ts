@@ -1,17 +1,19 @@
 /** `rutile ctl` export, import: pairs into files and pipes, and from there. */
 
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { toHex } from "../../base/index.js";
+import { ToolError, toHex } from "../../base/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { Exported } from "../../tools/import_export/index.js";
 import {
   ClusterKinds,
+  checkTransactional,
   FORMAT_NAMES,
   type FormatName,
   formatOf,
   ProgressLine,
   patiently,
   type RangeBounds,
+  RangeSet,
   savedTotals,
   totalsText,
 } from "../../tools/import_export/index.js";
@@ -59,7 +61,7 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
     .addOption(formatOption())
     .option("--txn", "only transactional keys, as open() uses (default: both kinds)")
     .option("--no-txn", "only raw keys")
-    .option("--at <time>", `only transactional keys, as of ${POINT_IN_TIME_HELP} (default: now)`, parsePointInTime)
+    .option("--at <time>", `transactional keys as of ${POINT_IN_TIME_HELP} (default: now)`, parsePointInTime)
     .option("--no-ttl", "omit expiry times")
     .option("--start <key>", "first key; 0x… for hex", bytesOf)
     .option("--end <key>", "end, exclusive", bytesOf)
@@ -121,6 +123,7 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
     const kinds = await ClusterKinds.of(config, at);
     const exported = await exportedKinds(config, kinds, txn);
     const selected = await selectedBy(flags, kinds, () => usesTxn(config, { txn }, kinds.mode));
+    if (at !== undefined && flags.txn === undefined) await checkNoRawKeys(kinds, selected);
     const identity = await identityOf(context, pd, format, flags, exported, selected, at);
     const order = { path, format, selected, kinds, exported, at, ttl, identity, progress };
     try {
@@ -134,6 +137,13 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
       progress.end();
     }
   });
+}
+
+/** An export as of an earlier time has no raw keys. It leaves out existing ones only if --txn says so. */
+async function checkNoRawKeys(kinds: ClusterKinds, selected: readonly RangeBounds[]): Promise<void> {
+  checkTransactional(kinds.mode, "omit --at");
+  if (!(await new RangeSet(selected).some((range) => kinds.hasKeys(range, false)))) return;
+  throw new ToolError("the range has raw keys, which have no versions; omit --at, or pass --txn to leave them out");
 }
 
 /** Returns the bounds of each prefix. A flag that is not given stays undefined, as in the identities on disk. */

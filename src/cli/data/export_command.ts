@@ -47,14 +47,11 @@ export interface ExportOrder {
 /** Without a flag, an export takes every kind of keys that the cluster may have. */
 export async function exportedKinds(
   config: RawClientConfig,
-  { mode, showsVersions }: ClusterKinds,
+  { mode }: ClusterKinds,
   txn: boolean | undefined,
 ): Promise<ExportedKinds> {
   if (txn !== undefined) return txn ? "txn" : "raw";
-  if (showsVersions || (mode === "V2" && !config.cf)) return "both";
-  // In API V1 the stores may have refused to show their records. This question then fails.
-  await usesTxn(config, {}, mode);
-  return "raw";
+  return (mode === "V2" ? !config.cf : await usesTxn(config, {}, mode)) ? "both" : "raw";
 }
 
 /** Returns a function that gives the share of the range's Regions before a key. */
@@ -95,12 +92,12 @@ export async function exportFromCluster(context: CtlContext, pd: PdClient, order
   const withRaw = (work: (reader: Reader) => Promise<Exported>): Promise<Exported> => {
     const confined = (reader: Reader): Promise<Exported> => work(confinedReader(reader, keys));
     if (ttl && kinds.mode !== "V1") return withTtlReader(config, confined);
-    return withRawClient(config, (client) =>
-      kinds.showsVersions ? withRawOnlyReader(config, client, confined) : confined(rawReader(client)),
+    return withRawClient(config, async (client) =>
+      (await kinds.showsVersions({})) ? withRawOnlyReader(config, client, confined) : confined(rawReader(client)),
     );
   };
   if (!isTxn) return withRaw((reader) => exportPairs({ ...plan, open: async () => reader }));
-  checkTransactional(kinds.mode, "omit --txn");
+  checkTransactional(kinds.mode, at === undefined ? "omit --txn" : "omit --at");
   const exportTxn = (rawBefore?: Reader): Promise<Exported> =>
     withTxnClient(config, (client) =>
       exportPairs({

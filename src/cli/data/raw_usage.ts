@@ -1,5 +1,5 @@
 /** The raw keys of `rutile ctl usage`. Their figures are exact, so all their pairs are read. */
-import type { RawClient, RawClientConfig } from "../../client/index.js";
+import type { KeyRange, RawClient, RawClientConfig } from "../../client/index.js";
 import type { UsageSource } from "../../client/internal.js";
 import { KEYSPACE_PREFIX_BYTES } from "../../format/codec/index.js";
 import { type ClusterKinds, type Reader, withRawClient, withRawOnlyReader } from "../../tools/import_export/index.js";
@@ -44,13 +44,14 @@ function summedHere(reader: Reader, search: RawSearch): UsageSource {
 
 export function withRawSource<T>(
   config: RawClientConfig,
-  { mode, showsVersions }: ClusterKinds,
+  kinds: ClusterKinds,
+  range: KeyRange<Uint8Array>,
   search: RawSearch,
   work: (source: UsageSource) => Promise<T>,
 ): Promise<T> {
-  return withRawClient(config, (client) =>
-    showsVersions
+  return withRawClient(config, async (client) =>
+    (await kinds.showsVersions(range))
       ? withRawOnlyReader(config, client, (reader) => work(summedHere(reader, search)))
-      : work(summedByStores(client, mode === "V2" ? KEYSPACE_PREFIX_BYTES : 0)),
+      : work(summedByStores(client, kinds.mode === "V2" ? KEYSPACE_PREFIX_BYTES : 0)),
   );
 }

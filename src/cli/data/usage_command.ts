@@ -56,7 +56,9 @@ async function groupsOf(
     if (kinds === undefined) return [];
     const search = { pagesLeft: hasTxn ? SEARCHED_PAGES_MAX : Number.POSITIVE_INFINITY };
     try {
-      const groups = await withRawSource(config, kinds, search, (it) => usageBelow(it, prefix, limit));
+      const groups = await withRawSource(config, kinds, rangeBelow(prefix), search, (it) =>
+        usageBelow(it, prefix, limit),
+      );
       if (search.pagesLeft < 0) notes.add("the search for raw keys stopped early; use --no-txn to find all of them");
       return groups.map((group) => ({ ...group, raw: true }));
     } catch (error) {

@@ -6,29 +6,38 @@ import type { RawClientConfig } from "../raw/client.js";
 import { RawClient } from "../raw/client.js";
 import { unlessRawRefused } from "../raw/ranges.js";
 import { TxnClient } from "../txn/txn_client.js";
-import type { KvPair } from "../types.js";
+import type { KeyRange, KvPair } from "../types.js";
 
 /** The column families that hold records: of locks, and of commits and rollbacks. */
 export const RECORD_CFS = ["lock", "write"] as const;
 /** Pairs of a column family among which a tool looks for a record of a transaction. */
 export const PROBED_PAIRS = 1024;
 
-async function hasRawPair(config: RawClientConfig, limit: number, fits?: (pair: KvPair) => boolean): Promise<boolean> {
+async function hasRawPair(
+  config: RawClientConfig,
+  among: KeyRange<Uint8Array> & { readonly limit: number },
+  fits?: (pair: KvPair) => boolean,
+): Promise<boolean> {
   const client = await RawClient.connect({ ...config, scansFillCache: false });
   try {
-    for await (const pair of client.scan({ limit, keyOnly: fits === undefined })) if (fits?.(pair) ?? true) return true;
+    for await (const pair of client.scan({ ...among, keyOnly: fits === undefined }))
+      if (fits?.(pair) ?? true) return true;
     return false;
   } finally {
     client.close();
   }
 }
 
-/** Returns whether stores of API V1 hold a record among the first `limit` pairs of each family. */
-export async function hasRecords(config: RawClientConfig, limit = Infinity): Promise<boolean> {
+/** Returns whether stores of API V1 hold a record among the first `limit` pairs of `range` in each family. */
+export async function hasRecords(
+  config: RawClientConfig,
+  limit = Infinity,
+  range: KeyRange<Uint8Array> = {},
+): Promise<boolean> {
   for (const cf of RECORD_CFS) {
     const isRecord = ({ key, value }: KvPair): boolean => txnRecordOf(cf, key, value) !== undefined;
     // Only a store that guards transactional data refuses this scan.
-    if ((await unlessRawRefused(hasRawPair({ ...config, cf }, limit, isRecord))) ?? true) return true;
+    if ((await unlessRawRefused(hasRawPair({ ...config, cf }, { ...range, limit }, isRecord))) ?? true) return true;
   }
   return false;
 }
@@ -52,7 +61,7 @@ async function hasTxnPair(config: RawClientConfig): Promise<boolean> {
  */
 export async function defaultKind(config: RawClientConfig, mode: ApiVersionName): Promise<KeyKind> {
   if (mode === "V1TTL" || !isDefaultCf(config.cf ?? "")) return "raw";
-  // In API V1, transactions cannot read Regions that were split at raw keys, so the records are looked for instead.
+  // In API V1, transactions cannot use every raw key as a Region's boundary, so the records are looked for instead.
   const hasTxn = await (mode === "V1" ? hasRecords(config, PROBED_PAIRS) : hasTxnPair(config));
-  return !hasTxn && (await hasRawPair(config, 1)) ? "raw" : "txn";
+  return !hasTxn && (await hasRawPair(config, { limit: 1 })) ? "raw" : "txn";
 }

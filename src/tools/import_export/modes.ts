@@ -48,23 +48,25 @@ export class ClusterKinds {
   private constructor(
     private readonly config: RawClientConfig,
     readonly mode: ApiVersionName,
-    /**
-     * Whether raw requests also see what transactions have stored, which happens in API V1. Who
-     * names a column family wants to see it as it is stored, so this is false then.
-     */
-    readonly showsVersions: boolean,
     private readonly at: bigint | undefined,
   ) {}
 
   /** Transactional keys count as of `at`, or now. Throws ClientError when no store answers. */
   static async of(given: RawClientConfig, at?: bigint): Promise<ClusterKinds> {
-    const { apiVersion = "auto", cf = "" } = given;
+    const { apiVersion = "auto" } = given;
     // A client of V1 also serves stores with TTLs, and TiDB's keys on stores of V2.
     const mode = apiVersion === "auto" || apiVersion === "V1" ? await storeMode(given) : apiVersion;
     const config = { ...given, apiVersion: apiVersion === "auto" ? mode : apiVersion };
-    const mayShow = mode === "V1" && cf === "";
-    const showsVersions = mayShow && (await unlessRefused(hasRecords(config, PROBED_PAIRS)));
-    return new ClusterKinds(config, mode, showsVersions, at);
+    return new ClusterKinds(config, mode, at);
+  }
+
+  /**
+   * Returns whether raw requests for `range` may also see what transactions have stored, which happens in API V1. Only
+   * the Regions of `range` have to answer. A named column family is shown as it is stored, so the answer is false then.
+   */
+  async showsVersions(range: KeyRange<Uint8Array>): Promise<boolean> {
+    const { config, mode } = this;
+    return mode === "V1" && !config.cf && unlessRefused(hasRecords(config, PROBED_PAIRS, range));
   }
 
   /** Returns whether `range` has a key of one kind that this client may read. */
@@ -86,8 +88,8 @@ export class ClusterKinds {
 
   /** In API V1 it may have to pass all long values of transactions first; after `batchesMax` the answer is false. */
   private hasRaw(range: KeyRange<Uint8Array>, batchesMax: number): Promise<boolean> {
-    return withRawClient(this.config, (client) => {
-      if (!this.showsVersions) return hasAny(client.scan({ ...range, keyOnly: true, limit: 1 }));
+    return withRawClient(this.config, async (client) => {
+      if (!(await this.showsVersions(range))) return hasAny(client.scan({ ...range, keyOnly: true, limit: 1 }));
       return withRawOnlyReader(this.config, client, async (reader) => {
         let passed = 0;
         for await (const { length } of reader.read(range)) if (length > 0 || ++passed === batchesMax) return length > 0;

@@ -40,7 +40,7 @@ function succeeded({ code, error, out }: Ran, notes = /^$/): string {
 }
 
 function pairsIn(jsonl: string): string[] {
-  const pairs = jsonl.trim().split("\n");
+  const pairs = jsonl.split("\n").filter((line) => line !== "");
   return pairs.map((line) => JSON.parse(line)).map(({ key, key_kind, value }) => `${key_kind} ${key} ${value}`);
 }
 
@@ -98,6 +98,11 @@ for (const [mode, config] of Object.entries(MODES)) {
       assert.equal(await exported(ctl, "--txn"), [`txn k ${LONG}`]);
       assert.equal(await exported(ctl, "--prefix", "k", "--prefix", "o"), ["raw k raw", "raw own 1", `txn k ${LONG}`]);
 
+      const at = ["--at", `${await raw.timestamp()}`];
+      assert.match((await ctl("export", join(folder, "at.csv"), ...at)).error, /has raw keys.* pass --txn/);
+      assert.equal(await exported(ctl, ...at, "--txn"), [`txn k ${LONG}`]);
+      assert.equal(await exported(ctl, ...at, "--prefix", "x"), []);
+
       const all = await exported(ctl);
       assert.is(all.length, 153);
       for (const file of ["csv", "bin", "jsonl"].map((ending) => join(folder, `${mode}.${ending}`))) {
@@ -118,6 +123,46 @@ for (const [mode, config] of Object.entries(MODES)) {
       assert.is(await (await cluster.client(PATIENT)).count(), 0);
     }));
 }
+
+test("V1: both kinds are imported into Regions that raw keys have split, and exported from there", () =>
+  on({}, async (ctl, cluster) => {
+    // Only raw keys fit between the first three.
+    for (const key of ["session/1000", "session/2000", "session/3000", "the long raw key"])
+      await cluster.splitAt(key, { kind: "raw" });
+    const keys = ["a", "session", "session/", "session/1500", "session/9", "the long", "the long raw key", "z"];
+    const pairs = ["raw", "txn"].flatMap((key_kind) => keys.map((key) => ({ key, value: LONG, key_kind })));
+    const [file, lines] = [join(folder, "split.jsonl"), pairs.map((pair) => JSON.stringify(pair)).join("\n")];
+    writeFileSync(file, lines);
+    succeeded(await ctl("import", file));
+    assert.equal(await exported(ctl), pairsIn(lines));
+    const db = (await cluster.client(PATIENT)).text;
+    const reversed = await db.scan({ reverse: true }).toArray();
+    assert.equal([reversed.map(({ key }) => key), await db.count()], [keys.toReversed(), keys.length]);
+    const watch = db.watch({});
+    await watch.ready;
+    await db.deleteRange({ start: "b", end: "y" });
+    const gone = [];
+    for await (const { key } of watch) if (gone.push(key) === keys.length - 2) break;
+    assert.equal(gone.sort(), keys.slice(1, -1));
+  }));
+
+test("V1: a command whose flag names the kind needs only the Regions of its keys", async () => {
+  const { cluster, stop } = await startTxnCluster({ stores: 2, config: { "replication.max-replicas": 1 } });
+  const ctl: Ctl = (...args) => runCtl("--pd", cluster.pdEndpoints.join(), "--timeout", "30", ...args);
+  try {
+    succeeded(await ctl("put", "--no-txn", "a", "1"));
+    const { id, leader } = await cluster.splitAt("m");
+    const stores: { id: number }[] = JSON.parse(succeeded(await ctl("--json", "stores")));
+    const other = stores.find((store) => BigInt(store.id) !== leader?.storeId);
+    succeeded(await ctl("operator", "add", "transfer-peer", `${id}`, `${leader?.storeId}`, `${other?.id}`));
+    await eventually("the move", async () => (await cluster.leaderOf("a")) !== (await cluster.leaderOf("z")));
+    cluster.dropRequests(1, { store: await cluster.leaderOf("z"), method: "RawScan" });
+    assert.is(succeeded(await ctl("scan", "--no-txn", "--prefix", "a")), "key  value\na    1");
+    assert.match(succeeded(await ctl("usage", "--no-txn", "a")), /1 +raw +a/);
+  } finally {
+    await stop();
+  }
+});
 
 test("ctl writes the keys of a directory, and tables shorten long values", async () => {
   const dir = tmpDir("kinds");
@@ -147,6 +192,8 @@ test("V1 with TTLs: raw keys need no flag, and transactional ones are refused wi
     assert.match(succeeded(await ctl("export", file)), /^1 pairs/);
     for (const args of [["get", "a"], ["put", "a", "2"], ["scan"], ["export", file]])
       assert.match((await ctl(...args, "--txn")).error, /no transactional keys; omit --txn/);
+    const [{ timestamp }] = JSON.parse(succeeded(await ctl("--json", "tso")));
+    assert.match((await ctl("export", file, "--at", timestamp)).error, /no transactional keys; omit --at/);
   }));
 
 test.run();
