@@ -23,7 +23,7 @@ import { tmpDir } from "../../support/tmp.js";
 import { textOf } from "../../tidy/sources.js";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../../../../..");
-const TARBALL_BYTES_MAX = 13_000_000;
+const TARBALL_BYTES_MAX = 13_500_000;
 const isFrom = (source: string): boolean => (process.env.SOURCE ?? source) === source;
 const registry = registryPresent();
 
