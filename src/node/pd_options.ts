@@ -1,6 +1,6 @@
 /** Maps the configuration to PD's options, and to how PD reaches the etcd that holds its data. */
 import { readFileSync } from "node:fs";
-import { type Host, isHttps, type PdConfig, tlsPaths, withoutScheme } from "../base/config/index.js";
+import { type Host, isHttps, isLoopback, type PdConfig, tlsPaths, withoutScheme } from "../base/config/index.js";
 import { errorMessage, type Logger, TikvError } from "../base/index.js";
 import { type EtcdOptions, PD_DEFAULTS, type PdOptions, type ScheduleConfig } from "../pd/index.js";
 import { Certificates, type ClientTls } from "../rpc/tls/index.js";
@@ -56,9 +56,10 @@ const KEYS = { ca: "etcd.ca-path", cert: "etcd.cert-path", key: "etcd.key-path" 
 function etcdTls(config: PdConfig, logger: Logger): ClientTls {
   const [ca, cert, key] = [KEYS.ca, KEYS.cert, KEYS.key].map((name) => config[name] || undefined);
   const own = { files: { ca, cert, key }, names: KEYS };
-  // An external etcd knows nothing of a secret.
-  const sharesFiles = (ca ?? cert ?? key) === undefined && config["security.cert-path"] !== "";
-  const { files, names } = sharesFiles ? (tlsPaths(config) ?? own) : own;
+  // A remote etcd knows nothing of a secret, and may have a public CA. On loopback, `up` has a PD in its place.
+  const isLocal = config["etcd.endpoints"].map(withoutScheme).every(isLoopback);
+  const shares = (ca ?? cert ?? key) === undefined && (config["security.cert-path"] !== "" || isLocal);
+  const { files, names } = shares ? (tlsPaths(config) ?? own) : own;
   return { certificates: new Certificates(files, names, logger), serverName: "" };
 }
 
