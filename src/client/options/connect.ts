@@ -20,7 +20,7 @@ export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
 }
 
 /** A cluster: "rutile://SECRET@host:2379/keyspace?option=value", "host:2379", or a list of addresses. */
-export type ConnectTarget = string | readonly string[];
+export type ConnectTarget = string | URL | readonly string[];
 
 export const CONNECT_TIMEOUT_MS = 3000;
 const ENDPOINTS_DEFAULT = ["127.0.0.1:2379"];
@@ -42,8 +42,8 @@ export function connectOptions(
   target: ConnectTarget | ConnectOptions | undefined,
   options: ConnectOptions,
 ): ConnectOptions & { readonly pdEndpoints: readonly string[] } {
-  if (typeof target === "string") {
-    const { options: texts, secret, ...named } = parseTarget(target);
+  if (typeof target === "string" || target instanceof URL) {
+    const { options: texts, secret, ...named } = parseTarget(String(target));
     const read = Object.entries(texts).map(([name, text]) => [name, typedOption(name, text)]);
     const given = withDefaults({ ...named, ...Object.fromEntries(read) }, options);
     return secret === undefined ? given : { ...given, tls: withDefaults({ secret }, options.tls ?? {}) };

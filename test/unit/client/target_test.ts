@@ -22,6 +22,7 @@ for (const [target, pdEndpoints] of [
     ["a:1,b:2", "rutile://c"],
     ["a:1", "b:2", "c:2379"],
   ],
+  [new URL("rutile://a,b"), ["a:2379", "b:2379"]],
   ["rutile://[::1]:77", ["[::1]:77"]],
 ] as const) {
   test(`${JSON.stringify(target)} names ${pdEndpoints.join()}`, () => {
