@@ -15,16 +15,19 @@ export function isClient(source: Source): source is Client {
 export class AdapterClient {
   private opening: Promise<Client> | undefined;
 
-  constructor(
-    private readonly source: Source,
-    private readonly options: OpenOptions = {},
-  ) {}
+  private readonly lent: Client | undefined;
+  /** A closure, so that a program that logs its adapter shows no secret of the target or the options. */
+  private readonly open: () => Promise<Client>;
+
+  constructor(source: Source, options: OpenOptions = {}) {
+    this.lent = isClient(source) ? source : undefined;
+    this.open = () => open(source as OpenTarget, options);
+  }
 
   /** Returns the client. After a failure to open it, or after close(), the next call opens it again. */
   get(): Promise<Client> {
-    const { source } = this;
-    if (isClient(source)) return Promise.resolve(source);
-    this.opening ??= open(source, this.options).catch((error: unknown) => {
+    if (this.lent !== undefined) return Promise.resolve(this.lent);
+    this.opening ??= this.open().catch((error: unknown) => {
       this.opening = undefined;
       throw error;
     });

@@ -1,6 +1,6 @@
 /** `rutile/unstorage`: a driver for unstorage, and so for Nitro and Nuxt. */
 import type { Driver, StorageMeta, TransactionOptions, WatchCallback } from "unstorage";
-import { errorMessage, invalidValueText } from "../base/index.js";
+import { errorMessage, hasClusterSecret, invalidValueText, withoutClusterSecrets } from "../base/index.js";
 import type { ArrayKey, BytesLike, Client, KeyRange } from "../client/index.js";
 import { invalidArgument } from "../client/internal.js";
 import { warnProgram } from "./last_words.js";
@@ -115,6 +115,12 @@ class Items {
   }
 }
 
+/** Returns the options without credentials. A driver's options are public, and are logged with it. */
+function shownOptions({ target, tls: _, ...others }: RutileDriverOptions): RutileDriverOptions {
+  const hasSecret = !isClient(target) && hasClusterSecret(String(target));
+  return { ...others, target: hasSecret ? withoutClusterSecrets(String(target)) : target };
+}
+
 /**
  * The driver for unstorage: `createStorage({ driver: rutileDriver({ target: "./data" }) })`. The driver opens its
  * target on the first call.
@@ -128,7 +134,7 @@ export function rutileDriver(options: RutileDriverOptions): Driver<RutileDriverO
   const ttlOf = async (key: string): Promise<number | undefined> => (await items.db()).ttl(items.keyOf(key));
   return {
     name: "rutile",
-    options,
+    options: shownOptions(options),
     flags: { ttl: true },
     getInstance: () => items.db(),
     hasItem: async (key) => (await ttlOf(key)) !== undefined,
