@@ -4,6 +4,9 @@
 export const SECRET_PREFIX = "rutsec_";
 const CLUSTER_SECRETS = new RegExp(`(${SECRET_PREFIX})[\\w-]+`, "gi");
 
+/** A directory of such a name would show the secret to all who can list its parent. */
+export const SECRET_IN_PATH_TEXT = "this holds a cluster's secret; give a path on this machine, not a program's URL";
+
 export function hasClusterSecret(text: string): boolean {
   return text.search(CLUSTER_SECRETS) >= 0;
 }

@@ -3,8 +3,14 @@
  */
 import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { DATA_DIR_DEFAULT, DATA_DIR_VARIABLE, type FlagValue, SECRET_VARIABLE } from "../base/config/index.js";
-import { isUnexpanded, UNEXPANDED_TEXT } from "../base/index.js";
+import {
+  DATA_DIR_DEFAULT,
+  DATA_DIR_VARIABLE,
+  type FlagValue,
+  SECRET_FILE_VARIABLE,
+  SECRET_VARIABLE,
+} from "../base/config/index.js";
+import { hasClusterSecret, isUnexpanded, SECRET_IN_PATH_TEXT, UNEXPANDED_TEXT } from "../base/index.js";
 import type { SecretSource } from "../rpc/tls/index.js";
 import { ListOption } from "./repeats.js";
 
@@ -246,6 +252,7 @@ export function pathOf(text: string): string {
 
 /** Parses the name of a data directory. A shell does not expand the "~" of `--data-dir=~/data`. */
 export function dataDirOf(text: string): string {
+  if (hasClusterSecret(text)) throw new InvalidArgumentError(`Expected a directory, but ${SECRET_IN_PATH_TEXT}.`);
   if (isUnexpanded(text, existsSync)) throw new InvalidArgumentError(`Expected a directory, but ${UNEXPANDED_TEXT}.`);
   return pathOf(text);
 }
@@ -253,7 +260,8 @@ export function dataDirOf(text: string): string {
 /** Returns the secret of a command without a configuration, and how the user gave it. The flag wins. */
 export function secretOf(secretFile: string | undefined): { source: SecretSource; name: string } | undefined {
   if (secretFile !== undefined) return { source: { secretFile }, name: "--secret-file" };
-  const secret = process.env[SECRET_VARIABLE];
+  const { [SECRET_FILE_VARIABLE]: file, [SECRET_VARIABLE]: secret } = process.env;
+  if (file) return { source: { secretFile: file }, name: SECRET_FILE_VARIABLE };
   return secret ? { source: { secret }, name: SECRET_VARIABLE } : undefined;
 }
 

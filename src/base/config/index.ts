@@ -41,4 +41,10 @@ export { formatProblem, parseToml, readTomlFile } from "./toml.js";
 export type { Member, UnmetDemand } from "./unused/demands.js";
 export { KNOWN_KEYS } from "./unused/known_keys.js";
 export { type FlagValue, type Validated, validate } from "./validate.js";
-export { DATA_DIR_VARIABLE, SECRET_VARIABLE, type Variables, withoutKeyVariables } from "./variables.js";
+export {
+  DATA_DIR_VARIABLE,
+  SECRET_FILE_VARIABLE,
+  SECRET_VARIABLE,
+  type Variables,
+  withoutKeyVariables,
+} from "./variables.js";

@@ -8,12 +8,14 @@ import {
   err,
   formatDuration,
   formatSize,
+  hasClusterSecret,
   isUnexpanded,
   ok,
   parseAddresses,
   parseDuration,
   parseSize,
   type Result,
+  SECRET_IN_PATH_TEXT,
   UNEXPANDED_TEXT,
 } from "../index.js";
 
@@ -128,6 +130,7 @@ export function directory(defaultValue: string, doc: string): Field<string> {
     if (typeof value !== "string" || value.trim() === "" || /\p{Cc}/u.test(value)) {
       return err('a directory in quotes, such as "/var/lib/rutile"');
     }
+    if (hasClusterSecret(value)) return err(`a directory, but ${SECRET_IN_PATH_TEXT}`);
     return isUnexpanded(value, existsSync) ? err(`a directory, but ${UNEXPANDED_TEXT}`) : ok(value);
   };
   return field({ parse, format: quote }, defaultValue, doc);

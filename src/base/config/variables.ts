@@ -26,11 +26,13 @@ export function variableOf(key: string): string {
 export const DATA_DIR_VARIABLE = variableOf("data-dir");
 
 export const SECRET_VARIABLE = variableOf("secret");
+export const SECRET_FILE_VARIABLE = variableOf("secret-file");
 const INSECURE_VARIABLE = variableOf("insecure");
 
 const KEYS: ReadonlyMap<string, string> = new Map([
   ...Object.keys({ ...PD_FIELDS, ...TIKV_FIELDS }).map((key) => [variableOf(key), key] as const),
   [SECRET_VARIABLE, "security.secret"],
+  [SECRET_FILE_VARIABLE, "security.secret-file"],
   [INSECURE_VARIABLE, "security.insecure"],
 ]);
 
@@ -83,7 +85,7 @@ const SERVICE_LINK = /_SERVICE_(HOST|PORT)|_PORT(_\d+_(TCP|UDP|SCTP)\w*)?$/;
 const SHORT_WORD_MAX = 5;
 
 /** Without one of these settings, a server would run with no backup, or with less protection than was meant. */
-const VITAL = /^(BACKUP|SECURITY)_/;
+const VITAL = /^(BACKUP_|SECURITY_|SECRET)/;
 
 /**
  * Returns what to say about a variable that sets no key. Other programs use the prefix too, so it says

@@ -102,6 +102,8 @@ test("a name that was meant as a key gets a warning; those of other programs do 
 test("a misspelt variable of a backup or of security is refused", () => {
   assert.throws(() => load("start", { RUTILE_BACKUP_CONTINOUS: "/b" }), /did you mean RUTILE_BACKUP_CONTINUOUS\?/);
   assert.throws(() => load("store", { RUTILE_SECURITY_ACCES_RULES: "[]" }), /RUTILE_SECURITY_ACCESS_RULES/);
+  assert.throws(() => load("start", { RUTILE_SECRETS: "s" }), /did you mean RUTILE_SECRET\?/);
+  assert.is(load("start", { RUTILE_SECRET_FILE: "s" }).values["security.secret-file"], "s");
   assert.is(load("start", { RUTILE_BACKUP_DIR: "/b", RUTILE_RETENTION: "1" }).warnings.length, 2);
 });
 

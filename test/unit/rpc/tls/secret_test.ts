@@ -6,9 +6,13 @@ import { inspect } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { formatProblem, loadConfig, openAddresses, ownHosts } from "../../../../src/base/config/index.js";
+import { dataDirOf } from "../../../../src/cli/flags.js";
 import { connect } from "../../../../src/client/index.js";
 import { tlsOptionOf } from "../../../../src/client/internal.js";
 import { open } from "../../../../src/open/index.js";
+import { KeyvRutile } from "../../../../src/open/keyv.js";
+import { RutileLevel } from "../../../../src/open/level.js";
+import { rutileDriver } from "../../../../src/open/unstorage.js";
 import { Certificates, newSecret, readSecrets } from "../../../../src/rpc/tls/index.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { ROOT } from "../../../support/interop.js";
@@ -106,6 +110,18 @@ test("a secret in the wrong place is refused, and shows nowhere", async () => {
   assert.match(ran.error, "--secret-file: rutsec_…: there is no such file");
   const loaded = loadConfig("start", undefined, [], { RUTILE_JOIN: `rutile://${SECRET}@a` });
   assert.match(loaded.ok ? "" : loaded.problems.map(formatProblem).join(), "rutile://rutsec_…@a");
+  assert.not(loadConfig("start", undefined, [], { RUTILE_DATA_DIR: `rutile://${SECRET}@a` }).ok);
+  assert.throws(() => dataDirOf(`rutile://${SECRET}@a`), /holds a cluster's secret/);
+});
+
+test("a program that logs its adapter shows no secret", async () => {
+  // The unknown option keeps Level, which opens at once, from connecting.
+  const target = `rutile://${SECRET}@a?unknown`;
+  const options = { tls: { secret: SECRET } };
+  const level = new RutileLevel(target, { client: options });
+  for (const adapter of [new KeyvRutile(target, options), level, rutileDriver({ target, ...options })])
+    assert.not.match(inspect(adapter, { depth: 9 }), HIDDEN);
+  await level.close();
 });
 
 function valuesOf(role: "pd" | "start" | "store", variables: Record<string, string>) {
