@@ -1,6 +1,6 @@
 /** The command tree of `rutile`: commands, help, usage errors. Each command is in its own file. */
 import { Command, CommanderError } from "commander";
-import { VERSION, withoutSecrets } from "../base/index.js";
+import { hasClusterSecret, VERSION, withoutSecrets } from "../base/index.js";
 import { registerCert } from "./cert.js";
 import { EXIT, exitFailed, tolerateClosedPipes } from "./exit.js";
 import { CTL_DESCRIPTION } from "./flags.js";
@@ -18,7 +18,7 @@ Examples:
   rutile up --stores 3                         PD and three stores, as separate processes
   export RUTILE_SECRET=$(rutile secret)        once; each host of the next commands needs this value
   rutile start --host h1 --join h1,h2,h3       one of three hosts, any one of which may fail
-  rutile pd --client-urls http://10.0.0.1:2379
+  rutile pd --client-urls 10.0.0.1:2379
   rutile store --addr 10.0.0.2:20160 --pd-endpoints 10.0.0.1:2379 --data-dir /var/lib/rutile
 
 Exit codes: 0 stopped or done, 1 failed (one line on stderr says why), 2 wrong usage,
@@ -71,6 +71,8 @@ function writeUsageError(text: string, path: string, write: (line: string) => vo
 
 /** Runs the command that `args` name and sets the exit code. */
 export async function run(args: readonly string[]): Promise<void> {
+  // Every user of the machine can read a command line, and `ctl dashboard` or `ctl watch` runs for hours.
+  if (args.some(hasClusterSecret)) process.title = ["rutile", ...args.map(withoutSecrets)].join(" ");
   tolerateClosedPipes();
   try {
     await (await createProgram(args)).parseAsync(args, { from: "user" });

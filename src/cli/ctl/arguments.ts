@@ -14,6 +14,7 @@ import {
   prefixNext,
   rethrowAssertion,
 } from "../../base/index.js";
+import { checkClientOptions, connectOptions } from "../../client/internal.js";
 import {
   arrayPrefixRange,
   composeTs,
@@ -40,12 +41,17 @@ export function secondsOf(text: string): number {
   throw new InvalidArgumentError("Expected a positive number of seconds, such as 10 or 0.5.");
 }
 
-/** Returns the parts of addresses or a URL. */
+/** Returns the parts of addresses or a URL. Like connect(), it refuses an unknown option, such as "keyspac". */
 export function urlOf(text: string): ClusterUrl {
   const read = parseClusterUrl(text);
-  if (read.ok) return read.value;
-  const expected = "Expected HOST or HOST:PORT, such as 127.0.0.1:2379";
-  throw new InvalidArgumentError(`${expected}: ${read.error}.`);
+  if (!read.ok) throw new InvalidArgumentError(`Expected HOST or HOST:PORT, such as 127.0.0.1:2379: ${read.error}.`);
+  try {
+    checkClientOptions(connectOptions(text, {}));
+  } catch (error) {
+    rethrowAssertion(error);
+    throw new InvalidArgumentError(`Expected a URL as for open(): ${errorMessage(error)}`);
+  }
+  return read.value;
 }
 
 /** Returns a range's end, or a value: text, or hex after 0x; may be empty. */

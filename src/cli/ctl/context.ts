@@ -212,9 +212,9 @@ export class CtlContext {
     const [key] = keys;
     const isSecure = pdEndpoints.some((endpoint) => endpoint.startsWith("https:"));
     const hasFiles = (certs ?? ca ?? cert ?? key) !== undefined;
-    // What the command line says wins over the variable.
-    const other = hasFiles && secretFile === undefined ? undefined : secretOf(secretFile);
-    const secret = inUrl === undefined ? other : { source: { secret: inUrl }, name: "--pd" };
+    // The flag wins over the URL, and all of the command line over the variables.
+    const ofUrl = inUrl === undefined ? undefined : { source: { secret: inUrl }, name: "--pd" };
+    const secret = secretFile === undefined && (ofUrl !== undefined || hasFiles) ? ofUrl : secretOf(secretFile);
     if (secret === undefined && !hasFiles && !isSecure) return undefined;
     const { Certificates, isPortless } = await import("../../rpc/tls/index.js");
     // The flags are for the times when a server has the directory.

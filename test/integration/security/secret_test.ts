@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
 import { askHttp, Certificates, newSecret } from "../../../src/rpc/tls/index.js";
 import { runCtl } from "../../support/client/ctl.js";
+import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -30,9 +31,21 @@ test("only those with the secret or a certificate from it get in, and the direct
   await db.close();
   assert.is((await runCtl("--pd", `rutile://${secret}@${pd}`, "get", "k")).out, "v");
   assert.is((await runCtl("--pd", pd, "--secret-file", secretFile, "get", "k")).out, "v");
-  const byVariable = new Rutile(["ctl", "--pd", pd, "get", "k"], { isServer: false, env: { RUTILE_SECRET: secret } });
-  await byVariable.exited;
-  assert.is(byVariable.stdout, "v\n");
+  for (const env of [{ RUTILE_SECRET: secret }, { RUTILE_SECRET_FILE: secretFile }]) {
+    const byVariable = new Rutile(["ctl", "--pd", pd, "get", "k"], { isServer: false, env });
+    await byVariable.exited;
+    assert.is(byVariable.stdout, "v\n");
+  }
+  const outdated = ["--pd", `rutile://${newSecret()}@${pd}`];
+  assert.is((await runCtl(...outdated, "--secret-file", secretFile, "get", "k")).out, "v");
+  const verdict = await runCtl(...outdated, "status");
+  assert.match(verdict.error, "has another secret");
+  assert.is(verdict.out, "");
+
+  const page = new Rutile(["ctl", "--pd", `rutile://${secret}@${pd}`, "dashboard"], { isServer: false });
+  await eventually("the address", () => page.stdout.includes("http:"));
+  if (process.platform === "linux") shown.push(readFileSync(`/proc/${page.child.pid}/cmdline`, "utf8"));
+  await page.kill();
 
   assert.match(await open(`rutile://${pd}`).then(String, String), "put the cluster's secret in the URL");
   assert.match(await open(`rutile://${newSecret()}@${pd}`).then(String, String), "has another secret");
@@ -90,6 +103,14 @@ test("without access rules too, PD serves only probes to a caller without a cert
   assert.is(await ask("/pd/api/v1/members", { ca, cert, key }), "closed");
   assert.match(await open(`rutile://${pd}`, { tls: { ca } }).then(String, String), "requires a client certificate");
   await server.stop();
+});
+
+test("several PDs of rutile up reach the process that stands in for their etcd", async () => {
+  const secret = newSecret();
+  const args = ["up", "--memory", "--base-port", "0", "--stores", "1", "--pds", "2"];
+  const cluster = new Rutile(args, { env: { RUTILE_SECRET: secret } });
+  assert.is((await runCtl("--pd", `rutile://${secret}@${(await cluster.ready()).pd}`, "put", "k", "v")).out, "ok");
+  await cluster.stop();
 });
 
 test("a listener beyond loopback is refused with the commands to run", async () => {

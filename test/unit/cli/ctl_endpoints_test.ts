@@ -43,6 +43,7 @@ test("--pd takes the keys that a program's URL chooses, unless a flag chooses ot
   assert.equal(chosen("--pd", "rutile://a/shop?timeoutMs=5"), ["shop", ""]);
   assert.equal(chosen("--pd", "rutile://a?keyspace=shop&cf=lock"), ["shop", "lock"]);
   assert.equal(chosen("--keyspace", "mine", "--pd", "rutile://a/shop"), ["mine", ""]);
+  assert.throws(() => urlOf("rutile://a?keyspac=shop"), /no option "keyspac"/);
 });
 
 function configured(role: "pd" | "start" | "store", flag: string, key: string, texts: readonly string[]): unknown {

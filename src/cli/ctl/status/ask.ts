@@ -4,6 +4,7 @@ import { ToolError, withPortHint } from "../../../base/index.js";
 import { firstWithin, poll } from "../../../base/timers/index.js";
 import type { Finding, Verdict } from "../../../pd/index.js";
 import { askPdAt, type HttpFailure } from "../../../pd_client/index.js";
+import { OTHER_SECRET_TEXT } from "../../../rpc/tls/index.js";
 import type { CtlContext } from "../context.js";
 import { TLS_ADVICE } from "../flags/advice.js";
 
@@ -26,6 +27,11 @@ function withoutLeader(misses: ReadonlyMap<string, HttpFailure>): Verdict {
   }
   if (refusal?.reason.includes("expects TLS")) throw new ToolError(`PD expects TLS: ${TLS_ADVICE}`);
   if (refusal !== undefined) throw new ToolError(`PD: ${refusal.reason}`);
+  // Such a PD runs, so "No PD answers" would be untrue, and its advice to recover the cluster harmful.
+  const foreign = all.find(({ reason }) => reason.includes(OTHER_SECRET_TEXT));
+  if (foreign !== undefined && all.every(({ status }) => status === undefined)) {
+    throw new ToolError(`${foreign.reason}; give the cluster's current secret, or pass --certs`);
+  }
   const reasons = [...misses]
     .map(([address, { reason, status }]) => {
       return `${address}: ${status === undefined ? withPortHint(address, reason) : reason}`;
