@@ -82,7 +82,8 @@ async function write({ client, days, dir, hosts, secretFile }: CertFlags, comman
   const secret = secretOf(secretFile);
   if (secret !== undefined) {
     if (command.getOptionValueSource("hosts") === "cli") {
-      command.error(`--hosts has no effect with ${secret.name}, because each host signs its own certificate`);
+      const why = `--hosts has no effect with ${secret.name}, because each host signs its own certificate`;
+      command.error(`${why}; omit --hosts, or remove ${secret.name} to create a separate CA`);
     }
     writeCertificates({ dir, hosts, clients, days, secrets: readSecrets(secret.source, secret.name) });
     console.error(`rutile: ca.pem and the certificates for ${clients.join(", ")} are in ${dir}`);

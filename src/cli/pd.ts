@@ -4,7 +4,7 @@ import { addFlags } from "./flags.js";
 import { prepare, runOptions } from "./prepare.js";
 
 const HELP = `
-Examples:
+Examples, with the secret in RUTILE_SECRET (see rutile secret):
   rutile pd --name pd-1 --client-urls http://10.0.0.1:2379 --data-dir /var/lib/rutile-pd
   rutile pd --name pd-2 --client-urls http://10.0.0.2:2379 --data-dir /var/lib/rutile-pd --join 10.0.0.1
   rutile pd --name pd-1 --client-urls http://10.0.0.1:2379 --etcd-endpoints 10.0.1.1:2379,10.0.1.2:2379`;

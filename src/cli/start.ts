@@ -7,7 +7,7 @@ import { prepare, runOptions } from "./prepare.js";
 const HELP = `
 Examples:
   rutile start
-  rutile start --data-dir data --host 10.0.0.1 --join 10.0.0.1,10.0.0.2,10.0.0.3
+  rutile start --data-dir data --host 10.0.0.1 --join 10.0.0.1,10.0.0.2,10.0.0.3 --secret-file secret
   rutile start --data-dir /tmp/d --pd-addr 127.0.0.1:0 --addr 127.0.0.1:0 --status-addr 127.0.0.1:0
   rutile start --print-default-config > rutile.toml && rutile start --config rutile.toml
 

@@ -5,7 +5,7 @@ import { prepare, runOptions } from "./prepare.js";
 
 const HELP = `
 Example:
-  rutile store --addr 10.0.0.2:20160 --pd-endpoints 10.0.0.1:2379 --data-dir /var/lib/rutile
+  rutile store --addr 10.0.0.2:20160 --pd-endpoints 10.0.0.1:2379 --data-dir /var/lib/rutile --secret-file secret
 
 PD may start later: the store waits for it and logs a message every 5 s.
 A store that was removed from the cluster exits 0.`;
