@@ -22,6 +22,7 @@ import { IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs, refuseHo
 import type { RootLogger } from "./log/logger.js";
 import { OldLocks } from "./old_locks.js";
 import { type PdNodeOptions, startPdNode } from "./pd_node.js";
+import { closeClusterOnce } from "./private_dirs.js";
 import { type Environment, memberEnvironment } from "./process/environment.js";
 import { giveBackNearLimit } from "./process/free_memory.js";
 import { type Duties, OverdueDuties } from "./process/overdue_duties.js";
@@ -176,6 +177,7 @@ async function startRoles(
   });
   if (makeWay === undefined || readOnly) refuseUnfinished(dir);
   if (dir !== "") await checkStores(dirs, links, readOnly !== undefined);
+  if (!readOnly) closeClusterOnce(dir, env.logger);
   await backup.keep?.();
   let limit: ReturnType<typeof limitStart> | undefined;
   const store = await startTikvNode(

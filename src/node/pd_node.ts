@@ -1,7 +1,6 @@
 /** The placement driver of a process: its start, its port, its stop. */
 import { randomBytes } from "node:crypto";
 import type { RequestListener } from "node:http";
-import { basename, dirname } from "node:path";
 import { type Host, type PdConfig, parseAddress } from "../base/config/index.js";
 import { rethrowAssertion } from "../base/index.js";
 import { type Engine, ifReadersLeft, openEngine, type ReadOnlyOptions } from "../engine/index.js";
@@ -18,7 +17,7 @@ import type { GcLeader, GcLeaderDeps } from "./gc_leader.js";
 import { startGcLeader } from "./gc_leader_node.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
 import { etcdOptions, pdOptions } from "./pd_options.js";
-import { closeToOthersOnce } from "./private_dirs.js";
+import { closeMemberOnce } from "./private_dirs.js";
 import type { Environment } from "./process/environment.js";
 import { fileShares } from "./process/open_files.js";
 import { listenOn } from "./process/ports.js";
@@ -170,7 +169,7 @@ export async function startPdNode(
   // Not earlier: with --port-retry, earlier attempts opened engines that are closed again.
   if (engine !== undefined) bindEngineMetrics(metrics, engine, "pd");
   if (dataDir !== "" && !readOnly) {
-    closeToOthersOnce([dataDir], basename(dataDir) === "pd" ? dirname(dataDir) : undefined, logger);
+    closeMemberOnce(dataDir, [dataDir], logger);
     await ifReadersLeft(dataDir, async () => pd.gc.holdForReaders?.());
   }
   const own = { address: endpoint, gc: pd.gc, connect, isTool, storeDueTs };

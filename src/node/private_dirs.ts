@@ -1,5 +1,5 @@
 /**
- * Closes the folders of a member to other users at its first start there. They may be open because an earlier version
+ * Closes folders with data to other users at the first start there. They may be open because an earlier version
  * or the user has created them. Rights that the owner grants afterwards stay.
  *
  * PERSISTED: the empty file RUTILE_PRIVATE, in the folder of PD and in that of a store's engine.
@@ -34,26 +34,54 @@ function close(folder: string, logger: Logger): void {
   logger.info("the folder is now closed to other users", { folder });
 }
 
-/** Closes the folders of `data`, of which the first gets the mark, and `parent` unless it has other uses. */
-export function closeToOthersOnce(
-  data: readonly [string, ...string[]],
-  parent: string | undefined,
-  logger: Logger,
-): void {
-  const mark = join(data[0], MARK_FILE);
+/** Runs `work`, which closes folders of `dir`. Returns whether it has succeeded. */
+function tryClosing(dir: string, logger: Logger, work: () => void): boolean {
   // Windows has access lists instead of modes.
-  if (process.platform === "win32" || existsSync(mark)) return;
-  let isClosed = false;
+  if (process.platform === "win32") return false;
   try {
-    for (const folder of data) close(folder, logger);
-    if (parent !== undefined && holdsOnlyData(parent)) close(parent, logger);
-    isClosed = true;
-    writeFileSync(mark, "");
+    work();
+    return true;
   } catch (error) {
     rethrowAssertion(error);
-    // Without the mark, the next start tries again.
-    if (isClosed) return;
-    const fields = { folder: data[0], reason: errorMessage(error), remedy: "as its owner, run chmod go-rwx on it" };
-    logger.warn("cannot close the data directory to other users", fields);
+    const fields = { folder: dir, reason: errorMessage(error), remedy: "as its owner, run chmod go-rwx on it" };
+    logger.warn("cannot close the directory to other users", fields);
+    return false;
   }
+}
+
+/** Closes the folders of a member's `data`, of which the first gets the mark, and its `dir` unless that has other uses. */
+export function closeMemberOnce(dir: string, data: readonly [string, ...string[]], logger: Logger): void {
+  const mark = join(data[0], MARK_FILE);
+  if (existsSync(mark)) return;
+  const isClosed = tryClosing(dir, logger, () => {
+    for (const folder of data) close(folder, logger);
+    if (!data.includes(dir) && holdsOnlyData(dir)) close(dir, logger);
+  });
+  try {
+    if (isClosed) writeFileSync(mark, "");
+  } catch (error) {
+    // Without the mark, the next start tries again.
+    rethrowAssertion(error);
+  }
+}
+
+/**
+ * Closes the directory around the members of `open`, `start` or `up`, unless it has other uses. Call it before its stores
+ * start: their marks record it. A member cannot do this, because its parent may be a folder such as /srv.
+ */
+export function closeClusterOnce(dir: string, logger: Logger): void {
+  if (!existsSync(dir)) return;
+  tryClosing(dir, logger, () => {
+    const hasMark = readdirSync(dir).some((name) => existsSync(join(dir, name, "db", MARK_FILE)));
+    if (!hasMark && holdsOnlyData(dir)) close(dir, logger);
+  });
+}
+
+/** Closes what a continuous backup has written to the folder `target`, which may have other uses. */
+export function closeBackup(target: string, logger: Logger): void {
+  // A mistyped target such as /var has a `log` too.
+  if (!existsSync(join(target, "bases"))) return;
+  tryClosing(target, logger, () => {
+    for (const name of ["bases", "log", "generations"]) close(join(target, name), logger);
+  });
 }

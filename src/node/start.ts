@@ -22,6 +22,7 @@ import {
   refuseLostPd,
 } from "./layout.js";
 import { isOnlyStoreDown, missingMajority } from "./local/majority.js";
+import { closeClusterOnce } from "./private_dirs.js";
 import { whileLive } from "./process/early_ports.js";
 import type { Environment, RunOptions } from "./process/environment.js";
 import type { ReadyInfo } from "./process/ready_file.js";
@@ -91,6 +92,8 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     if (isSingle && lacksData("store", dirs.store) && (await isOnlyStoreDown(pd.advertisedAddress, pd.clientTls))) {
       throw lostStoreError(dirs.store, `start it first, beside rutile pd --data-dir ${dirs.pd}`);
     }
+    // Otherwise `base` is the directory of the store, which closes that itself.
+    if (dirs.base !== dirs.store) closeClusterOnce(dirs.base, env.logger);
     const pdEndpoints = [pd.advertisedAddress, ...(agent?.voterAddresses ?? [])];
     const inherited =
       dataState("store", dirs.store) === "new" ? await joinedKeyMode(values, given, agent?.keyMode, pd) : {};

@@ -50,7 +50,7 @@ import { type StoreFacts, storeConfigJson } from "./effective_config.js";
 import { inKeyModeOf } from "./key_mode.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
 import { LiveConfig } from "./online/live_config.js";
-import { closeToOthersOnce } from "./private_dirs.js";
+import { closeMemberOnce } from "./private_dirs.js";
 import type { Environment } from "./process/environment.js";
 import { addLeaving } from "./process/leaving.js";
 import { advertised, listenOn } from "./process/ports.js";
@@ -333,7 +333,7 @@ async function openStoreEngine(
     readOnly,
   });
   env.shutdown.add("engine", () => engine.close());
-  if (path !== "" && !readOnly) closeToOthersOnce([path, join(dataDir, SNAP_DIR)], dataDir, env.logger);
+  if (path !== "" && !readOnly) closeMemberOnce(dataDir, [path, join(dataDir, SNAP_DIR)], env.logger);
   if (path !== "") lowerPriorityOf(COMPACTION_THREADS);
   bindEngineMetrics(env.metrics, engine, "kv");
   env.logger.info("engine is open", {

@@ -3,7 +3,7 @@
  * configuration, or else the one that the directory keeps.
  */
 import { createHash } from "node:crypto";
-import { resolve } from "node:path";
+import { isAbsolute, resolve } from "node:path";
 import type { Loaded, PdConfig } from "../../base/config/index.js";
 import { errorMessage, rethrowAssertion } from "../../base/index.js";
 import { startWorker } from "../../base/os/index.js";
@@ -17,8 +17,9 @@ import {
   withoutCredentials,
 } from "../../engine/external_storage/index.js";
 import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
+import { closeBackup } from "../private_dirs.js";
 import type { Environment } from "../process/environment.js";
-import { homeOf, type KeptTarget, keepTarget, readKeptTarget, whyOfOriginal } from "./kept_target.js";
+import { homeOf, type KeptTarget, keepsTarget, keepTarget, readKeptTarget, whyOfOriginal } from "./kept_target.js";
 import { ContinuousBackup, type WriterThread } from "./supervisor.js";
 
 export interface NodeBackup {
@@ -55,6 +56,8 @@ export function continuousBackupOf(settings: Settings, pdDir: string, env: Envir
   if (text === "" && !given.has("backup.continuous")) return keptBackup(settings, pdDir, env);
   const keep = async (kept?: Omit<KeptTarget, "home">): Promise<void> => {
     if (pdDir === "") return;
+    // Versions that kept no target wrote to it for everybody to read. Rights that are granted after this start stay.
+    if (kept !== undefined && isAbsolute(kept.target) && !keepsTarget(pdDir)) closeBackup(kept.target, env.logger);
     // A full disk must not keep a store from starting.
     await keepTarget(pdDir, kept).catch((error: unknown) => {
       rethrowAssertion(error);

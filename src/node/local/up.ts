@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { type Loaded, logOptions } from "../../base/config/index.js";
 import { logAssertion, reportedElsewhere, TikvError } from "../../base/index.js";
 import { ETCD_NAME } from "../layout.js";
+import { closeClusterOnce } from "../private_dirs.js";
 import { type Environment, openEnvironment, type RunOptions } from "../process/environment.js";
 import { clearReadyFile, writeReadyFile } from "../process/ready_file.js";
 import { openTls } from "../tls.js";
@@ -46,6 +47,7 @@ export async function runUp(
     if (!(await cluster.stop())) throw new Error("a member did not stop cleanly");
   });
   await announceUp(env, output, async () => {
+    closeClusterOnce(options.dataDir, env.logger);
     const starting = cluster.start().then(() => settleUp(upInfo(cluster, options.dataDir), config, env, output));
     const info = await Promise.race([starting, exits.first]);
     exits.isReady = true;

@@ -3,7 +3,7 @@
  * @full
  */
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -90,6 +90,35 @@ test("a folder that has other files, or is sticky, stays open around the private
     await visit(dir);
     assert.equal([modeOf(dir), modesOf(dir, FOLDERS.slice(1))], [mode, "700"]);
   }
+});
+
+test("start and up close the directory that they are given, and a PD closes nothing around its own", async () => {
+  for (const [command, member, wanted, ...ports] of [
+    ["start", "", "700", ...ANY_PORTS],
+    ["up", "", "700", "--stores", "1", "--base-port", "0"],
+    ["pd", "pd", "755", "--client-urls", "http://127.0.0.1:0"],
+  ] as const) {
+    const dir = openToAll(tmpDir("private"));
+    const server = new Rutile([command, "--data-dir", join(dir, member), ...ports]);
+    await server.ready().finally(() => server.stop());
+    assert.equal([modeOf(dir), modeOf(dir, "pd")], [wanted, "700"], command);
+  }
+});
+
+test("an existing continuous backup is closed once, and a folder that is none stays as it is", async () => {
+  const backUp = (dir: string, target: string): Promise<void> =>
+    open(dir, { config: { "backup.continuous": target } }).then((db) => db.close());
+  const [dir, target, other] = [tmpDir("private"), tmpDir("target"), tmpDir("other")];
+  await backUp(dir, target);
+  // As a version that kept no target has left them.
+  rmSync(join(dir, "pd", "RUTILE_BACKUP"));
+  await backUp(dir, openToAll(target));
+  assert.is(modesOf(target, ["bases", "log"]), "700");
+  await backUp(dir, openToAll(target));
+  assert.is(modesOf(target, ["bases", "log"]), "755");
+  mkdirSync(join(other, "log"));
+  await backUp(tmpDir("private"), openToAll(other));
+  assert.is(modeOf(other, "log"), "755");
 });
 
 test.run();
