@@ -49,7 +49,7 @@ function tryClosing(dir: string, logger: Logger, work: () => void): boolean {
   }
 }
 
-/** Closes the folders of a member's `data`, of which the first gets the mark, and its `dir` unless that has other uses. */
+/** Closes a member's `data`, whose first folder gets the mark, and its `dir` unless that has other uses. */
 export function closeMemberOnce(dir: string, data: readonly [string, ...string[]], logger: Logger): void {
   const mark = join(data[0], MARK_FILE);
   if (existsSync(mark)) return;
@@ -66,8 +66,8 @@ export function closeMemberOnce(dir: string, data: readonly [string, ...string[]
 }
 
 /**
- * Closes the directory around the members of `open`, `start` or `up`, unless it has other uses. Call it before its stores
- * start: their marks record it. A member cannot do this, because its parent may be a folder such as /srv.
+ * Closes the directory around the members of `open`, `start` or `up`, unless it has other uses. Call it before its
+ * stores start: their marks record it. A member cannot do this, because its parent may be a folder such as /srv.
  */
 export function closeClusterOnce(dir: string, logger: Logger): void {
   if (!existsSync(dir)) return;

@@ -68,8 +68,8 @@ export function localUsersGate(dir: string, engine = dir): UserGate {
     const others = dir === "" ? "" : ", and users who may open the server's data directory";
     const peer = typeof user === "number" ? `is from user ${user}` : "is from no known user of this machine";
     return (
-      `${NOT_ADMITTED_TEXT}: without a secret or a CA it admits only ${admitted}${others}, but the connection ${peer}; ` +
-      "run clients and all members as such a user, give them a secret (rutile secret), " +
+      `${NOT_ADMITTED_TEXT}: without a secret or a CA it admits only ${admitted}${others}, ` +
+      `but the connection ${peer}; run clients and all members as such a user, give them a secret (rutile secret), ` +
       "or set security.insecure (--insecure) on the server"
     );
   };
