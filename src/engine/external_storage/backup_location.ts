@@ -7,8 +7,9 @@ import { concatBytes, EMPTY_BYTES, MIB, utf8Decode } from "../../base/index.js";
 import { fileMode, folderMode, onStopSignals, replaceFile, syncDirectory, syncFileData } from "../../base/os/index.js";
 import { fileFailure, onFile } from "./local.js";
 import { namesIn } from "./names.js";
-import { lock, type Output, openOutput, unlock } from "./part_file.js";
+import { lock, lockOf, type Output, openOutput, unlock } from "./part_file.js";
 import { S3Storage } from "./s3.js";
+import { S3Lock } from "./s3_lock.js";
 import type { BegunObject } from "./s3_reads.js";
 import { sealed } from "./sealed.js";
 import type { BackupLocation, InputFile } from "./types.js";
@@ -28,6 +29,8 @@ export interface LocationOptions {
   readonly fileBytesMax?: () => Promise<number>;
   /** Tries of a request to S3, for a caller that repeats them by itself. */
   readonly triesMax?: number;
+  /** Whether the caller has other means to keep a second writer out, so that `locked` takes no lock in S3. */
+  readonly hasOneWriter?: boolean;
 }
 
 function unlessMissing<T>(work: Promise<T>): Promise<T | undefined> {
@@ -125,6 +128,7 @@ async function* chunksOfObject({ file, first }: BegunObject): AsyncGenerator<Uin
 function inS3(storage: S3Storage, cancel: AbortController, options: LocationOptions): BackupLocation {
   const { fileBytesMax = async () => 0 } = options;
   let expectedBytes: number | undefined;
+  let held: S3Lock | undefined;
   const output = async <S>(name: string): Promise<Output<S>> => {
     expectedBytes ??= await fileBytesMax();
     const file = await storage.create(name, expectedBytes);
@@ -138,6 +142,7 @@ function inS3(storage: S3Storage, cancel: AbortController, options: LocationOpti
     const write = (bytes: Uint8Array): Promise<void> => file.write(new Uint8Array(bytes));
     const finish = (last: Uint8Array): Promise<void> =>
       write(last)
+        .then(() => held?.check())
         .then(() => file.finish())
         .finally(close);
     return { saved: undefined, isTerminal: false, write, finish, close };
@@ -159,12 +164,19 @@ function inS3(storage: S3Storage, cancel: AbortController, options: LocationOpti
     output,
     replace: async (name, bytes) => (await output(name)).finish(bytes),
     createNew: (name, bytes) => storage.createNew(name, bytes),
-    remove: (name) => storage.remove(name),
+    remove: async (name) => {
+      await held?.check();
+      await storage.remove(name);
+    },
     removeAll: async () => {
       for (const name of await storage.list()) await storage.remove(name);
     },
     removeUnfinished: async () => {},
-    locked: (_name, work) => work(),
+    locked: (name, work) => {
+      if (options.hasOneWriter) return work();
+      held = new S3Lock(storage.location, lockOf(name));
+      return held.during(work).finally(() => (held = undefined));
+    },
   };
 }
 

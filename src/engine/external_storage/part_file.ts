@@ -26,7 +26,7 @@ export async function readJsonObject(path: string): Promise<object | undefined> 
   return jsonObjectOf(await readFile(path, "utf8").catch(() => undefined));
 }
 
-const lockOf = (path: string): string => `${path}.part.lock`;
+export const lockOf = (path: string): string => `${path}.part.lock`;
 
 function isAlive(pid: number): boolean {
   try {

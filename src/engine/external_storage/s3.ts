@@ -18,7 +18,7 @@ export class S3Storage implements ExternalStorage {
 
   /** Throws if the location is malformed. */
   constructor(
-    private readonly location: S3Location,
+    readonly location: S3Location,
     deps: S3Deps | S3Requests = {},
   ) {
     this.requests = deps instanceof S3Requests ? deps : new S3Requests(location, deps);

@@ -92,6 +92,6 @@ export interface BackupLocation {
   removeAll(): Promise<void>;
   /** Removes what kills have left of `createNew`. */
   removeUnfinished(): Promise<void>;
-  /** Makes the folder, and runs `work` while no other command holds the lock `name`. S3 has no locks. */
+  /** Makes the folder, and runs `work` while no other command holds the lock `name`. */
   locked<T>(name: string, work: () => Promise<T>): Promise<T>;
 }

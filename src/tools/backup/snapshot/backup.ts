@@ -59,7 +59,8 @@ export async function backUp(
     const { regions } = await RegionShare.of(pd, EMPTY_BYTES, EMPTY_BYTES);
     return regions * REGION_BYTES_MAX;
   };
-  const outer = backupLocation(where, { fileBytesMax, key });
+  // A base is in a generation of its store, and each short run would wait for the lock of the one before.
+  const outer = backupLocation(where, { fileBytesMax, key, hasOneWriter: folders.length > 0 });
   const place = folders.reduce((within, name) => within.below(name), outer);
   // Taken first: if the cluster has no transactional keys after it, it had none at this timestamp.
   const began = await patiently(() => pd.getTimestamps(1));

@@ -187,4 +187,26 @@ test("the endpoint is the URL's, or else that of AWS_ENDPOINT_URL_S3, or else th
   }
 });
 
+test("a lock in S3 keeps a second backup out for as long as the first one runs", () =>
+  withBucket(async (bucket, { url }) => {
+    const second = (): Promise<void> => backupLocation(url).locked("backup", async () => {});
+    await backupLocation(url).locked("backup", () => rejects(second, /another backup is writing s3:..bucket/));
+    assert.is(bucket.objects.size, 0);
+    await second();
+  }));
+
+test("a lock in S3 that stands still is taken over, and its holder changes no more files", () =>
+  withBucket(async (bucket, { url }) => {
+    const [first, second] = [backupLocation(`${url}&region=cut-off`), backupLocation(url)];
+    await first.locked("backup", async () => {
+      bucket.serve = ({ apply, request }) =>
+        request.headers.authorization?.includes("cut-off") ? refusal(403, "AccessDenied") : apply();
+      await second.locked("backup", () => second.replace("txn.bin", utf8("second")));
+      bucket.serve = ({ apply }) => apply();
+      await rejects(first.replace("txn.bin", utf8("first")), /another backup has taken over/);
+      await rejects(first.remove("txn.bin"), /another backup has taken over/);
+    });
+    assert.is(await textIn(second, "txn.bin"), "second");
+  }));
+
 test.run();
