@@ -1,6 +1,18 @@
 /** `[backup]` and `[import]`: PD's continuous backup; backups and restores by BR, and where a store may put them. */
 import { err, ok, type Result } from "../index.js";
-import { bool, duration, type Field, filePath, int, online, size, type TomlValue, text, texts } from "./schema.js";
+import {
+  bool,
+  duration,
+  type Field,
+  filePath,
+  int,
+  kept,
+  online,
+  size,
+  type TomlValue,
+  text,
+  texts,
+} from "./schema.js";
 
 /** The entry that stands for what suits one machine; see external_storage/allowed.ts. */
 const AUTO = "auto";
@@ -39,25 +51,31 @@ export const BACKUP_FIELDS = {
 } as const;
 
 export const CONTINUOUS_FIELDS = {
-  "backup.continuous": text(
-    "",
-    "Target of the continuous backup, for point-in-time recovery: a directory or s3://BUCKET/PREFIX. If not set, " +
-      'the target recorded in the data directory applies; "" turns the backup off.',
+  "backup.continuous": kept(
+    text(
+      "",
+      "Target of the continuous backup, for point-in-time recovery: a directory or s3://BUCKET/PREFIX. If not set, " +
+        'the target recorded in the data directory applies; "" turns the backup off.',
+    ),
   ),
-  "backup.retention": duration(
-    "7d",
-    "1s",
-    "3650d",
-    "Retention period of the continuous backup: how far back it can restore. If not " +
-      "set, the value recorded in the data directory applies.",
+  "backup.retention": kept(
+    duration(
+      "7d",
+      "1s",
+      "3650d",
+      "Retention period of the continuous backup: how far back it can restore. If not " +
+        "set, the value recorded in the data directory applies.",
+    ),
   ),
   "backup.interval": duration("5s", "100ms", "1h", "How often the continuous backup uploads changes."),
-  "backup.gc-hold-time": duration(
-    "24h",
-    "1s",
-    "365d",
-    "How long GC waits for a continuous backup that makes no progress; after that, the backup needs a " +
-      "new base. If not set, the value recorded in the data directory applies.",
+  "backup.gc-hold-time": kept(
+    duration(
+      "24h",
+      "1s",
+      "365d",
+      "How long GC waits for a continuous backup that makes no progress; after that, the backup needs a " +
+        "new base. If not set, the value recorded in the data directory applies.",
+    ),
   ),
   "backup.key-path": filePath(
     "File with the key that encrypts the continuous backup and the backups made by db.backup().",

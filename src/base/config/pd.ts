@@ -12,6 +12,7 @@ import {
   int,
   isHttps,
   isUnspecified,
+  kept,
   names,
   text,
   type Values,
@@ -127,18 +128,22 @@ export const PD_FIELDS = {
   "etcd.key-path": filePath("Private key of etcd.cert-path (PEM)."),
   "etcd.username": text("", "User name for etcd authentication; empty = no authentication."),
   "etcd.password-path": filePath("File whose first line is the password of etcd.username."),
-  "gc.enable": bool(
-    true,
-    "Whether PD leads GC of transactional data, until a client moves a safe point. If " +
-      "not set, the value recorded in the data directory applies.",
+  "gc.enable": kept(
+    bool(
+      true,
+      "Whether PD leads GC of transactional data, until a client moves a safe point. If " +
+        "not set, the value recorded in the data directory applies.",
+    ),
   ),
   "gc.run-interval": duration("10m", "100ms", "365d", "Interval between rounds of PD's GC leader."),
-  "gc.life-time": duration(
-    "10m",
-    "100ms",
-    "365d",
-    "How long an overwritten version can still be read, if PD leads GC. If not " +
-      "set, the value recorded in the data directory applies.",
+  "gc.life-time": kept(
+    duration(
+      "10m",
+      "100ms",
+      "365d",
+      "How long an overwritten version can still be read, if PD leads GC. If not " +
+        "set, the value recorded in the data directory applies.",
+    ),
   ),
   "gc.max-wait-time": duration(
     "24h",

@@ -16,7 +16,10 @@ function comment(doc: string): string[] {
   return [...lines, line];
 }
 
-/** Returns TOML with every key of `fields`, its doc above it, that parses back to `values`. */
+/**
+ * Returns TOML with every key of `fields`, its doc above it, that parses back to `values`. The default of a kept key is
+ * a comment, or a start with the file would replace the recorded value.
+ */
 export function printConfig<F extends Fields>(fields: F, values: Values<F>): string {
   const sections = new Map<string, string[]>([["", []]]);
   for (const [key, field] of Object.entries(fields)) {
@@ -25,7 +28,8 @@ export function printConfig<F extends Fields>(fields: F, values: Values<F>): str
     const lines = sections.get(section) ?? [];
     sections.set(section, lines);
     const value = (values as Record<string, unknown>)[key];
-    lines.push(...comment(field.doc), `${key.slice(dot + 1)} = ${field.format(value)}`, "");
+    const mark = field.isKept && value === field.defaultValue ? "# " : "";
+    lines.push(...comment(field.doc), `${mark}${key.slice(dot + 1)} = ${field.format(value)}`, "");
   }
   const out: string[] = [];
   for (const [section, lines] of sections) {

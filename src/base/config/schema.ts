@@ -39,6 +39,8 @@ export interface Field<T> {
   readonly doc: string;
   /** Whether a running process can take a new value. */
   readonly online: boolean;
+  /** See `kept`. */
+  readonly isKept?: boolean;
   /** A table of free keys (labels), not a section. */
   readonly isMap: boolean;
   parse(value: TomlValue): Result<T, string>;
@@ -86,6 +88,11 @@ export function field<T>(kind: Kind<T>, defaultValue: T, doc: string): Field<T> 
  */
 export function online<T>(field: Field<T>): Field<T> {
   return { ...field, online: true };
+}
+
+/** Marks a key whose value a directory records. To give its default is then not the same as to omit it. */
+export function kept<T>(field: Field<T>): Field<T> {
+  return { ...field, isKept: true };
 }
 
 export const quote = (text: string): string => JSON.stringify(text);

@@ -16,6 +16,7 @@ import {
   int,
   intOf,
   isUnspecified,
+  kept,
   labels,
   names,
   online,
@@ -72,16 +73,20 @@ export const TIKV_FIELDS = {
     "How long a graceful shutdown may take to transfer leaders and finish requests.",
   ),
   "storage.data-dir": directory("./rutile-data/store", "Data directory of the store."),
-  "storage.api-version": intOf(
-    [1, 2],
-    1,
-    "1 = keys are stored unchanged; 2 = keyspaces, with TTL. If not set, " +
-      "the value recorded in the data directory applies.",
+  "storage.api-version": kept(
+    intOf(
+      [1, 2],
+      1,
+      "1 = keys are stored unchanged; 2 = keyspaces, with TTL. If not set, " +
+        "the value recorded in the data directory applies.",
+    ),
   ),
-  "storage.enable-ttl": bool(
-    false,
-    "Whether raw values carry an expiry. Always on with api-version 2. If not " +
-      "set, the value recorded in the data directory applies.",
+  "storage.enable-ttl": kept(
+    bool(
+      false,
+      "Whether raw values carry an expiry. Always on with api-version 2. If not " +
+        "set, the value recorded in the data directory applies.",
+    ),
   ),
   "storage.ttl-check-poll-interval": online(
     duration("12h", "1s", "365d", "How often a background pass deletes expired values."),

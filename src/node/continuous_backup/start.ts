@@ -65,7 +65,12 @@ export function continuousBackupOf(settings: Settings, pdDir: string, env: Envir
       env.logger.warn("the directory cannot record backup.continuous, so give it at the next start too", fields);
     });
   };
-  if (text === "") return { ...NO_BACKUP, isTurnedOff: true, keep };
+  const turnOff = (): Promise<void> => {
+    const fields = { component: "backup", reason: 'backup.continuous is given as ""' };
+    if (keepsTarget(pdDir)) env.logger.warn("the continuous backup is turned off", fields);
+    return keep();
+  };
+  if (text === "") return { ...NO_BACKUP, isTurnedOff: true, keep: turnOff };
   const location = parseLocation(text);
   const keyPath = values["backup.key-path"];
   const kept = {

@@ -356,8 +356,10 @@ test("the printed defaults parse back to the defaults", () => {
     assert.equal(checked.problems, []);
     assert.equal(checked.warnings, []);
     assert.equal(checked.values, defaultsOf(fields));
-    assert.is(checked.given.size, Object.keys(fields).length, "every key is printed");
+    for (const [key, { doc }] of Object.entries(fields))
+      assert.is(checked.given.has(key), !doc.includes("recorded in the data directory"), key);
   }
+  assert.match(printConfig(PD_FIELDS, defaultsOf(PD_FIELDS)), '\n# continuous = ""\n');
 });
 
 test("defaults have no problems", () => {
