@@ -57,15 +57,18 @@ export class SettingsKeeper {
   }
 
   /**
-   * Takes the settings of a backup, except those that this cluster has chosen itself: a restore over existing keys must
-   * not shorten their history. Resolves when that is on disk.
+   * Takes the settings of a backup, except those that this cluster has chosen itself. A cluster that has run may have a
+   * history of its own, so it takes none that would shorten that history. Resolves when that is on disk.
    */
   restore(saved: Partial<KeptSettings>): Promise<void> {
     const { given, isTool } = this.options;
     const settings = settingsOf((key) => {
       const usual = PD_FIELDS[key].defaultValue as KeptSettings[typeof key];
-      const own = this.recorded[key] ?? usual;
-      return own !== usual || (given.has(key) && !isTool) ? own : (saved[key] ?? own);
+      const own: KeptSettings[typeof key] | undefined = this.recorded[key];
+      const wanted: KeptSettings[typeof key] = saved[key] ?? usual;
+      if (own === undefined) return wanted;
+      const keepsMore = key === "gc.enable" ? !wanted : Number(wanted) > Number(own);
+      return keepsMore && own === usual && (isTool || !given.has(key)) ? wanted : own;
     });
     this.recorded = settings;
     return this.deps.kvWriter.save(keptSettingsChanges(this.clusterId, settings));
