@@ -2,7 +2,7 @@
  * The continuous backup that a directory keeps for the starts that do not name one. It is a file beside PD's data and
  * not a record in it, because paths belong to one host, and because no backup or restore may carry it elsewhere.
  */
-import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -62,6 +62,17 @@ function partsOf(home: string): { readonly host: string; readonly inode: string;
   return { host, inode, path: path.join(":") };
 }
 
+function isOriginalInPlace(kept: KeptTarget, target: string): boolean {
+  const { path } = partsOf(kept.home);
+  try {
+    accessSync(path, constants.X_OK);
+  } catch (error) {
+    // Directories are private, so the copy of another user cannot look at its original.
+    return (error as NodeJS.ErrnoException).code === "EACCES" && kept.target === target;
+  }
+  return homeOf(path) === kept.home && readKeptTarget(path)?.target === target;
+}
+
 /**
  * Returns why `pdDir` must not write to `target` even though that is given: it is a copy, and the original may still
  * use the target. The configuration is usually copied with the directory, so it proves nothing.
@@ -76,11 +87,10 @@ export function whyOfOriginal(pdDir: string, target: string): string | undefined
     // A new container has another host name, but the same inode. The original on another host cannot be looked at.
     if (was.host !== is.host && was.inode !== is.inode && kept.target === target)
       return `${what} on ${was.host}; ${fix} stop the original, delete ${join(pdDir, FILE)} and restart`;
-    const isInPlace = homeOf(was.path) === kept.home && readKeptTarget(was.path)?.target === target;
-    return isInPlace ? `${what}; ${fix} move the original away` : undefined;
+    return isOriginalInPlace(kept, target) ? `${what}; ${fix} move the original away` : undefined;
   } catch (error) {
     rethrowAssertion(error);
-    // The original is gone, or a file is damaged. The writer's claims still keep two stores from sharing a log.
+    // A file is damaged. The writer's claims still keep two stores from sharing a log.
     return undefined;
   }
 }
