@@ -16,6 +16,7 @@ import { OwnUrls, soleMember } from "./member.js";
 import { pdMetrics } from "./metrics.js";
 import type { PdOptions } from "./options.js";
 import { ownClusterId, startTerm, type Term } from "./term.js";
+import { awaitClock } from "./tso.js";
 
 const BLOCK_CACHE_BYTES = 8 * MIB;
 const WRITE_BUFFER_BYTES = 4 * MIB;
@@ -106,6 +107,8 @@ async function startOn(
     throw new TikvError("RUTILE:Pd:Move", `${text}; ${advice}`);
   }
   const clusterId = await ownClusterId(kv, deps);
+  // While this PD waits, its store does not serve either. Any other PD would keep running stores waiting.
+  if (options.tsoIsExact || options.isBesideStore !== undefined) await awaitClock(kv, clusterId, deps.clock);
   const urls = new OwnUrls(options, deps.tls !== undefined);
   const term = await startTerm(kv, clusterId, soleMember(clusterId, urls, options), options, deps);
   let health: PdHealth | undefined;

@@ -49,7 +49,7 @@ import { TermTicks } from "./scheduling/ticks.js";
 import { loadSharedState, type SharedState } from "./shared_state.js";
 import { Inspector } from "./tolerance/inspector.js";
 import { StoreSurvey } from "./tolerance/store_survey.js";
-import { awaitClock, TsoService } from "./tso.js";
+import { TsoService } from "./tso.js";
 import { type PdView, pdView, storeViews } from "./view.js";
 
 export interface Term {
@@ -210,7 +210,6 @@ export async function startTerm(
 ): Promise<Term> {
   const { clock, logger, onFatal } = deps;
   const { limits } = options;
-  if (options.tsoIsExact) await awaitClock(kv, clusterId, clock);
   const ids = new IdService(kv, clusterId);
   const metrics = pdMetrics(deps.metrics);
   const heartbeats = new HeartbeatStreams(clusterId, (event) => {
@@ -256,7 +255,8 @@ export async function startTerm(
   const kept = options.kept && new SettingsKeeper(clusterId, options.kept, { kv, kvWriter, logger });
   const own = { cluster, tso, ids, gc, kept, store, lessor, kvWriter, heartbeats, metrics, ...shared };
   const messenger = new MarkMessenger(cluster, deps.tls?.client, deps.callStore);
-  const backupLedger = new BackupLedger(deps.backup, { ...own, kv, clock, logger, isOff: options.isBackupOff });
+  const { isBackupOff: isOff, isReadOnly } = options;
+  const backupLedger = new BackupLedger(deps.backup, { ...own, kv, clock, logger, isOff, isReadOnly });
   const restoring = new RestoringMark(clusterId, kv, kvWriter);
   const tick = (): void => {
     cluster.tick();

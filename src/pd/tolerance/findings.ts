@@ -209,7 +209,7 @@ export function backupFindings({ backup }: Facts): Finding[] {
   if (backup === undefined) return [];
   if (backup === "orphaned") {
     const text = "The continuous backup has stopped, because the leading PD has no backup.continuous.";
-    const advice = "Set it on every host. To end the backup, run `rutile ctl gc barrier-delete rutile-backup`.";
+    const advice = 'Set it on every host: to the target, or to "" to end the backup.';
     return [{ kind: "backup", text, advice }];
   }
   const text = `The continuous backup is ${Math.round(backup.lagMs / 1000)} s behind: ${backup.reason}.`;

@@ -90,6 +90,22 @@ each("after an end without close(), timestamps follow the clock, and a date name
   }
 });
 
+each("after a kill, a server's timestamps follow the clock too", async () => {
+  const dir = newDir();
+  const args = ["start", ...ANY_PORTS, "--data-dir", dir];
+  for (let starts = 0, last = 0n; starts < 2; starts++) {
+    const server = new Rutile(args, { env });
+    try {
+      const db = await open(`rutile://${(await server.ready()).pd}`, PATIENT);
+      const timestamp = await db.timestamp().finally(() => db.close());
+      assert.ok(timestamp > last && aheadMs(timestamp) <= 0, `${aheadMs(timestamp)} ms ahead`);
+      last = timestamp;
+    } finally {
+      await server.kill();
+    }
+  }
+});
+
 each("timestamps do not repeat if the clock is set back after an exit, by little or by much", async () => {
   const usual = { config: { "engine.binding": binding }, ...PATIENT };
   for (const backMs of [3000, HOUR_MS]) {

@@ -40,6 +40,8 @@ type Saved = {
   readonly firstMs?: number;
   /** Names the last unsafe recovery that may have lost writes. The log before it belongs to another history. */
   readonly recoveryId?: string | undefined;
+  /** True from the first term with a backup until the user turns the backup off. It outlasts the GC barrier. */
+  readonly isWanted?: boolean;
 } & WriterMemory;
 
 /** What the writer leaves for the next one. PD reads only the timestamp. An older PD keeps all of it unread. */
@@ -98,11 +100,13 @@ export interface LedgerDeps {
   readonly kept: SettingsKeeper | undefined;
   /** See PdOptions.isBackupOff. */
   readonly isOff?: boolean | undefined;
+  readonly isReadOnly?: boolean | undefined;
 }
 
 const NAME = "ledger";
 const ORIGIN_NAME = "origin";
 const NOT_SET = "backup.continuous is not set";
+const ONLY_READ = "the directory is open read-only, so no continuous backup runs";
 const CLAIMS_MAX = 64;
 const WINDOWS_MAX = 8;
 /** A store that runs already hears of a new backup within two of its heartbeats. */
@@ -138,10 +142,11 @@ export class BackupLedger {
     const originOf = (_name: string, record: unknown): string => (record as { text: string }).text;
     [this.origin] = loadRecords(kv, keyPath.backupOriginPrefix(cluster.id), originOf);
     if (runner === undefined) {
-      if (this.isOrphaned) this.endOrWarn();
+      if (this.isOrphaned && !deps.isReadOnly) this.endOrWarn();
       return;
     }
     const { firstMs, sinceMs, target } = this.saved && this.canGoOn ? this.saved : this.beginAnew();
+    this.want(true);
     const { restorableTs } = this;
     runner.onTerm({ nowMs: () => tso.nowMs, sinceMs: firstMs ?? sinceMs, target, restorableTs, kept: kept?.inEffect });
   }
@@ -150,11 +155,12 @@ export class BackupLedger {
     return this.runner !== undefined || this.canGoOn;
   }
 
-  /** Whether a backup has run within its gc-hold-time, and this PD does not run it. */
+  /** Whether this PD does not run a backup that has not been turned off. Older versions leave only their barrier. */
   get isOrphaned(): boolean {
     const { gc } = this.deps;
     const barrier = gc.unsettled.barriers.find(({ id }) => id === BACKUP_SERVICE_ID);
-    return this.runner === undefined && barrier !== undefined && !isExpired(barrier, gc.nowSeconds);
+    const isHeld = barrier !== undefined && !isExpired(barrier, gc.nowSeconds);
+    return this.runner === undefined && (isHeld || this.saved?.isWanted === true);
   }
 
   health(): BackupHealth {
@@ -162,7 +168,7 @@ export class BackupLedger {
     const { restorableTs } = this;
     const sinceMs = restorableTs === undefined ? 0 : Number(restorableTs >> LOGICAL_BITS);
     const lagMs = sinceMs === 0 ? 0 : Math.max(0, this.deps.tso.nowMs - sinceMs);
-    return { restorableTs, lagMs, fault: NOT_SET };
+    return { restorableTs, lagMs, fault: this.deps.isReadOnly ? ONLY_READ : NOT_SET };
   }
 
   /** Resolves when that is on disk. */
@@ -247,6 +253,7 @@ export class BackupLedger {
     const positionTs = `${tsOfMs(sinceMs)}`;
     const saved = {
       ...{ claims: [], target: "", ...this.saved, sinceMs, positionTs },
+      isWanted: true,
       firstMs: this.saved?.firstMs ?? this.saved?.sinceMs ?? sinceMs,
       windows: [{ fromTs: "0", untilTs: positionTs }],
     };
@@ -258,9 +265,15 @@ export class BackupLedger {
   private endOrWarn(): void {
     const { gc, isOff, logger } = this.deps;
     const reason = `${NOT_SET}; set it to the target, or to "" to end the backup`;
+    if (isOff) {
+      this.want(false);
+      gc.deleteBarrier("barriers", BACKUP_SERVICE_ID).catch(rethrowAssertion);
+    } else logger.warn("the continuous backup has stopped", { component: "backup", reason });
+  }
+
+  private want(isWanted: boolean): void {
     // `kvWriter` reports a failed write as fatal.
-    if (isOff) gc.deleteBarrier("barriers", BACKUP_SERVICE_ID).catch(rethrowAssertion);
-    else logger.warn("the continuous backup has stopped", { component: "backup", reason });
+    if (this.saved?.isWanted !== isWanted) this.change(() => ({ isWanted })).catch(rethrowAssertion);
   }
 
   private get canGoOn(): boolean {
