@@ -1,19 +1,25 @@
 /**
  * What a directory and its backups keep of the settings. `REWRITE=1` writes test/fixtures/backup_kept if it is missing.
- * test/fixtures/kept_target has the file in which a directory keeps its target.
+ * test/fixtures/kept_target has the file in which a directory keeps its target, and PD's record of a wanted backup.
  * @full
  */
-import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { chownSync, cpSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { openEngine } from "../../../../src/engine/index.js";
 import { open } from "../../../../src/open/index.js";
+import { withPdDirectory } from "../../../../src/pd/index.js";
+import { keyPath, loadClusterId, recordChange } from "../../../../src/pd/storage/index.js";
 import { failureOf } from "../../../support/backup/half_way.js";
 import { type Config, done, restored } from "../../../support/backup/moments.js";
 import { withBucket } from "../../../support/backup/s3_bucket.js";
 import { Shop } from "../../../support/backup/shop.js";
 import { LogLines } from "../../../support/log_lines.js";
+import { runInline } from "../../../support/open/inline.js";
 import { closeOwner, killOwners, SMALL, startOwner } from "../../../support/open/owner.js";
+import { become, canBeOthers, STRANGER } from "../../../support/open/users.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { ROOT } from "../../../tidy/sources.js";
@@ -63,6 +69,16 @@ test("a restore into a running server takes effect at once, and leaves the serve
   }
 });
 
+test("a restore shortens no history of a directory that has run, and a new directory takes short times too", async () => {
+  const short = { "gc.life-time": "1m", "backup.retention": "1h" };
+  const [full, used, fresh] = [join(tmpDir("full"), "it"), tmpDir("used"), join(tmpDir("fresh"), "data")];
+  const db = await open(":memory:", { config: short });
+  await db.backup(full).finally(() => db.close());
+  await keptBy(used);
+  for (const dir of [used, fresh]) await done("--data-dir", dir, "restore", "--force", full);
+  assert.equal([await keptBy(used), await keptBy(fresh)], [{}, short]);
+});
+
 const PATIENT = { ...SMALL, "server.graceful-shutdown-timeout": "5m" };
 const fileOf = (dir: string): string => join(dir, "pd/RUTILE_BACKUP");
 
@@ -105,10 +121,23 @@ test('a copy does not write to the target, a moved directory needs the setting, 
   assert.equal(shop.files(), files);
   assert.is(await put(copy, "4", given), "");
   assert.match(await done("--data-dir", copy, "gc", "state"), "rutile-backup");
+  assert.match(await put(copy, "5", { "backup.continuous": "" }), /^the continuous backup is turned off: .*$/);
   assert.is(await put(copy, "5", { "backup.continuous": "" }), "");
   assert.is(await put(copy, "6"), "");
   assert.not.match(await done("--data-dir", copy, "gc", "state"), "rutile-backup");
   assert.equal(await restored(shop.target), ["a=4"]);
+});
+
+(canBeOthers() ? test : test.skip)("a copy of another user, who cannot look at the original, is a copy", async () => {
+  const shop = new Shop();
+  await shop.with((db) => db.put("a", "1"));
+  const copy = mkdtempSync(join(tmpdir(), "rutile-copy-"));
+  cpSync(fileOf(shop.dir), join(copy, "RUTILE_BACKUP"));
+  for (const path of [copy, join(copy, "RUTILE_BACKUP")]) chownSync(path, STRANGER, STRANGER);
+  const from = new URL("../../../../src/node/continuous_backup/kept_target.js", import.meta.url);
+  const code = `const { whyOfOriginal } = await import(from); ${become(STRANGER)} console.log(whyOfOriginal(copy, to));`;
+  const said = await runInline(code, { copy, from, to: shop.target }).finally(() => rmSync(copy, { recursive: true }));
+  assert.match(said, "the directory is a copy");
 });
 
 test("a copy from another host leaves the target alone though it is given, and a new container continues", async () => {
@@ -127,6 +156,25 @@ test("a copy from another host leaves the target alone though it is given, and a
   rmSync(fileOf(copy));
   assert.is(await put(copy, "4", given), "");
   assert.equal(await restored(shop.target), ["a=4"]);
+});
+
+test('a PD without the target warns even when the barrier is gone, until ""; a reader does not warn', async () => {
+  const shop = new Shop();
+  await shop.with((db) => db.put("a", "1"));
+  const reader = await open(shop.dir, { readOnly: true, log: shop.log });
+  assert.match(`${(await reader.backupStatus().finally(() => reader.close())).fault}`, "is open read-only");
+  assert.not.match(shop.warnings().join(), "has stopped");
+  // As on a host that has joined without the setting, a day later.
+  rmSync(fileOf(shop.dir));
+  await done("--data-dir", shop.dir, "gc", "barrier-delete", "rutile-backup");
+  assert.match(await put(shop.dir, "2"), "the continuous backup has stopped");
+  assert.is(await put(shop.dir, "3", { "backup.continuous": "" }), "");
+  assert.is(await put(shop.dir, "4"), "");
+  const stored: object = JSON.parse(readFileSync(join(ROOT, "test/fixtures/kept_target/ledger.json"), "utf8"));
+  await withPdDirectory({ dataDir: join(shop.dir, "pd"), binding: "auto" }, openEngine, (kv) =>
+    kv.save([recordChange(keyPath.backupPrefix(loadClusterId(kv) ?? 0n), "ledger", { ...stored })]),
+  );
+  assert.match(await put(shop.dir, "5"), "the continuous backup has stopped");
 });
 
 test("a directory keeps no credentials, and continues with those of the environment", () =>
@@ -150,7 +198,7 @@ test("the stored file names its target, and a damaged one is refused until the s
   assert.match(await put(dir, "2"), /may be a copy.* \/backups\/shop/);
   writeFileSync(fileOf(dir), "{}");
   assert.match(await failureOf(open(dir)), /RUTILE_BACKUP: it lacks target; set backup.continuous/);
-  assert.is(await put(dir, "3", { "backup.continuous": "" }), "");
+  assert.match(await put(dir, "3", { "backup.continuous": "" }), "is turned off");
   assert.not.ok(existsSync(fileOf(dir)));
 });
 
