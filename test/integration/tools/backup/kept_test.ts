@@ -69,7 +69,7 @@ test("a restore into a running server takes effect at once, and leaves the serve
   }
 });
 
-test("a restore shortens no history of a directory that has run, and a new directory takes short times too", async () => {
+test("a restore shortens no history of a directory that has run, but a new one takes short times", async () => {
   const short = { "gc.life-time": "1m", "backup.retention": "1h" };
   const [full, used, fresh] = [join(tmpDir("full"), "it"), tmpDir("used"), join(tmpDir("fresh"), "data")];
   const db = await open(":memory:", { config: short });
@@ -135,7 +135,7 @@ test('a copy does not write to the target, a moved directory needs the setting, 
   cpSync(fileOf(shop.dir), join(copy, "RUTILE_BACKUP"));
   for (const path of [copy, join(copy, "RUTILE_BACKUP")]) chownSync(path, STRANGER, STRANGER);
   const from = new URL("../../../../src/node/continuous_backup/kept_target.js", import.meta.url);
-  const code = `const { whyOfOriginal } = await import(from); ${become(STRANGER)} console.log(whyOfOriginal(copy, to));`;
+  const code = `const kept = await import(from); ${become(STRANGER)} console.log(kept.whyOfOriginal(copy, to));`;
   const said = await runInline(code, { copy, from, to: shop.target }).finally(() => rmSync(copy, { recursive: true }));
   assert.match(said, "the directory is a copy");
 });
