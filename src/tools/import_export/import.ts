@@ -15,6 +15,7 @@ import {
   type Totals,
 } from "./format/index.js";
 import { ImportQueue } from "./import_queue.js";
+import { JobsLast } from "./jobs_last.js";
 import type { ProgressLine } from "./progress.js";
 import type { Writer } from "./sides.js";
 import { NO_TOTALS, withPairs } from "./totals.js";
@@ -151,26 +152,34 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
   const nowSeconds = Math.floor(Date.now() / 1000);
   let foundExpired = 0;
   let isTxn: boolean | undefined;
+  let knownLeft = journal.written;
+  const put = async (into: ImportQueue, pairs: readonly DataPair[]): Promise<void> => {
+    const known = Math.min(pairs.length, knownLeft);
+    knownLeft -= known;
+    into.skip(known);
+    for (const pair of pairs.slice(known)) {
+      // A raw and a transactional pair may have the same key, and they have different writers.
+      if (pair.isTxn !== isTxn) await into.end();
+      isTxn = pair.isTxn;
+      await into.put(pair);
+    }
+    await journal.save(into.written);
+  };
+  const jobs = new JobsLast();
   try {
     const decode = fileDecoder(path, format, nowSeconds, { ...columns, note });
     for await (const found of decode(count())) {
       const pairs = await plan.prepare(found);
-      const known = Math.min(pairs.length, Math.max(0, journal.written - totals.pairs));
       totals = withPairs(totals, pairs);
       for (const { expires } of pairs) if (expires > 0 && expires <= nowSeconds) foundExpired++;
-      if (queue !== undefined) {
-        queue.skip(known);
-        for (const pair of pairs.slice(known)) {
-          // A raw and a transactional pair may have the same key, and they have different writers.
-          if (pair.isTxn !== isTxn) await queue.end();
-          isTxn = pair.isTxn;
-          await queue.put(pair);
-        }
-        await journal.save(queue.written);
-      }
+      if (queue !== undefined) await put(queue, jobs.pass(pairs));
       progress.show(totals, () => size && readBytes / size);
     }
-    await queue?.end();
+    if (queue !== undefined) {
+      await queue.end();
+      await put(queue, jobs.release());
+      await queue.end();
+    }
   } catch (error) {
     if (!(error instanceof DataError)) {
       if (queue !== undefined) await journal.save(queue.written, true);

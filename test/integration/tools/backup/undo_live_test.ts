@@ -113,6 +113,18 @@ for (const mode of ["V1", "V2"] as const) {
     }));
 }
 
+test("an imported job starts only when the rest of the file is written", () =>
+  withStore({}, async ({ json }, ctl) => {
+    const [file, queue, records] = [newPath("all.jsonl"), json.queue("a"), { prefix: ["z"] }];
+    await json.batchPut(Array.from({ length: 6000 }, (_, id) => ({ key: ["z", id], value: id })));
+    await queue.add(1);
+    await ctl("export", file);
+    await Promise.all([queue.clear(), json.deleteRange(records)]);
+    const seen = new Promise((resolve) => queue.work(async () => resolve(await json.count(records))));
+    await ctl("import", file);
+    assert.is(await seen, 6000);
+  }));
+
 test("each payment counts once, although workers are busy during the undo", () =>
   withStore({}, async ({ json }, ctl) => {
     const JOBS = 150;

@@ -1,0 +1,37 @@
+/** Orders the pairs of an import. Open workers start a job at once, and its handler may need the rest of the file. */
+import { MIB } from "../../base/index.js";
+import { queueSectionOf } from "../../format/codec/index.js";
+import type { DataPair } from "./format/index.js";
+
+/** A constant, because a resumed import must repeat the order. */
+const HELD_BYTES_MAX = 64 * MIB;
+/** The memory of a pair beside its bytes. */
+const PAIR_BYTES = 400;
+
+export class JobsLast {
+  private held: DataPair[] = [];
+  private bytes = 0;
+
+  /** Returns the pairs to write now, and holds the jobs back while they fit. */
+  pass(pairs: readonly DataPair[]): DataPair[] {
+    const passed: DataPair[] = [];
+    for (const pair of pairs) {
+      const { isTxn, key, value } = pair;
+      const section = isTxn === true ? queueSectionOf(key) : undefined;
+      if (section !== "waiting" && section !== "active") passed.push(pair);
+      else {
+        // Copies, because a view would keep a whole chunk of the file.
+        this.held.push({ ...pair, key: new Uint8Array(key), value: new Uint8Array(value) });
+        this.bytes += key.length + value.length + PAIR_BYTES;
+      }
+      if (this.bytes > HELD_BYTES_MAX) for (const job of this.release()) passed.push(job);
+    }
+    return passed;
+  }
+
+  release(): DataPair[] {
+    const { held } = this;
+    [this.held, this.bytes] = [[], 0];
+    return held;
+  }
+}
