@@ -166,15 +166,22 @@ export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8A
   return mode.toWire(bytes);
 }
 
-/** Throws InvalidArgument for a bound that omits the parts of its prefix: it would select all of them, or nothing. */
+/**
+ * Throws InvalidArgument for a bound that omits the parts of its prefix: it would select all of them, or nothing.
+ * Only bytes, and a string beside a string, may lie outside the prefix.
+ */
 function checkBound(mode: KeyMode, what: string, bound: KeyLike | undefined, prefix: KeyLike | undefined): void {
-  if (!isArrayKey(bound) || !isArrayKey(prefix) || bound.length === 0 || prefix.length === 0) return;
+  if (!isSpelled(bound) || !isSpelled(prefix) || !(isArrayKey(bound) || isArrayKey(prefix))) return;
   const [key, { end, start }] = [toKeyBytes(mode, what, bound), toPrefixRange(mode, prefix)];
   if (keyInRange(key, start, end)) return;
   throw invalidArgument(
     `${what}: ${quoteKey(key)} does not begin with the prefix ${quoteKey(toKeyBytes(mode, "prefix", prefix))}; ` +
       "a bound is a whole key, so repeat the parts of the prefix in it",
   );
+}
+
+function isSpelled(key: KeyLike | undefined): key is string | ArrayKey {
+  return (typeof key === "string" || isArrayKey(key)) && key.length > 0;
 }
 
 /** Returns a range as requests carry it: the keys of `[start, end)` that begin with `prefix`. */

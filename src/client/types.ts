@@ -52,7 +52,7 @@ export type OrNull<O extends KeyRange<KeyLike>> = Omit<O, "start" | "end"> & {
   readonly [bound in "start" | "end"]?: O[bound] | null;
 };
 
-/** The keys in `[start, end)` that begin with `prefix`. An array `start` or `end` must begin with an array `prefix`. */
+/** The keys in `[start, end)` that begin with `prefix`. With array keys, `start` and `end` must begin with it too. */
 export interface KeyRange<B extends KeyLike = Bytes> {
   /** The inclusive start of the range. If omitted or empty, the range starts at the first key. */
   readonly start?: B | undefined;

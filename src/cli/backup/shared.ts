@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { type KeyRange, toHex } from "../../base/index.js";
 import { type BackupLocation, backupLocation, readBackupKey } from "../../engine/external_storage/index.js";
-import { arrayKeyText, parseArrayKey } from "../../format/codec/index.js";
+import { arrayKeyText, parseArrayKey, textOrHex } from "../../format/codec/index.js";
 import { filesByPart, type Manifest, type Session } from "../../tools/backup/index.js";
 import { ProgressLine, RangeSet, summedTotals } from "../../tools/import_export/index.js";
 import { bytesOf, countFrom, spelledKeyOf, spelledPrefixOf } from "../ctl/arguments.js";
@@ -68,7 +68,7 @@ export function addRangeFlags(command: Command): Command {
 export function keysOfFlags({ end, prefix, start }: RangeFlags): RangeSet | undefined {
   if ((end ?? prefix ?? start) === undefined) return undefined;
   checkBounds(
-    [start, end].flatMap((bound) => (bound && arrayKeyText(bound)) ?? []),
+    [start, end].flatMap((bound) => (bound && (arrayKeyText(bound) ?? textOrHex(bound))) ?? []),
     prefix?.map(({ word }) => word) ?? [],
   );
   const sets = (prefix ?? [{ range: {} }]).map(({ range }) => new RangeSet([range]).within({ start, end }));

@@ -50,12 +50,16 @@ export interface RangeArguments {
 
 export const prefixOption = (): Option => listOption("--prefix <key>", "only keys with this prefix", bytesOf);
 
-/** Throws if a bound is an array that omits the parts of the prefixes: it would select all of them, or nothing. */
+/** Throws if a bound omits the parts of array prefixes: it would select all of them, or nothing. */
 export function checkBounds(bounds: readonly string[], prefixes: readonly string[]): void {
   const arrays = prefixes.map(parseArrayKey).filter((parts) => parts !== undefined);
   const ranges = arrays.map(arrayPrefixRange);
   for (const bound of arrays.length > 0 ? bounds : []) {
-    const key = encodeArrayKey(parseArrayKey(bound) ?? []);
+    const parts = parseArrayKey(bound);
+    // A text may be meant for a prefix that is a text, even for one that is spelled as an array.
+    const isForText = arrays.length < prefixes.length || prefixes.some((prefix) => bound.startsWith(prefix));
+    if (parts === undefined && (isForText || bound.startsWith("0x"))) continue;
+    const key = parts === undefined ? utf8(bound) : encodeArrayKey(parts);
     if (key.length === 0 || ranges.some(({ end, start }) => keyInRange(key, start, end))) continue;
     throw new InvalidArgumentError(
       `the bound ${bound} does not begin with ${prefixes.length > 1 ? "any --prefix" : `--prefix ${prefixes[0]}`}; ` +

@@ -105,6 +105,8 @@ for (const mode of ["V1", "V2"] as const) {
       assert.equal(keysOf(await rows("scan", '["user",2]', ...arrays)), ['["user",2]']);
       for (const args of [
         ["scan", "[2]"],
+        ["scan", "", "2026"],
+        ["undo", "--at", at, "--end", "2026"],
         ["locks", "", "[2]"],
         ["mvcc-scan", `${storeId}`, "[2]"],
         ["watch", "--start", '["a"]'],
