@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import { pathOf, secretOf } from "./flags.js";
+import { dataDirOf, pathOf, secretOf } from "./flags.js";
 import { listOption } from "./repeats.js";
 
 interface CertFlags {
@@ -40,7 +40,7 @@ export function registerCert(program: Command): void {
     .command("cert")
     .description("create or renew TLS certificates for clients, or for a cluster without a secret")
     .option("--secret-file <file>", "the cluster's secret (or RUTILE_SECRET), which signs the certificates", pathOf)
-    .option("--dir <dir>", "output directory", "certs")
+    .option("--dir <dir>", "output directory", dataDirOf, "certs")
     .option("--hosts <names,...>", "host names and IP addresses at which the servers are reached", hostsOf, [
       "localhost",
       "127.0.0.1",

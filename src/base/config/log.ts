@@ -1,6 +1,6 @@
 /** The log keys, which TiKV and PD share. */
 import { MIB } from "../index.js";
-import { bool, int, oneOf, online, text } from "./schema.js";
+import { bool, int, newFile, oneOf, online } from "./schema.js";
 
 const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -14,7 +14,7 @@ export const LOG_FIELDS = {
   ),
   "log.format": oneOf(["text", "json"], "text", "TiKV's unified log format, or JSON lines."),
   "log.enable-timestamp": bool(true, "Whether log lines begin with a timestamp."),
-  "log.file.filename": text("", "Log file; empty writes to stderr. SIGHUP reopens it."),
+  "log.file.filename": newFile("Log file; empty writes to stderr. SIGHUP reopens it."),
   "log.file.max-size": int(300, 1, 4096, "Size in MiB at which the log file is rotated."),
   "log.file.max-days": int(0, 0, 36_500, "Days after which rotated files are removed; 0 = never."),
   "log.file.max-backups": int(0, 0, 100_000, "Number of rotated files to keep; 0 = all."),

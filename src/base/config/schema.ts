@@ -3,6 +3,7 @@
  * and how it is written back. A field is data; which fields exist is in tikv.ts and pd.ts.
  */
 import { existsSync } from "node:fs";
+import { dirname } from "node:path";
 import {
   distinctAddresses,
   err,
@@ -129,6 +130,16 @@ export function text(defaultValue: string, doc: string): Field<string> {
   const parse = (value: TomlValue): Result<string, string> =>
     typeof value === "string" && !/\p{Cc}/u.test(value) ? ok(value) : err('a string in quotes, such as "abc"');
   return field({ parse, format: quote }, defaultValue, doc);
+}
+
+/** A file whose directory is created, or empty text for none. */
+export function newFile(doc: string): Field<string> {
+  const { parse: parseText } = text("", doc);
+  const parse = (value: TomlValue): Result<string, string> =>
+    typeof value === "string" && isUnexpanded(dirname(value), existsSync)
+      ? err(`a file, but ${UNEXPANDED_TEXT}`)
+      : parseText(value);
+  return field({ parse, format: quote }, "", doc);
 }
 
 /** A directory. Blank text is refused, because it would mean the current directory. */

@@ -76,7 +76,7 @@ test("a data directory that only a shell expands is refused, unless it exists", 
       assert.throws(() => new Cluster({ dataDir: path }), message);
       assert.match(JSON.stringify(start(path)), message);
     }
-    for (const text of ['data-dir = "~/pd"', 'storage.data-dir = "~/store"']) {
+    for (const text of ['data-dir = "~/pd"', 'storage.data-dir = "~/store"', 'log.file.filename = "~/log"']) {
       writeFileSync(file, text);
       assert.match(JSON.stringify(loadConfig("start", file, [], {})), message);
     }
@@ -84,6 +84,7 @@ test("a data directory that only a shell expands is refused, unless it exists", 
       const { code, stderr } = await runRutile([...args, "--data-dir=~/data"]);
       assert.equal([code !== 0, message.test(stderr)], [true, true], stderr);
     }
+    assert.match((await runRutile(["cert", "--dir=~/certs"])).stderr, message);
     for (const flag of ["--data-dir", "--pd-data-dir"])
       assert.match((await runCtl("restore", dir, flag, "~/data")).error, message);
     assert.equal(readdirSync(dir), []);
