@@ -238,10 +238,13 @@ function readerOf(parse: (bytes: Uint8Array) => unknown, expected: (cause: unkno
   };
 }
 
-/** The reverse of readerOf(), for the records of queues. */
+/**
+ * The reverse of readerOf(), for the records of queues. A client whose ranges pass over them writes only what it has
+ * read as such, because a record of its own that resembles a job would vanish from those ranges.
+ */
 function writerOf(write: Coding<Form>["bytes"], isSame: Coding<Form>["isSame"]): Coding<Form>["stored"] {
   return (what, given, wireKey, mode) => {
-    if (!mayBeRecord(given)) return write(what, given);
+    if (!mayBeRecord(given) || (mode.hidesInternalKeys === true && !READ_FROM.has(given))) return write(what, given);
     const inRecord = (value: unknown): Uint8Array => {
       if (UNREAD.has(value as object)) return value as Uint8Array;
       const [bytes, earlier] = [write(what, value), READ_FROM.get(given)];

@@ -1,6 +1,5 @@
 /** What a program does to single jobs: it adds, cancels, retries and discards them. And it clears a queue. */
 
-import { isQueuePair } from "../records/recognize.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { KvPair, OperationOptions } from "../types.js";
 import { AddGroups } from "./add_groups.js";
@@ -107,11 +106,13 @@ export class JobChanges {
     const { failed, schedules, waiting } = jobs.layout;
     const batchIn = (section: SectionRange) => (txn: Transaction, after: Uint8Array | undefined) =>
       firstIn(txn, section, CLEARED_MAX, { after });
-    await this.#clearAll(batchIn(schedules), operation);
-    // In the order in which a job moves, so that a worker takes none past this call.
-    await this.#clearAll(batchIn(waiting), operation);
-    await this.#clearAll((txn) => jobs.claims(txn), operation);
-    await this.#clearAll(batchIn(failed), operation);
+    for (const section of [schedules, waiting, failed]) await this.#clearAll(batchIn(section), operation);
+    // Workers have moved jobs meanwhile, in both directions. So the last batch takes all states from one snapshot.
+    const rest = async (txn: Transaction): Promise<KvPair[]> => {
+      const idle = [waiting, failed].map((section) => firstIn(txn, section, CLEARED_MAX));
+      return (await Promise.all([jobs.claims(txn), ...idle])).flat().slice(0, CLEARED_MAX);
+    };
+    await this.#clearAll(rest, operation);
   }
 
   async #clearAll(
@@ -121,9 +122,8 @@ export class JobChanges {
     const jobs = this.#jobs;
     const clearBatch = async (txn: Transaction, after: Uint8Array | undefined): Promise<Uint8Array | undefined> => {
       const batch = await batchOf(txn, after);
-      const own = batch.filter(({ key, value }) => isQueuePair(key, value));
-      await txn.batchDelete(own.map(({ key }) => key));
-      const cleared = own.map(({ value }) => jobs.decode(txn, value));
+      await txn.batchDelete(batch.map(({ key }) => key));
+      const cleared = batch.map(({ value }) => jobs.decode(txn, value));
       for (const job of await jobs.withOwnKeys(txn, cleared)) await jobs.freeKey(txn, job);
       return batch.length === CLEARED_MAX ? batch.at(-1)?.key : undefined;
     };

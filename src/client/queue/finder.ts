@@ -6,7 +6,7 @@ import { JOB_ID } from "../records/recognize.js";
 import type { KeyReads } from "../txn/key_reads.js";
 import type { Jobs } from "./jobs.js";
 import { addedMsOf, decodeJob, decodePointer, type Pointer, type StoredJob } from "./layout.js";
-import { pairsIn, valueIn } from "./sections.js";
+import { namedValue, pairsIn, valueIn } from "./sections.js";
 
 export type JobName = { readonly id: string } | { readonly key: string };
 
@@ -37,7 +37,7 @@ export class JobFinder {
 
   /** Returns the waiting or active job that has a key. */
   async holderOf(key: string): Promise<Located | undefined> {
-    const pointer = decodePointer(await this.#txn.get(this.#jobs.layout.key("job-key", key)));
+    const pointer = decodePointer(await namedValue(this.#txn, this.#jobs.layout.key("job-key", key)));
     return pointer && ((await this.#pointedAt(pointer)) ?? this.living(pointer.job));
   }
 

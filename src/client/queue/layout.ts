@@ -137,7 +137,6 @@ export function encodeLease({ firstClaim, process, untilMs }: Lease): Uint8Array
   return utf8(JSON.stringify({ untilMs, firstClaim, process }));
 }
 
-/** An unreadable lease counts as expired. */
 export function decodeLease(key: Uint8Array, stored: Uint8Array): Lease {
   const fields = fieldsOf(stored);
   const [untilMs, firstClaim] = [Number(fields.untilMs) || 0, Number(fields.firstClaim) || 0];

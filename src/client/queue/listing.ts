@@ -29,7 +29,8 @@ export class Listing {
     const delayed = await countIn(txn, this.#rangeOf("delayed"), limit);
     let active = 0;
     for (const lease of await this.#jobs.leases(txn)) active += await txn.count(layout.claimsOf(lease));
-    const failed = await countIn(txn, layout.failed, limit);
+    // With values, because a program may well keep records under [name, "failed", id].
+    const failed = await countIn(txn, layout.failed, limit, false);
     return { waiting, delayed, active: Math.min(active, limit), failed };
   }
 

@@ -9,7 +9,7 @@ import { nextTime, type Times } from "./cron.js";
 import { JobFinder } from "./finder.js";
 import type { Jobs } from "./jobs.js";
 import { decodeSchedule, encodeSchedule, lastPartOf, msOf, type StoredSchedule } from "./layout.js";
-import { countIn, firstIn } from "./sections.js";
+import { countIn, firstIn, namedValue, valueIn } from "./sections.js";
 
 /** Of one queue. Each of its workers keeps their times in memory. */
 const SCHEDULES_MAX = 1000;
@@ -29,7 +29,7 @@ export class Schedules {
   async declare(name: string, times: Times & Pick<StoredSchedule, "key">, bytes: Uint8Array): Promise<void> {
     const comingMs = nextTime(times, this.#nowMs);
     const key = this.#keyOf(name);
-    const stored = await this.#txn.get(key);
+    const stored = await namedValue(this.#txn, key);
     if (stored === undefined) await this.#checkNew(times, comingMs);
     const owedMs = (stored && decodeSchedule(stored).nextMs) ?? Infinity;
     const nextMs = owedMs <= this.#nowMs ? owedMs : comingMs;
@@ -38,7 +38,7 @@ export class Schedules {
   }
 
   async remove(name: string): Promise<boolean> {
-    const exists = (await this.#txn.get(this.#keyOf(name))) !== undefined;
+    const exists = (await valueIn(this.#txn, this.#jobs.layout.schedules, this.#keyOf(name))) !== undefined;
     if (exists) await this.#txn.delete(this.#keyOf(name));
     return exists;
   }
@@ -50,7 +50,7 @@ export class Schedules {
 
   /** Adds one job if any times are due, however many. Returns the next time. Throws InvalidArgument. */
   async fire(name: string): Promise<number | undefined> {
-    const stored = await this.#txn.get(this.#keyOf(name));
+    const stored = await valueIn(this.#txn, this.#jobs.layout.schedules, this.#keyOf(name));
     const schedule = stored && decodeSchedule(stored);
     const scheduledMs = schedule?.nextMs;
     if (schedule === undefined || scheduledMs === undefined || scheduledMs > this.#nowMs) return scheduledMs;

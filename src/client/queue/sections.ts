@@ -1,5 +1,7 @@
 /** Scans the sections of a queue, skipping the keys of nested queues and of the program. */
 import { nextKey } from "../../base/index.js";
+import { quoteKey } from "../../format/codec/index.js";
+import { invalidArgument } from "../errors.js";
 import { SCAN_PAGE_DEFAULT, SCAN_PAGE_MAX } from "../options/client.js";
 import { isQueuePair } from "../records/recognize.js";
 import { withJobs } from "../txn/internal_keys.js";
@@ -18,24 +20,34 @@ export interface SectionRead {
 export async function* pairsIn(txn: KeyReads, section: SectionRange, read: SectionRead = {}): AsyncGenerator<KvPair> {
   const { end, start } = section;
   for await (const pair of txn.scan(withJobs({ start, end, ...read }))) {
-    if (isOwnKey(section, pair.key) && (isCertain(section, pair.key) || (await hasOwnValue(txn, pair)))) yield pair;
+    if (isOwn(section, pair, read) ?? (await valueIn(txn, section, pair.key))) yield pair;
   }
 }
 
-/** Stamps begin with 0 until the year 2109. An id of the program, such as an ObjectId, may have their shape. */
-function isCertain({ isNamed, lastPartAt }: SectionRange, key: Uint8Array): boolean {
-  return isNamed === true || key[lastPartAt + 1] === DIGIT_ZERO;
-}
-
-async function hasOwnValue(txn: KeyReads, { key, value }: KvPair): Promise<boolean> {
-  const stored = value.length > 0 ? value : await txn.get(key);
-  return stored !== undefined && isQueuePair(key, stored);
+/**
+ * The value decides. Without one, a name or a stamp that begins with 0 is taken on trust, so a caller that changes
+ * the key must read its value first. Returns undefined for another stamp: it is an id of the program, such as an
+ * ObjectId, unless a test clock has passed the year 2109.
+ */
+function isOwn(section: SectionRange, { key, value }: KvPair, { keyOnly }: SectionRead): boolean | undefined {
+  if (!isOwnKey(section, key)) return false;
+  if (keyOnly !== true) return isQueuePair(key, value);
+  return section.isNamed === true || key[section.lastPartAt + 1] === DIGIT_ZERO || undefined;
 }
 
 /** Returns the value of a key, if that belongs to the section. */
 export async function valueIn(txn: KeyReads, section: SectionRange, key: Uint8Array): Promise<Uint8Array | undefined> {
   const value = isOwnKey(section, key) ? await txn.get(key) : undefined;
-  return value && (isCertain(section, key) || isQueuePair(key, value)) ? value : undefined;
+  return value && isQueuePair(key, value) ? value : undefined;
+}
+
+/** Reads a key whose last part the program has named. Throws InvalidArgument rather than overwrite a record. */
+export async function namedValue(txn: KeyReads, key: Uint8Array): Promise<Uint8Array | undefined> {
+  const value = await txn.get(key);
+  if (value === undefined || isQueuePair(key, value)) return value;
+  throw invalidArgument(
+    `the queue needs the key ${quoteKey(key)}, which holds another record; move that record, or rename the queue`,
+  );
 }
 
 /** Returns the first `limit` pairs. It asks for no more than that while it meets only its own. */
@@ -50,8 +62,7 @@ export async function firstIn(
   for (let most = limit; own.length < limit; most = Math.max(limit, SCAN_PAGE_DEFAULT)) {
     const pairs = await txn.scan({ ...range, limit: most }).toArray();
     for (const pair of pairs) {
-      if (own.length === limit || !isOwnKey(section, pair.key)) continue;
-      if (isCertain(section, pair.key) || (await hasOwnValue(txn, pair))) own.push(pair);
+      if (own.length < limit && (isOwn(section, pair, read) ?? (await valueIn(txn, section, pair.key)))) own.push(pair);
     }
     if (pairs.length < most) break;
     range.start = nextKey((pairs.at(-1) as KvPair).key);
@@ -59,9 +70,9 @@ export async function firstIn(
   return own;
 }
 
-export async function countIn(txn: KeyReads, section: SectionRange, limit: number): Promise<number> {
+export async function countIn(txn: KeyReads, section: SectionRange, limit: number, keyOnly = true): Promise<number> {
   const pageSize = Math.max(1, Math.min(limit, SCAN_PAGE_MAX));
   let count = 0;
-  for await (const _ of pairsIn(txn, section, { keyOnly: true, pageSize })) if (++count >= limit) break;
+  for await (const _ of pairsIn(txn, section, { keyOnly, pageSize })) if (++count >= limit) break;
   return Math.min(count, limit);
 }

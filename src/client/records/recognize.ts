@@ -26,6 +26,7 @@ const STAMP = /^[0-9a-f]{16}$/;
 export const JOB_ID = /^[0-9a-f]{24}$/;
 const JOB = {
   first: ["id", "attempts"],
+  further: ["error", "errorName", "stack", "key", "atMs", "schedule", "scheduledMs"],
   start: /^\{"id":"[0-9a-f]{24}","attempts":/,
   isHeaded: true,
 } as const;
@@ -37,7 +38,7 @@ const isText = (part: KeyPart | undefined): boolean => typeof part === "string";
 const isNumber = (part: KeyPart | undefined): boolean => typeof part === "number";
 const isStamp = (part: KeyPart | undefined): boolean => STAMP.test(`${part}`);
 
-/** For each section of a queue: the parts that follow it in a key, the first fields of a value, and how it begins. */
+/** For each section of a queue: the parts that follow it in a key, the fields of a value, and how it begins. */
 const SECTIONS = {
   waiting: { rest: [isNumber, isText], ...JOB },
   active: { rest: [isStamp, isNumber], ...JOB },
@@ -45,11 +46,24 @@ const SECTIONS = {
   lease: {
     rest: [isStamp],
     first: ["untilMs", "firstClaim"],
+    further: ["process"],
     start: /^\{"untilMs":\d+,"firstClaim":\d+[,}]/,
     isHeaded: false,
   },
-  "job-key": { rest: [isText], first: ["job"], start: /^\{"job":"[0-9a-f]{24}"/, isHeaded: false },
-  "job-schedule": { rest: [isText], first: ["cron"], start: /^\{"cron":"/, isHeaded: true },
+  "job-key": {
+    rest: [isText],
+    first: ["job", "dueMs"],
+    further: ["place"],
+    start: /^\{"job":"[0-9a-f]{24}","dueMs":/,
+    isHeaded: false,
+  },
+  "job-schedule": {
+    rest: [isText],
+    first: ["cron"],
+    further: ["timeZone", "nextMs", "key"],
+    start: /^\{"cron":"/,
+    isHeaded: true,
+  },
 } as const;
 
 export type Section = keyof typeof SECTIONS;
@@ -74,20 +88,40 @@ export function queuePlaceOf(parts: readonly KeyPart[]): QueuePlace | undefined 
   return undefined;
 }
 
-/** Returns the place of a pair that a queue has written. The first bytes of a value rule out nearly all others. */
-export function queueRecordOf(key: Uint8Array, value: Uint8Array): QueuePlace | undefined {
-  if (value[0] !== OPENING_BRACE) return undefined;
-  const start = latin1(value.subarray(0, START_BYTES));
-  if (!SECTION_NAMES.some((section) => SECTIONS[section].start.test(start))) return undefined;
-  const place = queuePlaceOf(decodeArrayKey(key) ?? []);
-  return place && SECTIONS[place.section].start.test(start) ? place : undefined;
+/** A program's JSON never has a line end, which closes the head of a job or schedule. */
+function fitsSection(section: Section, value: Uint8Array): boolean {
+  const { isHeaded, start } = SECTIONS[section];
+  return start.test(latin1(value.subarray(0, START_BYTES))) && (!isHeaded || value.includes(LINE_END));
 }
 
-/** As queueRecordOf(), for a scan: it decodes no key. A key without a value is judged by its shape. Hot path. */
-export function isQueuePair(key: Uint8Array, value: Uint8Array | undefined): boolean {
+/** Returns the place of a pair that a queue has written. The first bytes of a value rule out nearly all others. */
+export function queueRecordOf(key: Uint8Array, value: Uint8Array): QueuePlace | undefined {
+  if (value[0] !== OPENING_BRACE || !SECTION_NAMES.some((section) => fitsSection(section, value))) return undefined;
+  const place = queuePlaceOf(decodeArrayKey(key) ?? []);
+  return place && fitsSection(place.section, value) ? place : undefined;
+}
+
+/** Returns whether a queue that finds this pair among its keys takes it as its own. It decodes no key. Hot path. */
+export function isQueuePair(key: Uint8Array, value: Uint8Array): boolean {
+  const section = queueSectionOf(key);
+  return section !== undefined && section !== "bell" && fitsSection(section, value);
+}
+
+/**
+ * Returns whether a program's ranges pass over a pair. No queue need exist there, and the views of 0.7.0 gave a head
+ * to records that merely resemble jobs. So the pair must be exactly what a queue writes: it has no other field, and
+ * its id begins with 0, as stamps do until the year 2109. A key without a value is judged by its shape.
+ */
+export function isSurelyOfQueue(key: Uint8Array, value: Uint8Array | undefined): boolean {
   const section = queueSectionOf(key);
   if (section === undefined || value === undefined) return section !== undefined;
-  return section !== "bell" && SECTIONS[section].start.test(latin1(value.subarray(0, START_BYTES)));
+  if (section === "bell" || !fitsSection(section, value)) return false;
+  const { first, further, isHeaded } = SECTIONS[section];
+  const fields = isHeaded ? splitHeaded(value).head : fieldsOf(value);
+  const known: readonly string[] = [...first, ...further];
+  if (!Object.keys(fields).every((name) => known.includes(name))) return false;
+  if (section === "job-schedule") return "timeZone" in fields;
+  return section === "lease" || `${fields.id ?? fields.job}`.startsWith("0");
 }
 
 export const ALL_LOCKS = arrayPrefixRange(LOCK_PREFIX);

@@ -5,7 +5,7 @@
 import { equalBytes, keyInRange, nextKey } from "../../base/index.js";
 import { mayBeInternalKey, queueSectionOf } from "../../format/codec/index.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
-import { ALL_LOCKS, isLockKey, isQueuePair } from "../records/recognize.js";
+import { ALL_LOCKS, isLockKey, isSurelyOfQueue } from "../records/recognize.js";
 import { RELOAD } from "../region/request.js";
 import type { Page, PagePair, ReadPage, ScanDeps } from "../region/scan.js";
 
@@ -32,10 +32,8 @@ export function locksIn({ start, end }: WireRange, mode: KeyMode): (key: Uint8Ar
 /** Returns which keys a call with these options passes over; undefined if none. A range of one key names that key. */
 export function hiddenIn(range: WireRange, mode: KeyMode, options: object): IsHidden | undefined {
   if (mode.hidesInternalKeys !== true || SHOWN in options) return undefined;
-  return (key, value) => {
-    if (!mayBeInternalKey(key)) return false;
-    return (isQueuePair(key, value) || locksIn(range, mode)(key)) && !equalBytes(range.end, nextKey(range.start));
-  };
+  if (range.end.length === range.start.length + 1 && equalBytes(range.end, nextKey(range.start))) return undefined;
+  return (key, value) => mayBeInternalKey(key) && (isSurelyOfQueue(key, value) || locksIn(range, mode)(key));
 }
 
 /**

@@ -86,11 +86,11 @@ export async function* readRange<F extends Form>(
   const view = viewOf(call.options);
   if (limit === 0) return;
   const op = view.newOp();
-  const scan = { range, reverse };
+  const isHidden = hiddenIn(range, view.mode, call.options);
+  const scan = { range, reverse, seesJobs: isHidden === undefined };
   // A scan counts as a waiting call until its first pair.
   const leave = view.admission.enter("rangeStep");
   try {
-    const isHidden = hiddenIn(range, view.mode, call.options);
     const written = await view.own(range, op, (writes) => {
       view.reads?.cover(scan);
       return writes.range(range, reverse);

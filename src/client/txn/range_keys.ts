@@ -49,7 +49,7 @@ async function countInStores(
 ): Promise<number> {
   const op = view.newOp();
   const own = await view.own(range, op, (writes) => {
-    view.reads?.cover({ range, reverse: false });
+    view.reads?.cover({ range, reverse: false, seesJobs: isHidden === undefined });
     return writes.range(range, false);
   });
   const reader = await view.reader(op);

@@ -12,6 +12,8 @@ import { gate, HOUR_MS, inEachPlace, NONE, reaches, refusalOf, upTo } from "./su
 const { each } = inEachPlace();
 const AS_PROGRAM = { internalKeys: undefined };
 const OBJECT_ID = "65a1b2c3d4e5f60718293a4b";
+/** One in 16 random ids begins as a stamp does. */
+const RANDOM_ID = "05a1b2c3d4e5f60718293a4b";
 
 /** In key order. Most lie within a section of the queue. */
 const recordsOf = (name: string): KeyPart[][] =>
@@ -133,5 +135,98 @@ each(
   },
   AS_PROGRAM,
 );
+
+each(
+  "no record is hidden because it resembles a pair of a queue",
+  async (db) => {
+    const records: [KeyPart[], object][] = [
+      [["failed", RANDOM_ID], { attempts: 3, id: RANDOM_ID, error: "bounced" }],
+      [["failed", OBJECT_ID], { id: OBJECT_ID, attempts: 3, to: "ada" }],
+      [["job-key", "k"], { job: RANDOM_ID }],
+      [["job-schedule", "s"], { cron: "0 3 * * *", timeZone: "UTC" }],
+      [["waiting", 5, RANDOM_ID], { id: RANDOM_ID, attempts: 0, value: 1 }],
+    ];
+    for (const [name, view] of Object.entries({ likeJson: db.json, likeValues: db.values })) {
+      const pairs = records.map(([rest, value]) => ({ key: [name, ...rest], value }));
+      await view.batchPut(pairs);
+      assert.equal(await view.scan({ prefix: [name] }).toArray(), pairs);
+      assert.is(await view.count({ prefix: [name] }), pairs.length);
+    }
+    // As the views of 0.7.0 stored such records.
+    await db.put(["old", "failed", RANDOM_ID], `{"id":"${RANDOM_ID}","attempts":3,"to":"ada"}\n`);
+    await db.put(["old", "job-schedule", "s"], '{"cron":"0 3 * * *"}\n');
+    await db.put(["old", "waiting", 5, OBJECT_ID], `{"id":"${OBJECT_ID}","attempts":0}\n1`);
+    const old = await db.json.scan({ prefix: ["old"] }).toArray();
+    assert.is(old.length, 3);
+    for (const { key, value } of old) assert.ok((await db.json.compareAndSwap(key, value, 1)).swapped);
+  },
+  AS_PROGRAM,
+);
+
+each(
+  "a queue neither lists nor changes a record whose key has the shape of its own",
+  async (db) => {
+    const keys = [
+      ["failed", RANDOM_ID],
+      ["job-key", "k"],
+      ["job-schedule", "s"],
+      ["lease", RANDOM_ID.slice(0, 16)],
+      ["waiting", 5, RANDOM_ID],
+    ].map((rest) => ["shape", ...rest]);
+    await db.json.batchPut(keys.map((key) => ({ key, value: "record" })));
+    const queue = db.json.queue("shape");
+    assert.equal([(await queue.counts()).failed, await queue.failed(), await queue.schedules()], [0, [], []]);
+    assert.equal([await queue.discard(RANDOM_ID), await queue.unschedule("s")], [false, false]);
+    for (const call of [() => queue.add(1, { key: "k" }), () => queue.schedule("s", { cron: "0 0 1 1 *" }, 1)])
+      assert.match(await refusalOf(call), /InvalidArgument the queue needs the key \["shape"/);
+    await queue.add(1);
+    const ran = gate();
+    const worker = queue.work(ran.open);
+    await ran.opened;
+    await worker.close();
+    await queue.clear();
+    assert.equal(
+      await db.json.batchGet(keys),
+      keys.map(() => "record"),
+    );
+  },
+  AS_PROGRAM,
+);
+
+each(
+  "a serializable transaction conflicts with the records of its range, and not with the jobs",
+  async (db) => {
+    const range = { prefix: ["serial"] };
+    const beside = (write: () => Promise<unknown>) =>
+      db.transaction(
+        async (txn) => {
+          await Promise.all([txn.scan(range).toArray(), txn.count(range)]);
+          await write();
+          await txn.put("serial sum", "1");
+        },
+        { isolation: "serializable", retry: 0 },
+      );
+    await beside(() => db.queue("serial").add("1", { key: "k" }));
+    assert.match(await refusalOf(() => beside(() => db.put(["serial", 1], "1"))), "WriteConflict");
+  },
+  AS_PROGRAM,
+);
+
+each("clear() deletes the jobs that a worker keeps retrying", async (db) => {
+  const queue = db.json.queue("retried");
+  const how = { concurrency: 8, attempts: 1e6, backoffMs: 1, backoffMaxMs: 1 };
+  let ran = gate();
+  await using _worker = queue.work(() => {
+    ran.open();
+    throw new Error("again");
+  }, how);
+  for (const _ of upTo(5)) {
+    await Promise.all(upTo(8).map((i) => queue.add(i)));
+    ran = gate();
+    await ran.opened;
+    await queue.clear();
+    assert.equal(await queue.counts(), NONE);
+  }
+});
 
 test.run();

@@ -106,7 +106,7 @@ each("a job waits for its delay and its back-off, fails, and can be tried again"
 
 each("what cannot be decoded fails at once, and holds nothing up", async (db) => {
   const id = await db.queue("poison").add(Uint8Array.of(0xff, 0x0a));
-  await db.put(["poison", "waiting", 1, "0".repeat(24)], "a stranger's");
+  await db.put(["poison", "waiting", 1, "0".repeat(24)], `{"id":"${"0".repeat(24)}","attempts":?\n`);
   const queue = db.json.queue("poison");
   await queue.add(null);
   const seen: unknown[] = [];

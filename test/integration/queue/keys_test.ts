@@ -254,7 +254,7 @@ each("a replaced job whose worker has died does not run again", async (db) => {
   const [worker, id] = ["0".repeat(16), "0".repeat(24)];
   await db.put(["dead", "lease", worker], '{"untilMs":1,"firstClaim":0}');
   await db.put(["dead", "active", worker, 0], `{"id":"${id}","attempts":1,"key":"k"}\nold`);
-  await db.put(["dead", "job-key", "k"], `{"job":"${id}"}`);
+  await db.put(["dead", "job-key", "k"], `{"job":"${id}","dueMs":0,"place":"${id}"}`);
   await queue.add("next", { key: "k", replace: true });
   assert.ok(await queue.cancel({ key: "k" }));
   const seen: string[] = [];

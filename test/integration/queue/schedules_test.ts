@@ -136,7 +136,7 @@ test("wrong schedules are refused by name, and so is one too many", async () => 
   ];
   for (const [text, name, times] of wrong)
     assert.match(await refusalOf(() => queue.schedule(name as string, times as never, 1)), `InvalidArgument ${text}`);
-  await db.text.batchPut(upTo(1000).map((i) => ({ key: ["wrong", "job-schedule", `${i}`], value: "" })));
+  await db.text.batchPut(upTo(1000).map((i) => ({ key: ["wrong", "job-schedule", `${i}`], value: '{"cron":""}\n' })));
   await queue.schedule("7", { cron: "* * * * *" }, 1);
   assert.match(await refusalOf(() => queue.schedule("s", { cron: "* * * * *" }, 1)), "has 1000 schedules");
 });

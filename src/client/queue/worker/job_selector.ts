@@ -83,6 +83,11 @@ export class JobSelector {
     this.#hidden.set(mapKey(key), { key, gate });
   }
 
+  /** Leaves a record of the program out of later scans. */
+  ignore(key: Uint8Array): void {
+    this.hide(key, key);
+  }
+
   /** The floor may have passed the hidden jobs, and a rollback sends no notification. */
   reveal(gate: Uint8Array): void {
     for (const [name, hidden] of this.#hidden) {

@@ -10,7 +10,7 @@ import { assert, type Defined, equalBytes, MIB, rethrowAssertion } from "../../.
 import { leaseTimeOf } from "../../lease_time.js";
 import { CLIENT_DEFAULTS } from "../../options/client.js";
 import { isGone } from "../../records/presence.js";
-import { JOB_ID } from "../../records/recognize.js";
+import { isQueuePair, JOB_ID } from "../../records/recognize.js";
 import { AssertionFailedError, CommitUndeterminedError, WriteConflictError } from "../../txn/errors.js";
 import { innerOf, type Transaction } from "../../txn/transaction.js";
 import type { KvPair } from "../../types.js";
@@ -291,16 +291,18 @@ export class Rounds {
     const taken: Claim[] = [];
     let bytes = 0;
     for (const [i, stored] of values.entries()) {
-      const found = stored && this.#jobs.decode(txn, stored);
-      if (stored && found && !this.#contended.skips({ waiting: keys[i] as Uint8Array, job: found })) {
+      const waiting = keys[i] as Uint8Array;
+      const found = stored && isQueuePair(waiting, stored) ? this.#jobs.decode(txn, stored) : undefined;
+      if (stored && !found) selector.ignore(waiting);
+      if (stored && found && !this.#contended.skips({ waiting, job: found })) {
         const job = { ...found, attempts: found.attempts + 1 };
         // A possible poison job fills a round by itself.
         bytes += this.#isSuspect(job) ? Infinity : stored.length;
         if (bytes > CLAIM_BYTES_MAX && taken.length > 0) break;
         if (!writes.admits(job)) break;
-        writes.take(keys[i] as Uint8Array);
+        writes.take(waiting);
         if (job.error === NO_JOB) this.#jobs.fail(writes, found);
-        else taken.push(this.#hold(writes, job, keys[i] as Uint8Array));
+        else taken.push(this.#hold(writes, job, waiting));
       }
       selector.pass();
     }

@@ -5,9 +5,11 @@ import { toBigInt } from "../../../format/pb/index.js";
 import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../../options/client.js";
+import { isSurelyOfQueue } from "../../records/recognize.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { type PagePair, scanForward } from "../../region/scan.js";
 import { WriteConflictError } from "../errors.js";
+import { withoutHidden } from "../internal_keys.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
 /** Both values of so many keys are in memory together. */
@@ -48,12 +50,13 @@ export async function checkKeys(keys: readonly Uint8Array[], times: TwoTimes, op
 }
 
 /** The same for all keys of a range, also those that have come into it. */
-export async function checkRange(range: WireRange, times: TwoTimes, op: Backoffer): Promise<void> {
+export async function checkRange(range: WireRange, seesJobs: boolean, times: TwoTimes, op: Backoffer): Promise<void> {
   const plan = { range, limit: Infinity, pageSize: SCAN_PAGE_DEFAULT, keyOnly: false };
+  const isHidden = seesJobs ? undefined : isSurelyOfQueue;
   const scan = (reader: SnapshotReader) =>
     scanForward(
       plan,
-      reader.scanDeps(false, false, () => op.fork(), { needExpiry: true }),
+      withoutHidden(() => reader.scanDeps(false, false, () => op.fork(), { needExpiry: true }), false, isHidden),
     );
   const [earlier, later] = [scan(times.earlier), scan(times.later)];
   for (;;) {

@@ -17,6 +17,8 @@ export type OnExpiry = (key: Uint8Array, expiresTs: bigint) => void;
 export interface OpenReads {
   readonly keys: readonly Uint8Array[];
   readonly ranges: readonly WireRange[];
+  /** False if all scans have passed over the keys of queues, so that a change of those is no conflict. */
+  readonly seesJobs: boolean;
   readonly firstExpiry: ReadExpiry | undefined;
 }
 
@@ -24,6 +26,7 @@ export interface OpenReads {
 export interface TrackedScan {
   readonly range: WireRange;
   readonly reverse: boolean;
+  readonly seesJobs: boolean;
 }
 
 export class ReadSet {
@@ -34,6 +37,7 @@ export class ReadSet {
   /** Locked keys whose newest value the transaction has seen since its last get, with #refreshes at that time. */
   readonly #fresh = new Map<string, number>();
   #refreshes = 0;
+  #seesJobs = false;
   /** For each key, #refreshes at the time when a scan last passed it. */
   readonly #passedAt = new RangeMap<number>();
   /** The part of each scan's range that it had not passed when it was last settled. */
@@ -58,6 +62,7 @@ export class ReadSet {
   settle(scan: TrackedScan): void {
     const key = this.#scans.get(scan);
     if (!this.#scans.delete(scan)) return;
+    this.#seesJobs ||= scan.seesJobs;
     const part = key && (scan.reverse ? { start: key } : { end: nextKey(key) });
     this.#ranges.set(namedRange({ ...scan.range, ...part }), true);
     const ahead = this.#ahead.get(scan) ?? scan.range;
@@ -97,6 +102,7 @@ export class ReadSet {
     return {
       keys: [...keys.values()],
       ranges: this.#ranges.ranges(),
+      seesJobs: this.#seesJobs,
       firstExpiry: this.#firstExpiry,
     };
   }

@@ -49,7 +49,7 @@ export class SerialCheck {
 
   /** Throws WriteConflict unless the transaction may commit at `commitTs`. All its keys are prewritten. */
   async run(commitTs: bigint, op: Backoffer): Promise<void> {
-    const { firstExpiry, keys, ranges } = this.#reads;
+    const { firstExpiry, keys, ranges, seesJobs } = this.#reads;
     const { mode } = this.#context.parts;
     if (firstExpiry !== undefined && firstExpiry.expiresTs <= commitTs) {
       throw changed(firstExpiry.key, undefined, mode);
@@ -59,7 +59,10 @@ export class SerialCheck {
     const times = { earlier: readerAt(this.#times.startTs), later: readerAt(commitTs), mode };
     this.#guard?.check();
     this.#guard?.confirm(await times.later.get(this.#guard.key, op));
-    const checks = [() => checkKeys(keys, times, op), ...ranges.map((range) => () => checkRange(range, times, op))];
+    const checks = [
+      () => checkKeys(keys, times, op),
+      ...ranges.map((range) => () => checkRange(range, seesJobs, times, op)),
+    ];
     while (checks.length > 0) {
       await Promise.all(checks.splice(-this.#context.options.concurrencyMax).map((check) => check()));
     }
