@@ -49,6 +49,7 @@ export {
   isExpired,
   rawValueSuffix,
 } from "./raw_value.js";
+export * from "./tidb_key.js";
 export * from "./timestamp.js";
 export { looksVersioned, txnRecordOf } from "./txn_record.js";
 export {

@@ -54,9 +54,8 @@ export const TTL_DUTY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0a, 0x02);
 export const CONSISTENCY_DUTY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0a, 0x03);
 /** Present while only transactions have written; see raftstore/shared/txn_only.ts. Older versions ignore it. */
 export const TXN_ONLY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0b);
-/** See raftstore/shared/txn_guard.ts. Older versions ignore both. */
+/** See raftstore/shared/txn_guard.ts. Older versions ignore it. */
 export const TXN_GUARD_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0c, 0x01);
-export const TXN_SURVEYED_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0c, 0x02);
 /** `[REGION_META_MIN_KEY, REGION_META_MAX_KEY)` holds the state of every region. */
 export const REGION_META_MIN_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, REGION_META);
 export const REGION_META_MAX_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, REGION_META + 1);

@@ -57,6 +57,8 @@ export interface StoreMemory {
   readonly usedCapabilities?: readonly string[];
   /** The highest that PD has told; see CapabilityState. */
   readonly rawLostTs?: bigint;
+  /** Whether the store has examined all data that earlier versions wrote. Those drop the field when they start. */
+  readonly isSurveyed?: boolean;
 }
 
 export const NO_MEMORY: StoreMemory = { generation: 0, highestId: 0, marks: NO_MARKS };
@@ -135,13 +137,14 @@ export function marksFromPb(marks: rutilepb.Marks | null): Marks {
 }
 
 export function storeMemoryToPb(memory: StoreMemory): rutilepb.IStoreMemory {
-  const { generation, highestId, marks, usedCapabilities = [], rawLostTs } = memory;
+  const { generation, highestId, marks, usedCapabilities = [], rawLostTs, isSurveyed } = memory;
   return {
     generation,
     highestId,
     marks: marksToPb(marks),
     usedCapabilities: [...usedCapabilities],
     ...(rawLostTs !== undefined && { rawLostTs: fromBigInt(rawLostTs) }),
+    ...(isSurveyed && { isSurveyed }),
   };
 }
 
@@ -155,5 +158,6 @@ export function storeMemoryFromPb(memory: rutilepb.StoreMemory | null): StoreMem
     marks: marksFromPb(memory.marks),
     ...(memory.usedCapabilities.length > 0 && { usedCapabilities: memory.usedCapabilities }),
     ...(rawLostTs > 0n && { rawLostTs }),
+    ...(memory.isSurveyed && { isSurveyed: true }),
   };
 }

@@ -16,6 +16,7 @@ import {
   keyToRawVersioned,
   keyTs,
   parseWrite,
+  tidbPrefixOf,
 } from "../../format/codec/index.js";
 import { BlockCursor, damaged, KEY_TRAILER_BYTES, KIND_PUT, namingFile } from "../../format/sst/index.js";
 import { RemoteTable } from "./remote_table.js";
@@ -34,6 +35,8 @@ export interface Downloaded {
   readonly hasExpiry: boolean;
   /** Whether a key is not TiDB's: only TiDB's have the same form in every API version. */
   readonly hasOtherKeys: boolean;
+  /** Whether a key could be one of open(), which may begin with the same letter as TiDB's. */
+  readonly hasProgramKeys: boolean;
   /** Of the raw pairs of API V2; otherwise 0. */
   readonly newestRawTs: bigint;
 }
@@ -54,6 +57,7 @@ class EntryChecks {
     lastKey: EMPTY_BYTES,
     hasExpiry: false,
     hasOtherKeys: false,
+    hasProgramKeys: false,
     newestRawTs: 0n,
   };
 
@@ -73,6 +77,7 @@ class EntryChecks {
       found.bytes += key.length + value.length;
       found.lastKey = key;
       found.hasOtherKeys ||= keyModeOf(API_VERSION.V1, key) !== "tidb";
+      found.hasProgramKeys ||= tidbPrefixOf(key) === undefined;
       return value;
     } catch (error) {
       if (!(error instanceof TikvError)) throw error;

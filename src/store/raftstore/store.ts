@@ -166,7 +166,7 @@ export class Store implements RegionRouter {
     this.counters = new RaftstoreMetrics(metrics);
     this.raftMetrics = new RaftMetrics(metrics);
     this.txnOnly = new TxnOnly(port);
-    this.txnGuard = new TxnGuard(port);
+    this.txnGuard = new TxnGuard(port, marks, timers);
     this.router = new RaftRouter(this.raftMetrics, this.txnOnly, this.txnGuard);
     const reserve = new CacheReserve(options.entryReserveBytes);
     this.peers = new StorePeers(this.router, this.storage, reserve, () => this.resumeTicks());
@@ -310,6 +310,7 @@ export class Store implements RegionRouter {
     this.state = "stopped";
     this.ticker.stop();
     this.watchdog.stop();
+    this.txnGuard.stop();
     this.capabilities.stop();
     this.markReports.stop();
     this.peers.stop();

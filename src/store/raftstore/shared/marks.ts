@@ -96,6 +96,12 @@ export class StoreMarks {
     this.write(true, () => {});
   }
 
+  /** See txn_guard.ts. */
+  noteSurveyed(isSurveyed: boolean): void {
+    this.current = { ...this.current, isSurveyed };
+    this.write(false, () => {});
+  }
+
   /** Begins the next generation; calls `done` when it is durable and may be reported. */
   advance(done: () => void): void {
     const generation = ++this.written;

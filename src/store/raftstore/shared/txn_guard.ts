@@ -2,56 +2,62 @@
  * The record that a store holds transactional data which raw calls must stay away from (storage/raw/txn_gate.ts).
  * It is never taken back.
  *
- * Invariant: the record reaches a store no later than such data, on each way that the data can take:
- * - in the log, the first writes of Rutile's client to a Region have the record in their batch
- *   (storage/region/raft_kv.ts). A replica of any version applies it like the rest of the batch;
- * - the message of a snapshot says whether its sender has the record;
- * - data from a version that did not know the record may be anybody's, so the first start sets it if there is any.
+ * Invariant: `holds` is true no later than such data can be read, on each way that the data can take:
+ * - a leader sets the record before it proposes a write of Rutile's client (storage/region/raft_kv.ts);
+ * - each message with entries or a snapshot says whether its sender has the record;
+ * - data from a version that does not know the record may be anybody's, so it counts unless it is TiDB's. The store
+ *   looks for it when such a version has used its directory, or has sent it data.
  */
-import { compareBytes, EMPTY_BYTES, equalBytes } from "../../../base/index.js";
-import { type Engine, WriteBatchBuilder } from "../../../engine/index.js";
+import { compareBytes, EMPTY_BYTES, equalBytes, prefixNext, type Timers } from "../../../base/index.js";
+import type { Engine } from "../../../engine/index.js";
 import {
+  dataKey,
   dataRange,
   isEncodedKey,
   keyFromRaw,
   originKey,
   suitsBothKinds,
   TXN_GUARD_KEY,
-  TXN_SURVEYED_KEY,
+  tidbPrefixOf,
   txnRecordOf,
   userKeyFrom,
 } from "../../../format/codec/index.js";
 import type { Region } from "../../../format/region/index.js";
 import { type Message, MessageType } from "../../raft/index.js";
 import type { EnginePort } from "../types/engine_port.js";
+import type { StoreMarks } from "./marks.js";
 
 const SET = Uint8Array.of(1);
-/** Entries of a column family among which a record is looked for. Raw pairs may lie before it. */
+const NOT_SET = Uint8Array.of(0);
+/** Raw pairs of a column family after which the search for a record gives up. */
 const SURVEYED_MAX = 1024;
+/** So long after the last message of an earlier version, its data is taken to be applied. */
+const APPLIED_AFTER_MS = 300_000;
 
-function batchOf(key: Uint8Array): Uint8Array {
-  const batch = new WriteBatchBuilder();
-  batch.put("raft", key, SET);
-  return batch.bytes();
+function bringsData({ type }: Message): boolean {
+  return type === MessageType.Append || type === MessageType.Snapshot;
 }
 
-/** The write batch that sets the record. */
-export const TXN_GUARD_BATCH = batchOf(TXN_GUARD_KEY);
-
 export class TxnGuard {
-  /** Whether `holds` or `raise` has met the record. */
-  isKnown = false;
+  /** Whether the store has the record. */
+  isKnown: boolean;
+  /** Defined while data of an earlier version may still be applied. */
+  private cancelWait: (() => void) | undefined;
+  private hasNewDoubt = false;
+  private isStopped = false;
 
-  constructor(private readonly port: EnginePort) {
-    const { engine } = port;
-    if (engine.get("raft", TXN_SURVEYED_KEY) !== undefined) return;
-    if (hasRecord(engine, "write") || hasRecord(engine, "lock")) this.raise();
-    this.save(batchOf(TXN_SURVEYED_KEY));
+  constructor(
+    private readonly port: EnginePort,
+    private readonly marks: Pick<StoreMarks, "memory" | "noteSurveyed">,
+    private readonly timers: Timers,
+  ) {
+    this.isKnown = port.engine.get("raft", TXN_GUARD_KEY) !== undefined;
+    if (marks.memory.isSurveyed !== true) this.surveyFinally();
   }
 
-  /** Reads the engine until it is true, because a follower applies the record without a look at it. */
+  /** Reads the engine while data of an earlier version arrives. */
   get holds(): boolean {
-    this.isKnown ||= this.port.engine.get("raft", TXN_GUARD_KEY) !== undefined;
+    if (this.cancelWait !== undefined) this.survey();
     return this.isKnown;
   }
 
@@ -59,16 +65,33 @@ export class TxnGuard {
   raise(): void {
     if (this.isKnown) return;
     this.isKnown = true;
-    this.save(TXN_GUARD_BATCH);
+    if (this.port.engine.isReadOnly) return;
+    const batch = this.port.engine.newWriteBatch();
+    batch.put("raft", TXN_GUARD_KEY, SET);
+    this.port.write(batch.bytes(), false, () => {});
   }
 
-  /** Raft does not use the context of a snapshot's message, and older versions ignore it. */
+  /** Raft does not use the context of these messages. Earlier versions ignore it, and send none. Hot path. */
   onSend(message: Message): void {
-    if (message.type === MessageType.Snapshot && this.holds) message.context = SET;
+    if (!bringsData(message)) return;
+    const isSet = message.type === MessageType.Snapshot ? this.holds : this.isKnown;
+    message.context = isSet ? SET : NOT_SET;
   }
 
   onReceived(message: Message | undefined): void {
-    if (message?.type === MessageType.Snapshot && equalBytes(message.context, SET)) this.raise();
+    if (this.isKnown || this.isStopped || message === undefined || !bringsData(message)) return;
+    if (equalBytes(message.context, SET)) this.raise();
+    if (message.context.length > 0) return;
+    if (this.cancelWait !== undefined) this.hasNewDoubt = true;
+    else {
+      this.marks.noteSurveyed(false);
+      this.awaitOldData();
+    }
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.cancelWait?.();
   }
 
   /** Moves ascending split keys up to boundaries that clients of transactions can use, which a raw key may not be. */
@@ -80,19 +103,44 @@ export class TxnGuard {
     return moved.filter((key, i) => isInside(key) && !equalBytes(key, moved[i - 1] ?? EMPTY_BYTES));
   }
 
-  private save(batch: Uint8Array): void {
-    if (!this.port.engine.isReadOnly) this.port.write(batch, false, () => {});
+  /** The wait must end, or the later transactions of TiKV's clients would count too. */
+  private awaitOldData(): void {
+    this.hasNewDoubt = false;
+    this.cancelWait = this.timers.after(APPLIED_AFTER_MS, () => {
+      this.cancelWait = undefined;
+      if (this.hasNewDoubt) this.awaitOldData();
+      else this.surveyFinally();
+    });
+  }
+
+  private surveyFinally(): void {
+    this.survey();
+    if (!this.port.engine.isReadOnly) this.marks.noteSurveyed(true);
+  }
+
+  private survey(): void {
+    const { engine } = this.port;
+    if (!this.isKnown && (hasRecord(engine, "write") || hasRecord(engine, "lock"))) this.raise();
   }
 }
 
+/** Returns whether a column family has the record of a transaction that is not TiDB's. */
 function hasRecord(engine: Engine, cf: "write" | "lock"): boolean {
   const { end, start } = dataRange(EMPTY_BYTES, EMPTY_BYTES);
   const snapshot = engine.snapshot();
   const iter = snapshot.iterate(cf, { lower: start, upper: end, fillCache: false });
   try {
     iter.seekToFirst();
-    for (let left = SURVEYED_MAX; iter.valid && left > 0; left--, iter.next()) {
-      if (txnRecordOf(cf, originKey(iter.key()), iter.value()) !== undefined) return true;
+    for (let left = SURVEYED_MAX; iter.valid && left > 0; ) {
+      const key = originKey(iter.key());
+      if (txnRecordOf(cf, key, iter.value()) === undefined) {
+        left--;
+        iter.next();
+        continue;
+      }
+      const prefix = tidbPrefixOf(key);
+      if (prefix === undefined) return true;
+      iter.seek(dataKey(keyFromRaw(prefixNext(prefix))));
     }
     return false;
   } finally {

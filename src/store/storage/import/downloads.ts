@@ -67,7 +67,8 @@ function isWithin(found: Downloaded, checked: Downloaded): boolean {
     compareBytes(found.lastKey, checked.lastKey) <= 0 &&
     found.newestRawTs <= checked.newestRawTs &&
     (checked.hasExpiry || !found.hasExpiry) &&
-    (checked.hasOtherKeys || !found.hasOtherKeys)
+    (checked.hasOtherKeys || !found.hasOtherKeys) &&
+    (checked.hasProgramKeys || !found.hasProgramKeys)
   );
 }
 
@@ -198,7 +199,7 @@ export class Downloads {
   private guardOf({ download, found }: Kept): LoadGuard | undefined {
     if (this.options.apiVersion !== API_VERSION.V1) return undefined;
     if (download.isRaw) return "obeys";
-    return found.hasOtherKeys ? "raises" : undefined;
+    return found.hasProgramKeys ? "raises" : undefined;
   }
 
   /** Makes the cluster ready for what a file holds. */

@@ -151,9 +151,9 @@ export interface KvEngine {
   readonly isRangeDeleteCheap: boolean;
   /** Whether the store is known to hold no raw pairs. */
   readonly hasOnlyTxnData: boolean;
-  /** Whether the store has taken a guarded write, or applied one. Reads the engine. */
+  /** Whether the store has taken a guarded write, as leader or follower. May read the engine. */
   readonly guardsTxnData: boolean;
-  /** As `guardsTxnData` without a read, so it may miss what the store has applied as a follower. */
+  /** As `guardsTxnData` without a read, so it may miss data that has come from an earlier version. */
   readonly isKnownToGuard: boolean;
   newBatch(): WriteBatch;
   /**

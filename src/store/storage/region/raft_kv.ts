@@ -10,13 +10,7 @@
  */
 
 import { assert, type Clock, err, ok, type Timers } from "../../../base/index.js";
-import {
-  BatchIndex,
-  ENGINE_SUPPORTS,
-  type Engine,
-  mergeRepresentations,
-  type WriteBatch,
-} from "../../../engine/index.js";
+import { type BatchIndex, ENGINE_SUPPORTS, type Engine, type WriteBatch } from "../../../engine/index.js";
 import { dataKey } from "../../../format/codec/index.js";
 import {
   dataIsNotReady,
@@ -33,7 +27,6 @@ import {
   type RegionRouter,
   type RequestHeader,
   type ServedBy,
-  TXN_GUARD_BATCH,
   type WriteCommand,
 } from "../../raftstore/index.js";
 import type { RawPointReader } from "../../raw/index.js";
@@ -107,8 +100,6 @@ export class RaftKv implements KvEngine {
   private readonly barriers = new WriteBarriers();
   private readonly confirms: ReadConfirms;
   private readonly siblings: SiblingRegions;
-  /** The peers whose log has the record of raftstore/shared/txn_guard.ts. */
-  private readonly guarded = new WeakSet<ReadDelegate>();
   private inFlight = 0;
   private closed = false;
 
@@ -421,7 +412,8 @@ export class RaftKv implements KvEngine {
     const { batchIndex, data, header, kind, peer, resolve } = write;
     const { admitted, frees, onCommitted, onProposed } = kind;
     if (kind.isTxn !== true) this.deps.router.txnOnly?.revoke();
-    const bringsGuard = kind.isGuarded === true && !this.guarded.has(peer);
+    // Before the write is applied: a raw write that is proposed after it must be refused.
+    if (kind.isGuarded === true) this.deps.router.txnGuard?.raise();
     this.inFlight++;
     this.barriers.begin(peer.regionId);
     this.written.note(data, batchIndex);
@@ -432,20 +424,11 @@ export class RaftKv implements KvEngine {
       assert(!isAnswered, "a write is answered once");
       isAnswered = true;
       this.inFlight--;
-      if (bringsGuard && result.ok) this.guarded.add(peer);
       if (admitted !== true) this.deps.quota.release(data.length);
       resolve(result.ok ? DONE : this.refusal(result.error, header));
       this.barriers.end(peer.regionId);
       if (isJoint) this.joint.onAnswered();
     };
-    const command = { header, data, batchIndex, frees, isJoint, onProposed, onCommitted, done };
-    return bringsGuard ? this.withGuard(command) : command;
-  }
-
-  private withGuard(command: WriteCommand): WriteCommand {
-    // Before the write is applied: a raw write that is proposed after it must be refused.
-    this.deps.router.txnGuard?.raise();
-    const data = mergeRepresentations([command.data, TXN_GUARD_BATCH]);
-    return { ...command, data, batchIndex: BatchIndex.of(data) };
+    return { header, data, batchIndex, frees, isJoint, onProposed, onCommitted, done };
   }
 }

@@ -65,7 +65,13 @@ test("a rule on encoded keys, as BR 5 sends it for table 55 that becomes table 9
   const { entries, found } = await readTable(file, { cf: "write", rule, range: { start, end } });
   assert.is(textOf(entries), textOf([version(row("5c"), 10n)]));
   assert.is(toHex(found.firstKey), toHex(version(row("5c"), 10n)[0]));
-  assert.not.ok(found.hasOtherKeys);
+  assert.not.ok(found.hasOtherKeys || found.hasProgramKeys);
+});
+
+test("a program's key is not taken for TiDB's because of its first letter", async () => {
+  for (const key of ["mail/1", "todo/1"]) {
+    assert.ok((await readTable(await tableOf([version(key, 10n)]), { cf: "write" })).found.hasProgramKeys);
+  }
 });
 
 test("a rule on user keys may change their length, and its range is in new user keys", async () => {
