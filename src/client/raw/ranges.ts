@@ -83,12 +83,11 @@ export async function countRange(
   limit: number,
   options: OperationOptions,
 ): Promise<number> {
-  const step = stepsOf(requests, options);
   if (!Number.isFinite(limit) && isDefaultCf(requests.options.cf)) {
-    const sum = await unlessRawRefused(sumAll(requests, range, options));
-    if (sum !== undefined) return Number(sum.totalKvs);
+    return Number((await sumAll(requests, range, options)).totalKvs);
   }
   let count = 0;
+  const step = stepsOf(requests, options);
   for await (const keys of firstKeys(requests, range, limit, step)) count += keys.length;
   return count;
 }

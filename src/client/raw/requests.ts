@@ -4,10 +4,9 @@
  */
 import { compareBytes } from "../../base/index.js";
 import { type ClientParts, newBackoffer } from "../connect.js";
-import { isRawRefused, refusal } from "../errors.js";
+import { refusal } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
 import { ANSWER_BYTES, type RawClientOptions } from "../options/client.js";
-import { isDefaultCf } from "../options/rules.js";
 import { toWireTtl } from "../options/ttl.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
@@ -126,7 +125,6 @@ export class RawRequests {
     const { keyOnly } = plan;
     const { locator, sender, spans } = this.parts;
     const { cf } = this.options;
-    let skips = skipsTxnData === true;
     const deps: ScanDeps = {
       locator,
       newOp: () => this.op(options),
@@ -138,20 +136,14 @@ export class RawRequests {
           reverse,
           cf,
           bytesMax: ANSWER_BYTES,
-          ...(skips && { skipsTxnData: true }),
+          ...(skipsTxnData && { skipsTxnData }),
         };
         const attempts =
           requestSource === undefined ? undefined : { context: { requestSource }, sent: 0, isOpen: false };
         const response = await sender.send(region, "RawScan", body, op, attempts);
         if (response === RELOAD) return RELOAD;
         const failed = response.kvs.find(({ error }) => error !== null);
-        if (failed?.error) {
-          const error = refusal("RawScan", failed.error.abort || failed.error.retryable);
-          // Asking for raw pairs only is slower. Who names another column family wants to see it as it is stored.
-          if (skips || !isRawRefused(error) || !isDefaultCf(cf)) throw error;
-          skips = true;
-          return RELOAD;
-        }
+        if (failed?.error) throw refusal("RawScan", failed.error.abort || failed.error.retryable);
         const keys = response.kvs.map(({ key }) => key);
         const lastKey = response.lastKey.length > 0 ? response.lastKey : lastOfFull(keys, limit);
         const page = { pairs: response.kvs, lastKey };

@@ -5,7 +5,6 @@
 import { scanPageBytes } from "../../base/config/index.js";
 import { fromBigInt, KEEP_TTL_SOURCE, type kvrpcpb, toBigInt, WITH_TTL_SOURCE } from "../../format/pb/index.js";
 import { epochToPb, WRITE_ID_BYTES } from "../../format/region/index.js";
-import { lastKeyOfCut } from "../raw/index.js";
 import type { Caller, KvPair, RawPair, Reply, RequestContext, Storage, StorageError } from "../storage/index.js";
 import { requestContext } from "./context.js";
 import { errorPairs, type FailureFields, failureToProto, regionErrorToProto } from "./error_map.js";
@@ -139,11 +138,15 @@ export async function rawScan(
     const page = await storage.raw.scanPastTxnData(context, cf, options);
     return page.ok ? { kvs: page.value.pairs, lastKey: page.value.lastKey } : scanned(page);
   }
-  const reply = await storage.raw.scan(context, cf, options);
-  if (!reply.ok) return scanned(reply);
-  const kvs = withTtl ? reply.value.map(pairWithTtl) : reply.value;
-  const lastKey = lastKeyOfCut(reply.value, bytesMax);
-  return lastKey === undefined ? { kvs } : { kvs, lastKey };
+  const shown = (pairs: KvPair[]): kvrpcpb.IKvPair[] => (withTtl ? pairs.map(pairWithTtl) : pairs);
+  if (bytesMax === undefined) {
+    const reply = await storage.raw.scan(context, cf, options);
+    return reply.ok ? { kvs: shown(reply.value) } : scanned(reply);
+  }
+  const page = await storage.raw.scanPage(context, cf, options);
+  if (!page.ok) return scanned(page);
+  const { lastKey, pairs } = page.value;
+  return lastKey.length === 0 ? { kvs: shown(pairs) } : { kvs: shown(pairs), lastKey };
 }
 
 export async function rawBatchScan(

@@ -373,7 +373,8 @@ export class ReadPool {
     return Math.min(this.options.responseMaxBytes, this.options.memoryMaxBytes);
   }
 
-  private overLimit(bytes: number): Failure | undefined {
+  /** Returns the failure of a read whose result has grown to `bytes`, if any. */
+  overLimit(bytes: number): Failure | undefined {
     const { memoryMaxBytes } = this.options;
     const { mostBytes } = this;
     if (bytes > mostBytes) {

@@ -46,6 +46,7 @@ import type { StorageOptions } from "./options.js";
 import { CausalTs } from "./raw/causal_ts.js";
 import { nowSeconds, type RawDeps } from "./raw/context.js";
 import { GroupedGets, type GroupedGetsResult } from "./raw/grouped_gets.js";
+import { RawOnlyReads } from "./raw/raw_only.js";
 import { RawReads } from "./raw/read.js";
 import { SwapOrder } from "./raw/swap_order.js";
 import { TtlChecker, type TtlCheckerDeps } from "./raw/ttl_checker.js";
@@ -110,11 +111,17 @@ export interface StorageDeps {
 }
 
 /** Maps each raw RPC to a read or a write. */
-function rawStorage(reads: RawReads, writes: RawWrites, unlogged: UnloggedWrites, hasFeed: boolean): RawStorage {
+function rawStorage(
+  reads: RawReads,
+  rawOnly: RawOnlyReads,
+  writes: RawWrites,
+  unlogged: UnloggedWrites,
+  hasFeed: boolean,
+): RawStorage {
   const guard = <T>(write: () => Promise<Reply<T>>): Promise<Reply<T>> => (hasFeed ? write() : unlogged.guard(write));
   return {
-    get: (ctx, cf, key) => reads.get(ctx, cf, key),
-    batchGet: (ctx, cf, keys) => reads.batchGet(ctx, cf, keys),
+    get: (ctx, cf, key) => rawOnly.get(ctx, cf, key),
+    batchGet: (ctx, cf, keys) => rawOnly.batchGet(ctx, cf, keys),
     getKeyTtl: (ctx, cf, key) => reads.getKeyTtl(ctx, cf, key),
     put: (ctx, cf, pair, forCas) => guard(() => writes.put(ctx, cf, [pair], { command: "raw_put", forCas })),
     batchPut: (ctx, cf, pairs, forCas) => guard(() => writes.put(ctx, cf, pairs, { command: "raw_batch_put", forCas })),
@@ -123,12 +130,13 @@ function rawStorage(reads: RawReads, writes: RawWrites, unlogged: UnloggedWrites
       guard(() => writes.delete(ctx, cf, keys, { command: "raw_batch_delete", forCas })),
     deleteRange: (ctx, cf, startKey, endKey) => unlogged.guard(() => writes.deleteRange(ctx, cf, startKey, endKey)),
     closeWrite: (ctx, key, id) => writes.close(ctx, key, id),
-    scan: (ctx, cf, options) => reads.scan(ctx, cf, options),
+    scan: (ctx, cf, options) => rawOnly.scan(ctx, cf, options),
+    scanPage: (ctx, cf, options) => rawOnly.scanPage(ctx, cf, options),
     scanPastTxnData: (ctx, cf, options) => reads.scanPastTxnData(ctx, cf, options),
-    batchScan: (ctx, cf, ranges, eachLimit, options) => reads.batchScan(ctx, cf, ranges, eachLimit, options),
+    batchScan: (ctx, cf, ranges, eachLimit, options) => rawOnly.batchScan(ctx, cf, ranges, eachLimit, options),
     compareAndSwap: (ctx, cf, key, previous, value, ttl, remove) =>
       guard(() => writes.compareAndSwap(ctx, cf, key, { previous, value, ttl, remove })),
-    checksum: (ctx, ranges) => reads.checksum(ctx, ranges),
+    checksum: (ctx, ranges) => rawOnly.checksum(ctx, ranges),
   };
 }
 
@@ -295,13 +303,15 @@ export class RaftStorage implements Storage, BatchPath {
       scheduler,
     };
     this.gets = new GroupedGets(engine, raw);
-    const reads = new RawReads(raw, this.pool, checksumWith(deps.kernels));
+    const crc64Pairs = checksumWith(deps.kernels);
+    const reads = new RawReads(raw, this.pool, crc64Pairs);
+    const rawOnly = new RawOnlyReads(reads, this.gate, this.pool, crc64Pairs);
     const causalTs = new CausalTs(deps);
     this.causalTs = causalTs;
     const writes = new RawWrites(raw, latches, this.swaps, causalTs, router.writeMemory);
     const unlogged = new UnloggedWrites(deps);
     this.unlogged = unlogged;
-    const rawCalls = rawStorage(reads, writes, unlogged, format.versioned);
+    const rawCalls = rawStorage(reads, rawOnly, writes, unlogged, format.versioned);
     this.raw = guardingExpiry(rawCalls, options.apiVersion, router);
     this.txn = new RaftTxnStorage(options, {
       ...deps,

@@ -48,6 +48,8 @@ export interface RawStorage {
   /** Keeps the attempt at a write of `key` from taking effect from now on, and says whether it has. */
   closeWrite(ctx: RequestContext, key: Uint8Array, id: Uint8Array): Promise<Reply<WriteFate>>;
   scan(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<KvPair[]>>;
+  /** For clients that continue after `lastKey`. A page may be short, or empty, before the end of the range. */
+  scanPage(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<SkippedPage>>;
   scanPastTxnData(ctx: RequestContext, cf: string, options: RawScanOptions): Promise<Reply<SkippedPage>>;
   batchScan(
     ctx: RequestContext,

@@ -50,8 +50,8 @@ interface ScanRange extends KeyRange {
 /** The keys that a read may show as they are stored. */
 type Reach = "all" | readonly Uint8Array[];
 
-/** The reach of a scan whose caller removes transactional data. */
-const NO_KEYS: Reach = [];
+/** The reach of a read whose caller removes transactional data. */
+export const NO_KEYS: readonly Uint8Array[] = [];
 
 export class RawReads {
   constructor(
@@ -62,17 +62,17 @@ export class RawReads {
 
   get(ctx: RequestContext, cf: string, key: Uint8Array): ReadReply<Uint8Array | undefined> {
     const command = "raw_get";
-    return this.point(command, ctx, cf, [key], (read, [stored], now) => {
+    return this.point(command, ctx, cf, [key], [key], (read, [stored], now) => {
       const value = stored === undefined ? undefined : this.deps.format.liveValue(stored, now);
       this.count(command, read.peer, 1, key.length + (value?.length ?? 0), [key]);
       return ok(value);
     });
   }
 
-  batchGet(ctx: RequestContext, cf: string, keys: readonly Uint8Array[]): ReadReply<KvPair[]> {
-    if (keys.length > TURN_KEYS_MAX) return this.longBatchGet(ctx, cf, keys);
+  batchGet(ctx: RequestContext, cf: string, keys: readonly Uint8Array[], reach = keys): ReadReply<KvPair[]> {
+    if (keys.length > TURN_KEYS_MAX) return this.longBatchGet(ctx, cf, keys, reach);
     const command = "raw_batch_get";
-    return this.point(command, ctx, cf, keys, (read, stored, now) => {
+    return this.point(command, ctx, cf, keys, reach, (read, stored, now) => {
       const found = new FoundPairs(this.deps.format, now);
       found.add(keys, stored);
       this.count(command, read.peer, keys.length, found.bytes, keys);
@@ -84,6 +84,7 @@ export class RawReads {
     ctx: RequestContext,
     cfText: string,
     keys: readonly Uint8Array[],
+    reach: Reach,
   ): Promise<Reply<KvPair[]>> {
     const command = "raw_batch_get";
     const { deps } = this;
@@ -94,7 +95,7 @@ export class RawReads {
     const now = nowSeconds(deps.clock);
     const reply = await this.pool.run<Reply<KvPair[]>>(
       () =>
-        this.open(ctx, cfText, [], keys, ({ snapshot, cf, wait }) => {
+        this.open(ctx, cfText, [], reach, ({ snapshot, cf, wait }) => {
           const onRead = (bytes: number) => this.count(command, snapshot.peer, keys.length, bytes, keys);
           return ok(new RawBatchGetRead(deps.format, snapshot, cf, keys, now, onRead, wait));
         }),
@@ -105,7 +106,7 @@ export class RawReads {
 
   getKeyTtl(ctx: RequestContext, cf: string, key: Uint8Array): ReadReply<bigint | undefined> {
     const command = "raw_get_key_ttl";
-    return this.point(command, ctx, cf, [key], (read, [stored], now) => {
+    return this.point(command, ctx, cf, [key], [key], (read, [stored], now) => {
       const { format } = this.deps;
       if (!format.ttlEnabled) return keyFailure(GET_TTL_ON_NON_TTL_STORE);
       this.count(command, read.peer, 1, key.length, [key]);
@@ -238,6 +239,7 @@ export class RawReads {
     ctx: RequestContext,
     cfText: string,
     userKeys: readonly Uint8Array[],
+    reach: readonly Uint8Array[],
     use: (read: PointRead, stored: (Uint8Array | undefined)[], nowSeconds: number) => Reply<T>,
   ): ReadReply<T> {
     const { deps } = this;
@@ -251,7 +253,7 @@ export class RawReads {
       const read = { ctx, peer, cf: cf.cf, keys };
       // The time of the snapshot: a value that expires during a wait may have been renewed meanwhile.
       const now = nowSeconds(deps.clock);
-      const barred = keysFailure(keys, peer) ?? deps.gate.keysRefusal(ctx, cf.cf, keys);
+      const barred = keysFailure(keys, peer) ?? deps.gate.keysRefusal(ctx, cf.cf, reach);
       return barred ?? withStored(deps, read, (stored) => use(read, stored, now));
     });
   }

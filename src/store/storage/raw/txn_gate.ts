@@ -3,7 +3,7 @@
  * the record of raftstore/shared/txn_guard.ts, it refuses each raw call that could reach such data: those on ranges,
  * and those on keys of its form. The rule does not read the data, so no transaction can slip between check and use.
  *
- * The exceptions are scans that ask for raw pairs only, and Rutile's backups and restores, which tell the kinds apart.
+ * The exceptions tell the kinds apart: reads of the default column family (raw_only.ts), and Rutile's backups.
  */
 import { equalBytes, KIB, nextKey, ok } from "../../../base/index.js";
 import type { CfName } from "../../../engine/index.js";

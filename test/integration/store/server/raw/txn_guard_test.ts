@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { DataDir } from "../../../../../src/cli/directory/data_dir.js";
 import { connectParts } from "../../../../../src/client/connect.js";
 import { type ClientError, connect, RawClient } from "../../../../../src/client/index.js";
+import { FOR_BACKUPS } from "../../../../../src/client/internal.js";
 import { RAW_CLIENT_DEFAULTS } from "../../../../../src/client/options/client.js";
 import { RawRequests } from "../../../../../src/client/raw/requests.js";
 import { isEncodedKey, keyAppendTs, keyFromRaw } from "../../../../../src/format/codec/index.js";
@@ -46,13 +47,20 @@ for (const batchCommands of [true, false]) {
       await using records = await rawOn(cluster, { batchCommands, cf: "write" });
       await raw.put("user/raw", "1");
       await raw.put(LOOKALIKE, "2");
+      const sums = await raw.checksum({});
       await using db = await openOn(cluster);
       await db.text.batch().put("user/1", LONG).put("user/2", "short").write();
       // The long value of a lock has no write record yet.
       const wire = new Wire();
-      wire.lost.add("Commit");
-      await using txns = await wiredClient(cluster, wire, { onePc: false, asyncCommit: false, retryBudgetMs: 1 });
-      await failure(txns.transaction((txn) => txn.put("v", LONG)));
+      for (const command of ["Commit", "CheckSecondaryLocks", "BatchRollback"] as const) wire.lost.add(command);
+      await using txns = await wiredClient(cluster, wire, { onePc: false, asyncCommit: false });
+      const ending = new AbortController();
+      wire.before = (command) => {
+        if (command === "Commit") ending.abort();
+      };
+      const locking = await txns.begin();
+      await locking.put("v", LONG);
+      await failure(locking.commit({ signal: ending.signal }));
 
       const both = [text(LOOKALIKE), "user/raw"];
       assert.equal(await keysOf(raw), both);
@@ -60,11 +68,17 @@ for (const batchCommands of [true, false]) {
       assert.equal(await keysOf(raw, { reverse: true, pageSize: 1 }), both.toReversed());
       assert.is(await raw.count({}), 2);
 
+      assert.equal(await raw.checksum({}), sums);
+      await using stored = await rawOn(cluster, { [FOR_BACKUPS]: true });
+      const all = (await stored.scan({}).toArray()).map(({ key }) => key);
+      assert.is(all.length, 4);
+      const absent = Array.from({ length: 300 }, (_, i) => keyAppendTs(keyFromRaw(LOOKALIKE), BigInt(i)));
+      const gets = await Promise.all(all.map((key) => raw.get(key)));
+      for (const values of [gets, await raw.batchGet(all), await raw.batchGet([...all, ...absent])]) {
+        assert.equal(values.filter((value) => value !== undefined).map(text), ["2", "1"]);
+      }
+
       for (const call of [
-        () => raw.checksum({}),
-        () => raw.get(LOOKALIKE),
-        () => raw.batchGet([LOOKALIKE]),
-        () => raw.batchGet(Array.from({ length: 300 }, (_, i) => keyAppendTs(keyFromRaw(LOOKALIKE), BigInt(i)))),
         () => raw.put(LOOKALIKE, "3"),
         () => raw.delete(LOOKALIKE),
         () => raw.compareAndSwap(LOOKALIKE, "2", "3"),
@@ -81,18 +95,27 @@ for (const batchCommands of [true, false]) {
     }));
 }
 
-test("the range calls of other clients are refused", () =>
+test("other clients scan only raw pairs, in full pages, and cannot delete ranges", () =>
   withCluster({}, async (cluster) => {
     await using db = await openOn(cluster);
-    await db.put("k", LONG);
+    await using raw = await rawOn(cluster);
+    // More bytes than the store reads for a page, and more values than it judges at once in reverse.
+    await db.batchPut(Array.from({ length: 100 }, (_, i) => ({ key: `k${i}`, value: LONG.repeat(100) })));
+    await raw.batchPut(["b", "k5", "x", "y"].map((key) => ({ key, value: key })));
     const options = { ...RAW_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints: cluster.pdEndpoints };
     const parts = await connectParts(options, "raw");
     const requests = new RawRequests(parts, options, new AbortController().signal);
     const range = { startKey: Buffer.from("a"), endKey: Buffer.from("z") };
     try {
       await assertRefused(requests.point("RawDeleteRange", range.startKey, range, {}));
-      const { kvs } = await requests.point("RawScan", range.startKey, { ...range, limit: 9 }, {});
-      assert.match(kvs[0]?.error?.abort ?? "", "raw call refused");
+      const back = { startKey: range.endKey, endKey: range.startKey, reverse: true };
+      const shown = ({ kvs }: { kvs: kvrpcpb.KvPair[] }) => kvs.map(({ key }) => text(key)).join();
+      const scan = async (body: object) => shown(await requests.point("RawScan", range.startKey, body, {}));
+      assert.is(await scan({ ...range, limit: 9 }), "b,k5,x,y");
+      assert.is(await scan({ ...range, limit: 3 }), "b,k5,x");
+      assert.is(await scan({ ...back, limit: 9 }), "y,x,k5,b");
+      assert.is(await scan({ ...back, limit: 3 }), "y,x,k5");
+      assert.is(await scan({ ...back, limit: 0 }), "");
     } finally {
       parts.rpc.close();
       parts.pd.close();
@@ -123,8 +146,7 @@ test("followers, new stores and restarted ones refuse too, and Regions split whe
     const follower = (leader + 1) % 3;
     const refusesOn = async (store: number): Promise<void> => {
       for (const { id } of await cluster.regions()) await cluster.transferLeader(id, store);
-      await assertRefused(raw.get(LOOKALIKE));
-      await assertRefused(raw.checksum({}));
+      await assertRefused(raw.delete(LOOKALIKE));
     };
     await refusesOn(follower);
     await cluster.stopStore(follower);
@@ -147,7 +169,7 @@ for (const fixture of ["open_0_3", "txn_guard"]) {
     const dir = new DataDir(copyFixture(fixture), 60_000, {}, "write", () => {});
     try {
       await using raw = await connect(await dir.pdAddress());
-      await assertRefused(raw.checksum({}));
+      await assertRefused(raw.delete(LOOKALIKE));
     } finally {
       await dir.close();
     }
