@@ -122,8 +122,9 @@ export const ERROR_CODES = {
     remedy: "Run the command that the message names, or choose another --data-dir.",
   },
   "RUTILE:Start:Insecure": {
-    cause: "A directory that was served with a secret or certificates is started without them.",
-    remedy: "Give the secret or the certificates, or start once with --insecure.",
+    cause:
+      "One of several hosts, or a directory that was served with a secret or certificates, is started without them.",
+    remedy: "Give the secret or the certificates, or start with --insecure.",
   },
   "RUTILE:Start:Restore": {
     cause: "A restore of the data directory has not finished, or cannot begin.",

@@ -1,6 +1,7 @@
 /** Maps the configuration to the settings of a host, and refuses what cannot join. */
 
 import {
+  checksClients,
   formatAddress,
   type Host,
   initialMembersOf,
@@ -83,7 +84,17 @@ function hostTls(values: PdConfig): HostSettings["tls"] {
   return { client: tls.client, name };
 }
 
-/** Throws RUTILE:Host:Join or RUTILE:Tls:Files. */
+/** Only TLS keeps other users of the machine from etcd's peer port, so loopback is not enough for it. */
+function refuseOpenEtcd(values: PdConfig): void {
+  if (checksClients(values) || values["security.insecure"]) return;
+  throw new TikvError(
+    "RUTILE:Start:Insecure",
+    "this is one of several hosts, and without a secret every user of the machine could reach its etcd; run " +
+      "`rutile secret > secret` once and give all hosts --secret-file secret, or give them --insecure to stay without one",
+  );
+}
+
+/** Throws RUTILE:Host:Join, RUTILE:Start:Insecure or RUTILE:Tls:Files. */
 export function hostSettings({ given, values }: Loaded<"pd">, role: HostRole, logger: Logger): HostSettings {
   const { dir } = role;
   const listen = hostOf(values["client-urls"]) as Host;
@@ -94,6 +105,7 @@ export function hostSettings({ given, values }: Loaded<"pd">, role: HostRole, lo
     throw new TikvError("RUTILE:Host:Join", refusal);
   // An upgrade must not take a cluster down whose file has always had such keys.
   if (refusal !== undefined) logger.error(`join and initial-cluster have no effect: ${refusal}`);
+  if (hasHostFile(dir) || (refusal === undefined && wantsOthers(values))) refuseOpenEtcd(values);
   const initialMembers = initialMembersOf(values["initial-cluster"]) ?? new Map<string, string>();
   const host = values["server.host"];
   const byHost = host === "" ? undefined : `pd-${host}${own.port === PD_PORT ? "" : `-${own.port}`}`;

@@ -27,7 +27,7 @@ class JoinedHost extends Host {
     folder: string,
     program: Program,
   ) {
-    super("store", ip, join(folder, ip), program, {});
+    super("store", ip, join(folder, ip), { ...program, env: { ...program.env, RUTILE_INSECURE: "1" } }, {});
   }
 
   get pdAddress(): string {

@@ -42,6 +42,7 @@ procedure(["Upgrade"], async () => {
 });
 
 procedure(["Move to a secret"], async () => {
+  for (const number of NUMBERS) machines.at(number).env = { RUTILE_INSECURE: "0" };
   const hosts = NUMBERS.map((number) => machines.at(number));
   const secret = await machines.shareSecret(...NUMBERS);
   await Promise.all(hosts.map(({ process }) => process.stop()));

@@ -122,4 +122,11 @@ test("a listener beyond loopback is refused with the commands to run", async () 
   assert.is((await runRutile([...line, "--insecure"])).code, 0);
 });
 
+test("a host that joins needs a secret on loopback too", async () => {
+  const line = ["start", ...ANY_PORTS, "--data-dir", tmpDir("joining"), "--join", "127.0.0.1:1"];
+  const { code, stderr } = await runRutile(line);
+  assert.is(code, 1);
+  assert.match(stderr, /could reach its etcd.*--secret-file secret.*--insecure/);
+});
+
 test.run();

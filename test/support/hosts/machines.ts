@@ -82,7 +82,8 @@ export class Machine {
 
   launch(line = this.line): this {
     this.line = line;
-    const env = { ...this.program?.env, ...this.env };
+    const isSecure = /--(secret-file|certs|cacert) /.test(line) || "RUTILE_SECRET" in this.env;
+    const env = { ...(!isSecure && { RUTILE_INSECURE: "1" }), ...this.program?.env, ...this.env };
     this.runs.push(new Rutile(this.wordsOf(line), { ...this.program, cwd: this.dir, env }));
     this.taken = 0;
     return this;

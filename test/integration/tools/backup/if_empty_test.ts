@@ -198,7 +198,7 @@ test("where the key cannot apply, it is refused or ignored with a warning", asyn
   const [pdDir, hostDir] = [newDir(), newDir()];
   const pd = new Rutile([...["pd", "--client-urls", "127.0.0.1:0"], ...["--config", file, "--data-dir", pdDir]]);
   const join = ["--join", (await pd.ready()).pd ?? ""];
-  const host = new Rutile(["start", ...ANY_PORTS, ...join, "--config", file, "--data-dir", hostDir]);
+  const host = new Rutile(["start", "--insecure", ...ANY_PORTS, ...join, "--config", file, "--data-dir", hostDir]);
   try {
     for (const member of [pd, host])
       await eventually("the warning", () => member.stderr.includes("restore-if-empty is ignored"));
