@@ -22,13 +22,6 @@ const pbjs = require("protobufjs-cli/pbjs");
 
 const PROTO = dirname(fileURLToPath(import.meta.url));
 const OUT = join(PROTO, "..", "build", "app", "pb");
-/** Packages that Rutile neither serves nor asks: they are checked, but no code is made for them. */
-const UNUSED = new Set(
-  [
-    ...["configpb", "disk_usage", "enginepb", "gcpb"],
-    ...["logbackuppb", "recoverdatapb", "routerpb", "schedulingpb", "tsopb"],
-  ].map((name) => `${name}.proto`),
-);
 /**
  * Namespaces of which Rutile needs a small part. Code is made only for the messages that other packages
  * contain, and for the services in SERVED.
@@ -111,7 +104,7 @@ function staticCode(root, rootName) {
 function generate(files) {
   const started = process.hrtime.bigint();
   const tipbFiles = files.filter((file) => file.startsWith("tipb"));
-  const wire = load(files.filter((file) => !tipbFiles.includes(file) && !UNUSED.has(file)));
+  const wire = load(files.filter((file) => !tipbFiles.includes(file)));
   removeUnreached(wire);
   const tipb = load(tipbFiles);
   const texts = {

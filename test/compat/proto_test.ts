@@ -182,15 +182,8 @@ test("files have the syntax, the package and the imports of the tables", () => {
       compared++;
     }
   }
-  assert.is(compared, 46);
+  assert.is(compared, 38);
 });
-
-/** Packages and single services that Rutile neither serves nor asks. */
-const UNUSED = new Set(
-  "backup.ExternalStorage configpb enginepb gcpb logbackup recover_data routerpb"
-    .split(" ")
-    .concat("schedulingpb", "tsopb"),
-);
 
 test("the generated service table has every method with its codecs", () => {
   let methods = 0;
@@ -203,7 +196,8 @@ test("the generated service table has every method with its codecs", () => {
     }
   }
   const all = [...table("kvproto-services.tsv"), ...table("etcd-services.tsv")];
-  const rows = all.filter(([name = ""]) => !UNUSED.has(name) && !UNUSED.has(name.split(".")[0] ?? ""));
+  // Rutile neither serves nor calls this one.
+  const rows = all.filter(([name]) => name !== "backup.ExternalStorage");
   assert.is(methods, rows.length);
   for (const [service, method, , , client, server] of rows) {
     const info = methodsOf(service as never)[method as string];
