@@ -1,5 +1,5 @@
 /**
- * C calls at the end of a worker thread under Bun and Deno, which lack Node's hooks (librocksdb/thread_end.ts).
+ * C calls at the end of a worker thread under Bun, which lacks Node's hooks (librocksdb/thread_end.ts).
  * The C library makes them, as the destructors of the thread's keys.
  *
  * Invariant: no call is arranged while another thread works for this one. These hosts do not wait for that

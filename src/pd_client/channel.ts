@@ -6,7 +6,7 @@ import { type CallOptions, Client, type ClientUnaryCall, Metadata, status } from
 import { err, errorMessage, ok, type Result, rethrowAssertion } from "../base/index.js";
 import { startDeadline, TIMER_MAX_MS } from "../base/timers/index.js";
 import { deserializer, type MethodInfo, serializer } from "../format/pb/index.js";
-import { allowDirectCalls, closeQuietly, onSession, widenAnswers } from "../rpc/grpc/index.js";
+import { allowDirectCalls, widenAnswers } from "../rpc/grpc/index.js";
 import { Link } from "../rpc/link/index.js";
 import {
   type ClientTls,
@@ -65,7 +65,6 @@ export function openUploadChannel(address: string, tls?: ClientTls, onSocket?: O
   const target = isPortless(address) ? PORTLESS_TARGET : dialAddress(address);
   const channel = new Client(target, credentials, CHANNEL_OPTIONS);
   if (isPortless(address)) dialPortless(channel, address);
-  if ("deno" in process.versions) onSession(channel, closeQuietly);
   allowDirectCalls(channel);
   return channel;
 }

@@ -70,7 +70,7 @@ export class Line {
     this.current?.close();
     this.current = undefined;
     for (const socket of this.sockets) {
-      if (socket.connecting || !socket.writable || "deno" in process.versions) socket.destroy();
+      if (socket.connecting || !socket.writable) socket.destroy();
       else socket.resetAndDestroy();
     }
   }

@@ -19,7 +19,6 @@ export const MANUAL = "docs/guide/testing.md";
 const OFFLINE = {
   CI: "1",
   DO_NOT_TRACK: "1",
-  DENO_NO_UPDATE_CHECK: "1",
   NEXT_TELEMETRY_DISABLED: "1",
   NEXT_IGNORE_INCORRECT_LOCKFILE: "1",
   npm_config_update_notifier: "false",

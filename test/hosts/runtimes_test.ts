@@ -1,5 +1,5 @@
 /**
- * The packed package under Bun and Deno, with musl, under conda, and on arm64.
+ * The packed package under Bun, with musl, under conda, and on arm64.
  * @full
  * @registry
  * @timeout 900
@@ -22,52 +22,45 @@ const LIBROCKSDB = /librocksdb [\d.]+/;
 const withTools = testWith("npm");
 const withLibrary = requires("librocksdb", librocksdbPresent) ? withTools : test.skip;
 
-const RUNTIMES: Record<string, Host> = {
-  Bun: { line: [join(HOSTS, "npm/node_modules/@oven/bun-linux-x64/bin/bun"), "--no-install"] },
-  Deno: { line: [join(HOSTS, "npm/node_modules/@deno/linux-x64-glibc/deno"), "run", "-A"] },
-};
+const BUN: Host = { line: [join(HOSTS, "npm/node_modules/@oven/bun-linux-x64/bin/bun"), "--no-install"] };
 
-for (const [name, host] of Object.entries(RUNTIMES)) {
-  withTools(`${name}: a directory on the bundled engine`, () =>
-    project().assertCycle(host, `./${name}-npm`, NPM_BINDING, ON_NPM),
-  );
+withTools("Bun: a directory on the bundled engine", () => project().assertCycle(BUN, "./bun-npm", NPM_BINDING, ON_NPM));
 
-  withLibrary(`${name}: a directory on librocksdb`, () => project().assertCycle(host, `./${name}`, LIBROCKSDB));
+withLibrary("Bun: a directory on librocksdb", () => project().assertCycle(BUN, "./bun", LIBROCKSDB));
 
-  withTools(`${name}: a guest, a backup and a second open`, async () => {
-    assert.is(await project().run(host, "visits.mjs"), "3 visits");
-  });
+withTools("Bun: a guest, a backup and a second open", async () => {
+  assert.is(await project().run(BUN, "visits.mjs"), "3 visits");
+});
 
-  withTools(`${name}: it shares a directory with Node, as guest and as owner`, async () => {
-    for (const [{ line }, guest] of [
-      [NODE, host],
-      [host, NODE],
-    ] as const) {
-      assert.is(await project().run({ line, env: { GUEST: JSON.stringify(guest.line) } }, "visits.mjs"), "3 visits");
-    }
-  });
-
-  for (const [binding, run] of [
-    ["rocksdb", withTools],
-    ["librocksdb", withLibrary],
+withTools("Bun: it shares a directory with Node, as guest and as owner", async () => {
+  for (const [{ line }, guest] of [
+    [NODE, BUN],
+    [BUN, NODE],
   ] as const) {
-    run(`${name}: a terminated thread frees its directory on ${binding}`, async () => {
-      assert.is(await project().run(host, "thread.mjs", binding), "kept");
-    });
+    assert.is(await project().run({ line, env: { GUEST: JSON.stringify(guest.line) } }, "visits.mjs"), "3 visits");
   }
+});
 
-  withTools(`${name}: a server and its client`, async () => {
-    const server = [...host.line, "node_modules/rutile/build/app/src/cli/main.js", "start", ...ANY_PORTS];
-    await project().run(host, "serve.mjs", server.map((word) => `"${word}"`).join(" "));
+for (const [binding, run] of [
+  ["rocksdb", withTools],
+  ["librocksdb", withLibrary],
+] as const) {
+  run(`Bun: a terminated thread frees its directory on ${binding}`, async () => {
+    assert.is(await project().run(BUN, "thread.mjs", binding), "kept");
   });
 }
+
+withTools("Bun: a server and its client", async () => {
+  const server = [...BUN.line, "node_modules/rutile/build/app/src/cli/main.js", "start", ...ANY_PORTS];
+  await project().run(BUN, "serve.mjs", server.map((word) => `"${word}"`).join(" "));
+});
 
 const oldBun = (version: string): Host => ({
   line: [join(HOSTS, `old_bun/node_modules/bun-${version}/bin/bun`), "--no-install"],
 });
 
 for (const [name, host, run] of [
-  ["Bun", RUNTIMES.Bun as Host, withTools],
+  ["Bun", BUN, withTools],
   ["Bun 1.4", oldBun("1.4"), testWith("old_bun")],
   ["Bun 1.3", oldBun("1.3"), testWith("old_bun")],
 ] as const) {
@@ -83,10 +76,6 @@ for (const [name, host, run] of [
     }),
   );
 }
-
-withTools("Deno: many connections close without aborting the process", async () => {
-  assert.is(await project().run(RUNTIMES.Deno as Host, "backups.mjs"), "50 pairs");
-});
 
 withLibrary("Bun: the process outlives a thread that is terminated with an open iterator", async () => {
   const harness = new URL("../support/engine/harness.js", import.meta.url).href;
@@ -104,11 +93,11 @@ withLibrary("Bun: the process outlives a thread that is terminated with an open 
       setTimeout(() => parentPort.postMessage(0), 300);
     }`;
   project().write("iterator.mjs", code);
-  assert.is(await project().run(RUNTIMES.Bun as Host, "iterator.mjs"), "alive");
+  assert.is(await project().run(BUN, "iterator.mjs"), "alive");
 });
 
 withTools("Bun: workers share a directory, and outlive its owner", async () => {
-  assert.is(await project().run(RUNTIMES.Bun as Host, "workers.mjs"), "1 2 3 4 5");
+  assert.is(await project().run(BUN, "workers.mjs"), "1 2 3 4 5");
 });
 
 withTools("a build of the npm package that cannot be corrected works, and says so", async () => {

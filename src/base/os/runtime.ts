@@ -1,4 +1,4 @@
 /** Which runtime runs this code. */
 
-/** False under Bun and Deno, which lack Node's hooks and its access to V8. */
-export const IS_NODE = !("bun" in process.versions || "deno" in process.versions);
+/** False under Bun, which lacks Node's hooks and its access to V8. */
+export const IS_NODE = !("bun" in process.versions);

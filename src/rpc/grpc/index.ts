@@ -13,7 +13,6 @@ export {
   frameOf,
   messageOf,
 } from "./frames.js";
-export { closeQuietly } from "./quiet_close.js";
 export { RequestReader } from "./request_reader.js";
 export {
   type CallWithStream,

@@ -14,12 +14,11 @@ if (isMainThread) {
     await worker.terminate();
     return directory;
   };
-  // Deno closes the bundled engine under its running write, which can crash the process. The manual says so.
-  if (!(process.versions.deno && process.argv[2] === "rocksdb")) await leaveOpen(true);
+  await leaveOpen(true);
   // A store at rest writes now and then, so a thread may end during a write all the same.
   let db;
   for (let tries = 1; db === undefined; tries++) {
-    // `shared` waits until the directory is free: Deno's terminate() does not.
+    // `shared` waits until the directory is free.
     db = await open(await leaveOpen(false, 300 * tries ** 3), { ...options, shared: true }).catch((error) => {
  if (tries === 3) throw error;
 });
