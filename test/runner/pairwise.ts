@@ -9,7 +9,7 @@ import { costOf } from "./times.js";
 /** The variants that choose code whose behaviour may depend on the version of Node. */
 const MODES = ["RUTILE_ENGINE", "REQUEST_BATCH"];
 /** One value stands for all. Only the soak tries every bench, planted bug, shard of seeds and old version. */
-export const SAMPLED = ["BENCHES", "BUG_SHARD", "SIM_SHARD", "UPGRADE_FROM"];
+export const SAMPLED = ["BENCHES", "BUG_SHARD", "SIM_SHARD"];
 
 function pairsOf({ file, variant, node }: Run): string[] {
   const area = file.path.split("/").slice(0, -1).slice(0, 2).join("/");

@@ -67,7 +67,7 @@ export const GATE = {
   "manual and protocol": ["integration/docs/programs_test", "integration/compatibility/methods_test"],
   TiDB: ["interop/tidb/sql_test [1]"],
   tarball: ["integration/package/install_test [tarball]"],
-  upgrade: ["integration/procedures/upgrade_test [789c2482]"],
+  upgrade: ["integration/procedures/upgrade_test"],
 } as const;
 
 /**

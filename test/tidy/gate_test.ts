@@ -56,14 +56,12 @@ test("`npm test` tries a lock, a queue, a restore and the simulator", () => {
   assert.equal(lacking(QUICK, folders), []);
 });
 
-test("the gate has a run of every subsystem, and upgrades from the last release", () => {
+test("the gate has a run of every subsystem", () => {
   const own = allRuns().filter(({ file }) => /^(unit|integration)\//.test(file.path));
   assert.equal(
     uncovered(GATED, own, ({ file }) => dirname(file.path).split("/", 2).join("/")),
     [],
   );
-  const upgrades = allRuns().filter((run) => matches(run, ["procedures/upgrade_test"]));
-  assert.equal(GATE.upgrade, upgrades.slice(-1).map(nameOf));
 });
 
 test("the full gate has every file whole, every variant in each folder, and each binding on each Node", () => {

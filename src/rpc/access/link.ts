@@ -21,8 +21,6 @@ import {
   pageRequestOf,
   prewritePartOf,
   readOf,
-  renewOf,
-  reserveOf,
   stampRequestOf,
   TIMESTAMPS_PATH,
   UPDATE,
@@ -43,7 +41,6 @@ type Judge = (request: Uint8Array) => {
 const ABOVE_ARRAYS = Uint8Array.of(0xff);
 
 const like = (method: string, request: object): Need => needOf("tikvpb.Tikv", method, request);
-const read: Judge = (request) => ({ need: like("KvBatchGet", readOf(request)) });
 
 /** Judges the request of one of TiKV's methods. */
 function message<M extends object>(
@@ -56,8 +53,7 @@ function message<M extends object>(
 }
 
 const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
-  read,
-  begin: read,
+  read: (request) => ({ need: like("KvBatchGet", readOf(request)) }),
   scan: (request) => ({ need: like("KvScan", pageRequestOf(request)) }),
   write: (request) => {
     const write = writeOf(request);
@@ -85,14 +81,6 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const { body: lock, need } = message("KvPessimisticLock", kvrpcpb.PessimisticLockRequest, given);
     return { need, also: like("KvBatchGet", { keys: reads }), body: packLockRead({ lock, reads }) };
   },
-  reserve: (request) => {
-    const { keys, reads } = reserveOf(request);
-    return {
-      need: { right: "write", keys: keys.map(single) },
-      also: like("KvBatchGet", { keys: [...keys, ...reads] }),
-    };
-  },
-  renew: (request) => ({ need: { right: "write", keys: [single(renewOf(request).key)] } }),
 };
 
 const BY_PATH = new Map<string, Judge>([

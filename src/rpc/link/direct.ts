@@ -11,9 +11,7 @@ import { leadingU64, u64Bytes } from "./timestamps.js";
 
 export const DIRECT = {
   read: "/link/Read",
-  /** A read at a new timestamp, whose answer names its timestamp, for the transactions of older clients. */
-  begin: "/link/Begin",
-  /** The same for the first page of a scan. What it has read is a kvrpcpb.ScanResponse. */
+  /** The first page of a scan, at a new timestamp that the answer names. What it has read is a kvrpcpb.ScanResponse. */
   scan: "/link/Scan",
   write: "/link/Write",
   update: "/link/Update",
@@ -26,9 +24,6 @@ export const DIRECT = {
   lock: "/link/Lock",
   /** The same, and then a read at a new timestamp. It needs the capability "lock-read". */
   lockRead: "/link/LockRead",
-  /** Only clients of 0.5.0 make these two. */
-  reserve: "/link/Reserve",
-  renew: "/link/Renew",
 } as const;
 
 export function isDirectWrite(path: string): boolean {
@@ -79,13 +74,12 @@ export interface PageRequest {
   readonly limit: number;
   readonly keyOnly: boolean;
   readonly reverse: boolean;
-  /** Older stores ignore it, and return the pairs. */
   readonly needSum: boolean;
-  /** Older stores ignore it. */
+  /** Stores of 0.7.0 ignore it. */
   readonly bytesMax?: number | undefined;
 }
 
-/** The answer to DIRECT.begin or DIRECT.scan. No other call gets its timestamp. */
+/** The answer to DIRECT.scan. No other call gets its timestamp. */
 export interface FirstAnswer {
   readonly ts: bigint;
   /** It may be declined, as at a lock. */
@@ -101,7 +95,7 @@ export interface WriteRequest {
   readonly isBlind: boolean;
   /**
    * Whether the caller may give up within COMMIT_WAIT_MS. Then the store does not hold the write back for a commit in
-   * its way, because a caller that leaves a write behind cannot know its outcome. Older stores ignore it.
+   * its way, because a caller that leaves a write behind cannot know its outcome.
    */
   readonly mustNotWait: boolean;
 }
@@ -291,10 +285,7 @@ export function stampRequestOf(bytes: Uint8Array): Started<StampRequest> {
   return { startTs: numberOf(start), context: needed(context), fenceKey, delayMs, pairs };
 }
 
-/**
- * The parts: commit_ts, spare, three of what was seen, conflict, lock. To older clients a commit_ts of 0 is
- * "declined".
- */
+/** The parts: commit_ts, spare, three of what was seen, conflict, lock. A commit_ts of 0 means a refusal. */
 export function packWriteAnswer({ outcome, spareTs }: WriteAnswer): Uint8Array {
   const spare = partOf(spareTs);
   const seenParts = (seen: Seen | undefined): Part[] =>

@@ -132,7 +132,6 @@ export class RaftTxnStorage implements TxnStorage {
   readonly scheduler: TxnScheduler;
   readonly commitDelay: CommitDelay;
   readonly commitWaits: CommitWaits;
-  readonly reservedAs = new Map<bigint, bigint>();
   private readonly contention: ContendedKeys;
   private readonly preparer: ReadPreparer;
   private readonly reads: TxnReads;
@@ -199,7 +198,6 @@ export class RaftTxnStorage implements TxnStorage {
       commitDelay: this.commitDelay,
       commitWaits: this.commitWaits,
       hasWaitingWriter: (key) => manager.hasWaitingWriter(key),
-      reservedAs: (startTs) => (this.reservedAs.size > 0 ? this.reservedAs.get(startTs) : undefined),
       contention: this.contention,
       kernels: deps.kernels,
       quota: deps.quota,

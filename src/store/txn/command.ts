@@ -21,11 +21,6 @@ export interface ProcessContext {
   readonly maxTsSynced: boolean;
   /** Returns the commit_ts of a transaction that this store has recently seen committed. */
   committedTs(startTs: bigint): bigint | undefined;
-  /**
-   * Returns the start_ts of the pessimistic locks that the store has taken on behalf of a transaction, which may
-   * replace them (server/link/reserve.ts).
-   */
-  readonly reservedAs?: ((startTs: bigint) => bigint | undefined) | undefined;
   readonly hasWaitingWriter?: ((key: Uint8Array) => boolean) | undefined;
   /** Returns a test that holds only for keys without a record from `ts` on; undefined if that is not known. */
   readonly writtenBelow?: ((ts: bigint) => ((key: Uint8Array) => boolean) | undefined) | undefined;

@@ -1,9 +1,7 @@
 /**
- * Rolling upgrades under load from the commits whose clusters must go on working, with PD first and
- * with the stores first. In between, stores of both versions lead, send snapshots and are asked to merge.
- * Raw keys of API V2 are left out, because old stores lose writes to them when leaders change.
+ * Rolling upgrades under load from the last release, with PD first and with the stores first. In between, stores of
+ * both versions lead, send snapshots and are asked to merge.
  * @full
- * @variants UPGRADE_FROM=74b8804,f8c8a979,f509179c,b517c8b1,acddc42e,beb3ad37,514c5127,dde6ba7c,789c2482
  * @timeout 1200
  * @cluster
  */
@@ -16,10 +14,7 @@ import { programOf } from "../../support/procedures/old_builds.js";
 import { proceduresOn } from "../../support/procedures/procedure.js";
 import { Site, until } from "../../support/procedures/site.js";
 
-const FROM = process.env.UPGRADE_FROM ?? "74b8804";
-const IS_OLDEST = FROM === "74b8804";
-/** Such a version tells PD that it understands merges. */
-const KNOWS_CAPABILITIES = !IS_OLDEST && FROM !== "f8c8a979";
+const FROM = "789c2482";
 const HIBERNATED = 'tikv_raftstore_hibernated_peer_state{state="hibernated"}';
 const ALIVE = 'rutile_raftstore_neighbours{state="alive"}';
 /** With this key a new leader puts marks into its logs, which old followers must skip. */
@@ -27,9 +22,8 @@ const CHECK_INTERVAL = "raftstore.consistency-check-interval";
 /** As the manual says for a cluster without certificates. */
 const UPGRADED: Program = { ...THIS_PROGRAM, env: { RUTILE_INSECURE: "1" } };
 
-async function upgrade(site: Site, store: Host, canDrain: boolean): Promise<void> {
-  if (canDrain) await site.drainAndRestart(store, UPGRADED);
-  else await store.restart(UPGRADED);
+async function upgrade(site: Site, store: Host): Promise<void> {
+  await site.drainAndRestart(store, UPGRADED);
   await site.hasState(store, "Up");
   await site.replicated();
 }
@@ -89,37 +83,7 @@ async function usesEverything(site: Site): Promise<void> {
   await site.ctl("consistency-check");
 }
 
-/** The last old store holds merges back, also if it was down when PD restarted. */
-async function holdsBack(site: Site, first: Host, third: Host): Promise<void> {
-  await third.stop();
-  await site.pd.restart();
-  await third.start();
-  const why = new RegExp(`merge is off because store ${third.id} runs an older version`);
-  await until("PD refuses a merge", async () => {
-    const pair = (await site.regions()).slice(0, 2).map(({ id }) => id);
-    return why.test((await site.tryCtl("operator", "add", "merge-region", ...pair)).error);
-  });
-  await site.ctl("config", "set", "schedule.split-merge-interval=0s");
-  await site.shows(why, "operator", "why");
-  await site.ctl("config", "set", "schedule.split-merge-interval=1h");
-  await site.replicated();
-  assert.is((await scrape(first.status)).get(HIBERNATED), 0);
-}
-
-/** After a merge, neither a new store nor a member may run the old version. */
-async function isRefused(site: Site, third: Host, old: Program): Promise<void> {
-  await site.pd.restart();
-  await third.stop();
-  third.program = old;
-  for (const store of [third, site.newStore(old)]) {
-    assert.match(await store.refusal(), /too old for this cluster, which has used merge/);
-  }
-  third.program = UPGRADED;
-  await third.start();
-  await site.replicated();
-}
-
-/** A version that understands all that is in use opens what this one has written, and leads again. */
+/** The last release opens what this one has written, and leads again. */
 async function goesBack(site: Site, store: Host, old: Program): Promise<void> {
   await store.restart(old);
   await site.replicated();
@@ -129,7 +93,7 @@ async function goesBack(site: Site, store: Host, old: Program): Promise<void> {
 }
 
 function pdFirst(old: Program): void {
-  const site = new Site({ program: old, mode: IS_OLDEST ? "V2 txn" : "V1 TTL" });
+  const site = new Site({ program: old, mode: "V1 TTL" });
   const suite = proceduresOn(`from ${FROM}, PD first`, site);
   const { procedure } = suite;
   procedure(["Upgrade"], async () => {
@@ -138,25 +102,23 @@ function pdFirst(old: Program): void {
     const [first, second, third] = site.stores as [Host, Host, Host];
     await site.pd.restart(UPGRADED);
     first.settings[CHECK_INTERVAL] = '"300ms"';
-    await upgrade(site, first, true);
+    await upgrade(site, first);
     await workTogether(site, first, second);
     // Marks keep regions awake.
     delete first.settings[CHECK_INTERVAL];
-    await upgrade(site, first, true);
-    await upgrade(site, second, true);
+    await upgrade(site, first);
+    await upgrade(site, second);
 
-    if (KNOWS_CAPABILITIES) await site.merge(await site.splitAnew());
-    else await holdsBack(site, first, third);
-    await upgrade(site, third, true);
+    await site.merge(await site.splitAnew());
+    await upgrade(site, third);
     await usesEverything(site);
-    if (KNOWS_CAPABILITIES) await goesBack(site, third, old);
-    else await isRefused(site, third, old);
+    await goesBack(site, third, old);
   });
   suite.run();
 }
 
 function storesFirst(old: Program): void {
-  const site = new Site({ program: old, mode: IS_OLDEST ? "V1 txn" : "V2 txn" });
+  const site = new Site({ program: old, mode: "V2 txn" });
   const suite = proceduresOn(`from ${FROM}, stores first`, site);
   const { procedure } = suite;
   procedure(["Upgrade"], async () => {
@@ -164,10 +126,10 @@ function storesFirst(old: Program): void {
     await site.split(site.load.idleKey);
     const [first, second, third] = site.stores as [Host, Host, Host];
     // What the old version has merged stays in the logs that the new one opens.
-    if (!IS_OLDEST) await site.merge(await site.splitAnew());
-    await upgrade(site, first, !IS_OLDEST);
+    await site.merge(await site.splitAnew());
+    await upgrade(site, first);
     await workTogether(site, first, second);
-    for (const store of [second, third]) await upgrade(site, store, !IS_OLDEST);
+    for (const store of [second, third]) await upgrade(site, store);
     await site.check();
     // The new PD learns from the records of the old one what the stores understand.
     await site.pd.restart(UPGRADED);

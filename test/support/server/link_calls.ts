@@ -4,12 +4,11 @@ import type { Client, ClientDuplexStream, StatusObject } from "@grpc/grpc-js";
 import { EMPTY_BYTES, type Prng, utf8 } from "../../../src/base/index.js";
 import { fromBigInt, kvrpcpb } from "../../../src/format/pb/index.js";
 import * as link from "../../../src/rpc/link/index.js";
-import { flagOf, packParts, partOf } from "../../../src/rpc/link/parts.js";
 
 export type DirectName = keyof typeof link.DIRECT;
 export const DIRECT_NAMES = Object.keys(link.DIRECT) as DirectName[];
 
-/** Returns a request that names two keys, or the range between them. An update and a renewal name only the second. */
+/** Returns a request that names two keys, or the range between them. An update names only the second. */
 export function requestOf(
   name: DirectName,
   wireContext: kvrpcpb.IContext,
@@ -18,7 +17,6 @@ export function requestOf(
 ): Uint8Array {
   const context = kvrpcpb.Context.encode(wireContext).finish();
   const value = utf8("1");
-  const read = () => link.packRead({ context, ts: undefined, keys: [first, key] });
   const mutations = [first, key].map((it) => ({ key: it, value }));
   const whole = { context: wireContext, mutations, primaryLock: first, tryOnePc: true };
   const prewrite = kvrpcpb.PrewriteRequest.encode(whole).finish();
@@ -28,8 +26,7 @@ export function requestOf(
   const lock = (keys: Uint8Array[]) =>
     kvrpcpb.PessimisticLockRequest.encode({ ...started, ...lockOf(keys, id) }).finish();
   return {
-    read,
-    begin: read,
+    read: () => link.packRead({ context, ts: undefined, keys: [first, key] }),
     scan: () =>
       link.packPage({
         context,
@@ -58,7 +55,6 @@ export function requestOf(
         startTs: id,
         prewrite,
         takesTimestamp: true,
-        isWhole: true,
         mustNotWait: false,
       });
     },
@@ -70,18 +66,7 @@ export function requestOf(
       }).finish(),
     lock: () => lock([first, key]),
     lockRead: () => link.packLockRead({ lock: lock([first]), reads: [key] }),
-    reserve: () => packReserve({ context, id, keys: [first], reads: [key] }),
-    renew: () => packRenew({ id, key, runTs: undefined, ends: true }),
   }[name]();
-}
-
-/** These two are the requests of a client of 0.5.0. */
-export function packReserve({ context, id, keys, reads }: link.ReserveRequest): Uint8Array {
-  return packParts([context, partOf(id), flagOf(true), packParts(keys), packParts(reads)]);
-}
-
-export function packRenew({ ends, id, key, runTs }: link.RenewRequest): Uint8Array {
-  return packParts([partOf(id), key, partOf(runTs), flagOf(ends)]);
 }
 
 export function lockOf(keys: readonly Uint8Array[], ts: bigint): kvrpcpb.IPessimisticLockRequest {

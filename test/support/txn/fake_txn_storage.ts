@@ -59,7 +59,6 @@ export class FakeTxnStorage implements TxnStorage {
   }
 
   readonly across: TxnStorage["across"] = (context) => context;
-  readonly reservedAs = new Map<bigint, bigint>();
   readonly commitDelay: TxnStorage["commitDelay"] = { run: (commit) => commit() };
   readonly commitWaits: TxnStorage["commitWaits"] = { around: (run) => run() };
 

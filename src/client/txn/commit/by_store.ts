@@ -57,7 +57,6 @@ function prewriteAsync(
       prewrite,
       // commit_ts is the greatest min_commit_ts of all parts, so one part can keep it above all earlier timestamps.
       takesTimestamp: hasPrimary && nowTs === undefined,
-      isWhole: parts.length === 1,
     };
     const { key } = mutations[0] as CommitMutation;
     const pack = (_: unknown, mustNotWait: boolean) => packPrewritePart({ ...request, mustNotWait });

@@ -28,8 +28,6 @@ import {
   READ_BYTES_MAX,
   type ReadRequest,
   readOf,
-  renewOf,
-  reserveOf,
   type Seen,
   type StampedPair,
   stampRequestOf,
@@ -39,13 +37,12 @@ import {
   type WriteOutcome,
   writeOf,
 } from "../../../rpc/link/index.js";
-import { newExecDetails, type TxnContext } from "../../storage/index.js";
+import { newExecDetails } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
 import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
-import { type LockCall, lockInOrder } from "./locks.js";
+import { lockInOrder } from "./locks.js";
 import { BATCH_GET, GET, LOCK, readPairs, SCAN, type ThrottleRead, valuesOf } from "./reads.js";
-import type { Reservations } from "./reserve.js";
 
 const { Op } = kvrpcpb;
 const TAG_START_TS = 0x20;
@@ -66,20 +63,12 @@ export class DirectCalls {
     private readonly context: RpcContext,
     private readonly commits: DirectCommits,
     private readonly timestamps: TimestampSource,
-    private readonly reserved: Reservations,
   ) {}
 
   read(bytes: Uint8Array, admit: ThrottleRead): Answer<LinkAnswer> {
     const request = readOf(bytes);
     const readAt = (ts: bigint) => admit(BATCH_GET, () => this.readAt(request, ts));
     return request.ts === undefined ? this.atPresent(1, readAt) : readAt(request.ts);
-  }
-
-  begin(bytes: Uint8Array, admit: ThrottleRead): Answer<LinkAnswer> {
-    const request = readOf(bytes);
-    return this.atPresent(1, (ts) =>
-      admit(BATCH_GET, () => answered(this.readAt(request, ts), (read) => packFirstAnswer({ ts, read }))),
-    );
   }
 
   scan(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkAnswer> {
@@ -162,13 +151,9 @@ export class DirectCalls {
   }
 
   prewrite(bytes: Uint8Array): Answer<LinkAnswer> {
-    const { isWhole, mustNotWait, prewrite, startTs, takesTimestamp } = prewritePartOf(bytes);
-    const above = async (ts: bigint): Promise<LinkAnswer> => {
-      const terms = { mayWait: !mustNotWait };
-      const outcome = await this.commits.run(stamped(prewrite, startTs, ts), terms);
-      if (isWhole && outcome.kind === "written") this.reserved.onCommitted(startTs);
-      return answerOf(outcome);
-    };
+    const { mustNotWait, prewrite, startTs, takesTimestamp } = prewritePartOf(bytes);
+    const above = async (ts: bigint): Promise<LinkAnswer> =>
+      answerOf(await this.commits.run(stamped(prewrite, startTs, ts), { mayWait: !mustNotWait }));
     return takesTimestamp ? this.atPresent(1, above) : above(0n);
   }
 
@@ -185,16 +170,6 @@ export class DirectCalls {
     return this.locking(lock, reads, admit, caller);
   }
 
-  reserve(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkAnswer> {
-    const request = reserveOf(bytes);
-    const { ctx } = this.commits.contextOf(request.context);
-    return this.reserved.reserve(this.lockCall(ctx, admit, caller), request);
-  }
-
-  renew(bytes: Uint8Array): Answer<LinkAnswer> {
-    return this.reserved.renew(renewOf(bytes));
-  }
-
   private locking(
     bytes: Uint8Array,
     reads: readonly Uint8Array[] | undefined,
@@ -202,13 +177,10 @@ export class DirectCalls {
     caller: LinkCaller,
   ): Answer<LinkAnswer> {
     const message = decoded(() => kvrpcpb.PessimisticLockRequest.decode(new StrictReader(bytes)));
-    const call = this.lockCall(this.commits.ctxOf(message.context), admit, caller);
-    return admit(LOCK, () => lockInOrder(call, message, reads));
-  }
-
-  private lockCall(ctx: TxnContext, admit: ThrottleRead, caller: LinkCaller): LockCall {
     const { clock, storage } = this.context;
-    return { txn: storage.txn, timestamps: this.timestamps, clock, ctx, caller, admit };
+    const ctx = this.commits.ctxOf(message.context);
+    const call = { txn: storage.txn, timestamps: this.timestamps, clock, ctx, caller, admit };
+    return admit(LOCK, () => lockInOrder(call, message, reads));
   }
 
   /** Calls `use` with the largest of `count` new timestamps. Without them, the call is declined. */
@@ -245,7 +217,6 @@ export class DirectCalls {
     const whole = stamped(prewrite, startTs, nowTs);
     const outcome = await this.commits.run(whole, { readTs, mayWait });
     if (outcome.kind !== "written") return answerOf(outcome, spareTs);
-    if (startTs !== undefined) this.reserved.onCommitted(startTs);
     return answerOf({ kind: "written", commitTs: outcome.commitTs, seen }, spareTs);
   }
 }

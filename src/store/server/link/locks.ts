@@ -2,7 +2,7 @@
  * The direct calls that take pessimistic locks. They are the only ones that wait for another transaction's function.
  */
 
-import { assert, type Clock } from "../../../base/index.js";
+import { assert, type Clock, KIB } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import {
   DECLINED,
@@ -21,13 +21,15 @@ import { answered } from "../rpc.js";
 import { keyErrorToProto } from "../txn/key_error.js";
 import { legacyFields } from "../txn/lock_handlers.js";
 import { encodedKeys, pessimisticLockRequest } from "../txn/requests.js";
-import { BATCH_GET, PREFETCHED_BYTES_MAX, readPairs, type ThrottleRead, valuesOf } from "./reads.js";
+import { BATCH_GET, readPairs, type ThrottleRead, valuesOf } from "./reads.js";
 
 /** The most keys that share a command, and so a write if their locks do not stay in memory. */
 const COMMAND_KEYS_MAX = 256;
 const NO_WAIT = -1;
+/** Values of more bytes are not read ahead for a transaction, which may not need them. */
+const PREFETCHED_BYTES_MAX = 64 * KIB;
 
-export interface LockCall {
+interface LockCall {
   readonly txn: TxnStorage;
   readonly timestamps: TimestampSource;
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -37,7 +39,7 @@ export interface LockCall {
 }
 
 /** The first keys of a request, as far as they are locked. */
-export interface Taken {
+interface Taken {
   readonly results: PessimisticLockKeyResult[];
   /** By command. */
   readonly places: { readonly ctx: TxnContext; readonly keys: Uint8Array[] }[];
@@ -99,7 +101,7 @@ export async function lockInOrder(
  * All keys share the time that the request may wait. The client has chosen the TTL of the locks by that time, and
  * cannot prolong them before it has the answer.
  */
-export async function take(call: LockCall, request: AcquirePessimisticLockRequest): Promise<Taken> {
+async function take(call: LockCall, request: AcquirePessimisticLockRequest): Promise<Taken> {
   const { caller, clock, txn } = call;
   const taken: Taken = { results: [], places: [], forUpdateTs: request.forUpdateTs };
   const { results } = taken;
@@ -155,7 +157,7 @@ export async function take(call: LockCall, request: AcquirePessimisticLockReques
   return taken;
 }
 
-export async function giveBack(txn: TxnStorage, startTs: bigint, { forUpdateTs, places }: Taken): Promise<void> {
+async function giveBack(txn: TxnStorage, startTs: bigint, { forUpdateTs, places }: Taken): Promise<void> {
   for (const { ctx, keys } of places)
     await txn.run(ctx, { kind: "pessimisticRollback", startTs, forUpdateTs, keys }, newExecDetails());
 }

@@ -1,6 +1,6 @@
 /** What the direct calls that read have in common. Hot path. */
 
-import { assert, equalBytes, KIB } from "../../../base/index.js";
+import { assert, equalBytes } from "../../../base/index.js";
 import type { Part } from "../../../rpc/link/index.js";
 import { DECLINED, type LinkAnswer, packReadAnswer, TOO_LARGE } from "../../../rpc/link/index.js";
 import { newExecDetails, type TxnContext, type TxnPair, type TxnStorage } from "../../storage/index.js";
@@ -12,9 +12,6 @@ import { TXN_RPCS } from "../txn/service.js";
 export const [GET, BATCH_GET, SCAN, LOCK] = ["KvGet", "KvBatchGet", "KvScan", "KvPessimisticLock"].map((name) =>
   TXN_RPCS.find(({ method }) => method === name),
 ) as [Rpc, Rpc, Rpc, Rpc];
-
-/** Values of more bytes are not read ahead for a transaction, which may not need them. */
-export const PREFETCHED_BYTES_MAX = 64 * KIB;
 
 /**
  * Runs `read` once the budget has room. That comes after the wait for a timestamp: reads that are admitted and wait

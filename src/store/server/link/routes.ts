@@ -21,7 +21,6 @@ import { TXN_RPCS } from "../txn/service.js";
 import { DirectCommits } from "./commits.js";
 import { DirectCalls } from "./direct.js";
 import type { ThrottleRead } from "./reads.js";
-import { Reservations } from "./reserve.js";
 
 export interface DirectRouteDeps extends RpcContext {
   readonly budget: ReadBudget;
@@ -80,8 +79,7 @@ export function directRoutes(
 ): (readonly [string, CallRoute])[] {
   const { disk, kernels, storage, timestamps } = context;
   const commits = new DirectCommits(storage, kernels);
-  const reserved = new Reservations(storage.txn, context.clock);
-  const direct = new DirectCalls(context, commits, timestamps, reserved);
+  const direct = new DirectCalls(context, commits, timestamps);
   return (Object.keys(DIRECT) as (keyof typeof DIRECT)[]).map((call) => {
     const failed = (error: unknown): Served => onThrown(context, DIRECT[call], error);
     const guarded = (serve: () => Answer<Served>): Answer<Served> => {

@@ -253,11 +253,9 @@ export class TxnScheduler {
    * outcome.
    */
   private passesHolds<K extends TxnCommandKind>({ release, task }: Member<K>): boolean {
-    const { holds, reservedAs } = this.deps;
+    const { holds } = this.deps;
     const { ctx, keys, lockDeadlineMs } = task;
     const request: TxnRequest = task.request;
-    // A reservation may have locks, and the holder would wait for them.
-    if (request.kind === "prewrite" && reservedAs(request.startTs) !== undefined) return true;
     const hold = holds.obstacle(task, keys);
     if (hold === undefined) return true;
     if (request.kind === "acquirePessimisticLock") {
@@ -290,7 +288,7 @@ export class TxnScheduler {
 
   private runRules<K extends TxnCommandKind>(leader: LeaderSnapshot, members: readonly Member<K>[]): void {
     const { committedTs } = this;
-    const { concurrencyManager, hasWaitingWriter, kernels, kv, maxTs, reservedAs } = this.deps;
+    const { concurrencyManager, hasWaitingWriter, kernels, kv, maxTs } = this.deps;
     const ends: (() => void)[] = [];
     const round: Round<K> = {
       changing: [],
@@ -323,7 +321,6 @@ export class TxnScheduler {
           statistics,
           maxTsSynced,
           committedTs,
-          reservedAs,
           hasWaitingWriter,
           writtenBelow,
         };

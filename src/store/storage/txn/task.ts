@@ -32,7 +32,6 @@ export interface SchedulerDeps extends TxnDeps {
   readonly commandOf: <K extends TxnCommandKind>(kind: K) => TxnCommand<K>;
   readonly maxTs: Pick<MaxTs, "confirm" | "isSynced" | "leadsSince" | "raise" | "tryRaise">;
   readonly lockWaits: LockWaits;
-  readonly reservedAs: (startTs: bigint) => bigint | undefined;
   readonly hasWaitingWriter: (key: Uint8Array) => boolean;
   readonly commitDelay: CommitDelay;
   readonly commitWaits: CommitWaits;

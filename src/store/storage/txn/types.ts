@@ -261,8 +261,6 @@ export interface TxnStorage {
    * they lie in. If there is none it returns `ctx`, and the command is refused.
    */
   across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext>;
-  /** By the start_ts of a transaction: that of the locks which were taken on its behalf (server/link/reserve.ts). */
-  readonly reservedAs: Map<bigint, bigint>;
   readonly commitDelay: Pick<CommitDelay, "run">;
   readonly commitWaits: Pick<CommitWaits, "around">;
   readonly maxTs: { readonly pdClockMs: number };

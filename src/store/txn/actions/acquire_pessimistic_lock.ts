@@ -37,19 +37,16 @@ interface Value {
 
 type KeyResult = Result<PessimisticLockKeyResult, TxnError>;
 
-/** Writes the lock of a key into `txn`, if it is free or `reservedAs` holds it. `request` says for whom and how. */
+/** Writes the lock of a key into `txn`, if it is free. `request` says for whom and how. */
 export function acquirePessimisticLock(
   txn: MvccTxn,
   reader: MvccReader,
   request: AcquirePessimisticLockRequest,
   locked: LockedKey,
-  reservedAs?: bigint,
 ): KeyResult {
   const { key } = locked;
   const { startTs } = request;
-  const found = reader.loadLock(key);
-  const isReserved = found?.type === LOCK_TYPE.pessimistic && found.startTs === reservedAs && !locked.isShared;
-  const lock = isReserved ? undefined : found;
+  const lock = reader.loadLock(key);
   const isOpen = locked.isShared === true && isJoinable(lock, startTs);
   if (lock !== undefined && !isOpen) {
     const userKey = keyToRaw(key);

@@ -36,12 +36,7 @@ export function checkExistingLock(reader: MvccReader, key: PrewriteKey): Result<
   const isShared = mutation.op === "sharedLock";
   if (isShared || lock?.type === LOCK_TYPE.shared) return checkShared(key, lock);
   if (lock === undefined) return mustHold ? amend(reader, key) : ok({ type: "none" });
-  if (lock.startTs !== props.startTs) {
-    // The key is checked as if it had no lock, so nothing depends on how long that one was there.
-    const isReserved = lock.startTs === props.reservedAs && lock.type === LOCK_TYPE.pessimistic;
-    if (isReserved && !isPessimistic(props)) return ok({ type: "pessimistic" });
-    return mustHold ? lockNotFound(key, "lockTsMismatch") : keyIsLocked(key, lock);
-  }
+  if (lock.startTs !== props.startTs) return mustHold ? lockNotFound(key, "lockTsMismatch") : keyIsLocked(key, lock);
   key.lastChange = lock.lastChange;
   return lock.type === LOCK_TYPE.pessimistic ? overwrite(key, lock) : duplicate(key, lock);
 }

@@ -16,8 +16,6 @@ export interface PrewriteProps {
   readonly forUpdateTs: bigint;
   /** See PrewriteRequest. */
   readonly readTs?: bigint | undefined;
-  /** See ProcessContext.reservedAs. */
-  readonly reservedAs?: bigint;
   readonly commitKind: CommitKind;
   /** User key. */
   readonly primary: Uint8Array;

@@ -38,14 +38,13 @@ export const acquirePessimisticLockCommand: TxnCommand<"acquirePessimisticLock">
     if (reads || keys.some(({ shouldNotExist }) => shouldNotExist)) {
       context.concurrencyManager.updateMaxTs(forUpdateTs);
     }
-    return withReader(context, (reader) => lockAll(reader, request, context.reservedAs?.(startTs)));
+    return withReader(context, (reader) => lockAll(reader, request));
   },
 };
 
 function lockAll(
   reader: MvccReader,
   request: AcquirePessimisticLockRequest,
-  reservedAs: bigint | undefined,
 ): Result<ProcessOutcome<"acquirePessimisticLock">, TxnError> {
   const { forUpdateTs, startTs } = request;
   // Below the safe point, the record of the transaction's rollback may be gone, and data to read
@@ -56,7 +55,7 @@ function lockAll(
   const txn = new LockingTxn(startTs);
   const results: PessimisticLockKeyResult[] = [];
   for (const key of request.keys) {
-    const result = acquirePessimisticLock(txn, reader, request, key, reservedAs);
+    const result = acquirePessimisticLock(txn, reader, request, key);
     if (result.ok) {
       results.push(result.value);
     } else if (result.error.kind === "keyIsLocked" && request.waitTimeoutMs >= 0) {

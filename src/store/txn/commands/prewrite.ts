@@ -121,9 +121,7 @@ class Prewriter {
       if (!skipConstraintCheck) context.snapshot.prefetched?.readNewest?.(keys);
     }
     this.mutations = mutations;
-    const props = propsOf(request, skipConstraintCheck, isRetryRequest);
-    const reservedAs = context.reservedAs?.(request.startTs);
-    this.props = reservedAs === undefined ? props : { reservedAs, ...props };
+    this.props = propsOf(request, skipConstraintCheck, isRetryRequest);
   }
 
   /** No memory lock outlives a failure, thrown ones included. */

@@ -13,7 +13,6 @@ import { DIRECT_NAMES, type DirectName, damaged, requestOf } from "../../../supp
 /** A new route needs a line here. */
 const RIGHTS: Record<DirectName, "read" | "write"> = {
   read: "read",
-  begin: "read",
   scan: "read",
   write: "write",
   update: "write",
@@ -22,8 +21,6 @@ const RIGHTS: Record<DirectName, "read" | "write"> = {
   commit: "write",
   lock: "write",
   lockRead: "write",
-  reserve: "write",
-  renew: "write",
 };
 
 function rulesFor(more: object, isV2: boolean): AccessRules {
@@ -66,7 +63,7 @@ for (const [mode, rules, own, others] of [
       assert.equal(answers, [false, RIGHTS[name] === "read", true], name);
       for (const other of others) {
         assert.not.ok(asks("write", own, other), `${name} with ${other} last`);
-        assert.is(asks("write", other, own), name === "update" || name === "renew", `${name} with ${other} first`);
+        assert.is(asks("write", other, own), name === "update", `${name} with ${other} first`);
       }
     }
   });

@@ -13,7 +13,6 @@ import { API_VERSION } from "../../../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
 import { callUnary } from "../../../../../src/pd_client/index.js";
 import * as link from "../../../../../src/rpc/link/index.js";
-import { partsOf } from "../../../../../src/rpc/link/parts.js";
 import { whileServed } from "../../../../support/client/control_client.js";
 import { FRAME, FrameClient, grpcMessage } from "../../../../support/client/h2_frames.js";
 import { eventually } from "../../../../support/eventually.js";
@@ -28,7 +27,6 @@ import {
   damaged,
   LinkCalls,
   lockOf,
-  packRenew,
   requestOf,
 } from "../../../../support/server/link_calls.js";
 import { type Served, type ServedOptions, startServed, unary } from "../../../../support/store/tikv_server.js";
@@ -67,7 +65,6 @@ const callOf = (served: Served, name: DirectName, keys: readonly [Uint8Array, Ui
 function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   if (kind !== link.FRAME.message) return false;
   if (link.isDirectWrite(DIRECT[name]) || name === "commit") return link.writeAnswerOf(body).outcome.kind === "written";
-  if (name === "reserve") return (partsOf(body)?.[2]?.length ?? 0) > 0;
   if (name === "lockRead") return link.readAnswerOf(link.lockAnswerOf(body)?.read ?? link.DECLINED, 1) !== undefined;
   if (name === "lock") {
     const response = link.lockAnswerOf(body)?.response;
@@ -79,9 +76,6 @@ function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   const { error, regionError } = kvrpcpb.ScanResponse.decode(read);
   return error === null && regionError === null;
 }
-
-/** A renewal has no context, and touches no data. */
-const DATA_NAMES = DIRECT_NAMES.filter((name) => name !== "renew");
 
 /** Runs `ask` as a new transaction, which has the locks that a commit needs, and leaves none behind. */
 async function asTransaction(
@@ -109,13 +103,12 @@ async function asTransaction(
 const routeServes = (served: Served, calls: LinkCalls, name: DirectName, keys: Keys, context = served.context) =>
   asTransaction(served, name, keys, async (id) => {
     const answers = await calls.call([DIRECT[name], requestOf(name, context, keys, id)]);
-    await calls.call([DIRECT.renew, packRenew({ id, key: keys[0], runTs: undefined, ends: true })]);
     return answers.every((answer) => isServed(name, answer));
   });
 
 /** Writes are declined until the store has seen a timestamp, and has agreed on expiries. */
 async function servesAll(served: Served, calls: LinkCalls, keys: readonly [Uint8Array, Uint8Array] = KEYS) {
-  for (const name of DATA_NAMES) await eventually(name, () => routeServes(served, calls, name, keys));
+  for (const name of DIRECT_NAMES) await eventually(name, () => routeServes(served, calls, name, keys));
 }
 
 test("each route keeps to the transactional keys of API V2, and to its cluster", () =>
@@ -125,7 +118,7 @@ test("each route keeps to the transactional keys of API V2, and to its cluster",
     await servesAll(served, calls, within("x\0\0\x01"));
     const v1 = { ...served.context, apiVersion: API_VERSION.V1 };
     const foreign = { ...served.context, clusterId: fromBigInt(12345n) };
-    for (const name of DATA_NAMES) {
+    for (const name of DIRECT_NAMES) {
       const answers = await calls.call(
         callOf(served, name, within("r\0\0\x01")),
         callOf(served, name, within("")),
@@ -257,7 +250,7 @@ async function methodServes(
           startVersion: version,
           commitVersion: fromBigInt(ts + 1n),
         })
-      : name === "lock" || name === "lockRead" || name === "reserve"
+      : name === "lock" || name === "lockRead"
         ? unary(client, "KvPessimisticLock", {
             context,
             startVersion: version,
@@ -283,7 +276,7 @@ for (const [what, guard] of Object.entries(GUARDS)) {
       const { context: wrong, keys = KEYS } = await guard(served, disk);
       const context = { ...served.context, ...wrong };
       let refused = 0;
-      for (const name of DATA_NAMES) {
+      for (const name of DIRECT_NAMES) {
         const expected = await asTransaction(served, name, keys, (ts) => methodServes(name, client, context, keys, ts));
         assert.is(await routeServes(served, calls, name, keys, context), expected, name);
         refused += Number(!expected);
@@ -311,7 +304,7 @@ for (const enableRequestBatch of [true, false]) {
         for (const key of KEYS) await putLarge(served, key);
         // As KvScan, a scan is bounded by the read pool until its lane has seen a large answer.
         await calls.call(callOf(served, "scan"));
-        for (const name of ["read", "begin", "scan", "update"] as const) {
+        for (const name of ["read", "scan", "update"] as const) {
           const before = delayed();
           const answers = await calls.call(...Array.from({ length: 20 }, () => callOf(served, name)));
           assert.ok(

@@ -472,15 +472,6 @@ test("a woken request that a hold delays wakes the next waiter only once", () =>
     assert.is(setup.storage.txn.lockWaits().length, 1);
   }));
 
-test("the run of a 0.5.0 client passes a hold with its reservation", () =>
-  withTxnRegions(async (setup) => {
-    const own = asOwn(setup);
-    await loseTwice(setup, 300);
-    mustOk(await lock(own, "k", 19n, FORCE));
-    own.storage.txn.reservedAs.set(41n, 19n);
-    mustOk(await own.storage.txn.run<"prewrite">(own.ctx, prewriteOf(41n, [put("k", "v")]), newDetails()));
-  }));
-
 test("a hold keeps a lock request no longer than its wait, by which its TTL was chosen", () =>
   withTxnRegions(async (setup) => {
     await loseTwice(setup, 900);
