@@ -109,7 +109,7 @@ test("--config-check reports all problems and warnings, or that there are none",
     'rutile: F:5: raftstore.capacity: given "1GBB", expected a size with units B, KiB, MiB, GiB, such as "8MiB"',
     "",
   ]);
-  writeFileSync(file, '[server]\naddr = "h:1"\n');
+  writeFileSync(file, '[server]\naddr = "localhost:1"\n');
   const good = await runRutile(["store", "--config", file, "--config-check"]);
   assert.equal([good.code, good.stdout, good.stderr], [0, "rutile: the configuration is valid\n", ""]);
 });

@@ -34,7 +34,7 @@ const ADDED = Object.entries({
   "config.Config": "backup engine etcd gc server",
   "config.DashboardConfig": "allowed-hosts enable-key-browser",
   "config.ReplicationConfig": "avoid-two-voters",
-  "configutil.SecurityConfig": "access-rules certs-dir",
+  "configutil.SecurityConfig": "access-rules certs-dir insecure secret secret-file",
   "handlers.ReadyStatus": "is_bootstrapped",
   "log.Config": "enable-timestamp",
   "operator.OpObject": "current_step details kind_name reason seconds start_time status_name steps",

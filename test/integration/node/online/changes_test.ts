@@ -200,15 +200,15 @@ test("with TLS, only probes and metrics need no certificate, and under rules a c
       return (await askHttp(`127.0.0.1:${port.port}`, path, request, clientTls(files))).status;
     };
     try {
-      for (const stranger of [{ ca: server.ca }, foreign]) {
-        for (const path of ["/live", "/metrics?name[]=a"]) assert.is(await ask(stranger, "GET", path), 200, path);
-        for (const path of CLOSED_PAGES) assert.is(await ask(stranger, "GET", path), 403, path);
-      }
+      const stranger = { ca: server.ca };
+      for (const path of ["/live", "/metrics?name[]=a"]) assert.is(await ask(stranger, "GET", path), 200, path);
+      for (const path of CLOSED_PAGES) assert.is(await ask(stranger, "GET", path), 403, path);
+      assert.match(await ask(foreign, "GET", "/key-load").then(String, String), /closed the connection|ECONNRESET/);
       assert.is(await ask(app, "GET", "/key-load"), 200);
-      const resumed = [{ ca: server.ca }, foreign, app].map((files) => askResumed(port.port, "/key-load", files));
-      assert.equal(await Promise.all(resumed), [403, 403, 200]);
-      const posts = [{ ca: server.ca }, foreign, app, server].map((files) => ask(files, "POST", "/config"));
-      assert.equal(await Promise.all(posts), [403, 403, ofApp, 200]);
+      const resumed = [stranger, app].map((files) => askResumed(port.port, "/key-load", files));
+      assert.equal(await Promise.all(resumed), [403, 200]);
+      const posts = [stranger, app, server].map((files) => ask(files, "POST", "/config"));
+      assert.equal(await Promise.all(posts), [403, ofApp, 200]);
     } finally {
       await port.close();
     }
