@@ -19,7 +19,7 @@ export function isEncodedKey(bytes: Uint8Array): boolean {
 const PLAIN_BYTES = 8;
 
 /** Returns whether a boundary that is not encoded divides raw and encoded keys alike, both at that key. */
-export function suitsBothKinds(boundary: Uint8Array): boolean {
+function suitsBothKinds(boundary: Uint8Array): boolean {
   return boundary.length <= PLAIN_BYTES && boundary.at(-1) !== 0;
 }
 

@@ -13,12 +13,11 @@ import type { Engine } from "../../../engine/index.js";
 import {
   dataKey,
   dataRange,
-  isEncodedKey,
   keyFromRaw,
   originKey,
-  suitsBothKinds,
   TXN_GUARD_KEY,
   tidbPrefixOf,
+  txnKeyFrom,
   txnRecordOf,
   userKeyFrom,
 } from "../../../format/codec/index.js";
@@ -94,9 +93,12 @@ export class TxnGuard {
     this.cancelWait?.();
   }
 
-  /** Moves ascending split keys up to boundaries that clients of transactions can use, which a raw key may not be. */
+  /**
+   * Moves up those of the ascending split keys that Rutile's client could not use in transactions. The others stay,
+   * because no encoded key divides raw keys of text whose first eight bytes are the same.
+   */
   boundaries({ endKey }: Region, splitKeys: readonly Uint8Array[]): readonly Uint8Array[] {
-    const suits = (key: Uint8Array): boolean => isEncodedKey(key) || suitsBothKinds(key);
+    const suits = (key: Uint8Array): boolean => txnKeyFrom(key) !== undefined;
     if (splitKeys.every(suits) || !this.holds) return splitKeys;
     const moved = splitKeys.map((key) => (suits(key) ? key : keyFromRaw(userKeyFrom(key)))).sort(compareBytes);
     const isInside = (key: Uint8Array): boolean => endKey.length === 0 || compareBytes(key, endKey) < 0;

@@ -157,10 +157,11 @@ test("followers, new stores and restarted ones refuse too, and Regions split whe
     await refusesOn(added.index);
 
     // It waits in vain for a boundary at this very key.
-    await cluster.splitAt("a raw key that is long", { kind: "raw", limitMs: 1000 }).catch(() => {});
+    await cluster.splitAt(LOOKALIKE, { kind: "raw", limitMs: 1000 }).catch(() => {});
     const [, right] = await cluster.regions();
     assert.ok(right && isEncodedKey(right.startKey));
-    assert.is(await db.text.get("k"), LONG);
+    for (const key of ["session:1", "session:2"]) await cluster.splitAt(key, { kind: "raw" });
+    assert.equal(await db.text.scan({ reverse: true }).toArray(), [{ key: "k", value: LONG }]);
   }));
 
 // The first is from before the guard. The second has its records, so its data is not surveyed.
