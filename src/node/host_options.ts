@@ -90,7 +90,7 @@ function refuseOpenEtcd(values: PdConfig): void {
   throw new TikvError(
     "RUTILE:Start:Insecure",
     "this is one of several hosts, and without a secret every user of the machine could reach its etcd; run " +
-      "`rutile secret > secret` once and give all hosts --secret-file secret, or give them --insecure to stay without one",
+      "`rutile secret > secret` once and give all hosts --secret-file secret, or --insecure to stay without one",
   );
 }
 
