@@ -138,9 +138,7 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     const config = await context.patientOptions();
     const cluster = await patiently(() => pd.clusterId());
     const { apiVersion, cf, keyspace } = config;
-    // Up to 0.7.0 an import without a flag chose other kinds, so its progress must not count.
-    const chosen = Object.entries({ txn: "by pair", ...flags }).sort();
-    const identity = JSON.stringify([`${cluster}`, apiVersion, keyspace, cf, chosen]);
+    const identity = JSON.stringify([`${cluster}`, apiVersion, keyspace, cf, Object.entries(flags).sort()]);
     const prepare = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS));
     const totals = await side.writing(config, (writer) => importPairs({ ...plan, prepare, identity, writer }));
     if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are skipped`);

@@ -59,7 +59,8 @@ class Journal {
       return new Journal(undefined, "", plan, 0);
     }
     const { mtimeMs, size } = await stat(path);
-    const own = `${identity} ${size} ${mtimeMs}`;
+    // A count holds only for one order of the pairs. Up to 0.7.0, that was the order of the file.
+    const own = `${identity} ${size} ${mtimeMs} jobs last`;
     const file = `${path}.import.json`;
     const found = (await readJsonObject(file)) as { identity?: string; written?: number };
     const written = found?.identity === own ? (found.written ?? 0) : 0;

@@ -7,6 +7,8 @@ import type { DataPair } from "./format/index.js";
 const HELD_BYTES_MAX = 64 * MIB;
 /** The memory of a pair beside its bytes. */
 const PAIR_BYTES = 400;
+/** A schedule that has become due since the export adds a job at once. */
+const HELD: ReadonlySet<string | undefined> = new Set(["waiting", "active", "job-schedule"]);
 
 export class JobsLast {
   private held: DataPair[] = [];
@@ -18,7 +20,7 @@ export class JobsLast {
     for (const pair of pairs) {
       const { isTxn, key, value } = pair;
       const section = isTxn === true ? queueSectionOf(key) : undefined;
-      if (section !== "waiting" && section !== "active") passed.push(pair);
+      if (!HELD.has(section)) passed.push(pair);
       else {
         // Copies, because a view would keep a whole chunk of the file.
         this.held.push({ ...pair, key: new Uint8Array(key), value: new Uint8Array(value) });

@@ -7,10 +7,12 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, utf8 } from "../../../src/base/index.js";
 import { openOutput } from "../../../src/engine/external_storage/part_file.js";
+import { encodeArrayKey } from "../../../src/format/codec/index.js";
 import { type ExportPlan, exportPairs } from "../../../src/tools/import_export/export.js";
 import { type DataPair, FORMAT_NAMES } from "../../../src/tools/import_export/format/index.js";
 import { importPairs } from "../../../src/tools/import_export/import.js";
 import { ImportQueue } from "../../../src/tools/import_export/import_queue.js";
+import { JobsLast } from "../../../src/tools/import_export/jobs_last.js";
 import { ProgressLine, progressText } from "../../../src/tools/import_export/progress.js";
 import { RegionShare } from "../../../src/tools/import_export/region_share.js";
 import type { Reader } from "../../../src/tools/import_export/sides.js";
@@ -156,6 +158,24 @@ test("an import that was killed goes on, and prints what the export printed", as
     PAIRS.slice(90).map(({ key }) => Buffer.from(key).toString()),
   );
   assert.not(existsSync(`${path}.import.json`));
+
+  // The progress of 0.7.0 counts the pairs in another order.
+  const { mtimeMs, size } = statSync(path);
+  writeFileSync(`${path}.import.json`, JSON.stringify({ identity: `same ${size} ${mtimeMs}`, written: 90 }));
+  written.length = 0;
+  await run();
+  assert.is(written.length, COUNT);
+});
+
+test("an import holds back schedules as it does jobs", () => {
+  const pairOf = (...parts: string[]): DataPair => ({
+    ...(PAIRS[1] as DataPair),
+    key: encodeArrayKey(parts),
+    isTxn: true,
+  });
+  const [schedule, record, jobs] = [pairOf("a", "job-schedule", "s"), pairOf("z"), new JobsLast()];
+  assert.equal(jobs.pass([schedule, record]), [record]);
+  assert.is(jobs.release().length, 1);
 });
 
 /** Returns what an import has saved beside a file. */
