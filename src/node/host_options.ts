@@ -89,7 +89,7 @@ function refuseOpenEtcd(values: PdConfig): void {
   if (checksClients(values) || values["security.insecure"]) return;
   throw new TikvError(
     "RUTILE:Start:Insecure",
-    "this is one of several hosts, and without a secret every user of the machine could reach its etcd; run " +
+    "as one of several hosts, this one needs a secret, or every user of the machine could reach its etcd; run " +
       "`rutile secret > secret` once and give all hosts --secret-file secret, or --insecure to stay without one",
   );
 }
@@ -123,6 +123,7 @@ export function hostSettings({ given, values }: Loaded<"pd">, role: HostRole, lo
     mayBeKnown: dir !== "" && (host !== "" || !isLoopback(formatAddress(own))),
     forcesNewCluster: values["force-new-cluster"],
     etcdProgram: values["etcd.program"],
+    checkEtcd: () => refuseOpenEtcd(values),
     leaseMs: Math.round(values.lease * 1000),
     tls: hostTls(values),
   };

@@ -21,6 +21,8 @@ export interface HostSettings extends Omit<HostSetup, "id" | "isInMemory" | "nam
   /** Port 0 stands for the port that it listens on. */
   readonly peerAdvertised: Host;
   readonly etcdProgram: string;
+  /** Throws if this host must run no etcd. A single host learns only from a caller that it would need one. */
+  readonly checkEtcd?: () => void;
   readonly leaseMs: number;
   /** `name` is the common name of all members. */
   readonly tls: { readonly client: ClientTls; readonly name: string } | undefined;

@@ -8,6 +8,7 @@ import { open } from "../../../src/open/index.js";
 import { askHttp, Certificates, newSecret } from "../../../src/rpc/tls/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
+import { etcdPresent } from "../../support/hosts/machines.js";
 import { ANY_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -127,6 +128,21 @@ test("a host that joins needs a secret on loopback too", async () => {
   const { code, stderr } = await runRutile(line);
   assert.is(code, 1);
   assert.match(stderr, /could reach its etcd.*--secret-file secret.*--insecure/);
+});
+
+(etcdPresent() ? test : test.skip)("a plain server takes no second host, and so can start again", async () => {
+  const line = ["start", ...ANY_PORTS, "--data-dir", tmpDir("first")];
+  const first = new Rutile(line);
+  try {
+    const joining = ["--data-dir", tmpDir("second"), "--insecure", "--join", `${(await first.ready()).pd}`];
+    const { code, stderr } = await runRutile(["start", ...ANY_PORTS, ...joining]);
+    assert.is(code, 1);
+    assert.match(stderr, /127.0.0.1:\d+: .*could reach its etcd/);
+  } finally {
+    await first.stop();
+  }
+  const again = new Rutile(line);
+  await again.ready().finally(() => again.kill());
 });
 
 test.run();

@@ -22,6 +22,7 @@ export class EtcdLauncher implements HostEtcd {
   ) {}
 
   async find(): Promise<number> {
+    this.settings.checkEtcd?.();
     this.minor = (await findEtcd(this.settings.etcdProgram)).minor;
     return this.minor;
   }

@@ -196,7 +196,10 @@ test("where the key cannot apply, it is refused or ignored with a warning", asyn
   );
   const file = tomlFile(copyOf(original.target));
   const [pdDir, hostDir] = [newDir(), newDir()];
-  const pd = new Rutile([...["pd", "--client-urls", "127.0.0.1:0"], ...["--config", file, "--data-dir", pdDir]]);
+  const pd = new Rutile([
+    ...["pd", "--insecure", "--client-urls", "127.0.0.1:0"],
+    ...["--config", file, "--data-dir", pdDir],
+  ]);
   const join = ["--join", (await pd.ready()).pd ?? ""];
   const host = new Rutile(["start", "--insecure", ...ANY_PORTS, ...join, "--config", file, "--data-dir", hostDir]);
   try {
