@@ -62,15 +62,14 @@ function partsOf(home: string): { readonly host: string; readonly inode: string;
   return { host, inode, path: path.join(":") };
 }
 
-function isOriginalInPlace(kept: KeptTarget, target: string): boolean {
-  const { path } = partsOf(kept.home);
+/** Directories are private, so another user cannot even tell whether one still exists. */
+function isClosed(path: string): boolean {
   try {
     accessSync(path, constants.X_OK);
+    return false;
   } catch (error) {
-    // Directories are private, so the copy of another user cannot look at its original.
-    return (error as NodeJS.ErrnoException).code === "EACCES" && kept.target === target;
+    return (error as NodeJS.ErrnoException).code === "EACCES";
   }
-  return homeOf(path) === kept.home && readKeptTarget(path)?.target === target;
 }
 
 /**
@@ -85,12 +84,14 @@ export function whyOfOriginal(pdDir: string, target: string): string | undefined
     const [was, is] = [partsOf(kept.home), partsOf(homeOf(pdDir))];
     const what = `the directory is a copy, and the target belongs to the original, ${was.path}`;
     // A new container has another host name, but the same inode. The original on another host cannot be looked at.
-    if (was.host !== is.host && was.inode !== is.inode && kept.target === target)
+    const isElsewhere = was.host !== is.host && was.inode !== is.inode;
+    if ((isElsewhere || isClosed(was.path)) && kept.target === target)
       return `${what} on ${was.host}; ${fix} stop the original, delete ${join(pdDir, FILE)} and restart`;
-    return isOriginalInPlace(kept, target) ? `${what}; ${fix} move the original away` : undefined;
+    const isInPlace = homeOf(was.path) === kept.home && readKeptTarget(was.path)?.target === target;
+    return isInPlace ? `${what}; ${fix} move the original away` : undefined;
   } catch (error) {
     rethrowAssertion(error);
-    // A file is damaged. The writer's claims still keep two stores from sharing a log.
+    // The original is gone, or a file is damaged. The writer's claims still keep two stores from sharing a log.
     return undefined;
   }
 }

@@ -137,7 +137,7 @@ test('a copy does not write to the target, a moved directory needs the setting, 
   const from = new URL("../../../../src/node/continuous_backup/kept_target.js", import.meta.url);
   const code = `const kept = await import(from); ${become(STRANGER)} console.log(kept.whyOfOriginal(copy, to));`;
   const said = await runInline(code, { copy, from, to: shop.target }).finally(() => rmSync(copy, { recursive: true }));
-  assert.match(said, "the directory is a copy");
+  assert.match(said, /the directory is a copy.*delete .*RUTILE_BACKUP/);
 });
 
 test("a copy from another host leaves the target alone though it is given, and a new container continues", async () => {
