@@ -116,7 +116,7 @@ class Items {
 }
 
 /** Returns the options without credentials. A driver's options are public, and are logged with it. */
-function shownOptions({ target, tls: _, ...others }: RutileDriverOptions): RutileDriverOptions {
+function shownOptions({ config: _config, target, tls: _tls, ...others }: RutileDriverOptions): RutileDriverOptions {
   const hasSecret = !isClient(target) && hasClusterSecret(String(target));
   return { ...others, target: hasSecret ? withoutClusterSecrets(String(target)) : target };
 }

@@ -117,7 +117,7 @@ test("a secret in the wrong place is refused, and shows nowhere", async () => {
 test("a program that logs its adapter shows no secret", async () => {
   // The unknown option keeps Level, which opens at once, from connecting.
   const target = `rutile://${SECRET}@a?unknown`;
-  const options = { tls: { secret: SECRET } };
+  const options = { tls: { secret: SECRET }, config: { "backup.continuous": `s3://b/p?secret-access-key=${SECRET}` } };
   const level = new RutileLevel(target, { client: options });
   for (const adapter of [new KeyvRutile(target, options), level, rutileDriver({ target, ...options })])
     assert.not.match(inspect(adapter, { depth: 9 }), HIDDEN);
