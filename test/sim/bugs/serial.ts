@@ -6,7 +6,7 @@ export const SERIAL_BUGS: readonly Bug[] = [
     name: "read_ranges_not_checked",
     what: "a serializable commit does not check the ranges that it has scanned",
     file: "src/client/txn/isolation/serial_check.ts",
-    edits: [{ find: "checkRange(range, times, op)", replace: "undefined" }],
+    edits: [{ find: "checkRange(range, seesJobs, times, op)", replace: "undefined" }],
     workload: "serializable",
   },
   {
