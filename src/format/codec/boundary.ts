@@ -25,13 +25,15 @@ function suitsBothKinds(boundary: Uint8Array): boolean {
 
 /**
  * Returns the first transactional key of API V1 at or above a boundary, which may be a raw key. Undefined if the
- * boundary may lie among the versions of a key, or lies below all keys: an empty end would mean that there is none.
+ * boundary may lie among the versions of a key.
  */
 export function txnKeyFrom(boundary: Uint8Array): Uint8Array | undefined {
-  if (boundary.length === 0 || isEncodedKey(boundary)) return wireKeyOf(boundary);
-  if (memcomparableScan(boundary, 0, boundary.length, 0) >= 0) return undefined;
-  const key = userKeyFrom(boundary);
-  return key.length > 0 ? key : undefined;
+  if (boundary.length === 0) return boundary;
+  const isEncoded = isEncodedKey(boundary);
+  if (!isEncoded && memcomparableScan(boundary, 0, boundary.length, 0) >= 0) return undefined;
+  const key = isEncoded ? keyToRaw(boundary) : userKeyFrom(boundary);
+  // No key is empty, and an empty end would mean that the Region has none.
+  return key.length > 0 ? key : Uint8Array.of(0);
 }
 
 /** Returns a boundary as requests carry keys: without its encoding, if it has one. */

@@ -43,11 +43,11 @@ test("boundaries of transactional keys are memcomparable, in a keyspace or not",
   assert.equal(keyModeOf("V1", "raw", 0).toPd(key), key);
 });
 
-test("a raw boundary stands for the first key above it, unless it divides versions or has no key below", () => {
+test("a raw boundary stands for the first key above it, unless it divides versions", () => {
   assert.equal(V1.fromPd(utf8("m")), utf8("m"));
   assert.equal(V1.fromPd(utf8("session/17")), utf8("session/"));
-  for (const boundary of [Uint8Array.of(0), Uint8Array.of(...encodeBytes(utf8("key")), 1)])
-    assert.throws(() => V1.fromPd(boundary), /not memcomparable/);
+  for (const lowest of [Uint8Array.of(0), encodeBytes(utf8(""))]) assert.equal(V1.fromPd(lowest), Uint8Array.of(0));
+  assert.throws(() => V1.fromPd(Uint8Array.of(...encodeBytes(utf8("key")), 1)), /not memcomparable/);
 });
 
 test("a lock lives for its TTL from start_ts", () => {

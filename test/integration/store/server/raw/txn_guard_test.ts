@@ -160,8 +160,10 @@ test("followers, new stores and restarted ones refuse too, and Regions split whe
     await cluster.splitAt(LOOKALIKE, { kind: "raw", limitMs: 1000 }).catch(() => {});
     const [, right] = await cluster.regions();
     assert.ok(right && isEncodedKey(right.startKey));
-    for (const key of ["session:1", "session:2"]) await cluster.splitAt(key, { kind: "raw" });
-    assert.equal(await db.text.scan({ reverse: true }).toArray(), [{ key: "k", value: LONG }]);
+    const belowAll = [1, 2].map((last) => Uint8Array.of(...new Uint8Array(15), last));
+    for (const key of ["session:1", "session:2", ...belowAll]) await cluster.splitAt(key, { kind: "raw" });
+    for (const reverse of [false, true])
+      assert.equal(await db.text.scan({ reverse }).toArray(), [{ key: "k", value: LONG }]);
   }));
 
 // The first is from before the guard. The second has its records, so its data is not surveyed.
