@@ -69,7 +69,7 @@ export function keysOfFlags({ end, prefix, start }: RangeFlags): RangeSet | unde
   if ((end ?? prefix ?? start) === undefined) return undefined;
   checkBounds(
     [start, end].flatMap((bound) => (bound && (arrayKeyText(bound) ?? textOrHex(bound))) ?? []),
-    prefix?.map(({ word }) => word) ?? [],
+    prefix?.map(({ word }) => word) ?? [""],
   );
   const sets = (prefix ?? [{ range: {} }]).map(({ range }) => new RangeSet([range]).within({ start, end }));
   return unionOfNonEmpty(sets);

@@ -7,7 +7,7 @@ import { compareBytes, EMPTY_BYTES, keyInRange, utf8, utf8Decode } from "../../b
 import { arrayPrefixRange, encodeArrayKey, type KeyPart, parseArrayKey } from "../../format/codec/index.js";
 import { RangeSet } from "../../tools/import_export/index.js";
 import { listOption } from "../repeats.js";
-import { bytesOf } from "./arguments.js";
+import { bytesOf, spelledPrefixOf } from "./arguments.js";
 import { bytesText } from "./output.js";
 
 export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' (default: if only array keys exist)`;
@@ -50,17 +50,20 @@ export interface RangeArguments {
 
 export const prefixOption = (): Option => listOption("--prefix <key>", "only keys with this prefix", bytesOf);
 
-/** Throws if a bound omits the parts of array prefixes: it would select all of them, or nothing. */
+/**
+ * Throws if a bound begins with no prefix: it would select all of their keys, or nothing. Only hex, and a text beside
+ * a text, may lie outside.
+ */
 export function checkBounds(bounds: readonly string[], prefixes: readonly string[]): void {
-  const arrays = prefixes.map(parseArrayKey).filter((parts) => parts !== undefined);
-  const ranges = arrays.map(arrayPrefixRange);
-  for (const bound of arrays.length > 0 ? bounds : []) {
+  const hasText = prefixes.some((prefix) => parseArrayKey(prefix) === undefined);
+  for (const bound of bounds) {
+    // Both may be texts, even if they are spelled as arrays.
+    if (prefixes.some((prefix) => bound.startsWith(prefix))) continue;
     const parts = parseArrayKey(bound);
-    // A text may be meant for a prefix that is a text, even for one that is spelled as an array.
-    const isForText = arrays.length < prefixes.length || prefixes.some((prefix) => bound.startsWith(prefix));
-    if (parts === undefined && (isForText || bound.startsWith("0x"))) continue;
+    if (parts === undefined && (hasText || bound.startsWith("0x"))) continue;
     const key = parts === undefined ? utf8(bound) : encodeArrayKey(parts);
-    if (key.length === 0 || ranges.some(({ end, start }) => keyInRange(key, start, end))) continue;
+    if (key.length === 0 || prefixes.map(spelledPrefixOf).some(({ end, start }) => keyInRange(key, start, end)))
+      continue;
     throw new InvalidArgumentError(
       `the bound ${bound} does not begin with ${prefixes.length > 1 ? "any --prefix" : `--prefix ${prefixes[0]}`}; ` +
         "a start or an end is a whole key, so repeat the parts of the prefix in it",

@@ -117,6 +117,10 @@ for (const mode of ["V1", "V2"] as const) {
         const { code, error } = await runCtl(...base, ...args, ...arrays);
         assert.equal([code, /does not begin with any --prefix/.test(error)], [2, true], `${args}: ${error}`);
       }
+      for (const args of [["scan"], ["undo", "--at", at, "--start"]]) {
+        const { code, error } = await runCtl(...base, ...args, '["z",5]', "--prefix", "z");
+        assert.equal([code, /does not begin with --prefix/.test(error)], [2, true], `${args}: ${error}`);
+      }
 
       const queues = ["q1", "q2", "q3"];
       const add = () => Promise.all(queues.map((name) => db.queue(name).add("job")));
