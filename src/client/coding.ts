@@ -9,7 +9,15 @@ import { BYTES_EXPECTED, isBytes, type ScanCall, toBytes } from "./arguments.js"
 import { ClientError, invalidArgument, type UserKey, userKeyOf } from "./errors.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
-import { isLockKey, mayBeRecord, parsed, readRecord, splitHeaded, writeRecord } from "./records/recognize.js";
+import {
+  isLockKey,
+  isSurelyOfQueue,
+  mayBeRecord,
+  parsed,
+  readRecord,
+  splitHeaded,
+  writeRecord,
+} from "./records/recognize.js";
 import type { BytesLike, KvPair, OwnBytes } from "./types.js";
 import { isMarked, isUndefined } from "./values/layout.js";
 import { readValue } from "./values/read.js";
@@ -139,6 +147,11 @@ function undecodable(what: string, key: Uint8Array, bytes: Uint8Array, cause: un
   return new UndecodableError(`the value of ${quoteKey(key)} is not valid ${what}`, key, cause, remedy);
 }
 
+function ofQueue(key: Uint8Array): UndecodableError {
+  const remedy = "Use the queue's methods, such as queue.get(id), or open the client with internalKeys: true.";
+  return new UndecodableError(`the value of ${quoteKey(key)} belongs to a queue`, key, undefined, remedy);
+}
+
 /** As toBytes(), for a value of a client that has views. It points to them for what only they can store. */
 function valueBytes(what: string, given: BytesLike): Uint8Array {
   const value: unknown = given;
@@ -211,7 +224,8 @@ const READ_FROM = new WeakMap<object, Uint8Array>();
 
 /**
  * Returns how a view reads values with `parse`. Queues and locks lie among a program's keys, so every view reads
- * their records too. A job of another view has its bytes as its value.
+ * their records too. A job of another view has its bytes as its value. A client whose ranges pass over a queue's
+ * records cannot read them: it would store a changed copy as a record of its own, and so lose the job.
  */
 function readerOf(parse: (bytes: Uint8Array) => unknown, expected: (cause: unknown) => string): Coding<Form>["value"] {
   const inRecord = (bytes: Uint8Array): unknown => {
@@ -225,6 +239,7 @@ function readerOf(parse: (bytes: Uint8Array) => unknown, expected: (cause: unkno
     }
   };
   return (bytes, wireKey, mode) => {
+    if (mode.hidesInternalKeys === true && isSurelyOfQueue(wireKey, bytes)) throw ofQueue(mode.fromWire(wireKey));
     try {
       return parse(bytes);
     } catch (cause) {

@@ -164,6 +164,22 @@ each(
 );
 
 each(
+  "a view refuses to read a job, which it would write back as a record",
+  async (db) => {
+    const queue = db.queue("rewritten");
+    for (const value of ["1", ""]) {
+      const id = await queue.add(value);
+      await using _worker = queue.work(() => Promise.reject(new Error("no")), { attempts: 1 });
+      await reaches(queue, { failed: 1 });
+      for (const view of [db.json, db.values])
+        assert.match(await refusalOf(() => view.get(["rewritten", "failed", id])), /Undecodable.*internalKeys/s);
+      assert.ok(await queue.discard(id));
+    }
+  },
+  AS_PROGRAM,
+);
+
+each(
   "a queue neither lists nor changes a record whose key has the shape of its own",
   async (db) => {
     const keys = [
