@@ -44,7 +44,7 @@ test("a program without a log hears of a stranger's target and a new key", async
   const keyed = await heardBy(shop.dir, { ...config, "backup.key-path": keyFile }, work);
   assert.match(keyed, /is not encrypted.*a new key needs a new target/);
   assert.match(await heardBy(shop.dir, SMALL, FAULT + work), /has a fault: .*a new key needs a new target/);
-  assert.is(await heardBy(shop.dir, { ...SMALL, "backup.continuous": "" }, work), "");
+  assert.match(await heardBy(shop.dir, { ...SMALL, "backup.continuous": "" }, work), "backup is turned off");
   assert.is(await heardBy(shop.dir, SMALL, work), "");
 });
 
