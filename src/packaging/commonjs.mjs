@@ -32,6 +32,10 @@ const { metafile } = await build({
 const FILE_BY_FILE = {
   name: "file-by-file",
   setup({ onResolve }) {
+    onResolve({ filter: /^#lazy$/ }, ({ importer, path }) => ({
+      path: relativeImport(path, join("commonjs", relative(APP, importer))),
+      external: true,
+    }));
     onResolve({ filter: /^/ }, ({ importer, path }) =>
       importer.startsWith(APP) && path !== JOINED
         ? { path: relativeImport(path, relative(APP, importer)), external: true }
@@ -42,7 +46,8 @@ const FILE_BY_FILE = {
 
 const { outputFiles } = await build({
   ...common,
-  entryPoints: Object.keys(metafile.inputs),
+  // The files behind "#lazy" are CommonJS already, so the copy shares them.
+  entryPoints: Object.keys(metafile.inputs).filter((path) => !path.startsWith("build/app/lazy/")),
   format: "cjs",
   target: "node20",
   supported: { "dynamic-import": false },

@@ -25,11 +25,15 @@ export function joinedPackages(...others) {
 
 /** Returns the licenses of the packages in a bundle. */
 export function licensesOf(root, { inputs }) {
-  const folders = new Set(Object.keys(inputs).flatMap((path) => /^.*node_modules\/[^/]+/.exec(path) ?? []));
-  const texts = [...folders].sort().map((folder) => {
+  const folders = new Set(
+    Object.keys(inputs).flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []),
+  );
+  const namesByText = new Map();
+  for (const folder of [...folders].sort()) {
     const { author, license, name } = JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8"));
     const file = readdirSync(join(root, folder)).find((it) => /^licen[cs]e/i.test(it));
-    return `${name}\n${file ? readFileSync(join(root, folder, file), "utf8") : `${license}, by ${author}`}\n`;
-  });
-  return texts.join("\n");
+    const text = file ? readFileSync(join(root, folder, file), "utf8") : `${license}, by ${author.name ?? author}`;
+    namesByText.set(text, [...(namesByText.get(text) ?? []), name]);
+  }
+  return [...namesByText].map(([text, names]) => `${names.join(", ")}\n${text}\n`).join("\n");
 }

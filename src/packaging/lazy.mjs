@@ -7,12 +7,13 @@
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { join } from "node:path";
 import { build } from "esbuild";
+import { licensesOf } from "./joined.mjs";
 
 /** Functions, classes and objects by package. The build fails at a name that is missing here. */
 const LAZY = {
   "@grpc/grpc-js": ["Client", "Metadata", "Server", "ServerCredentials", "ServerInterceptingCall", "credentials"],
-  "@rgrove/parse-xml": ["parseXml", "XmlElement"],
   cborg: ["encode", "Token", "Tokenizer", "Type"],
   croner: ["Cron", "CronPattern"],
   "node:child_process": ["execFile", "spawn", "spawnSync"],
@@ -32,6 +33,13 @@ const COPIED = { "@grpc/grpc-js": ["status", "connectivityState", "compressionAl
 const PARTS = { "prom-client": ["Counter", "Gauge", "Histogram", "Registry"] };
 /** The package that `require` cannot load, as it has only ES modules. It gets a copy in CommonJS. */
 const CONVERTED = "cborg";
+
+/**
+ * The module with the libraries for S3, which becomes one file. As dependencies they would take 20 MB, and an
+ * installation would get their newest versions, which need not run on Node 20.
+ */
+const S3_SDK = "build/js/src/engine/external_storage/s3_sdk.js";
+const ROOT = join(import.meta.dirname, "../..");
 
 const STAND_IN = `
 export function standIn(load, name) {
@@ -65,6 +73,10 @@ export const LAZY_IMPORTS = {
     const filter = new RegExp(`^(stand-in|${Object.keys(LAZY).join("|")})$`);
     onResolve({ filter }, ({ path }) => ({ path, namespace: "lazy" }));
     onResolve({ filter: /^#lazy$/ }, ({ path }) => ({ path, external: true }));
+    onResolve({ filter: /\/s3_sdk\.js$/ }, () => ({ path: "s3_sdk", namespace: "lazy-s3" }));
+    onLoad({ filter: /^/, namespace: "lazy-s3" }, () => ({
+      contents: 'import { loaders } from "#lazy"; export const { sdk } = loaders.s3();',
+    }));
     onLoad({ filter: /^/, namespace: "lazy" }, ({ path }) => ({
       contents: path in LAZY ? moduleOf(path) : STAND_IN,
       resolveDir: import.meta.dirname,
@@ -84,12 +96,34 @@ const converted = await build({
   banner: { js: `/*! ${CONVERTED}\n${license}*/"use strict";` },
 });
 
+const s3 = await build({
+  write: false,
+  absWorkingDir: ROOT,
+  entryPoints: [S3_SDK],
+  bundle: true,
+  format: "cjs",
+  platform: "node",
+  target: "node20",
+  // Only of their ES modules can esbuild leave out what is not used.
+  mainFields: ["module", "main"],
+  conditions: ["module"],
+  // The warning is about later versions of the SDK, which a user of this copy does not get.
+  define: { "process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED": '"true"' },
+  supported: { "dynamic-import": false },
+  minify: true,
+  keepNames: true,
+  lineLimit: 200,
+  metafile: true,
+});
+
 const pathOf = (from) => (from === CONVERTED ? `./${from}.js` : from);
 const loaders = Object.keys(LAZY).map((from) => `  "${from}": () => require("${pathOf(from)}"),\n`);
 
 /** The texts of the files behind "#lazy", by their paths in build/app. */
 export const LAZY_FILES = {
-  "lazy/index.js": `exports.loaders = {\n${loaders.join("")}};\n`,
+  "lazy/index.js": `exports.loaders = {\n${loaders.join("")}  s3: () => require("./s3.js"),\n};\n`,
   [`lazy/${CONVERTED}.js`]: converted.outputFiles[0].text,
+  "lazy/s3.js": s3.outputFiles[0].text,
+  "lazy/s3.LICENSES": licensesOf(ROOT, s3.metafile),
   "lazy/package.json": '{ "type": "commonjs" }\n',
 };

@@ -15,7 +15,7 @@ An interrupted backup resumes when the same command runs again.
 Instead of a directory, you can specify s3://BUCKET/PREFIX, with BR's parameters such as ?endpoint=http://minio:9000.
 Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from the URL parameters access-key and
 secret-access-key.
-Roles and profiles need the package @aws-sdk/credential-provider-node.
+Without them, AWS's profiles and roles are used.
 For point-in-time recovery, set backup.continuous in the configuration.
 
 Examples:

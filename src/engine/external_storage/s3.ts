@@ -2,14 +2,10 @@
 
 import { ok } from "../../base/index.js";
 import { partsOfName } from "./errors.js";
-import { etagOf, notOfS3 } from "./s3_answers.js";
 import { type BegunObject, beginObject, listNames, openObject } from "./s3_reads.js";
 import { type S3Deps, S3Requests } from "./s3_requests.js";
-import { Upload } from "./s3_upload.js";
+import { type ObjectSettings, putObject, Upload } from "./s3_upload.js";
 import type { ExternalStorage, FileReader, FileWriter, NameRange, S3Location } from "./types.js";
-
-const NAME_TAKEN = 412;
-const NOT_IMPLEMENTED = 501;
 
 export class S3Storage implements ExternalStorage {
   private readonly requests: S3Requests;
@@ -37,7 +33,7 @@ export class S3Storage implements ExternalStorage {
 
   /** `expectedBytes`: how large the file may get, if that can be more than 24 GiB. */
   async create(name: string, expectedBytes = 0): Promise<FileWriter> {
-    return new Upload(this.requests, this.keyOf(name), this.headers(), expectedBytes);
+    return new Upload(this.requests, this.keyOf(name), this.settings(), expectedBytes);
   }
 
   /**
@@ -47,26 +43,20 @@ export class S3Storage implements ExternalStorage {
   async createNew(name: string, body: Uint8Array): Promise<boolean> {
     // Some services ignore the condition, and some refuse it.
     if ((await this.open(name)) !== undefined) return false;
-    const request = {
-      method: "PUT",
-      key: this.keyOf(name),
-      body,
-      headers: this.headers(),
-    } as const;
-    const headers = { ...request.headers, "if-none-match": "*" };
-    const status = this.requests.refusesConditions
-      ? NOT_IMPLEMENTED
-      : await this.requests.send({ ...request, headers, answers: [NAME_TAKEN, NOT_IMPLEMENTED] }, (answer) =>
-          answer.status >= 400 || etagOf(answer).ok
-            ? ok(answer.status)
-            : notOfS3("no ETag was returned for the object"),
+    const { requests } = this;
+    const request = { verb: "put object", key: this.keyOf(name) } as const;
+    const answers = { 412: "taken", 501: "refused", NotImplemented: "refused" } as const;
+    const outcome = requests.refusesConditions
+      ? "refused"
+      : await requests.send<"stored" | "taken" | "refused">({ ...request, answers }, (s3, target) =>
+          putObject(s3, { ...target, ...this.settings(), IfNoneMatch: "*" }, body),
         );
-    if (status === NOT_IMPLEMENTED) {
-      await this.requests.send(request, etagOf);
+    if (outcome === "refused") {
+      await requests.send(request, (s3, target) => putObject(s3, { ...target, ...this.settings() }, body));
       // Only now is it certain that the condition was refused, and no other header.
-      this.requests.refusesConditions = true;
+      requests.refusesConditions = true;
     }
-    return status !== NAME_TAKEN;
+    return outcome !== "taken";
   }
 
   async open(name: string): Promise<FileReader | undefined> {
@@ -84,18 +74,16 @@ export class S3Storage implements ExternalStorage {
   }
 
   async remove(name: string): Promise<void> {
-    await this.requests.send({ method: "DELETE", key: this.keyOf(name), mayBeMissing: true }, ok);
+    await this.requests.send<unknown>(
+      { verb: "delete object", key: this.keyOf(name), answers: { 404: undefined } },
+      (s3, target) => s3.deleteObject(target).then(ok),
+    );
   }
 
-  private headers(): Record<string, string> {
+  private settings(): ObjectSettings {
     const { acl, sse, sseKmsKeyId, storageClass } = this.location;
-    const settings = Object.entries({
-      "x-amz-acl": acl,
-      "x-amz-server-side-encryption": sse,
-      "x-amz-server-side-encryption-aws-kms-key-id": sseKmsKeyId,
-      "x-amz-storage-class": storageClass,
-    });
-    return Object.fromEntries(settings.filter(([, text]) => text !== ""));
+    const all = { ACL: acl, ServerSideEncryption: sse, SSEKMSKeyId: sseKmsKeyId, StorageClass: storageClass };
+    return Object.fromEntries(Object.entries(all).filter(([, text]) => text !== ""));
   }
 
   private keyOf(name: string): string {

@@ -6,9 +6,9 @@
  * So an open bucket neither waits for a metadata service, nor gets the keys of an account that it does not know.
  */
 import { err, errorMessage, ok, type Result, rethrowAssertion, type Timers, withoutSecrets } from "../../base/index.js";
+import { handle } from "./s3_http.js";
 import type { S3Location } from "./types.js";
 
-const PEER = "@aws-sdk/credential-provider-node";
 const SOURCE_VARIABLES = [
   ...["AWS_PROFILE", "AWS_WEB_IDENTITY_TOKEN_FILE"],
   ...["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"],
@@ -34,26 +34,13 @@ function givenKeys(location: S3Location): Keys | undefined {
     location.accessKey === ""
       ? [env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY, env.AWS_SESSION_TOKEN]
       : [location.accessKey, location.secretAccessKey, location.sessionToken];
-  return accessKeyId === "" ? undefined : { accessKeyId, secretAccessKey, sessionToken };
-}
-
-async function newProvider(): Promise<Result<Provider, string>> {
-  try {
-    // A program's bundler lets a package be missing only if its import stands in a `try`.
-    const { defaultProvider } = await import("@aws-sdk/credential-provider-node");
-    // Other programs rewrite the file of the profiles when its tokens expire.
-    return ok(defaultProvider({ ignoreCache: true }));
-  } catch (error) {
-    rethrowAssertion(error);
-    const text = errorMessage(error);
-    if (!text.includes(`'${PEER}'`)) return err(`cannot load ${PEER}: ${text}`);
-    const source = namedSource();
-    return err(
-      source === undefined
-        ? `set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or for roles and profiles run: npm install ${PEER}`
-        : `${source} is set, which needs an additional package: npm install ${PEER}`,
-    );
-  }
+  if (accessKeyId === "") return undefined;
+  // A key that was read from a file often ends with a line break.
+  return {
+    accessKeyId: accessKeyId.trim(),
+    secretAccessKey: secretAccessKey.trim(),
+    sessionToken: sessionToken.trim(),
+  };
 }
 
 export class S3Keys {
@@ -97,10 +84,11 @@ export class S3Keys {
   /** Asks a new provider, which has nothing cached and waits for no earlier answer. Requests share one look-up. */
   private lookUp(): Promise<Result<Keys, string>> {
     const work = async (): Promise<Result<Keys, string>> => {
-      const provider = await newProvider();
-      if (!provider.ok) return provider;
-      const keys = await this.ask(provider.value);
-      if (keys.ok) this.provider = provider.value;
+      const { sdk } = await import("./s3_sdk.js");
+      // Other programs rewrite the file of the profiles when its tokens expire.
+      const provider = sdk.defaultProvider({ ignoreCache: true, clientConfig: { requestHandler: { handle } } });
+      const keys = await this.ask(provider);
+      if (keys.ok) this.provider = provider;
       return keys;
     };
     this.lookup ??= work().finally(() => {

@@ -1,23 +1,14 @@
-/** Requests to one bucket of S3: their addresses, signatures, deadlines and repetitions. */
+/** Requests to one bucket of S3: their address, their keys and their repetitions. AWS's SDK speaks the protocol. */
 
 import { createHash } from "node:crypto";
 import { isIP } from "node:net";
-import {
-  concatBytes,
-  err,
-  escapeControls,
-  KIB,
-  MIB,
-  namesSecret,
-  ok,
-  type Result,
-  rethrowAssertion,
-  type Timers,
-} from "../../base/index.js";
+import type { S3 } from "@aws-sdk/client-s3";
+import { err, escapeControls, namesSecret, ok, type Result, rethrowAssertion, type Timers } from "../../base/index.js";
 import { callAfter, offAbort, onAbort } from "../../base/timers/index.js";
 import { notAllowed, storageFailure } from "./errors.js";
-import { networkProblem, type Problem, passing, problemOf, type S3Answer } from "./s3_answers.js";
+import { proxyFor, S3Attempt } from "./s3_http.js";
 import { type Keys, S3Keys } from "./s3_keys.js";
+import { codeOf, type Problem, passing, problemOf } from "./s3_problems.js";
 import type { S3Location } from "./types.js";
 
 const DEFAULT_REGION = "us-east-1";
@@ -25,10 +16,6 @@ const DEFAULT_REGION = "us-east-1";
 const BUCKET = /^[A-Za-z0-9][\w.-]*$/;
 const REGION = /^[\w-]*$/;
 const HOST_LABEL = /^[a-z0-9-]+$/;
-/** A try ends when no byte of its answer has come for so long. A completion can send blanks for minutes. */
-export const SILENCE_MS = 120_000;
-/** A request gets that time once more for each so many bytes that it sends. */
-const BYTES_PER_SILENCE = 8 * MIB;
 /** TiKV's numbers. The waits double, and come to about three minutes. */
 const TRIES_MAX = 14;
 const WAIT_MS_MAX = 32_000;
@@ -37,7 +24,6 @@ const FIRST_WAIT_MS = 250;
 const DOUBTFUL_TRIES_MAX = 5;
 /** How long a cancellation waits for a request that `outlivesCancel`. */
 export const GRACE_MS = 8000;
-const DOCUMENT_BYTES_MAX = 64 * KIB;
 /** A shorter key is a placeholder, and hiding it would take letters out of every word. */
 const KEY_LENGTH_MIN = 4;
 const PROBLEM_LENGTH_MAX = 300;
@@ -52,26 +38,20 @@ export interface S3Deps {
   readonly usesProvider?: boolean;
 }
 
-export interface S3Request {
-  readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
-  /** Empty for the bucket itself. */
+export interface S3Request<T> {
+  /** For messages. */
+  readonly verb: "get object" | "put object" | "delete object" | "list";
+  /** The key of the object, or the prefix of the listing. */
   readonly key: string;
-  readonly query?: Readonly<Record<string, string>>;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Uint8Array;
-  /** The longest answer that makes sense. */
-  readonly answerBytesMax?: number;
-  /** Whether 404 is an answer, and no failure. */
-  readonly mayBeMissing?: boolean;
-  /** Further statuses that are answers. */
-  readonly answers?: readonly number[];
+  /** The results for the statuses and error codes that are no failures. */
+  readonly answers?: Readonly<Record<number | string, T>>;
   /** Whether something would stay behind if a cancellation ended it at once. */
   readonly outlivesCancel?: boolean;
   readonly triesMax?: number;
 }
 
-/** Takes an answer with a good status, and says whether the rest of it is good too. */
-type ReadAnswer<T> = (answer: S3Answer) => Result<T, Problem>;
+/** Makes one attempt. A status of 200 proves nothing, so it checks the output for what only a whole response has. */
+type Call<T> = (s3: S3, target: { Bucket: string; Key: string }) => Promise<Result<T, Problem>>;
 
 /**
  * Returns the address of the service. Throws if the location is malformed, without quoting it: after a
@@ -112,7 +92,6 @@ function waitMsAfter(tries: number, { retryAfterMs = 0 }: Problem): number {
 /** A service may quote the request in its error, and with it a key. */
 function shown({ advice, text }: Problem, keys: Keys | undefined, tries: number): string {
   const hidden = Object.values({ ...keys })
-    .map((key) => key.trim())
     .flatMap((key) => (key.length < KEY_LENGTH_MIN ? [] : [key, encodeURIComponent(key)]))
     .sort((a, b) => b.length - a.length)
     .reduce((rest, key) => rest.replaceAll(key, "…"), text);
@@ -125,7 +104,7 @@ export function md5Of(bytes: Uint8Array): string {
 }
 
 export class S3Requests {
-  /** Whether the service has answered If-None-Match with 501. */
+  /** Whether the service has answered that it does not implement If-None-Match. */
   refusesConditions = false;
   private readonly bucketUrl: string;
   private readonly keys: S3Keys;
@@ -158,8 +137,8 @@ export class S3Requests {
     this.bucketUrl = isInHost ? `${protocol}//${bucket}.${host}${path}` : `${origin}${path}/${bucket}`;
   }
 
-  /** Returns what `read` makes of the answer. It repeats the request after a failure that may pass. */
-  async send<T>(request: S3Request, read: ReadAnswer<T>): Promise<T> {
+  /** Returns the result of `call`, which it repeats after a failure that may pass. */
+  async send<T>(request: S3Request<NoInfer<T>>, call: Call<T>): Promise<T> {
     const cancel = new AbortController();
     let endGrace = (): void => {};
     const endListening = whenAborted(this.signal, () => {
@@ -167,21 +146,20 @@ export class S3Requests {
       else endGrace = this.timers.after(GRACE_MS, () => cancel.abort());
     });
     try {
-      return await this.repeat(request, read, cancel.signal);
+      return await this.repeat(request, call, cancel.signal);
     } finally {
       endListening();
       endGrace();
     }
   }
 
-  failure({ key, method, query }: S3Request, problem: string): Error {
-    const verb = { GET: "get", HEAD: "get", PUT: "put", POST: "put", DELETE: "delete" }[method];
-    const what = key === "" ? "list" : `${verb} object`;
-    const place = `s3://${this.location.bucket}/${query?.prefix ?? key}`;
-    return storageFailure(`failed to ${what} ${place} at ${this.origin}: ${problem}`);
+  failure({ key, verb }: S3Request<unknown>, problem: string, proxy?: URL): Error {
+    const route = `${this.origin}${proxy === undefined ? "" : ` through the proxy ${proxy.origin}`}`;
+    return storageFailure(`failed to ${verb} s3://${this.location.bucket}/${key} at ${route}: ${problem}`);
   }
 
-  private async repeat<T>(request: S3Request, read: ReadAnswer<T>, cancel: AbortSignal): Promise<T> {
+  private async repeat<T>(request: S3Request<T>, call: Call<T>, cancel: AbortSignal): Promise<T> {
+    const proxy = await proxyFor(new URL(this.bucketUrl).origin);
     const { triesMax = this.triesMax } = request;
     let mayRenew = this.keys.areRenewable;
     /** What is known of the keys, once the service has refused them. */
@@ -189,10 +167,10 @@ export class S3Requests {
     for (let tries = 1; !cancel.aborted; tries++) {
       const found = await this.keys.current();
       const keys = found.ok ? found.value : undefined;
-      const answer = found.ok ? await this.sendOnce(request, keys, cancel) : passing(found.error);
-      const outcome = answer.ok ? read(answer.value) : answer;
+      const outcome = found.ok ? await this.sendOnce(request, call, keys, cancel) : passing(found.error);
       this.hasAnswered ||= outcome.ok || outcome.error.kind === "passing";
       if (outcome.ok) return outcome.value;
+      if (cancel.aborted) break;
       const problem = outcome.error;
       if (mayRenew && (keys === undefined ? problem.blames : problem.blames === "keys")) {
         const renewed = await this.keys.renew(keys);
@@ -203,7 +181,7 @@ export class S3Requests {
       }
       if (problem.kind === "final" || tries >= (this.hasAnswered ? triesMax : DOUBTFUL_TRIES_MAX)) {
         const advice = (problem.blames && keysAdvice) ?? problem.advice;
-        throw this.failure(request, shown({ ...problem, advice }, keys, tries));
+        throw this.failure(request, shown({ ...problem, advice }, keys, tries), proxy);
       }
       await this.pause(waitMsAfter(tries, problem), cancel);
     }
@@ -218,72 +196,42 @@ export class S3Requests {
     for (const end of ends) end();
   }
 
-  /** Returns an answer with a good status. */
-  private async sendOnce(
-    request: S3Request,
+  private async sendOnce<T>(
+    { answers = {}, key }: S3Request<T>,
+    call: Call<T>,
     keys: Keys | undefined,
     cancel: AbortSignal,
-  ): Promise<Result<S3Answer, Problem>> {
-    const { answerBytesMax = 0, body = null, mayBeMissing = false, method } = request;
-    const { headers, url } = await this.signed(request, keys).catch((error: unknown) => {
-      rethrowAssertion(error);
-      // The error quotes the header.
-      const problem = "a key or a parameter has a character that HTTP forbids, such as a line break";
-      throw this.failure(request, problem);
-    });
-    const end = new AbortController();
-    // BR asks again after the words "timeout after".
-    const onSilence = (): void =>
-      end.abort(new Error(`timeout after ${SILENCE_MS / 1000} s or more without an answer`));
-    const firstMs = SILENCE_MS * (1 + Math.floor((body?.length ?? 0) / BYTES_PER_SILENCE));
-    let endSilence = this.timers.after(firstMs, onSilence);
-    const endListening = whenAborted(cancel, () => end.abort());
+  ): Promise<Result<T, Problem>> {
+    const attempt = new S3Attempt(this.timers, cancel);
+    const s3 = await this.clientFor(attempt, keys);
     try {
-      // A redirect would lead to a host that nobody has allowed.
-      const response = await fetch(url, {
-        method,
-        headers,
-        body,
-        signal: end.signal,
-        redirect: "manual",
-      });
-      const bytesMax = Math.max(answerBytesMax, DOCUMENT_BYTES_MAX);
-      const chunks: Uint8Array[] = [];
-      let bytes = 0;
-      for await (const chunk of (response.body ?? []) as AsyncIterable<Uint8Array>) {
-        endSilence();
-        endSilence = this.timers.after(SILENCE_MS, onSilence);
-        bytes += chunk.length;
-        if (bytes > bytesMax) throw new Error(`the answer has more than ${bytesMax} bytes`);
-        chunks.push(chunk);
-      }
-      const { status } = response;
-      const answer = { status, headers: response.headers, body: concatBytes(...chunks) };
-      const isExpected = (mayBeMissing && status === 404) || request.answers?.includes(status) === true;
-      return response.ok || isExpected ? ok(answer) : err(problemOf(answer));
+      return await call(s3, { Bucket: this.location.bucket, Key: key });
     } catch (error) {
       rethrowAssertion(error);
-      return err(networkProblem(error));
-    } finally {
-      endSilence();
-      endListening();
+      const answer = [attempt.response?.status ?? "", codeOf(error)].find((it) => Object.hasOwn(answers, it));
+      return answer === undefined ? err(problemOf(error, attempt.response)) : ok(answers[answer] as T);
     }
   }
 
-  private async signed(request: S3Request, keys: Keys | undefined): Promise<{ url: string; headers: Headers }> {
-    const { body, key, method, query = {} } = request;
-    const search = Object.entries(query).map(([name, text]) => `${name}=${encodeURIComponent(text)}`);
-    const path = key.split("/").map(encodeURIComponent).join("/");
-    const url = `${this.bucketUrl}/${path}${search.length > 0 ? "?" : ""}${search.join("&")}`;
-    let headers = new Headers(request.headers);
-    if (body !== undefined && !headers.has("content-md5")) headers.set("content-md5", md5Of(body));
-    if (keys !== undefined) {
-      const { AwsV4Signer } = await import("aws4fetch");
-      const scope = { service: "s3", region: this.location.region || DEFAULT_REGION };
-      ({ headers } = await new AwsV4Signer({ method, url, headers, ...keys, ...scope }).sign());
-    }
-    // A compressed answer has another length and ETag. Proxies change this header, so it is not signed.
-    if (method === "HEAD") headers.set("accept-encoding", "identity");
-    return { url, headers };
+  /** A client is only a configuration; the connections are shared. */
+  private async clientFor({ handle }: S3Attempt, keys: Keys | undefined): Promise<S3> {
+    const { sdk } = await import("./s3_sdk.js");
+    const signingRegion = this.location.region || DEFAULT_REGION;
+    const authSchemes = [{ name: "sigv4", signingName: "s3", signingRegion, properties: {} }];
+    return new sdk.S3({
+      requestHandler: { handle },
+      // The SDK's rules would derive other hosts from some names of buckets, and refuse some regions of other services.
+      endpointProvider: () => ({ url: new URL(this.bucketUrl), properties: { authSchemes } }),
+      // With these settings, nothing comes from the machine's profile or from a metadata service.
+      ...{ endpoint: this.origin, region: DEFAULT_REGION, defaultsMode: "standard", authSchemePreference: [] },
+      ...{ useDualstackEndpoint: false, useFipsEndpoint: false, retryMode: "standard", maxAttempts: 1 },
+      credentials: { accessKeyId: "", secretAccessKey: "", ...keys },
+      ...(keys === undefined && { signer: { sign: async (request) => request } }),
+      // Many services refuse the SDK's own checksums, or Expect. Uploads carry Content-MD5 instead.
+      ...{ requestChecksumCalculation: "WHEN_REQUIRED", responseChecksumValidation: "WHEN_REQUIRED" },
+      expectContinueHeader: false,
+      // A wrong clock is reported, because it would also give a store wrong timestamps and expiries.
+      disableClockSkewCorrection: true,
+    });
   }
 }

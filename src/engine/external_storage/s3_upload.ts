@@ -1,6 +1,12 @@
-/** Writes one object of S3. A small one is one request. A larger one goes in parts, of which one is in memory. */
-import { assert, KIB, MIB, ok, type Result, rethrowAssertion, utf8 } from "../../base/index.js";
-import { documentOf, errorCodeOf, etagOf, notOfS3, type Problem, type S3Answer, textOf } from "./s3_answers.js";
+/**
+ * Writes one object of S3. A small one is one request. A larger one goes in parts, of which one is in memory.
+ *
+ * The SDK's lib-storage does not fit: its parts cannot grow, so it must know the size of a file in advance, and it
+ * fails an upload if the response to the completion is lost.
+ */
+import type { PutObjectCommandInput, S3 } from "@aws-sdk/client-s3";
+import { assert, KIB, MIB, ok, type Result, rethrowAssertion } from "../../base/index.js";
+import { etagOf, notOfS3, type Problem } from "./s3_problems.js";
 import { openObject } from "./s3_reads.js";
 import { md5Of, type S3Requests } from "./s3_requests.js";
 import type { FileWriter } from "./types.js";
@@ -13,7 +19,6 @@ const EQUAL_PART_BYTES_MAX = 128 * MIB;
 const PART_GROWTH_BYTES = 128 * KIB;
 /** An abort often follows a request that has used up its tries, and must not double that wait. */
 const ABORT_TRIES_MAX = 6;
-const XMLNS = "http://s3.amazonaws.com/doc/2006-03-01/";
 
 /**
  * Returns the size of the part with this number, from 1. R2 wants one size for all parts but the last, so
@@ -32,18 +37,18 @@ interface Part {
   readonly bytes: number;
 }
 
-function uploadIdOf(answer: S3Answer): Result<string, Problem> {
-  // The second name is rclone's.
-  const result = documentOf(answer, "InitiateMultipartUploadResult", "InitiateMultipartUpload");
-  if (!result.ok) return result;
-  const uploadId = textOf(result.value, "UploadId");
-  return uploadId === "" ? notOfS3("no id was returned for the upload") : ok(uploadId);
-}
+export type ObjectSettings = Pick<
+  PutObjectCommandInput,
+  "ACL" | "ServerSideEncryption" | "SSEKMSKeyId" | "StorageClass"
+>;
 
-function completionOf(answer: S3Answer): Result<"stored" | "gone", Problem> {
-  if (answer.status === 404 || errorCodeOf(answer) === "NoSuchUpload") return ok("gone");
-  const result = documentOf(answer, "CompleteMultipartUploadResult");
-  return result.ok ? ok("stored") : result;
+export async function putObject(
+  s3: S3,
+  input: PutObjectCommandInput,
+  body: Uint8Array,
+): Promise<Result<"stored", Problem>> {
+  const etag = etagOf(await s3.putObject({ ...input, Body: body, ContentMD5: md5Of(body) }));
+  return etag.ok ? ok("stored") : etag;
 }
 
 export class Upload implements FileWriter {
@@ -57,7 +62,7 @@ export class Upload implements FileWriter {
   constructor(
     private readonly requests: S3Requests,
     private readonly key: string,
-    private readonly headers: Readonly<Record<string, string>>,
+    private readonly settings: ObjectSettings,
     private readonly expectedBytes: number,
   ) {}
 
@@ -72,10 +77,10 @@ export class Upload implements FileWriter {
   }
 
   async finish(): Promise<void> {
-    const { headers, key, requests, uploadId } = this;
+    const { key, requests, settings, uploadId } = this;
     const body = this.take(this.heldBytes);
     if (uploadId === undefined) {
-      await requests.send({ method: "PUT", key, headers, body }, etagOf);
+      await requests.send({ verb: "put object", key }, (s3, target) => putObject(s3, { ...target, ...settings }, body));
       return;
     }
     if (body.length > 0) await this.sendPart(body);
@@ -91,9 +96,11 @@ export class Upload implements FileWriter {
 
   private async sendAbort(): Promise<void> {
     if (this.uploadId === undefined) return;
-    const query = { uploadId: await this.uploadId };
-    const manner = { mayBeMissing: true, outlivesCancel: true, triesMax: ABORT_TRIES_MAX };
-    await this.requests.send({ method: "DELETE", key: this.key, query, ...manner }, ok);
+    const UploadId = await this.uploadId;
+    await this.requests.send(
+      { verb: "delete object", key: this.key, outlivesCancel: true, triesMax: ABORT_TRIES_MAX },
+      (s3, target) => s3.abortMultipartUpload({ ...target, UploadId }).then(ok),
+    );
   }
 
   private take(bytes: number): Uint8Array {
@@ -107,38 +114,29 @@ export class Upload implements FileWriter {
   }
 
   private async sendPart(body: Uint8Array): Promise<void> {
-    const { headers, key, parts, requests } = this;
+    const { key, parts, requests, settings } = this;
     const md5 = md5Of(body);
-    const request = { method: "PUT", key, body, headers: { "content-md5": md5 } } as const;
+    const request = { verb: "put object", key } as const;
     if (this.aborting !== undefined) throw requests.failure(request, "cancelled");
     if (parts.length === PARTS_MAX) throw requests.failure(request, `it has more than ${PARTS_MAX} parts`);
     // Without its id, an upload cannot be aborted.
-    this.uploadId ??= requests.send(
-      { method: "POST", key, query: { uploads: "" }, headers, outlivesCancel: true },
-      uploadIdOf,
-    );
-    const query = { partNumber: `${parts.length + 1}`, uploadId: await this.uploadId };
-    parts.push({
-      etag: await requests.send({ query, ...request }, etagOf),
-      md5,
-      bytes: body.length,
+    this.uploadId ??= requests.send({ ...request, outlivesCancel: true }, async (s3, target) => {
+      const { UploadId } = await s3.createMultipartUpload({ ...target, ...settings });
+      return UploadId ? ok(UploadId) : notOfS3("no id was returned for the upload");
     });
+    const part = { UploadId: await this.uploadId, PartNumber: parts.length + 1, Body: body, ContentMD5: md5 };
+    const etag = await requests.send(request, (s3, target) => s3.uploadPart({ ...target, ...part }).then(etagOf));
+    parts.push({ etag, md5, bytes: body.length });
   }
 
-  private async complete(uploadId: string): Promise<void> {
-    const listed = this.parts.map(({ etag }, i) => {
-      const text = etag.replaceAll("&", "&amp;").replaceAll("<", "&lt;");
-      return `<Part><PartNumber>${i + 1}</PartNumber><ETag>${text}</ETag></Part>`;
+  private async complete(UploadId: string): Promise<void> {
+    const MultipartUpload = { Parts: this.parts.map(({ etag }, i) => ({ PartNumber: i + 1, ETag: etag })) };
+    const request = { verb: "put object", key: this.key, answers: { 404: false, NoSuchUpload: false } } as const;
+    const isComplete = await this.requests.send<boolean>(request, async (s3, target) => {
+      const { ETag, Key } = await s3.completeMultipartUpload({ ...target, UploadId, MultipartUpload });
+      return ETag || Key ? ok(true) : notOfS3("the response does not confirm the upload");
     });
-    const request = {
-      method: "POST",
-      key: this.key,
-      query: { uploadId },
-      headers: { "content-type": "application/xml" },
-      body: utf8(`<CompleteMultipartUpload xmlns="${XMLNS}">${listed.join("")}</CompleteMultipartUpload>`),
-      mayBeMissing: true,
-    } as const;
-    if ((await this.requests.send(request, completionOf)) === "stored") return;
+    if (isComplete) return;
     // Either a try whose answer was lost has completed the upload, or somebody has aborted it.
     if (await this.isStored()) return;
     const problem = "NoSuchUpload: the upload has ended without its object; run the backup again";

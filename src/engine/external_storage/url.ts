@@ -52,7 +52,7 @@ export function checkIsPath(path: string): void {
 }
 
 /** A text that is no valid escape stands for itself. A plus stays a plus: secret keys have them. */
-function unescaped(text: string): string {
+export function unescaped(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {

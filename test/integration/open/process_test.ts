@@ -99,13 +99,13 @@ each("a directory goes from open() to rutile start and back, again and again", a
   assert.is(await count(dir), 5);
 });
 
-once("a program that opens a directory loads no gRPC", async () => {
+once("a program that opens a directory loads no gRPC and no SDK for S3", async () => {
   const program = `import { createRequire } from "node:module";
     ${OPEN} await db.put("k", "v"); await db.close();
     console.log(Object.keys(createRequire(import.meta.url).cache).join());`;
   const loaded = await new UserProgram(program, tmpDir("open")).output();
   assert.match(loaded, /app.lazy.index/);
-  assert.not.match(loaded, /node_modules.(@grpc|pino|re2js)/);
+  assert.not.match(loaded, /node_modules.(@grpc|pino|re2js)|lazy.s3/);
 });
 
 once("a program that opens only URLs loads no server code", async () => {

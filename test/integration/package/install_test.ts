@@ -6,12 +6,23 @@
  * @registry
  * @timeout 900
  */
-import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { execFile, execFileSync, spawnSync } from "node:child_process";
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { withBucket } from "../../support/backup/s3_bucket.js";
 import { type Container, composeServices, Image, type Service } from "../../support/docs/image.js";
 import { blocksOf, PAGES } from "../../support/docs/pages.js";
 import { takeTour } from "../../support/docs/tour.js";
@@ -88,6 +99,34 @@ function assertEmbeds(project: string, binding: string): void {
   writeFileSync(join(project, "embedded.js"), EMBEDDED);
   const output = run(project, process.execPath, "embedded.js", binding);
   assert.is(output, '[{"key":["user",10],"value":"Ada"}]\n');
+}
+
+/** Prints whether a thread has loaded the SDK, after a backup to each target. */
+const BACKUPS = `
+import { readFileSync } from "node:fs";
+import { open } from "rutile";
+const [log, ...targets] = process.argv.slice(2);
+const db = await open("backed-up", { config: { "backup.continuous": "continuous" } });
+await db.put("k", "v");
+for (const target of targets) {
+  await db.backup(target);
+  console.log(readFileSync(log, "utf8").includes("lazy/s3.js"));
+}
+await db.close();
+`;
+
+/** Asserts that S3 needs no further package, and that only a program which uses it loads the SDK. */
+function assertLoadsS3OnDemand(project: string): Promise<void> {
+  assert.not.ok(readdirSync(join(project, "node_modules")).includes("@aws-sdk"));
+  const [sdk, log] = [join(project, "node_modules/rutile/build/app/lazy/s3.js"), join(project, "loaded")];
+  writeFileSync(log, "");
+  appendFileSync(sdk, `\nrequire("node:fs").appendFileSync(${JSON.stringify(log)}, __filename);`);
+  writeFileSync(join(project, "backups.js"), BACKUPS);
+  return withBucket(async (_bucket, { url }) => {
+    const args = ["backups.js", log, "folder", url];
+    const { stderr, stdout } = await promisify(execFile)(process.execPath, args, { cwd: project });
+    assert.equal([stdout, stderr], ["false\ntrue\n", ""]);
+  });
 }
 
 /** Bundles the README's program with the manual's command, and runs the bundle. */
@@ -250,6 +289,7 @@ if (registry && isFrom("tarball")) {
     await assertServes(project, "rocksdb");
     assertTypes(project);
     assertEmbeds(project, "rocksdb");
+    await assertLoadsS3OnDemand(project);
     assertBundles(project);
     await takeTour(project);
     assertAdapters(project);

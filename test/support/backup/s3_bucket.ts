@@ -61,7 +61,7 @@ export class Bucket {
     const key = decodeURIComponent(pathname).replace("/bucket/", "");
     const operation = operationOf(request.method, key, query.has("uploadId"));
     const apply = (): Reply => {
-      if (body.length > 0 && request.headers["content-md5"] !== md5(body).toString("base64")) {
+      if (request.method === "PUT" && request.headers["content-md5"] !== md5(body).toString("base64")) {
         return refusal(400, "InvalidDigest");
       }
       if (query.has("uploadId")) return this.onUpload(operation, key, query, body);
@@ -101,8 +101,9 @@ export class Bucket {
     }
     if (operation === "complete") {
       const size = Math.max(5 * MIB, parts[0]?.length ?? 0);
+      const listed = `${body}`.replaceAll("&quot;", '"');
       const isGood = (part: Buffer, i: number): boolean =>
-        body.includes(`<PartNumber>${i + 1}</PartNumber><ETag>${this.etagOf(part)}</ETag>`) &&
+        listed.includes(`<ETag>${this.etagOf(part)}</ETag><PartNumber>${i + 1}</PartNumber>`) &&
         (i === parts.length - 1 ? part.length <= size : part.length === size);
       if (!parts.every(isGood)) return refusal(400, "InvalidPart");
       this.objects.set(key, Buffer.concat(parts));
@@ -130,19 +131,21 @@ export class Bucket {
 
   /** Every other page is empty, also the first; the others have `pageKeys`. */
   private page(query: URLSearchParams): Reply {
-    const token = query.get("continuation-token") ?? `+&/0/${query.get("start-after") ?? ""}`;
-    const [, count, after = ""] = /^\+&\/(\d+)\/(.*)$/s.exec(token) ?? [];
-    const number = Number(count);
+    const token = query.get("continuation-token") ?? `+&/0/${encodeURIComponent(query.get("start-after") ?? "")}`;
+    const [, count, start = ""] = /^\+&\/(\d+)\/(.*)$/s.exec(token) ?? [];
+    const [number, after] = [Number(count), decodeURIComponent(start)];
     const keys = [...this.objects.keys()]
       .filter((key) => key.startsWith(query.get("prefix") ?? ""))
       .filter((key) => this.ignoresStartAfter || byBytes(key, after) > 0)
       .sort(byBytes);
     const from = Math.floor(number / 2) * this.pageKeys;
     const listed = number % 2 === 0 ? [] : keys.slice(from, from + this.pageKeys);
-    const contents = listed.map((key) => `<Contents><Key>${escaped(key)}</Key></Contents>`);
+    const encoding = query.get("encoding-type") === "url" ? "<EncodingType>url</EncodingType>" : "";
+    const encoded = (key: string): string => (encoding ? encodeURIComponent(key).replaceAll("%20", "+") : escaped(key));
+    const contents = listed.map((key) => `<Contents><Key>${encoded(key)}</Key></Contents>`);
     const hasMore = from + listed.length < keys.length;
-    const next = hasMore ? `<NextContinuationToken>+&amp;/${number + 1}/${escaped(after)}</NextContinuationToken>` : "";
-    return xml("ListBucketResult", `<IsTruncated>${hasMore}</IsTruncated>${next}${contents.join("")}`);
+    const next = hasMore ? `<NextContinuationToken>+&amp;/${number + 1}/${start}</NextContinuationToken>` : "";
+    return xml("ListBucketResult", `<IsTruncated>${hasMore}</IsTruncated>${encoding}${next}${contents.join("")}`);
   }
 }
 

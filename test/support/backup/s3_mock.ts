@@ -20,6 +20,8 @@ export async function withS3Mock(
 ): Promise<void> {
   const requests: string[] = [];
   const server = createServer((request, response) => {
+    // The SDK names the operation in a parameter that S3 ignores.
+    request.url = request.url?.replace(/[?&]x-id=\w+$/, "");
     requests.push(`${request.method} ${request.url}`);
     const chunks: Buffer[] = [];
     request.on("data", (chunk: Buffer) => chunks.push(chunk));

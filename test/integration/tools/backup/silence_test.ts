@@ -124,7 +124,11 @@ test("keys that may not delete cost a warning, and no further base", () =>
     bucket.objects.set(`some/prefix/bases/base-${"1".repeat(18)}/txn.bin`, Buffer.alloc(1));
     await run("2");
     const warned = log.lines.filter(({ level }) => level === "warn").map(({ message }) => message);
-    assert.equal(warned, ["the continuous backup cannot remove old files, so its target keeps growing"]);
+    // On a busy machine, the backup may also lag while it starts.
+    assert.equal(
+      warned.filter((message) => message !== "the continuous backup lags"),
+      ["the continuous backup cannot remove old files, so its target keeps growing"],
+    );
     assert.equal(
       (await spansOf(url)).map(({ bases }) => bases),
       [1],

@@ -129,16 +129,17 @@ test("64 streams are under way at once", () =>
     assert.equal(texts, Array(64).fill("text"));
   }));
 
-test("a 501 for If-None-Match is remembered by all folders of a place", () =>
-  withBucket(async (bucket, { url }) => {
-    let refused = 0;
-    bucket.serve = ({ apply, request }) =>
-      request.headers["if-none-match"] && ++refused ? refusal(501, "NotImplemented") : apply();
-    const place = backupLocation(url);
-    for (const name of ["log", "bases", "log/more"]) assert.ok(await place.below(name).createNew("a", utf8("first")));
-    assert.not.ok(await place.below("log").createNew("a", utf8("second")));
-    assert.equal([refused, await textIn(place, "log/a")], [1, "first"]);
-  }));
+for (const status of [501, 400])
+  test(`${status} NotImplemented for If-None-Match is remembered by all folders of a place`, () =>
+    withBucket(async (bucket, { url }) => {
+      let refused = 0;
+      bucket.serve = ({ apply, request }) =>
+        request.headers["if-none-match"] && ++refused ? refusal(status, "NotImplemented") : apply();
+      const place = backupLocation(url);
+      for (const name of ["log", "bases", "log/more"]) assert.ok(await place.below(name).createNew("a", utf8("first")));
+      assert.not.ok(await place.below("log").createNew("a", utf8("second")));
+      assert.equal([refused, await textIn(place, "log/a")], [1, "first"]);
+    }));
 
 test("keys that may not delete are refused at once, and still store files", () =>
   withBucket(async (bucket, { requests, url }) => {

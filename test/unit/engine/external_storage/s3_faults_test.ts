@@ -8,8 +8,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { errorMessage, MIB, type Prng, type Timers } from "../../../../src/base/index.js";
 import { type S3Location, S3Storage } from "../../../../src/engine/external_storage/index.js";
-import { networkProblem } from "../../../../src/engine/external_storage/s3_answers.js";
-import { GRACE_MS, SILENCE_MS } from "../../../../src/engine/external_storage/s3_requests.js";
+import { SILENCE_MS } from "../../../../src/engine/external_storage/s3_http.js";
+import { problemOf } from "../../../../src/engine/external_storage/s3_problems.js";
+import { GRACE_MS } from "../../../../src/engine/external_storage/s3_requests.js";
 import { partBytes } from "../../../../src/engine/external_storage/s3_upload.js";
 import { verdictOfBr8 } from "../../../support/backup/br_verdict.js";
 import {
@@ -148,9 +149,12 @@ test("a completion counts only with its whole answer, or if the object has the b
   withRig(async ({ bucket, storage }) => {
     for (const body of ["", "  ", "<CompleteMultipartUploadResult><ETag>1</ETag>", "<html/>"]) {
       bucket.serve = only("complete", () => ({ status: 200, body }));
-      await rejects(put(storage, LARGE), /not a complete CompleteMultipartUploadResult \(14 tries\)/);
+      await rejects(put(storage, LARGE), /the response (is incomplete|does not confirm).* \(14 tries\)/);
       assert.is(bucket.uploads.size, 0);
     }
+    const invalid = xml("Error", "<Code>InvalidPart</Code><ETag>1</ETag><Key>a</Key>");
+    bucket.serve = only("complete", () => ({ ...invalid, body: `${invalid.body}\n` }));
+    await rejects(put(storage, LARGE), /HTTP 200 InvalidPart$/);
     bucket.objects.set(`${PREFIX}a`, Buffer.from(LARGE).fill(0, PART));
     bucket.serve = only("complete", () => refusal(404, "NoSuchUpload"));
     await rejects(put(storage, LARGE), /NoSuchUpload/);
@@ -173,7 +177,7 @@ test("throttling is borne for minutes, a wrong endpoint for seconds, and a refus
     [refusal(503, "SlowDown"), /SlowDown: no \(14 tries\)/, 110, 225],
     [{ status: 429, headers: { "retry-after": 9999 } }, /14 tries/, 13 * 32, 13 * 32],
     [{ status: 200, body: "<html/>" }, /no ETag \(5 tries\); check the endpoint/, 1, 4],
-    [refusal(403, "no & XML"), /HTTP 403; check the credentials/, 0, 0],
+    [{ status: 403, body: "no XML" }, /HTTP 403; check the credentials/, 0, 0],
     [refusal(403, "RequestTimeTooSkewed"), /set the clock/, 0, 0],
     [refusal(400, "Bad", "ACCESS SECRET TOKEN\n"), /Bad: … … …$/, 0, 0],
     [refusal(501, "NotImplemented", "a\nb"), /NotImplemented: a\\u000ab$/, 0, 0],
@@ -207,10 +211,10 @@ test("a connection that breaks or falls silent fails with words at which BR 8.5 
 
 test("BR 8.5 asks again while the network or the resolver is down, and gives up at an unknown host", () => {
   const verdictAt = (code: string): string => {
-    const { text } = networkProblem(new TypeError("fetch failed", { cause: Object.assign(new Error(code), { code }) }));
+    const { text } = problemOf(Object.assign(new Error(code), { code }), undefined);
     return verdictOfBr8(new Array(11).fill(text));
   };
-  for (const code of ["EHOSTUNREACH", "ENETUNREACH", "EAI_AGAIN", "ETIMEDOUT", "UND_ERR_CONNECT_TIMEOUT"])
+  for (const code of ["EHOSTUNREACH", "ENETUNREACH", "EAI_AGAIN", "ETIMEDOUT", "TimeoutError"])
     assert.is(verdictAt(code), "asks again", code);
   assert.is(verdictAt("ENOTFOUND"), "gives up");
 });
@@ -220,6 +224,22 @@ test("a key that cannot be sent is not shown", () =>
     for (const field of ["accessKey", "sessionToken"]) {
       const storage = new S3Storage({ ...location, [field]: "HID\nDEN" });
       await rejects(put(storage, SMALL), /\d: a key or a parameter has [\w ,]+ line break$/);
+    }
+  }));
+
+test("a request goes to the endpoint, for its region, and has nothing that other services refuse", () =>
+  withRig(async ({ bucket, location }) => {
+    const seen = new Set<string>();
+    bucket.serve = ({ request: { headers, url } }) => {
+      assert.not.match(Object.keys(headers).join(), /checksum|expect|trailer|encoding/);
+      seen.add(`${headers.host} ${url?.split("?")[0]} ${/\d{8}\/([^,]+)/.exec(headers.authorization ?? "")?.[1]}`);
+      return { status: 200, headers: { etag: "1" } };
+    };
+    for (const name of ["a.b_c", "a--use1-az4--x-s3"]) {
+      const storage = new S3Storage({ ...location, bucket: name, region: "my_region", sessionToken: "TOKEN\n" });
+      await put(storage, BYTES.subarray(0, 3 * MIB));
+      assert.equal([...seen], [`${new URL(location.endpoint).host} /${name}/${PREFIX}a my_region/s3/aws4_request`]);
+      seen.clear();
     }
   }));
 

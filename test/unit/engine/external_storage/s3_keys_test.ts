@@ -17,8 +17,8 @@ import {
   S3Storage,
   textIn,
 } from "../../../../src/engine/external_storage/index.js";
+import { SILENCE_MS } from "../../../../src/engine/external_storage/s3_http.js";
 import { LOOKUP_MS } from "../../../../src/engine/external_storage/s3_keys.js";
-import { SILENCE_MS } from "../../../../src/engine/external_storage/s3_requests.js";
 import { type Account, withAccount } from "../../../support/backup/s3_account.js";
 import { eventually } from "../../../support/eventually.js";
 import { tmpDirInMemory } from "../../../support/tmp.js";
@@ -125,8 +125,10 @@ test("a request of BR gets no role of the store", () =>
     Object.assign(process.env, container(account), instance(account));
     const allowed = { folders: [], endpoints: ["auto"], isOneMachine: true };
     const storage = await openStorage(parseLocation(account.url), allowed);
+    // In this mode, the SDK would ask the instance for its region.
+    process.env.AWS_DEFAULTS_MODE = "auto";
     await rejects(storage.open("a"), /HTTP 403/);
-    assert.equal([account.signers, account.asked], [[""], []]);
+    assert.equal([new Set(account.signers), account.asked], [new Set([""]), []]);
   }));
 
 test("without keys, the refusal says what was tried; a later request tries again", () =>

@@ -1,12 +1,6 @@
-/** What an answer of S3 says: its XML, and whether a failure may pass. Source: S3's API reference. */
-import { parseXml, XmlElement } from "@rgrove/parse-xml";
-import { err, errorMessage, ok, type Result, rethrowAssertion, utf8Decode } from "../../base/index.js";
-
-export interface S3Answer {
-  readonly status: number;
-  readonly headers: Headers;
-  readonly body: Uint8Array;
-}
+/** Why a request to S3 has failed, and whether that may pass. Source: S3's API reference. */
+import { err, errorMessage, ok, type Result } from "../../base/index.js";
+import type { S3Attempt } from "./s3_http.js";
 
 export interface Problem {
   readonly text: string;
@@ -34,58 +28,25 @@ const FINAL_STATUSES = new Set([501, 505, 507]);
 /** BR asks again after a failure with one of these texts, and ends a backup at any that it does not know. */
 const CONNECTION_PROBLEMS: Readonly<Record<string, Problem>> = {
   ECONNREFUSED: { kind: "doubtful", text: "connection refused" },
-  UND_ERR_CONNECT_TIMEOUT: { kind: "doubtful", text: "timeout after trying to connect" },
+  TimeoutError: { kind: "doubtful", text: "timeout after trying to connect" },
   ETIMEDOUT: { kind: "doubtful", text: "timeout after waiting for the network" },
   EHOSTUNREACH: { kind: "doubtful", text: "error trying to connect: no route to the host" },
   ENETUNREACH: { kind: "doubtful", text: "error trying to connect: the network is unreachable" },
   EAI_AGAIN: { kind: "doubtful", text: "error trying to connect: temporary failure in name resolution" },
   ECONNRESET: { kind: "passing", text: "connection reset by peer" },
   EPIPE: { kind: "passing", text: "the server closed the connection" },
-  UND_ERR_SOCKET: { kind: "passing", text: "the server closed the connection" },
+  ERR_INVALID_CHAR: {
+    kind: "final",
+    text: "a key or a parameter has a character that HTTP forbids, such as a line break",
+  },
 };
-/** While S3 joins parts it sends blanks, also before a declaration, where XML allows none. */
-const PREAMBLE = /^(?:\s*<\?xml[^>]*>)*/;
 
 export function passing(text: string): Result<never, Problem> {
   return err({ kind: "passing", text });
 }
 
-/** Returns the root element if the body is one whole document with one of these roots. */
-function rootOf({ body }: S3Answer, ...names: string[]): XmlElement | undefined {
-  try {
-    const { root } = parseXml(utf8Decode(body).replace(PREAMBLE, ""));
-    return root !== null && names.includes(root.name) ? root : undefined;
-  } catch (error) {
-    rethrowAssertion(error);
-    return undefined;
-  }
-}
-
-export function childrenOf(parent: XmlElement | undefined, name: string): XmlElement[] {
-  const elements = parent?.children.filter((child) => child instanceof XmlElement) ?? [];
-  return elements.filter((child) => child.name === name);
-}
-
-/** Returns the text of a child; empty if there is none. */
-export function textOf(parent: XmlElement | undefined, name: string): string {
-  return childrenOf(parent, name)[0]?.text ?? "";
-}
-
-export function errorCodeOf(answer: S3Answer): string {
-  return textOf(rootOf(answer, "Error"), "Code");
-}
-
-/** A status of 200 says nothing by itself: an error may follow it, or the answer may be cut off. */
-export function documentOf(answer: S3Answer, ...names: string[]): Result<XmlElement, Problem> {
-  const root = rootOf(answer, ...names);
-  if (root !== undefined) return ok(root);
-  if (errorCodeOf(answer) !== "") return err(problemOf(answer));
-  return notOfS3(`the response is not a complete ${names[0]}`);
-}
-
-export function etagOf({ headers }: S3Answer): Result<string, Problem> {
-  const etag = headers.get("etag");
-  return etag ? ok(etag) : notOfS3("the response has no ETag");
+export function etagOf({ ETag }: { readonly ETag?: string | undefined }): Result<string, Problem> {
+  return ETag ? ok(ETag) : notOfS3("the response has no ETag");
 }
 
 export function notOfS3(text: string): Result<never, Problem> {
@@ -111,28 +72,36 @@ function adviceOf(status: number, code: string): string | undefined {
 
 function blameOf(status: number, code: string): Problem["blames"] {
   if (code === "AccessDenied") return "rights";
+  if (code === "RequestTimeTooSkewed") return undefined;
   // An expired token gets 400, as an unsigned request does from some services.
   return [400, 401, 403].includes(status) && !PASSING_CODES.has(code) ? "keys" : undefined;
 }
 
-/** Takes an answer that is an error. */
-export function problemOf(answer: S3Answer): Problem {
-  const { headers, status } = answer;
-  const error = rootOf(answer, "Error");
-  const code = textOf(error, "Code");
-  const said = [code, textOf(error, "Message")].filter((text) => text !== "").join(": ");
+/** Returns S3's code in an error of the SDK; empty if the response had none. */
+export function codeOf(error: unknown): string {
+  const { Code } = error as { readonly Code?: unknown };
+  return typeof Code === "string" ? Code : "";
+}
+
+/** Takes what the SDK has thrown, and the response if there was one. */
+export function problemOf(error: unknown, response: S3Attempt["response"]): Problem {
+  if (response === undefined) {
+    const { name, code = name, syscall } = error as NodeJS.ErrnoException;
+    // Node also reports a reset, without a system call, if the server closes the connection in good order.
+    const known = CONNECTION_PROBLEMS[code === "ECONNRESET" && syscall === undefined ? "EPIPE" : code];
+    return known ?? { kind: "doubtful", text: errorMessage(error).trim() };
+  }
+  const { headers, status } = response;
+  const code = codeOf(error);
+  if (status < 300 && code === "") {
+    return { kind: "doubtful", text: "the response is incomplete or malformed", advice: "check the endpoint" };
+  }
+  const message = errorMessage(error).replace(/^UnknownError$/, "");
   return {
-    text: `HTTP ${status} ${said}`.trim(),
+    text: `HTTP ${status} ${code && [code, message].filter((text) => text !== "").join(": ")}`.trim(),
     kind: kindOf(status, code),
     advice: adviceOf(status, code),
     blames: blameOf(status, code),
-    retryAfterMs: 1000 * Number(headers.get("retry-after")) || 0,
+    retryAfterMs: 1000 * Number(headers["retry-after"]) || 0,
   };
-}
-
-/** Takes what `fetch` has thrown. */
-export function networkProblem(error: unknown): Problem {
-  const cause = (error as Error).cause ?? error;
-  const { code = "" } = cause as NodeJS.ErrnoException;
-  return CONNECTION_PROBLEMS[code] ?? { kind: "doubtful", text: errorMessage(cause) };
 }
