@@ -107,8 +107,12 @@ const s3 = await build({
   // Only of their ES modules can esbuild leave out what is not used.
   mainFields: ["module", "main"],
   conditions: ["module"],
-  // The warning is about later versions of the SDK, which a user of this copy does not get.
-  define: { "process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED": '"true"' },
+  define: {
+    // The warning is about later versions of the SDK, which a user of this copy does not get.
+    "process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED": '"true"',
+    // Otherwise the SDK adds `awslambda` to the program's globals.
+    "process.env.AWS_LAMBDA_NODEJS_NO_GLOBAL_AWSLAMBDA": '"true"',
+  },
   supported: { "dynamic-import": false },
   minify: true,
   keepNames: true,

@@ -22,7 +22,11 @@ const pools = new Map<string | undefined, NodeHttpHandler>();
 export async function proxyFor(origin: string): Promise<URL | undefined> {
   const given = process.env.https_proxy || process.env.HTTPS_PROXY;
   const { sdk } = await import("./s3_sdk.js");
-  if (!given || !origin.startsWith("https:") || sdk.getProxyForUrl(origin) === "") return undefined;
+  if (!given || !origin.startsWith("https:")) return undefined;
+  // As for curl and Go, "example.com" in NO_PROXY covers its subdomains. The library needs a leading dot for that.
+  const labels = new URL(origin).host.split(".");
+  const domains = labels.map((_, i) => `https://${labels.slice(i).join(".")}`);
+  if (domains.some((domain) => URL.canParse(domain) && sdk.getProxyForUrl(domain) === "")) return undefined;
   const text = given.includes("://") ? given : `http://${given}`;
   if (/^https?:/i.test(text) && URL.canParse(text)) return new URL(text);
   // The variable is not quoted, because it may hold a password.
@@ -45,6 +49,8 @@ export const handle: Handle = async (request, options) => {
   pools.set(proxy?.href, pool);
   return pool.handle(request, options);
 };
+
+const rootOf = (xml: Buffer): string | undefined => /<(\w+)/.exec(xml.toString())?.[1];
 
 /** One attempt of a request. The SDK by itself would accept a response of any length. */
 export class S3Attempt {
@@ -81,14 +87,17 @@ export class S3Attempt {
         chunks.push(chunk);
       }
       const body = Buffer.concat(chunks);
-      // The SDK sees an error behind a status of 200 only if nothing follows the last tag.
-      response.body = Readable.from([range === undefined ? Buffer.from(body.toString().trimEnd()) : body]);
+      response.body = Readable.from([body]);
       this.response = { status: response.statusCode, headers: response.headers };
+      // The SDK sees an error behind a status of 200 only if the last bytes are its closing tag.
+      if (range === undefined && response.statusCode === 200 && rootOf(body) === "Error") response.statusCode = 503;
       return { response };
     } catch (error) {
       rethrowAssertion(error);
       throw silence.signal.reason ?? error;
     } finally {
+      // After an early refusal, the rest of an upload would hold its connection, and with it the process.
+      silence.abort();
       endSilence();
       this.cancel.removeEventListener("abort", onCancel);
     }

@@ -15,8 +15,6 @@ const EMPTY_PAGES_MAX = 10_000;
 const statusOf = (error: unknown): number | undefined =>
   (error as Partial<S3ServiceException>).$metadata?.httpStatusCode;
 
-const isRefusal = (error: unknown): boolean => [400, 401, 403].includes(statusOf(error) ?? 0);
-
 const bodyOf = async ({ Body }: GetObjectCommandOutput): Promise<Uint8Array> =>
   (await Body?.transformToByteArray()) ?? EMPTY_BYTES;
 
@@ -25,11 +23,13 @@ export function openObject(requests: S3Requests, key: string): Promise<FileReade
   const request = { verb: "get object", key, answers: { 404: undefined } } as const;
   return requests.send<FileReader | undefined>(request, async (s3, target) => {
     const head = await s3.headObject(target).catch(async (error: unknown) => {
-      if (!isRefusal(error)) throw error;
+      rethrowAssertion(error);
+      if (![400, 401, 403].includes(statusOf(error) ?? 0)) throw error;
       // A response to HEAD has no body, so only GET tells a wrong clock from wrong keys.
       await s3.getObject({ ...target, Range: "bytes=0-0" }).catch((reason: unknown) => {
         rethrowAssertion(reason);
-        if (isRefusal(reason)) throw reason;
+        // An empty object has no range.
+        if (statusOf(reason) !== 416) throw reason;
       });
     });
     if (head === undefined) return passing("HEAD was refused, but GET was not");
@@ -94,9 +94,14 @@ interface Page {
 const detached = (text: string): string => utf8Decode(utf8(text));
 
 /** Only IsTruncated tells the last page: any page may have few keys, or none. */
-function pageOf(page: ListObjectsV2Output, tokens: ReadonlySet<string>): Result<Page, Problem> {
+function pageOf(page: ListObjectsV2Output, prefix: string, tokens: ReadonlySet<string>): Result<Page, Problem> {
   const { Contents = [], EncodingType, IsTruncated, NextContinuationToken: next } = page;
   const keys = Contents.map(({ Key = "" }) => (EncodingType === "url" ? unescaped(Key.replaceAll("+", " ")) : Key));
+  // A service may ignore the encoding, or use it without saying so. Misread keys would hide files from a restore.
+  if (!keys.every((key) => key.startsWith(prefix))) {
+    const advice = "check the endpoint, or use a prefix of ASCII letters and digits";
+    return err({ kind: "final", text: "the listing has a key outside the prefix", advice });
+  }
   if (IsTruncated === false) return ok({ keys, next: undefined });
   if (next && !tokens.has(next)) return ok({ keys, next });
   return notOfS3("a page is not the last, but has no continuation token");
@@ -116,7 +121,7 @@ export async function listNames(requests: S3Requests, prefix: string, range: Nam
   while (names.length < limit || !isInOrder) {
     // The SDK misreads XML's references to characters above U+FFFF, so the keys come in the encoding of URLs.
     const { keys, next } = await requests.send(request, async (s3, { Bucket }) =>
-      pageOf(await s3.listObjectsV2({ Bucket, Prefix: prefix, EncodingType: "url", ...from }), tokens),
+      pageOf(await s3.listObjectsV2({ Bucket, Prefix: prefix, EncodingType: "url", ...from }), prefix, tokens),
     );
     for (const name of keys.map((key) => key.slice(prefix.length))) {
       isInOrder &&= compareNames(last, name) <= 0;

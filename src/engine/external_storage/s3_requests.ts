@@ -222,7 +222,7 @@ export class S3Requests {
       requestHandler: { handle },
       // The SDK's rules would derive other hosts from some names of buckets, and refuse some regions of other services.
       endpointProvider: () => ({ url: new URL(this.bucketUrl), properties: { authSchemes } }),
-      // With these settings, nothing comes from the machine's profile or from a metadata service.
+      // With these settings, the machine's profile changes only the user agent, and no metadata service is asked.
       ...{ endpoint: this.origin, region: DEFAULT_REGION, defaultsMode: "standard", authSchemePreference: [] },
       ...{ useDualstackEndpoint: false, useFipsEndpoint: false, retryMode: "standard", maxAttempts: 1 },
       credentials: { accessKeyId: "", secretAccessKey: "", ...keys },

@@ -4,11 +4,13 @@
  */
 import { rejects } from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { errorMessage, MIB, type Prng, type Timers } from "../../../../src/base/index.js";
 import { type S3Location, S3Storage } from "../../../../src/engine/external_storage/index.js";
-import { SILENCE_MS } from "../../../../src/engine/external_storage/s3_http.js";
+import { proxyFor, SILENCE_MS } from "../../../../src/engine/external_storage/s3_http.js";
 import { problemOf } from "../../../../src/engine/external_storage/s3_problems.js";
 import { GRACE_MS } from "../../../../src/engine/external_storage/s3_requests.js";
 import { partBytes } from "../../../../src/engine/external_storage/s3_upload.js";
@@ -22,6 +24,7 @@ import {
   withBucket,
   xml,
 } from "../../../support/backup/s3_bucket.js";
+import { eventually } from "../../../support/eventually.js";
 import { testPrng } from "../../../support/seeds.js";
 
 const PREFIX = "some/prefix/";
@@ -153,8 +156,10 @@ test("a completion counts only with its whole answer, or if the object has the b
       assert.is(bucket.uploads.size, 0);
     }
     const invalid = xml("Error", "<Code>InvalidPart</Code><ETag>1</ETag><Key>a</Key>");
-    bucket.serve = only("complete", () => ({ ...invalid, body: `${invalid.body}\n` }));
-    await rejects(put(storage, LARGE), /HTTP 200 InvalidPart$/);
+    for (const end of ["", "\n", "<!-- host 7 -->"]) {
+      bucket.serve = only("complete", () => ({ ...invalid, body: `${invalid.body}${end}` }));
+      await rejects(put(storage, LARGE), /HTTP 200 InvalidPart$/);
+    }
     bucket.objects.set(`${PREFIX}a`, Buffer.from(LARGE).fill(0, PART));
     bucket.serve = only("complete", () => refusal(404, "NoSuchUpload"));
     await rejects(put(storage, LARGE), /NoSuchUpload/);
@@ -171,6 +176,52 @@ test("a listing that does not reach its end fails", () =>
       await rejects(storage.list(), /failed to list s3:\/\/bucket\/some\/prefix\/ /);
     }
   }));
+
+test("a listing with misread keys fails", () =>
+  withRig(async ({ bucket, location }) => {
+    for (const key of ["&#x1F600;/a", "%F0%9F%98%80/a"]) {
+      const page = `<IsTruncated>false</IsTruncated><Contents><Key>${key}</Key></Contents>`;
+      bucket.serve = () => xml("ListBucketResult", page);
+      await rejects(new S3Storage({ ...location, prefix: "😀" }).list(), /a key outside the prefix/);
+    }
+  }));
+
+test("after a refused HEAD, the failure of the GET is reported", () =>
+  withRig(async ({ bucket, storage }) => {
+    bucket.serve = ({ operation }) => (operation === "head" ? { status: 400 } : refusal(301, "PermanentRedirect"));
+    await rejects(storage.open("a"), /HTTP 301 PermanentRedirect: no; check the region/);
+  }));
+
+test("an upload that is refused before its end leaves no connection", () =>
+  withRig(async ({ location }) => {
+    const sockets: Socket[] = [];
+    const server = createServer((socket) => {
+      sockets.push(socket.on("error", () => {}));
+      socket.once("data", () => socket.pause().write("HTTP/1.1 403 No\r\nContent-Length: 0\r\n\r\n"));
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    try {
+      await rejects(put(new S3Storage({ ...location, endpoint }), BYTES.subarray(0, PART - 1)), /HTTP 403/);
+      await eventually("nothing is being sent", () => !process.getActiveResourcesInfo().includes("SimpleWriteWrap"));
+    } finally {
+      for (const socket of sockets) socket.destroy();
+      server.close();
+    }
+  }));
+
+test("a domain in NO_PROXY covers its subdomains, with or without a leading dot", async () => {
+  const { env } = process;
+  process.env = { https_proxy: "127.0.0.1:1", no_proxy: "a.test,.b.test,c.test:9000" };
+  try {
+    for (const host of ["a.test", "bucket.s3.a.test:9000", "s3.b.test", "s3.c.test:9000"])
+      assert.is(await proxyFor(`https://${host}`), undefined, host);
+    for (const host of ["data.test", "a.test.other", "s3.c.test", "other.test.", "[::1]:9000"])
+      assert.is((await proxyFor(`https://${host}`))?.host, "127.0.0.1:1", host);
+  } finally {
+    process.env = env;
+  }
+});
 
 test("throttling is borne for minutes, a wrong endpoint for seconds, and a refusal not at all", async () => {
   const cases: [Reply, RegExp, number, number][] = [
