@@ -12,6 +12,8 @@ const BITS = 44;
 const DEAD_HOLD_MS = 2_500;
 /** The manual's figure for a client that dies in a commit. */
 const DEAD_COMMIT_MS = 4_000;
+/** An async commit is acknowledged before its last messages have arrived. */
+const LAST_MESSAGE_US = 1_000;
 
 /** The options of a call, and what they allow. */
 export interface Haste {
@@ -25,6 +27,8 @@ export class Stage {
   readonly running = new Map<Recorder, ClientProcess>();
   /** Called when a call has begun. */
   onCall = (_process: ClientProcess): void => {};
+  /** The calls that have written, with their clients. */
+  private readonly written = new Map<Recorder, ClientProcess>();
   private values = 0;
   private bits = 0;
 
@@ -52,6 +56,7 @@ export class Stage {
       recorder.fail(error);
     }
     this.running.delete(recorder);
+    if (recorder.call.effect === "written") this.written.set(recorder, process);
   }
 
   /** Turns off the machine of a client. None of its calls ends, and nobody is told. */
@@ -62,6 +67,10 @@ export class Stage {
       const isCommitting = recorder.phase?.wants.write !== undefined;
       recorder.die(Math.max(recorder.deadHoldMs ?? 0, isCommitting ? DEAD_COMMIT_MS : DEAD_HOLD_MS));
       this.running.delete(recorder);
+    }
+    for (const [recorder, owner] of this.written) {
+      const agoUs = this.clocks.nowUs() - (recorder.phase?.toUs ?? 0);
+      if (owner === process && agoUs < LAST_MESSAGE_US) recorder.die(DEAD_COMMIT_MS);
     }
   }
 
