@@ -2,6 +2,7 @@
  * Runs each feature of the client with N and with 10 N callers at once. No function of the client, the store or PD may
  * do much more for each caller in the larger crowd.
  * @full
+ * @alone
  * @timeout 1800
  */
 import { test } from "uvu";

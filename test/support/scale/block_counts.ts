@@ -5,6 +5,7 @@
  */
 import type { Profiler } from "node:inspector";
 import { Session } from "node:inspector/promises";
+import { setFlagsFromString } from "node:v8";
 
 /** By function of `src`: how often its most frequent block has run. */
 export type Counts = ReadonlyMap<string, number>;
@@ -28,6 +29,8 @@ export class BlockCounts {
   static async start(): Promise<BlockCounts> {
     // The bundle's code cache has no counters of blocks.
     process.env.RUTILE_TEST_UNBUNDLED = "1";
+    // V8 leaves a function out of its report if only optimized code has run it.
+    setFlagsFromString("--max-optimized-bytecode-size=0 --no-maglev");
     const counts = new BlockCounts();
     await counts.connect();
     return counts;
