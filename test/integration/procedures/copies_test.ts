@@ -8,6 +8,7 @@
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
+import { askHttp, Certificates } from "../../../src/rpc/tls/index.js";
 import { sectionOf } from "../../support/docs/pages.js";
 import { eventually } from "../../support/eventually.js";
 import { etcdPresent, type Machine, sameLine } from "../../support/hosts/machines.js";
@@ -25,12 +26,15 @@ interface Region {
 }
 
 const HOSTS = "10.0.0.1,10.0.0.2,10.0.0.3";
+const WITH_SECRET = " --secret-file secret";
 const STATUS = `rutile ctl --pd ${HOSTS} status`;
 
 const story = new Story("copies", etcdPresent());
 const { machines } = story;
 const hosts = [1, 2, 3].map((number) => machines.at(number));
 const [first, second, third] = hosts as [Machine, Machine, Machine];
+const secret = await machines.shareSecret(1, 2, 3, 4, 5, 6, 21, 22);
+machines.env = { RUTILE_SECRET: secret };
 
 /** As in the other files of this folder: `names` are the headings that the steps carry out. */
 function procedure(names: readonly string[], steps: () => Promise<void>): void {
@@ -38,7 +42,7 @@ function procedure(names: readonly string[], steps: () => Promise<void>): void {
 }
 
 const connect = (addresses = HOSTS) =>
-  open(machines.local(`rutile://${addresses}`), {
+  open(machines.local(`rutile://${secret}@${addresses}`), {
     timeoutMs: LIMIT_MS,
     retryBudgetMs: LIMIT_MS,
     connectTimeoutMs: LIMIT_MS,
@@ -59,7 +63,7 @@ async function json<T>(command: string): Promise<T[]> {
 }
 
 procedure(["Snapshots of all hosts"], async () => {
-  for (const [at, host] of hosts.entries()) host.launch(sameLine(at + 1));
+  for (const [at, host] of hosts.entries()) host.launch(sameLine(at + 1) + WITH_SECRET);
   await machines.tolerant(STATUS);
   const snapshots = [11, 12, 13].map((number) => machines.at(number));
   const putBack = (at: number): void => {
@@ -106,7 +110,7 @@ procedure(["Clones of hosts"], async () => {
   const clones = [4, 5, 6].map((number) => machines.at(number));
   for (const [at, clone] of clones.entries()) {
     hosts[at]?.copyTo(clone);
-    clone.launch(sameLine(at + 4, [4, 5, 6]));
+    clone.launch(sameLine(at + 4, [4, 5, 6]) + WITH_SECRET);
   }
   // From here on the clones have the later epoch, and one of them still knows the addresses of production.
   await eventually("the clones relocate", () =>
@@ -133,8 +137,9 @@ procedure(["A host with many cores"], async () => {
   const lines = linesOf("cluster", "A host with many cores");
   for (const [at, line] of lines.entries()) await machines.at(21 + at).start(line);
   const regionsOf = async (): Promise<Region[]> => {
-    const answer = await fetch(`http://${first.address}:2379/pd/api/v1/regions`);
-    return Object(await answer.json()).regions;
+    const certificates = new Certificates({ secret }, { ca: "ca", cert: "cert", key: "key" });
+    const answer = await askHttp(`${first.address}:2379`, "/pd/api/v1/regions", {}, { certificates, serverName: "" });
+    return JSON.parse(answer.text).regions;
   };
   const stores = await json<{ id: string; address: string }>("stores");
   const hostOf = (storeId: number): string | undefined =>
@@ -171,7 +176,7 @@ story.step("old hosts give way to a cluster that was restored while it ran", asy
   await machines.must(`rutile ctl --pd 10.0.0.2 backup ${backup}`);
   await machines.close();
   first.wipe();
-  await first.start("rutile start --data-dir data --host 10.0.0.1");
+  await first.start(`rutile start --data-dir data --host 10.0.0.1${WITH_SECRET}`);
   await machines.must(`rutile ctl --pd 10.0.0.1 restore ${backup}`);
   await put("restored", "10.0.0.1");
   for (const { code, out } of await Promise.all([second, third].map((it) => it.launch().ended())))
