@@ -54,7 +54,7 @@ function build(commit: string, folder: string, packages: string): void {
 export async function programOf(commit: string): Promise<Program | undefined> {
   const isThere = (): boolean => spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT }).status === 0;
   if (!requires(`commit ${commit} in git's history`, isThere, { isOptional: true })) return undefined;
-  // A copy, because the builds outlive this checkout.
+  // A copy, because the builds outlive this checkout. What only old commits import stays a devDependency.
   const packages = await cached("packages", [textOf("package-lock.json")], (into) =>
     execFileSync("cp", ["-a", join(ROOT, "node_modules"), into]),
   );
