@@ -149,7 +149,7 @@ test("--certs takes the only client's pair, and names the choices among several"
   await says(/Yes/, 0, "--certs", folder, ...pair);
   rmSync(folder, { recursive: true });
   assert.match((await members()).error, /--certs: .*ENOENT/);
-  assert.match((await runCtl("--pd", endpoints().join(), "status")).error, /TLS: pass --certs/);
+  assert.match((await runCtl("--pd", endpoints().join(), "status")).error, /TLS: pass --secret-file .* --certs/);
 });
 
 test("ctl dashboard serves the dashboard without TLS, follows the leader, and refuses other sites", async () => {

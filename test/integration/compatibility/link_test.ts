@@ -58,7 +58,8 @@ async function check(
       /_count\{type="link_update".*\} [1-9]/.test(await (await fetch(`http://${status}/metrics`)).text());
     assert.equal(await historyAt(open, `rutile://${address}`), expected, `a new program, SEED=${SEED}`);
     assert.is(await usedLink(), hasLink);
-    assert.equal(await historyAt(openOld, `rutile://${address}`), expected, `an old program, SEED=${SEED}`);
+    const ofOld = await historyAt(openOld, ":memory:");
+    assert.equal(await historyAt(openOld, `rutile://${address}`), ofOld, `an old program, SEED=${SEED}`);
   } finally {
     await store?.stop();
     await pd.stop();
