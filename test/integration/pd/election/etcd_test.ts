@@ -77,12 +77,12 @@ test("PD logs in, also when users come later or its token ends, and names a wron
   if (!hasEtcd) return;
   const etcd = await startEtcd(["--bcrypt-cost", "4"]);
   const as = (password: string) => `etcd.username = "pd"\netcd.password-path = "${fileWith(`${password}\n`)}"\n`;
-  const pd = startPd(etcd.address, as("secret"));
+  const pd = startPd(etcd.address, as("hunter2"));
   await saves(pd);
   for (const line of [
     "user add root:top",
     "user grant-role root root",
-    "user add pd:secret",
+    "user add pd:hunter2",
     "role add pd",
     "role grant-permission pd --prefix readwrite /rutile/",
     "user grant-role pd pd",
@@ -96,15 +96,15 @@ test("PD logs in, also when users come later or its token ends, and names a wron
   await etcdctl(etcd, "auth enable");
   await saves(pd);
   // The first PD has seen the size before there were users.
-  const later = startPd(etcd.address, `name = "later"\n${as("secret")}`);
+  const later = startPd(etcd.address, `name = "later"\n${as("hunter2")}`);
   assert.ok((await metric(later, "pd_etcd_db_size_bytes")) > 0);
   const shown = await (await fetch(`http://${(await pd.ready()).pd}/pd/api/v1/config`)).text();
-  assert.not.match(shown + pd.stderr, "secret");
+  assert.not.match(shown + pd.stderr, "hunter2");
 
   await Promise.all([
     logs(startPd(etcd.address, as("wrong")), /authentication failed.*etcd\.password-path/),
     logs(startPd(etcd.address), /user name is empty.*etcd\.username/),
-    logs(startPd(etcd.address, `${as("secret")}etcd.prefix = "/other"`), /denied.*readwrite/),
+    logs(startPd(etcd.address, `${as("hunter2")}etcd.prefix = "/other"`), /denied.*readwrite/),
   ]);
   const alone = await runRutile(pdArgs(etcd.address, 'etcd.username = "pd"'));
   assert.match(alone.stderr, "set both etcd.username and etcd.password-path");
