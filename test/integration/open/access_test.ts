@@ -60,7 +60,7 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
         // On a machine that stalls, the command may give up before it has found the reason.
         await eventually(`the advice of ${command}`, async () => {
           const { error } = await runCtl("--pd", pd, "--timeout", "1", ...command);
-          return /TLS.*: pass --cacert/.test(error);
+          return /TLS.*: pass --secret-file/.test(error);
         });
       }
     } finally {
