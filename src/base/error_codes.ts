@@ -344,7 +344,8 @@ export const ERROR_CODES = {
     remedy: "Read the key to see whether the write happened.",
   },
   "RUTILE:Client:Undecodable": {
-    cause: "A key is not a UTF-8 string, or a value is not the string or JSON that the call asked for.",
+    cause:
+      "A key is not a UTF-8 string, or a value is not the string or JSON that the call asked for, or belongs to a queue.",
     remedy: "Read it as bytes: without .text, .json or .values.",
   },
   "RUTILE:Client:WatchTooOld": {
