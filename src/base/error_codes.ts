@@ -344,8 +344,7 @@ export const ERROR_CODES = {
     remedy: "Read the key to see whether the write happened.",
   },
   "RUTILE:Client:Undecodable": {
-    cause:
-      "A key is not a UTF-8 string, or a value is not the string or JSON that the call asked for, or belongs to a queue.",
+    cause: "A key is not UTF-8, or a value belongs to a queue or is not the string or JSON that the call asked for.",
     remedy: "Read it as bytes: without .text, .json or .values.",
   },
   "RUTILE:Client:WatchTooOld": {
