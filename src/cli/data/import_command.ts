@@ -132,7 +132,8 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     const limits = await dryLimits(context, pd, side);
     hasCluster = limits.mode !== undefined;
     const prepare = preparing(flags, side, limits);
-    return importPairs({ ...plan, prepare, identity: undefined, writer: undefined });
+    const check = (): Promise<Totals> => importPairs({ ...plan, prepare, identity: undefined, writer: undefined });
+    return hasCluster ? side.writing(await context.patientOptions(), check) : check();
   };
   const write = async (pd: PdClient): Promise<Totals> => {
     const config = await context.patientOptions();

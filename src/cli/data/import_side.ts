@@ -1,13 +1,19 @@
 /** Decides whether an import writes a pair as a raw or a transactional key: by the flags, the file, or the cluster. */
-import type { RawClientConfig } from "../../client/index.js";
+import { equalBytes } from "../../base/index.js";
+import type { RawClientConfig, Snapshot, TxnClient } from "../../client/index.js";
 import {
+  DataError,
   type DataPair,
   liveTxnWriter,
+  quoted,
   rawWriter,
   type Writer,
   withRawClient,
   withTxnClient,
 } from "../../tools/import_export/index.js";
+
+/** Most requests for TTLs in flight. */
+const TTLS_ASKED_MAX = 64;
 
 /** Returns a writer that passes each batch on to one of two. The pairs of a batch are of one kind. */
 function either(raw: Writer, txn: Writer): Writer {
@@ -26,10 +32,33 @@ function either(raw: Writer, txn: Writer): Writer {
   };
 }
 
+/**
+ * Throws DataError if one of the pairs would change a transactional key. A key that already holds its pair is not
+ * changed, so that an import can be repeated or resumed.
+ */
+async function checkNoneReplaced(snapshot: Snapshot, pairs: readonly DataPair[]): Promise<void> {
+  const stored = await snapshot.batchGet(pairs.map(({ key }) => key));
+  const isChangedBy = async ({ expires, key, value }: DataPair, at: number): Promise<boolean> => {
+    const old = stored[at];
+    if (old === undefined) return false;
+    return !equalBytes(old, value) || (expires === 0) !== ((await snapshot.ttl(key)) === Infinity);
+  };
+  for (let from = 0; from < pairs.length; from += TTLS_ASKED_MAX) {
+    const part = pairs.slice(from, from + TTLS_ASKED_MAX);
+    const pair = part[(await Promise.all(part.map((it, i) => isChangedBy(it, from + i)))).indexOf(true)];
+    if (pair === undefined) continue;
+    const cause = "the file names no key_kind, and may be an export of raw keys by 0.7.0 or earlier";
+    const fix = "pass --no-txn to import raw keys, or --txn to overwrite the keys of open()";
+    throw new DataError(`${quoted(pair.key)} is an existing key of open(), but ${cause}; ${fix}`, pair);
+  }
+}
+
 export class ImportSide {
   /** The keys of locks that the writer has left out. */
   lockKeys = 0;
   private isUsuallyTxn: Promise<boolean> | undefined;
+  /** Set by `writing`. A dry run without a cluster has none. */
+  private client: TxnClient | undefined;
 
   /**
    * `given`: true with --txn, false with --no-txn, undefined without either. `askCluster` is called once, at the first
@@ -40,11 +69,16 @@ export class ImportSide {
     private readonly askCluster: () => Promise<boolean>,
   ) {}
 
-  /** Returns the next pairs of the file, each with the kind as which it is written. */
+  /** Returns the next pairs of the file, each with the kind as which it is written. Throws DataError. */
   async withKinds(pairs: readonly DataPair[]): Promise<readonly DataPair[]> {
     const { given } = this;
     if (given === undefined && pairs.some(({ isTxn }) => isTxn === undefined)) this.isUsuallyTxn ??= this.askCluster();
     const usual = await this.isUsuallyTxn;
+    const doubtful = usual === true ? pairs.filter(({ mayBeRaw }) => mayBeRaw) : [];
+    if (doubtful.length > 0 && this.client !== undefined) {
+      const snapshot = await this.client.snapshot();
+      await checkNoneReplaced(snapshot, doubtful).finally(() => snapshot.close());
+    }
     return pairs.map((pair) => {
       const isTxn = given ?? pair.isTxn ?? usual === true;
       const { expires, item, key, line, value } = pair;
@@ -57,14 +91,11 @@ export class ImportSide {
     // With --txn, the client of transactions refuses a column family.
     const txnConfig = this.given === true ? config : { ...config, cf: "" };
     return withRawClient(config, (raw) =>
-      withTxnClient(txnConfig, (txn) =>
-        work(
-          either(
-            rawWriter(raw),
-            liveTxnWriter(txn, () => this.lockKeys++),
-          ),
-        ),
-      ),
+      withTxnClient(txnConfig, (txn) => {
+        this.client = txn;
+        const txnWriter = liveTxnWriter(txn, () => this.lockKeys++);
+        return work(either(rawWriter(raw), txnWriter));
+      }),
     );
   }
 }

@@ -124,6 +124,32 @@ for (const [mode, config] of Object.entries(MODES)) {
     }));
 }
 
+test("raw pairs that 0.7.0 has exported overwrite no key of open() unless --txn says so", () =>
+  on({}, async (ctl, cluster) => {
+    const db = (await cluster.client(PATIENT)).text;
+    await db.batchPut(["b", "e"].map((key) => ({ key, value: "mine" })));
+    const imported = (text: string, ...flags: string[]): Promise<Ran> => {
+      writeFileSync(join(folder, "old"), text);
+      return ctl("import", join(folder, "old"), ...flags);
+    };
+    const old = '{"key":["u",1],"value":"raw"}\n{"key":"b","value":"raw"}\n{"key64":"/w==","value64":"AA=="}\n';
+    const refusal = /line 2: "?b"? is an existing key of open\(\).* --no-txn .* --txn /;
+    for (const flags of [[], ["--dry-run"]]) assert.match((await imported(old, ...flags)).error, refusal);
+    assert.match((await imported(old.replaceAll("\n", "\r\n"))).error, refusal);
+    assert.is((await imported('{"key":"e","value":"mine","expires":4000000000}\n')).code, 1);
+    succeeded(await imported("key,value,key64,value64,expires\nb,raw,,,\n"));
+    succeeded(await imported(old, "--no-txn"));
+    assert.equal([await db.get("b"), await db.ttl("e"), await db.count()], ["mine", Infinity, 2]);
+
+    // New keys, the same file again, and files that no export has written.
+    const fresh = '{"key":"a","value":"1"}\n';
+    const byHand = ['{"key": "b", "value": "2"}\n', '{"key":"e","value":"3"}\n{"key":"a","value":"4"}\n'];
+    for (const text of [fresh, fresh, ...byHand]) succeeded(await imported(text), /as transactional keys/);
+    assert.equal(await db.batchGet(["a", "b", "e"]), ["4", "2", "3"]);
+    succeeded(await imported(old, "--txn"));
+    assert.is(await db.get("b"), "raw");
+  }));
+
 test("V1: both kinds are imported into Regions that raw keys have split, and exported from there", () =>
   on({}, async (ctl, cluster) => {
     // Only raw keys fit between the first three.

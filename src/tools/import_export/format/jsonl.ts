@@ -16,6 +16,7 @@ import { checkFitsText, type Fields, keyFields, kindName, pairOf, textOrBase64 }
 import { jsonArrayOf, nestedKeyFields } from "./json_key.js";
 import { JsonReader } from "./json_reader.js";
 import { Notes } from "./notes.js";
+import { oldExportMarker } from "./old_export.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
 import { openText } from "./text.js";
 
@@ -133,6 +134,7 @@ export function jsonlDecoder(nowSeconds: number, options: ReadOptions = {}): Dec
       if (options.columns !== undefined) throw new DataError("--columns is for tables, not JSON");
       const reader = new JsonReader(file.lineEnd);
       const objects = new Objects(reader, nowSeconds, options);
+      const marked = oldExportMarker(file.head.toString());
       for await (const chunk of file.chunks) {
         const pairs: DataPair[] = [];
         atPlace(reader, () => {
@@ -141,7 +143,7 @@ export function jsonlDecoder(nowSeconds: number, options: ReadOptions = {}): Dec
             if (pair !== undefined) pairs.push(pair);
           }
         });
-        yield pairs;
+        yield marked(pairs);
       }
       atPlace(reader, () => reader.end());
       objects.end();

@@ -17,6 +17,8 @@ export interface DataPair extends Place {
   readonly expires: number;
   /** Set by a decoder if the file says whether the pair is transactional or raw. */
   readonly isTxn?: boolean;
+  /** Set by a decoder if the file names no kind, and looks like an export of raw pairs by 0.7.0. */
+  readonly mayBeRaw?: boolean;
 }
 
 /** What the last line of an export and of its import shows. */
