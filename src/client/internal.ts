@@ -23,7 +23,7 @@ export {
 } from "./raw/export_scanner.js";
 export { unlessRawRefused } from "./raw/ranges.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";
-export { isLockKey } from "./records/recognize.js";
+export { isLockKey, queueRecordOf } from "./records/recognize.js";
 export { recordText } from "./records/text.js";
 export { checkOneCluster } from "./region/one_cluster.js";
 export { defaultKind, hasRecords, PROBED_PAIRS, RECORD_CFS } from "./setup/default_kind.js";

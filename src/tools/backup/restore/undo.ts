@@ -31,7 +31,15 @@ import { joined, namedPair, pastPairs } from "./past.js";
 import type { RestorePoint } from "./point.js";
 import { checkMode } from "./restore.js";
 import type { KeySelection } from "./selection.js";
-import { deletionOf, JobTally, type PairSource, putJobsBack, roleOf, takeJobsAway } from "./undo_jobs.js";
+import {
+  deletionOf,
+  JobTally,
+  type PairSource,
+  putJobsBack,
+  restoresSchedule,
+  roleOf,
+  takeJobsAway,
+} from "./undo_jobs.js";
 
 const PAGE = 1024;
 const EXAMPLES_MAX = 10;
@@ -161,14 +169,19 @@ async function writeDifferences(
   if (!isQuiet) order.note("new jobs keep arriving, and the undo may overwrite what they write meanwhile");
   const queue = new ImportQueue(writer);
   const written = { pairs: 0, bytes: 0, checksum: 0n };
-  const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, (change) => {
+  const schedules: KeyChange[] = [];
+  const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, async (change) => {
     written.pairs++;
     written.bytes += change.key.length + (change.value?.length ?? 0);
     progress.show(written, () => undefined);
-    return queue.put(change);
+    if (order.isTxn && restoresSchedule(change)) schedules.push(change);
+    else await queue.put(change);
   });
   await queue.end();
   if (jobSpan !== undefined) await putJobsBack(sides.past(jobSpan), writer);
+  const last = new ImportQueue(writer);
+  for (const schedule of schedules) await last.put(schedule);
+  await last.end();
   return { ...found, jobs: { ...found.jobs, present: count } };
 }
 

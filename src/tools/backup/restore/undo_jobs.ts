@@ -1,10 +1,11 @@
 /**
  * The queues in the range of an undo. Workers keep running meanwhile, and the undo would overwrite what a job writes.
- * So all jobs are deleted before the other keys are reverted, and those of the target time are restored last.
+ * So all jobs are deleted before the other keys are reverted, and the jobs and schedules of the target time are
+ * restored last.
  */
 import { compareBytes, type KeyRange, ToolError } from "../../../base/index.js";
 import { isRetryable } from "../../../client/index.js";
-import { type CarriedJob, carried, isLockKey, stampOf } from "../../../client/internal.js";
+import { type CarriedJob, carried, isLockKey, queueRecordOf, stampOf } from "../../../client/internal.js";
 import { ImportQueue, type KeyChange, type RangeSet, type Writer } from "../../import_export/index.js";
 import type { NamedChange } from "./past.js";
 
@@ -26,6 +27,11 @@ export const deletionOf = (key: Uint8Array): KeyChange => ({
 export function roleOf({ key, value }: KeyChange): CarriedJob | "stays" | undefined {
   const found = value && carried(key, value);
   return found === "lease" || isLockKey(key) ? "stays" : found;
+}
+
+/** A schedule that has become due since the target time adds a job as soon as it is restored. */
+export function restoresSchedule({ key, value }: KeyChange): boolean {
+  return value !== undefined && queueRecordOf(key, value)?.section === "job-schedule";
 }
 
 /** The jobs that a pass has met: their number, and the part of its keys that holds their queues. */

@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES } from "../../../../src/base/index.js";
@@ -122,6 +123,19 @@ test("an imported job starts only when the rest of the file is written", () =>
     await Promise.all([queue.clear(), json.deleteRange(records)]);
     const seen = new Promise((resolve) => queue.work(async () => resolve(await json.count(records))));
     await ctl("import", file);
+    assert.is(await seen, 6000);
+  }));
+
+test("a schedule that an undo brings back starts only when the other keys are back", () =>
+  withStore({}, async ({ json }, ctl) => {
+    const [queue, records] = [json.queue("a"), { prefix: ["z"] }];
+    await json.batchPut(Array.from({ length: 6000 }, (_, id) => ({ key: ["z", id], value: id })));
+    await queue.schedule("often", { cron: "* * * * * *" }, 1);
+    const at = await json.timestamp();
+    await Promise.all([queue.unschedule("often"), json.deleteRange(records)]);
+    await sleep(1000);
+    const seen = new Promise((resolve) => queue.work(async () => resolve(await json.count(records))));
+    await ctl("undo", "--at", `${at}`, "--yes");
     assert.is(await seen, 6000);
   }));
 
