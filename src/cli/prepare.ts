@@ -2,6 +2,7 @@
  * What `start`, `store` and `pd` share before they run: reading the configuration, printing it or
  * its problems.
  */
+import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import {
   DATA_DIR_VARIABLE,
@@ -15,11 +16,14 @@ import {
   printConfig,
   ROLE_FIELDS,
   type Role,
+  type TikvConfig,
+  tlsPaths,
 } from "../base/config/index.js";
 import { errorMessage, rethrowAssertion, withoutSecrets } from "../base/index.js";
 import { shellWord } from "../base/os/index.js";
 import { backupLocation, readBackupKey } from "../engine/external_storage/index.js";
 import type { RunOptions } from "../node/index.js";
+import { readSecrets } from "../rpc/tls/index.js";
 import { EXIT, exitFailed, exitRemoved } from "./exit.js";
 import { type FlagSet, type GeneralFlags, keyFlagValues } from "./flags.js";
 import { readyBlock } from "./ready_block.js";
@@ -60,7 +64,8 @@ export function prepare<R extends Role>(
     return undefined;
   }
   if (flags.configCheck) {
-    const problems = backupProblems(loaded.config.values);
+    const { values } = loaded.config as Loaded<Role>;
+    const problems = [...secretProblems(values), ...backupProblems(values)];
     for (const problem of problems) console.error(`rutile: ${problem}`);
     if (problems.length > 0) {
       process.exitCode = EXIT.failed;
@@ -87,19 +92,27 @@ function openPortsText(addresses: readonly string[], command: Command): string {
   ].join("\n");
 }
 
+function problemOf(prefix: string, check: () => unknown): string[] {
+  try {
+    check();
+    return [];
+  } catch (error) {
+    rethrowAssertion(error);
+    return [prefix + errorMessage(error)];
+  }
+}
+
+/** Returns what a start would refuse about the secret. Its file may exist only on the member's machine. */
+function secretProblems(values: PdConfig | TikvConfig): string[] {
+  const tls = tlsPaths(values);
+  if (tls === undefined || !(tls.files.secret || existsSync(tls.files.secretFile ?? ""))) return [];
+  return problemOf("", () => readSecrets(tls.files, tls.names.secret));
+}
+
 /** Returns what a start would refuse about a continuous backup. It sends no request. */
 function backupProblems(values: object): string[] {
   const { "backup.continuous": target = "", "backup.key-path": keyPath }: Partial<PdConfig> = values;
   if (target.trim() === "") return [];
-  const problemOf = (prefix: string, check: () => unknown): string[] => {
-    try {
-      check();
-      return [];
-    } catch (error) {
-      rethrowAssertion(error);
-      return [prefix + errorMessage(error)];
-    }
-  };
   return [
     ...problemOf("backup.continuous: ", () => backupLocation(target.trim())),
     ...(keyPath ? problemOf("", () => readBackupKey(keyPath, "backup.key-path")) : []),

@@ -68,6 +68,11 @@ export function checksClients(values: TlsValues): boolean {
   return secretKeyOf(values) !== undefined || authorityOf(values).path !== "";
 }
 
+/** Returns whether the user has decided who gets in: clients with certificates, or everybody. */
+export function hasChosenSecurity(values: TlsValues): boolean {
+  return checksClients(values) || values["security.insecure"];
+}
+
 /** Keys whose addresses may be written as URLs. */
 export const URL_KEYS = ["pd.endpoints", "join", "client-urls", "advertise-client-urls"] as const;
 
@@ -90,8 +95,9 @@ export function checkTls(
   const given = paths.find(([, path]) => path !== "")?.[0];
   const missing = paths.filter(([key, path]) => path === "" && (needsCa || key !== authority.key)).map(([key]) => key);
   const secret = secretKeyOf(values);
-  if (given !== undefined && secret !== undefined) add(secret, `${given} is set too; use a secret or certificates`);
-  else if (given !== undefined && missing.length > 0) add(given, `TLS also needs ${missing.join(" and ")}`);
+  if (given !== undefined && secret !== undefined) {
+    add(secret, `${given} is set too, by ${checked.where(given)}; use a secret or certificates`);
+  } else if (given !== undefined && missing.length > 0) add(given, `TLS also needs ${missing.join(" and ")}`);
   // Left in place, it would open the cluster on the day that the secret is forgotten.
   if (values["security.insecure"] && checksClients(values)) {
     add("security.insecure", `${secret ?? authority.key} is set too; remove one of them`);

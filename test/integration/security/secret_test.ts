@@ -123,6 +123,18 @@ test("a listener beyond loopback is refused with the commands to run", async () 
   assert.is((await runRutile([...line, "--insecure"])).code, 0);
 });
 
+test("--config-check refuses a secret that a start would refuse", async () => {
+  const check = (text: string) => {
+    const file = join(tmpDir("check"), "secret");
+    writeFileSync(file, text);
+    return runRutile(["start", "--config-check", "--secret-file", file]);
+  };
+  const { code, stderr } = await check("correct-horse");
+  assert.is(code, 1);
+  assert.match(stderr, "expected only the output of rutile secret");
+  assert.is((await check(newSecret())).code, 0);
+});
+
 test("a host that joins needs a secret on loopback too", async () => {
   const line = ["start", ...ANY_PORTS, "--data-dir", tmpDir("joining"), "--join", "127.0.0.1:1"];
   const { code, stderr } = await runRutile(line);

@@ -164,7 +164,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "a secret beside certificates",
     '[security]\nsecret-file = "s"\nca-path = "c"\n',
-    ["f.toml:2: security.secret-file: security.ca-path is set too; use a secret or certificates"],
+    ["f.toml:2: security.secret-file: security.ca-path is set too, by f.toml:3; use a secret or certificates"],
   ],
   [
     "a secret beside insecure",
