@@ -1,9 +1,9 @@
 /** Maps the configuration to the settings of a host, and refuses what cannot join. */
 
 import {
-  checksClients,
   formatAddress,
   type Host,
+  hasChosenSecurity,
   initialMembersOf,
   isLoopback,
   isUnspecified,
@@ -86,7 +86,7 @@ function hostTls(values: PdConfig): HostSettings["tls"] {
 
 /** Only TLS keeps other users of the machine from etcd's peer port, so loopback is not enough for it. */
 function refuseOpenEtcd(values: PdConfig): void {
-  if (checksClients(values) || values["security.insecure"]) return;
+  if (hasChosenSecurity(values)) return;
   throw new TikvError(
     "RUTILE:Start:Insecure",
     "as one of several hosts, this one needs a secret, or every user of the machine could reach its etcd; run " +

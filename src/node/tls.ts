@@ -1,6 +1,13 @@
 /** TLS of a process: its certificates by the configuration, and whom its ports admit without them. */
 import { resolve } from "node:path";
-import { checksClients, isLoopback, ownHosts, type PdConfig, type TikvConfig, tlsPaths } from "../base/config/index.js";
+import {
+  hasChosenSecurity,
+  isLoopback,
+  ownHosts,
+  type PdConfig,
+  type TikvConfig,
+  tlsPaths,
+} from "../base/config/index.js";
 import type { Logger } from "../base/index.js";
 import { AccessRules, localUsersGate, remedyForIdle } from "../rpc/access/index.js";
 import type { ServerTls, UserGate } from "../rpc/net/index.js";
@@ -62,7 +69,5 @@ export function gateOf(
   dir: string,
   engine?: string,
 ): UserGate | undefined {
-  return checksClients(config) || config["security.insecure"] || !isLoopback(address)
-    ? undefined
-    : localUsersGate(dir, engine);
+  return hasChosenSecurity(config) || !isLoopback(address) ? undefined : localUsersGate(dir, engine);
 }

@@ -6,7 +6,7 @@ import { initialMembersOf } from "./membership.js";
 import type { PdConfig } from "./pd.js";
 import { isUnspecified, parseAddress, withoutScheme } from "./schema.js";
 import type { TikvConfig } from "./tikv.js";
-import { checksClients } from "./tls.js";
+import { hasChosenSecurity } from "./tls.js";
 
 type Config = Partial<PdConfig & TikvConfig>;
 
@@ -47,6 +47,6 @@ export function isLoopback(address: string): boolean {
 
 /** Returns the addresses at which anybody on the network could read and change everything, unless that is wanted. */
 export function openAddresses(config: PdConfig | TikvConfig): string[] {
-  if (checksClients(config) || config["security.insecure"]) return [];
+  if (hasChosenSecurity(config)) return [];
   return listenAddresses(config).filter((address) => !isLoopback(address));
 }

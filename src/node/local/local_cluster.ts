@@ -133,8 +133,10 @@ export class LocalCluster {
     const isGiven = config.given.has("replication.max-replicas");
     const pd = printGiven(PD_FIELDS, chosen);
     const extra = isGiven ? "" : `replication.max-replicas = ${replicas}\n`;
-    writeFileSync(join(dir, configFile("pd")), pd + extra);
-    writeFileSync(join(dir, configFile("store")), printGiven(TIKV_FIELDS, chosen));
+    // They may hold the secret.
+    const ownerOnly = { mode: 0o600 };
+    writeFileSync(join(dir, configFile("pd")), pd + extra, ownerOnly);
+    writeFileSync(join(dir, configFile("store")), printGiven(TIKV_FIELDS, chosen), ownerOnly);
   }
 
   /** Stores in the order in which they were added; one that has ended keeps its place. */

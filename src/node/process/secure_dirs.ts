@@ -6,7 +6,7 @@
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { checksClients, type PdConfig, type TikvConfig } from "../../base/config/index.js";
+import { checksClients, hasChosenSecurity, type PdConfig, type TikvConfig } from "../../base/config/index.js";
 import { errorMessage, type Logger, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFileSync } from "../../base/os/index.js";
 
@@ -17,7 +17,7 @@ const marksIn = (dirs: readonly string[]): string[] => dirs.filter(existsSync).m
 
 /** Call it before any port opens. Throws RUTILE:Start:Insecure. */
 export function refuseLostSecurity(config: PdConfig | TikvConfig, dirs: readonly string[]): void {
-  if (checksClients(config) || config["security.insecure"]) return;
+  if (hasChosenSecurity(config)) return;
   const marked = dirs.find((dir) => marksIn([dir]).some(existsSync));
   if (marked === undefined) return;
   const what = `${marked} was served with a secret or certificates, but this start has neither`;
