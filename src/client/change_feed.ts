@@ -4,7 +4,7 @@ import { connectParts } from "./connect.js";
 import { keyModeOf } from "./key_mode.js";
 import { clientOptions } from "./options/kinds.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "./options/txn.js";
-import { Gate } from "./region/gate.js";
+import { WatchBarrier } from "./region/watch_barrier.js";
 import { Transactions } from "./txn/transactions.js";
 import type { TxnClientConfig } from "./txn/txn_client.js";
 import type { KeyRange } from "./types.js";
@@ -36,7 +36,7 @@ export async function connectLogFeed(
   const parts = await connectParts(options, "txn");
   const mode = isRaw ? keyModeOf("V2", "raw", parts.mode.keyspaceId) : parts.mode;
   const transactions = new Transactions(parts, options);
-  const raw = { parts: { ...parts, mode }, gate: new Gate(), admit: (): void => {} };
+  const raw = { parts: { ...parts, mode }, gate: new WatchBarrier(), admit: (): void => {} };
   const watches = new Watches(transactions, isRaw ? raw : undefined);
   const packForLog: PackRun = (run) =>
     pack(

@@ -13,11 +13,11 @@ import { checkEndpoints } from "./options/kinds.js";
 import type { ClientPd, ClientTime, PdPort, StoreRpc } from "./ports.js";
 import { numberedPd } from "./published_pd.js";
 import { awakeTime, REAL_TIME } from "./real_time.js";
-import { AnswerSizes } from "./region/answer_sizes.js";
 import { Backoffer, beforeEnd } from "./region/backoff.js";
+import { checkOneCluster } from "./region/cluster_check.js";
 import { onPdFailure, RegionLocator } from "./region/locator.js";
-import { checkOneCluster } from "./region/one_cluster.js";
 import { RegionSender } from "./region/request.js";
+import { ResponseSizes } from "./region/response_sizes.js";
 import { StoreCache } from "./region/store_cache.js";
 import { findApiVersion } from "./region/store_version.js";
 import { LinkRpc } from "./rpc/link_rpc.js";
@@ -45,7 +45,7 @@ export interface ClientParts extends NumberedPorts {
   readonly spans: Spans | undefined;
   readonly locator: RegionLocator;
   readonly sender: RegionSender;
-  readonly sizes: AnswerSizes;
+  readonly sizes: ResponseSizes;
 }
 
 /** Returns the retries of one operation; `closing` fires when the client is closed. */
@@ -97,7 +97,7 @@ export function assembleParts(ports: NumberedPorts, options: PartsOptions, spans
     time,
     log,
   });
-  return { ...ports, locator, sender, sizes: new AnswerSizes(), spans };
+  return { ...ports, locator, sender, sizes: new ResponseSizes(), spans };
 }
 
 /** What all parts of a client share: PD, connections to stores, and their cached answers. */

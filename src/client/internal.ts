@@ -25,7 +25,7 @@ export { unlessRawRefused } from "./raw/ranges.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";
 export { isLockKey, queueRecordOf } from "./records/recognize.js";
 export { recordText } from "./records/text.js";
-export { checkOneCluster } from "./region/one_cluster.js";
+export { checkOneCluster } from "./region/cluster_check.js";
 export { defaultKind, hasRecords, PROBED_PAIRS, RECORD_CFS } from "./setup/default_kind.js";
 export {
   checkedOptions,

@@ -2,8 +2,8 @@
 import { errorMessage, TikvError } from "../base/index.js";
 import { type Client, ClientError, type ConnectOptions } from "../client/index.js";
 import { checkedOptions, connectInside } from "../client/internal.js";
+import { type Attachment, type AttachRequest, attachStore } from "./attach.js";
 import { BackupThreads } from "./backup.js";
-import { type Hold, holdStore, type Wanted } from "./hold.js";
 import type { OpenOptions } from "./target.js";
 
 type Keys = NonNullable<OpenOptions["config"]>;
@@ -18,14 +18,14 @@ const MODE_KEYS: Readonly<Record<string, Keys>> = {
 export async function openEmbedded(
   path: string,
   config: Keys,
-  how: Omit<Wanted, "keys" | "log" | "path">,
+  how: Omit<AttachRequest, "keys" | "log" | "path">,
   options: ConnectOptions,
 ): Promise<Client> {
   const { log } = checkedOptions(options);
   const keys = { ...MODE_KEYS[options.apiVersion ?? "auto"], ...config };
-  let hold: Hold | undefined;
+  let hold: Attachment | undefined;
   try {
-    hold = await holdStore({ path, keys, log, ...how }, options);
+    hold = await attachStore({ path, keys, log, ...how }, options);
     const store = {
       backups: new BackupThreads(hold.backupSource, config),
       isReadOnly: how.readOnly,

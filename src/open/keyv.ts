@@ -2,9 +2,9 @@
 import { EventEmitter } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ClientError } from "../client/index.js";
-import { CallLine } from "./call_line.js";
+import { AdapterClient, isClient, type Source } from "./adapter_client.js";
+import { CallLimiter } from "./call_limiter.js";
 import { Keyv6Pairs, KeyvPairs, SharedPairs, sharedAdapter } from "./keyv_pairs.js";
-import { AdapterClient, isClient, type Source } from "./source.js";
 import type { OpenOptions } from "./target.js";
 
 /**
@@ -40,7 +40,7 @@ export class KeyvRutile extends EventEmitter {
   private firstListeners: number | undefined;
   /** Whether a further Keyv 6 has come and named no namespace. It would work in that of the first. */
   private hasUnnamedGuest = false;
-  private readonly line = new CallLine();
+  private readonly line = new CallLimiter();
   private readonly underWay = new Set<Promise<unknown>>();
   private closing: Promise<void> | undefined;
 

@@ -11,8 +11,8 @@ import {
 } from "../client/internal.js";
 import { BackupThreads } from "./backup.js";
 import { refuseBackupOfCluster } from "./backup_setting.js";
-import { warnProgram } from "./last_words.js";
 import { IN_MEMORY, type OpenOptions, type OpenTarget, type Place, placeOf } from "./target.js";
+import { warnProgram } from "./warnings.js";
 
 const OPEN_OPTIONS = [
   ...["config", "shared", "readOnly", "createIfMissing", "clock"],

@@ -14,7 +14,7 @@ import {
   visitOrOwn,
 } from "../rpc/ipc/index.js";
 import { Link, type Pipe } from "../rpc/link/index.js";
-import { NextPipe } from "./next_pipe.js";
+import { NextOwnerPipe } from "./next_owner_pipe.js";
 import type { Lease } from "./thread.js";
 
 /** What a guest has in place of a lease. */
@@ -104,13 +104,13 @@ export class Guest {
     await this.lease?.release();
   };
 
-  private attachNext(): NextPipe {
+  private attachNext(): NextOwnerPipe {
     const onLoss = (): void => {
       if (this.lease !== undefined) return;
       this.next = this.attachNext();
       this.seek();
     };
-    const next = new NextPipe({ onNeed: () => this.seek(), onLoss });
+    const next = new NextOwnerPipe({ onNeed: () => this.seek(), onLoss });
     this.link.attach(next);
     return next;
   }

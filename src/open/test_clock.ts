@@ -8,7 +8,7 @@ import { monotonicMs, startInterval, type Timer } from "../base/timers/index.js"
 import type { ClientTime } from "../client/index.js";
 import { invalidArgument } from "../client/internal.js";
 import type { Pipe } from "../rpc/link/index.js";
-import { warnProgram } from "./last_words.js";
+import { warnProgram } from "./warnings.js";
 
 const POLL_MS = 10;
 /** Timestamps have 46 bits for the milliseconds, and some programs take them for signed. */

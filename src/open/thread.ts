@@ -12,8 +12,8 @@ import { invalidArgument } from "../client/internal.js";
 import type { FromNode, LeaseRequest, SentError, ToNode } from "../node/internal.js";
 import type { Pass } from "../rpc/ipc/index.js";
 import { type Pipe, PortPipe } from "../rpc/link/index.js";
-import { catchUpAtExit, warnProgram } from "./last_words.js";
 import { IN_MEMORY } from "./target.js";
+import { catchUpAtExit, warnProgram } from "./warnings.js";
 
 /** One client's share of a node. */
 export interface Lease {

@@ -3,9 +3,9 @@ import type { Driver, StorageMeta, TransactionOptions, WatchCallback } from "uns
 import { errorMessage, hasClusterSecret, invalidValueText, withoutClusterSecrets } from "../base/index.js";
 import type { ArrayKey, BytesLike, Client, KeyRange } from "../client/index.js";
 import { invalidArgument } from "../client/internal.js";
-import { warnProgram } from "./last_words.js";
-import { AdapterClient, isClient, type Source } from "./source.js";
+import { AdapterClient, isClient, type Source } from "./adapter_client.js";
 import type { OpenOptions } from "./target.js";
+import { warnProgram } from "./warnings.js";
 
 export interface RutileDriverOptions extends OpenOptions {
   /** A target for open(), or a client that open() returned. The driver does not close a client that is passed to it. */

@@ -243,7 +243,7 @@ check("snapshots and the engine can close while a fetch is running", async () =>
   await Promise.all([engine.close(), ...readers.map(({ refused }) => refused)]);
 });
 
-check("the engine can close while a range delete waits for its flanks", async () => {
+check("the engine can close while a range delete waits for its neighbour pages", async () => {
   const engine = await open(MIB);
   const batch = engine.newWriteBatch();
   batch.deleteRange("default", utf8("a"), utf8("b"));

@@ -9,7 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { eventually } from "../support/eventually.js";
 import { buildRust, runChecks } from "../support/interop.js";
-import { patientPd } from "../support/pd/patient.js";
+import { retryingPd } from "../support/pd/retrying.js";
 import { startRutile, THREE_STORES } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
 
@@ -31,7 +31,7 @@ pd-store-heartbeat-tick-interval = "5s"
 const SPLIT_LEAST = 40;
 
 async function regionCount(pd: string): Promise<number> {
-  const client = patientPd([pd]);
+  const client = retryingPd([pd]);
   const reply = await client.scanRegions(new Uint8Array(0), new Uint8Array(0), 10_000);
   client.close();
   return reply.ok ? reply.value.length : 0;

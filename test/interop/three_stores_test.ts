@@ -11,7 +11,7 @@ import * as assert from "uvu/assert";
 import { EMPTY_BYTES } from "../../src/base/index.js";
 import { librocksdbLoads } from "../support/engine/librocksdb.js";
 import { buildGo, runChecks } from "../support/interop.js";
-import { patientPd } from "../support/pd/patient.js";
+import { retryingPd } from "../support/pd/retrying.js";
 import { startRutile } from "../support/process/rutile_process.js";
 import { hasProgram, requires } from "../support/requires.js";
 
@@ -39,7 +39,7 @@ function config(ttl: boolean): string {
 }
 
 async function regionCount(pd: string): Promise<number> {
-  const client = patientPd([pd]);
+  const client = retryingPd([pd]);
   const reply = await client.scanRegions(EMPTY_BYTES, EMPTY_BYTES, 10_000);
   client.close();
   assert.ok(reply.ok);

@@ -36,7 +36,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["lease_time.ts", "records"],
     ["region"],
     ["arguments.ts", "coding.ts", "scans.ts"],
-    ["connect.ts", "patient_pd.ts"],
+    ["connect.ts", "retrying_pd.ts"],
     ["pairs"],
     ["raw", "txn"],
     ["watch"],

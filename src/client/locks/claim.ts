@@ -12,10 +12,10 @@ import type { Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { WatchOptions } from "../watch/arguments.js";
 import { type Lease, type LockLayout, readLease } from "./layout.js";
-import { WaitingLine } from "./line.js";
-import type { Sightings } from "./sightings.js";
+import type { LocalWaiters } from "./local_waiters.js";
+import type { ObservedLeases } from "./observed_leases.js";
 import { LEAP_MAX_SECONDS, placeSeconds, retryMs } from "./times.js";
-import type { Turns } from "./turns.js";
+import { WaitingLine } from "./waiting_line.js";
 
 type Txn = Transaction<JsonForm>;
 
@@ -46,7 +46,7 @@ export class LockClaim {
   readonly time: ClientTime;
   readonly #transactions: Transactions;
   readonly #presence: Presence;
-  readonly #turns: Turns<LockClaim>;
+  readonly #turns: LocalWaiters<LockClaim>;
   /** The first timestamp of the call: it is unique, and orders the line. 0 until then. */
   #ticket = 0n;
   /** Whether a place with the ticket may have been written, by this call or by an earlier one of the client. */
@@ -61,7 +61,7 @@ export class LockClaim {
     keys: LockLayout,
     ttlSeconds: number,
     presence: Presence,
-    turns: Turns<LockClaim>,
+    turns: LocalWaiters<LockClaim>,
   ) {
     this.keys = keys;
     this.ttlSeconds = ttlSeconds;
@@ -84,10 +84,13 @@ export class LockClaim {
   }
 
   /** Takes the lock, unless another holds it or waits ahead. */
-  async take(sightings: Sightings, signal: AbortSignal): Promise<Taken | Obstacle> {
+  async take(observedLeases: ObservedLeases, signal: AbortSignal): Promise<Taken | Obstacle> {
     const mayHaveHeld = this.#mayHold;
     try {
-      const found = await this.#run(signal, async (txn) => (await this.#obstacle(txn, sightings)) ?? this.#seize(txn));
+      const found = await this.#run(
+        signal,
+        async (txn) => (await this.#obstacle(txn, observedLeases)) ?? this.#seize(txn),
+      );
       this.#hasTaken = found.kind === "taken";
       return found;
     } catch (error) {
@@ -150,13 +153,13 @@ export class LockClaim {
     return lease?.ticket === `${this.#ticket}`;
   }
 
-  async #obstacle(txn: Txn, sightings: Sightings): Promise<Obstacle | undefined> {
+  async #obstacle(txn: Txn, observedLeases: ObservedLeases): Promise<Obstacle | undefined> {
     const { keys, time } = this;
     const line = this.#line(txn);
     const [lease, { ahead, isPlaced }] = await Promise.all([readLease(txn, keys.lease), line.neighbours()]);
     if (this.#owns(lease)) return undefined;
     // The lease is sighted from further back too, so that its time runs while the waiters ahead give up.
-    const freeMs = lease ? sightings.endMs(lease, time.nowMs()) : -Infinity;
+    const freeMs = lease ? observedLeases.endMs(lease, time.nowMs()) : -Infinity;
     const isFree = time.nowMs() >= freeMs || isGone(this.#presence, lease?.process);
     const isDead = (): boolean => isGone(this.#presence, (ahead ?? lease)?.process);
     const seen = { kind: "obstacle", seenTs: txn.startTs, isPlaced, isDead } as const;

@@ -38,7 +38,7 @@ export class LockLayout {
   /** Guarded transactions read it. Renewals leave it alone, so neither waits for the other. */
   readonly token: Uint8Array;
   readonly lease: Uint8Array;
-  /** Where the line begins (line.ts). */
+  /** Where the line begins (waiting_line.ts). */
   readonly front: Uint8Array;
   readonly #line: readonly KeyPart[];
 

@@ -15,9 +15,9 @@ import { LockClaim, type Taken } from "./claim.js";
 import { isPassing } from "./errors.js";
 import { Holder } from "./holder.js";
 import { LockLayout } from "./layout.js";
-import { Sightings } from "./sightings.js";
+import { LocalWaiters } from "./local_waiters.js";
+import { ObservedLeases } from "./observed_leases.js";
 import { TTL_DEFAULT_SECONDS, TTL_MAX_SECONDS } from "./times.js";
-import { Turns } from "./turns.js";
 import { Waiter } from "./waiter.js";
 
 /** The encoding can double a name, and the keys must still fit. */
@@ -46,9 +46,9 @@ export class Locks {
   /** Not those of the client, which follow raw pairs after connect(). */
   readonly #watches: Watches;
   readonly #presence: Presence;
-  readonly #sightings = new Sightings();
+  readonly #observedLeases = new ObservedLeases();
   /** The claims that wait, by the lock's name and in the order of their calls. */
-  readonly #waiting = new Map<string, Turns<LockClaim>>();
+  readonly #waiting = new Map<string, LocalWaiters<LockClaim>>();
   /** The claims that wait, hold or leave, each with the way to end it. */
   readonly #open = new Map<LockClaim, ((reason: ClientError) => void) | undefined>();
   /** Fires when the client is closing and the last claim has left. */
@@ -79,7 +79,7 @@ export class Locks {
       throw new ClientError("RUTILE:Client:TooManyPending", text);
     }
     const { signal, timeoutMs = Infinity, ttlSeconds = TTL_DEFAULT_SECONDS } = options;
-    const turns = this.#waiting.get(mapKey(keys.lease)) ?? new Turns();
+    const turns = this.#waiting.get(mapKey(keys.lease)) ?? new LocalWaiters();
     const claim = new LockClaim(this.#transactions, keys, ttlSeconds, this.#presence, turns);
     try {
       const taken = await this.#wait(claim, turns, timeoutMs, signal);
@@ -98,8 +98,13 @@ export class Locks {
     if (!this.isIdle) await parts.time.sleep(options.closeTimeoutMs, [this.#drained.signal]);
   }
 
-  async #wait(claim: LockClaim, turns: Turns<LockClaim>, timeoutMs: number, signal?: AbortSignal): Promise<Taken> {
-    const waiter = new Waiter(claim, this.#watches, this.#sightings);
+  async #wait(
+    claim: LockClaim,
+    turns: LocalWaiters<LockClaim>,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<Taken> {
+    const waiter = new Waiter(claim, this.#watches, this.#observedLeases);
     this.#open.set(claim, (reason) => waiter.end(reason));
     if (timeoutMs === 0) return waiter.wait(0, signal);
     const name = mapKey(claim.keys.lease);

@@ -17,8 +17,8 @@ export const LEAP_MAX_SECONDS = 120;
 export const PLACE_MAX_SECONDS = 30;
 
 /**
- * How long the front of a line lasts (line.ts). The first waiter steps over the places that were deleted within this
- * time, and over all deleted places once the front has expired.
+ * How long the front of a line lasts (waiting_line.ts). The first waiter steps over the places that were deleted within
+ * this time, and over all deleted places once the front has expired.
  */
 export const FRONT_SECONDS = 2;
 

@@ -10,23 +10,23 @@ import { beginWatch, type Watch } from "../watch/watch.js";
 import type { Watches } from "../watch/watches.js";
 import type { LockClaim, Obstacle, Taken } from "./claim.js";
 import { forCaller, isPassing } from "./errors.js";
-import type { Sightings } from "./sightings.js";
+import type { ObservedLeases } from "./observed_leases.js";
 import { LOOK_MS, placeSeconds, renewalMs, trustMs } from "./times.js";
 
 export class Waiter {
   readonly #claim: LockClaim;
   readonly #watches: Watches;
-  readonly #sightings: Sightings;
+  readonly #observedLeases: ObservedLeases;
   readonly #ended = new AbortController();
   /** When the place in the line must be written again. Undefined until the first attempt has ended. */
   #placeDueMs: number | undefined;
   /** Of the latest attempt, if that has failed. */
   #failure: unknown;
 
-  constructor(claim: LockClaim, watches: Watches, sightings: Sightings) {
+  constructor(claim: LockClaim, watches: Watches, observedLeases: ObservedLeases) {
     this.#claim = claim;
     this.#watches = watches;
-    this.#sightings = sightings;
+    this.#observedLeases = observedLeases;
   }
 
   /** Makes wait() throw `reason`. */
@@ -85,7 +85,7 @@ export class Waiter {
       await this.#claim.enter(signal);
       this.#placeDueMs = dueMs;
     }
-    const found = await this.#claim.take(this.#sightings, signal);
+    const found = await this.#claim.take(this.#observedLeases, signal);
     this.#failure = undefined;
     if (found.kind === "taken") {
       // After a late answer the lease may be nearly over. The next attempt writes a new one.

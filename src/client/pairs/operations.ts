@@ -8,6 +8,7 @@
  */
 
 import { utf8 } from "../../base/index.js";
+import { ADMISSION } from "../admission.js";
 import {
   limitOf,
   mapKey,
@@ -21,11 +22,10 @@ import { type BytesForm, type Coding, type Form, type Named, pairReader } from "
 import { throwToCaller } from "../errors.js";
 import { checkOptions, FROM_FIRST, NO_TTL_OPTION, TAKES_TTL, WITH_VALUES } from "../options/rules.js";
 import { fromWireTtl } from "../options/ttl.js";
-import type { PagePair } from "../region/scan.js";
+import type { PagePair, ScanPages } from "../region/scan.js";
 import { Scans } from "../scans.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull, PutOptions, Scan } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
-import { admittedPairs } from "./admitted.js";
 import { checkIncrement, checkNoSingleKey, rangeCall, toCoveredPairs, toDeletedRange } from "./arguments.js";
 import { Batch } from "./batch.js";
 import { itemsOfPages } from "./page_items.js";
@@ -268,5 +268,60 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   async #swap(swap: Swap, options: PutOptions): Promise<CasResult<F["value"]>> {
     const { previous, swapped } = await this.#pairs.swap(swap, options).catch(throwToCaller);
     return { swapped, previous: this.#value(previous, swap.key) };
+  }
+}
+
+/** The pairs of a client behind the bound of waiting calls (../admission.ts). Hot path. */
+/** Returns `pairs` with calls that may throw TooManyPending, before they return a promise. */
+function admittedPairs(pairs: PairAccess): PairAccess {
+  /** By map key: the keys whose first increment is waiting. Further increments share its write, or the next. */
+  const incremented = new Set<string>();
+  return {
+    mode: pairs.mode,
+    readRule: pairs.readRule,
+    get: (key, options) => ADMISSION.run("read", () => pairs.get(key, options), 0, key.length),
+    ttl: (key, options) => ADMISSION.run("read", () => pairs.ttl(key, options), 0, key.length),
+    batchGet: (keys, options) => {
+      const bytes = keys.reduce((sum, key) => sum + key.length, 0);
+      return ADMISSION.run("read", () => pairs.batchGet(keys, options), keys.length, bytes);
+    },
+    put: (key, value, options) =>
+      ADMISSION.run("write", () => pairs.put(key, value, options), 0, key.length + value.length),
+    delete: (key, options) => ADMISSION.run("write", () => pairs.delete(key, options), 0, key.length),
+    expire: (key, seconds, options) => ADMISSION.run("write", () => pairs.expire(key, seconds, options), 0, key.length),
+    write: (puts, deletes, options) => {
+      let bytes = 0;
+      for (const { key, value } of puts) bytes += key.length + value.length;
+      for (const { key } of deletes) bytes += key.length;
+      return ADMISSION.run("write", () => pairs.write(puts, deletes, options), puts.length + deletes.length, bytes);
+    },
+    swap: (swap, options) => {
+      const bytes = swap.key.length + (swap.expected?.length ?? 0) + (swap.value?.length ?? 0);
+      return ADMISSION.run("write", () => pairs.swap(swap, options), 0, bytes);
+    },
+    increment: (key, by, options) => {
+      const name = mapKey(key);
+      const add = (): Promise<number> => pairs.increment(key, by, options);
+      if (incremented.has(name)) return ADMISSION.run("joined", add, 0, key.length);
+      const sum = ADMISSION.run("counter", add, 0, key.length);
+      incremented.add(name);
+      return sum.finally(() => incremented.delete(name));
+    },
+    scan: (plan, options, reverse) => admittedPages(ADMISSION.enter("range"), () => pairs.scan(plan, options, reverse)),
+    deleteRange: (...given) => ADMISSION.run("transaction", () => pairs.deleteRange(...given)),
+    count: (...given) => ADMISSION.run("range", () => pairs.count(...given)),
+    checksum: (...given) => ADMISSION.run("range", () => pairs.checksum(...given)),
+  };
+}
+
+/** A scan counts until its first page, which its caller asks for at once. After that, its reader sets the pace. */
+async function* admittedPages(leave: () => void, begin: () => ScanPages): ScanPages {
+  try {
+    for await (const page of begin()) {
+      leave();
+      yield page;
+    }
+  } finally {
+    leave();
   }
 }

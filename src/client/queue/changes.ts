@@ -3,10 +3,9 @@
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { KvPair, OperationOptions } from "../types.js";
 import { AddGroups } from "./add_groups.js";
-import { JobFinder, type JobName, type Located } from "./finder.js";
+import { JobFinder, type JobName, type Located, LockingFinder } from "./finder.js";
 import { type CallScope, type Jobs, KEYED_RETRIES } from "./jobs.js";
 import { msOf, type SectionRange, type StoredJob } from "./layout.js";
-import { LockingFinder } from "./locking_finder.js";
 import { RoundWrites } from "./round_writes.js";
 import { firstIn } from "./sections.js";
 

@@ -43,7 +43,7 @@ import type {
   ScheduleTimes,
   WorkOptions,
 } from "./types.js";
-import { originOf } from "./worker/runs.js";
+import { originOf } from "./worker/attempts.js";
 
 const PAGE_LIMIT_DEFAULT = 100;
 

@@ -13,7 +13,7 @@ import { AddOrder } from "./add_order.js";
 import { type Common, Jobs } from "./jobs.js";
 import { QueueLayout } from "./layout.js";
 import type { QueueWorker } from "./types.js";
-import type { WorkerSetup } from "./worker/runs.js";
+import type { WorkerSetup } from "./worker/attempts.js";
 import { OpenWorker } from "./worker/worker.js";
 
 /** Leaves room in a key for the parts that follow the name. */

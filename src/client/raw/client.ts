@@ -6,8 +6,8 @@ import { type ClientParts, connectParts } from "../connect.js";
 import { type GivenRawOptions, RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options/client.js";
 import { clientOptions } from "../options/kinds.js";
 import { PairOperations } from "../pairs/operations.js";
-import { patientPd } from "../patient_pd.js";
 import { type PublishedPd, publishedPd } from "../published_pd.js";
+import { retryingPd } from "../retrying_pd.js";
 import { RawPairs } from "./pairs.js";
 import { RawRequests } from "./requests.js";
 
@@ -27,7 +27,7 @@ export class RawClient extends PairOperations {
     setMaxListeners(0, closing.signal);
     super(new RawPairs(new RawRequests(parts, options, closing.signal)), BYTES);
     this.#parts = parts;
-    this.#pd = publishedPd(patientPd(parts.pd, options));
+    this.#pd = publishedPd(retryingPd(parts.pd, options));
     this.#closing = closing;
   }
 

@@ -14,9 +14,9 @@ import type { WirePair } from "../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../pairs/types.js";
 import { beforeEnd } from "../region/backoff.js";
 import type { Keyed } from "../region/chunks.js";
-import { Gate } from "../region/gate.js";
 import { RELOAD } from "../region/request.js";
 import type { ScanPages, ScanPlan } from "../region/scan.js";
+import { WatchBarrier } from "../region/watch_barrier.js";
 import type { IncrementOptions, OperationOptions, PutOptions } from "../types.js";
 import { Counters } from "./counters.js";
 import { countRange, deleteRange, sumRange } from "./ranges.js";
@@ -28,10 +28,10 @@ export class RawPairs implements PairAccess {
   readonly readRule = NO_SNAPSHOT;
   readonly #requests: RawRequests;
   readonly #counters: Counters;
-  readonly #gate: Gate;
+  readonly #gate: WatchBarrier;
 
   /** Writes wait at `gate` while a watch of their keys begins. */
-  constructor(requests: RawRequests, gate = new Gate()) {
+  constructor(requests: RawRequests, gate = new WatchBarrier()) {
     this.#gate = gate;
     this.mode = requests.parts.mode;
     this.#requests = requests;

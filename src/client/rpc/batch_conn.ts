@@ -10,8 +10,8 @@ import { monotonicMs, offAbort, onAbort, startDeadline, type Timer } from "../..
 import { DirectCall } from "../../rpc/grpc/index.js";
 import { isNotAdmitted, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options/client.js";
-import type { Arrivals } from "./arrivals.js";
 import type { AnyResponse } from "./commands.js";
+import type { ReceiveProgress } from "./receive_progress.js";
 
 /** The second is grpc-js's text for REFUSED_STREAM, which ends a stream that was opened while its connection closed. */
 const REFUSALS: readonly string[] = [PORT_FULL_TEXT, "Stream refused by server"];
@@ -63,7 +63,7 @@ interface Named<Q> {
 }
 
 /** The messages of one kind of stream, with requests `Q` and answers `A`. */
-export interface Dialect<Q, A> {
+export interface StreamFormat<Q, A> {
   readonly path: string;
   readonly requestsMax: number;
   /** Returns the function that has `flush` called, once the requests that belong together are made. */
@@ -117,9 +117,9 @@ export interface Waiting {
 export class BatchConn<Q, A> {
   /** Sends what is queued, once the requests that belong together are made. */
   readonly scheduleFlush: () => void;
-  readonly #dialect: Dialect<Q, A>;
+  readonly #format: StreamFormat<Q, A>;
   readonly #target: BatchTarget;
-  readonly #arrivals: Arrivals;
+  readonly #arrivals: ReceiveProgress;
   readonly #options: BatchConnOptions;
   /** Counts #pending, together with the requests of other streams to the same store. */
   readonly #waiting: Waiting;
@@ -137,14 +137,14 @@ export class BatchConn<Q, A> {
 
   /** `arrivals` watches the channel's connections; this class reports each answer to it. */
   constructor(
-    dialect: Dialect<Q, A>,
+    format: StreamFormat<Q, A>,
     target: BatchTarget,
-    arrivals: Arrivals,
+    arrivals: ReceiveProgress,
     options: BatchConnOptions,
     waiting: Waiting,
   ) {
-    this.#dialect = dialect;
-    this.scheduleFlush = dialect.scheduler(() => this.#flush());
+    this.#format = format;
+    this.scheduleFlush = format.scheduler(() => this.#flush());
     this.#waiting = waiting;
     this.#target = target;
     this.#arrivals = arrivals;
@@ -221,7 +221,7 @@ export class BatchConn<Q, A> {
       const calls = this.#nextCalls();
       if (calls.length === 0) continue;
       this.#unsentMessages++;
-      stream.write(this.#dialect.encode(calls), this.#onSent);
+      stream.write(this.#format.encode(calls), this.#onSent);
     }
   }
 
@@ -230,7 +230,7 @@ export class BatchConn<Q, A> {
   };
 
   #nextCalls(): Named<Q>[] {
-    const callsMax = Math.min(this.#options.batchSizeMax, this.#dialect.requestsMax);
+    const callsMax = Math.min(this.#options.batchSizeMax, this.#format.requestsMax);
     const calls: Named<Q>[] = [];
     let taken = 0;
     let bytes = 0;
@@ -249,7 +249,7 @@ export class BatchConn<Q, A> {
     this.#hasAnswered = false;
     this.#unsentMessages = 0;
     try {
-      this.#stream = new DirectCall(this.#target.channel(), this.#dialect.path, new Metadata(), {
+      this.#stream = new DirectCall(this.#target.channel(), this.#format.path, new Metadata(), {
         onConnected: () => this.#flush(),
         onMessage: (message) => this.#onMessage(message),
         onEnd: ({ code, details }) => this.#onEnd(code, details),
@@ -274,7 +274,7 @@ export class BatchConn<Q, A> {
   #onMessage(message: Buffer): void {
     this.#arrivals.onAnswer();
     try {
-      this.#dialect.decode(message, this.#answer);
+      this.#format.decode(message, this.#answer);
       this.#hasAnswered = true;
     } catch (error) {
       logAssertion(this.#options.log, error);
@@ -283,7 +283,7 @@ export class BatchConn<Q, A> {
     }
   }
 
-  readonly #answer: Parameters<Dialect<Q, A>["decode"]>[1] = (wireId, replyTo) => {
+  readonly #answer: Parameters<StreamFormat<Q, A>["decode"]>[1] = (wireId, replyTo) => {
     const pending = this.#pending.get(this.#nextId - ((this.#nextId - wireId) >>> 0));
     if (pending === undefined) return;
     this.#forget(pending);

@@ -20,7 +20,6 @@ import {
 import { HTTP2_WINDOW_BYTES } from "../../rpc/grpc/index.js";
 import { isDirectWrite, LINK_MESSAGE } from "../../rpc/link/index.js";
 import { type ClientTls, isNotAdmitted, isPortless, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
-import { Arrivals } from "./arrivals.js";
 import {
   BatchConn,
   type BatchConnOptions,
@@ -34,11 +33,11 @@ import {
   type Waiting,
 } from "./batch_conn.js";
 import { type AnyResponse, type CommandName, isBatched, isRawWrite, unaryMethod } from "./commands.js";
-import { COMMANDS_DIALECT, LINK_DIALECT } from "./dialects.js";
 import type { DirectReply } from "./direct_port.js";
 import { type FeedCall, type FeedListener, openFeedCall } from "./feed_call.js";
+import { ReceiveProgress, UnaryDeadline } from "./receive_progress.js";
 import { requestBytes } from "./request_bytes.js";
-import { UnaryDeadline } from "./unary_deadline.js";
+import { COMMANDS_FORMAT, LINK_FORMAT } from "./stream_formats.js";
 
 export interface RpcPoolOptions extends BatchConnOptions {
   readonly batchCommands: boolean;
@@ -63,7 +62,7 @@ const INTERRUPTIONS: ReadonlySet<status> = new Set([status.OK, status.CANCELLED,
 
 interface Connection {
   readonly line: Line;
-  readonly arrivals: Arrivals;
+  readonly arrivals: ReceiveProgress;
   readonly batch: BatchConn<object, AnyResponse>;
   readonly link: BatchConn<Uint8Array, Uint8Array>;
 }
@@ -122,12 +121,12 @@ export class StoreConn {
       if (!hasAnswered && !INTERRUPTIONS.has(code)) this.#linkRefusedMs = monotonicMs();
     };
     const connect = (open: typeof openChannel): Connection => {
-      const arrivals = new Arrivals();
+      const arrivals = new ReceiveProgress();
       const line = new Line(address, () => open(address, tls, (socket) => arrivals.watch(socket)));
       const target = { channel: () => this.#use(line), isSilent: () => this.#silence.isSilent };
       const shared = [arrivals, options, this.#batched] as const;
-      const batch = new BatchConn(COMMANDS_DIALECT, target, ...shared);
-      const link = new BatchConn(LINK_DIALECT, { ...target, onEnd }, ...shared);
+      const batch = new BatchConn(COMMANDS_FORMAT, target, ...shared);
+      const link = new BatchConn(LINK_FORMAT, { ...target, onEnd }, ...shared);
       return { line, arrivals, batch, link };
     };
     this.#options = options;

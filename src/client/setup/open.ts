@@ -20,7 +20,6 @@ import { checkClientOptions, clientOptions } from "../options/kinds.js";
 import { checkNoColumnFamily, isDefaultCf } from "../options/rules.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
 import { readOnlyPairs } from "../pairs/read_only.js";
-import { patientPd } from "../patient_pd.js";
 import type { ClientTime } from "../ports.js";
 import { publishedPd } from "../published_pd.js";
 import { Queues } from "../queue/queues.js";
@@ -29,7 +28,8 @@ import { RawPairs } from "../raw/pairs.js";
 import { RawRequests } from "../raw/requests.js";
 import { REAL_TIME } from "../real_time.js";
 import { BY_NAME, type Presence } from "../records/presence.js";
-import { Gate } from "../region/gate.js";
+import { WatchBarrier } from "../region/watch_barrier.js";
+import { retryingPd } from "../retrying_pd.js";
 import { Transactions } from "../txn/transactions.js";
 import { rawPairsUnwatchable, watchUnsupported } from "../watch/errors.js";
 import { Watches } from "../watch/watches.js";
@@ -210,7 +210,7 @@ function clientOn(
 ): Client {
   const { apiVersion, rpc, spans } = connection;
   const { endHold, hold } = processHold(connection);
-  const pd = patientPd(connection.pd, raw);
+  const pd = retryingPd(connection.pd, raw);
   const kinds = new KeyKinds(apiVersion);
   setMaxListeners(0, closing.signal);
   const ports = { ...connection, mode: txnModeOf(connection, "asked", txn) };
@@ -222,7 +222,7 @@ function clientOn(
     apiVersion === "V2" ? { ...parts, mode: rawMode } : assembleParts({ ...connection, mode: rawMode }, raw, spans);
   const admit = (): void => kinds.admit("raw pairs");
   const transactions = new Transactions(parts, txn);
-  const gate = new Gate();
+  const gate = new WatchBarrier();
   const admitWatch = (): void => {
     if (apiVersion !== "V2") throw rawPairsUnwatchable(apiVersion);
     if (!isDefaultCf(raw.cf))
@@ -269,7 +269,7 @@ function transactionalOn(
 ): Client {
   const { apiVersion, rpc, spans } = connection;
   const { endHold, hold } = processHold(connection);
-  const pd = patientPd(connection.pd, txn);
+  const pd = retryingPd(connection.pd, txn);
   const disconnect = (): void => {
     endHold();
     rpc.close();

@@ -4,16 +4,16 @@ import { RecentMap } from "../../base/index.js";
 import { tsPhysical } from "../../format/codec/index.js";
 import { PD_CLIENT_DEFAULTS } from "../../pd_client/index.js";
 import { type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
-import { invalidArgument } from "../errors.js";
+import { ClientError, invalidArgument } from "../errors.js";
 import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "../options/txn.js";
+import type { ClientTime } from "../ports.js";
 import { type Backoffer, beforeEnd } from "../region/backoff.js";
 import { type ChunkLimit, type Keyed, type SendKeys, sendChunks } from "../region/chunks.js";
-import { Gate } from "../region/gate.js";
 import type { Attempts } from "../region/request.js";
+import { WatchBarrier } from "../region/watch_barrier.js";
 import type { OperationOptions } from "../types.js";
 import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
-import { RunningCommits } from "./commit/running.js";
 import { PrefetchedTimestamps } from "./direct/prefetched_timestamps.js";
 import { GcHold } from "./gc_hold.js";
 import { HistoryCheck } from "./history.js";
@@ -67,7 +67,7 @@ export class TxnClientContext {
   readonly expirySupport: ExpirySupport;
   /** Fires when the client is closed. */
   readonly closing: AbortSignal;
-  readonly #gate = new Gate();
+  readonly #gate = new WatchBarrier();
   /** The greatest timestamp that PD has given to this client. */
   #newestTs = 0n;
   #lastAsked: Promise<unknown> | undefined;
@@ -180,5 +180,28 @@ export class TxnClientContext {
       const partKeys = part.map(({ key }) => key);
       return send(region, partKeys, partOp);
     });
+  }
+}
+
+/** The commits that have begun, which a client lets end before it closes. */
+class RunningCommits {
+  #count = 0;
+  #isClosed = false;
+  readonly #none = new AbortController();
+
+  /** Throws Closed: a commit that began now could be cut off, and its outcome be unknown. */
+  begin(): void {
+    if (this.#isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    this.#count++;
+  }
+
+  end(): void {
+    if (--this.#count === 0 && this.#isClosed) this.#none.abort();
+  }
+
+  /** Refuses further commits, and waits for the others, at most `ms`. */
+  async close(ms: number, time: ClientTime): Promise<void> {
+    this.#isClosed = true;
+    if (this.#count > 0) await time.sleep(ms, [this.#none.signal]);
   }
 }

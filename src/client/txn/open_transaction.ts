@@ -40,8 +40,8 @@ import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { onBegin, onEnd, onOwnWrite } from "./order/own_calls.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks } from "./pessimistic.js";
-import { checkNoQueue, joinLocks } from "./retry/before_commit.js";
 import type { LockedStart } from "./retry/locked_start.js";
+import { checkNoQueue, joinLocks } from "./retry/locked_start.js";
 import { type KnownValues, SnapshotReader } from "./snapshot_reader.js";
 import { UnionStore } from "./union_store.js";
 

@@ -24,14 +24,13 @@ import { ClientError, invalidArgument } from "../errors.js";
 import { leaseTimeOf } from "../lease_time.js";
 import type { Backoffer } from "../region/backoff.js";
 import { GcTooEarlyError } from "../txn/errors.js";
+import { AdvancePace, TICK_MS } from "./advance_pace.js";
 import { WatchTooOldError, watchUnsupported } from "./errors.js";
 import { initialPairs } from "./initial.js";
-import { AdvancePace, TICK_MS } from "./pace.js";
+import { LostChangeCheck } from "./lost_changes.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
-import { runsOf } from "./runs.js";
-import { Timeline } from "./timeline.js";
+import { runsOf, Timeline } from "./timeline.js";
 import { changeBytes, type WatchPlan, type WireChange } from "./types.js";
-import { Witnesses } from "./witnesses.js";
 
 const RAW_FEED: Capability = "raw-feed";
 const RAW_NEEDS_OWN_PD = "Use a current version of Rutile's PD, or open(), whose keys can be watched under any PD.";
@@ -72,7 +71,7 @@ export class OpenWatch {
   readonly #hooks: WatchHooks;
   readonly #pace: AdvancePace;
   readonly #shareBytes: number;
-  readonly #witnesses: Witnesses;
+  readonly #witnesses: LostChangeCheck;
   readonly #ended = new AbortController();
   #settleReady = { resolve: (_: bigint): void => {}, reject: (_: unknown): void => {} };
   #isReady = false;
@@ -101,7 +100,7 @@ export class OpenWatch {
     this.#hooks = hooks;
     this.#holdFollowedMs = this.#nowMs();
     this.#pace = new AdvancePace(this.#nowMs(), plan.packForLog === undefined && plan.keepsNoCheckpoint !== true);
-    this.#witnesses = new Witnesses(deps);
+    this.#witnesses = new LostChangeCheck(deps);
     this.#shareBytes = plan.bufferBytes / SHARES;
     this.#hasInitialLeft = plan.initial;
     setMaxListeners(0, this.#ended.signal);

@@ -18,7 +18,7 @@ export interface FeedChange {
   readonly isStanding: boolean;
 }
 
-/** A version by which a watch can tell whether a store still has what it has sent; see witnesses.ts. */
+/** A version by which a watch can tell whether a store still has what it has sent; see lost_changes.ts. */
 export type Witness = Pick<FeedChange, "key" | "commitTs">;
 
 /** A change as the reader gets it, before a view has given it its form. */

@@ -4,11 +4,11 @@ import { HOUR_MS } from "../../base/index.js";
 import type { ClientParts } from "../connect.js";
 import { ClientError } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
-import type { Gate } from "../region/gate.js";
+import type { WatchBarrier } from "../region/watch_barrier.js";
 import type { Transactions } from "../txn/transactions.js";
+import { TICK_MS } from "./advance_pace.js";
 import { watchUnsupported } from "./errors.js";
 import { OpenWatch } from "./open_watch.js";
-import { TICK_MS } from "./pace.js";
 import type { FeedDeps } from "./range_feed.js";
 import { FeedStreams } from "./streams.js";
 import type { WatchPlan } from "./types.js";
@@ -20,7 +20,7 @@ const REST_MAX_MS = HOUR_MS;
 export interface RawWatching {
   readonly parts: ClientParts;
   /** Its raw writes pass this gate. */
-  readonly gate: Gate;
+  readonly gate: WatchBarrier;
   /** Throws if its raw pairs have no change feed. */
   readonly admit: () => void;
 }

@@ -19,9 +19,9 @@ import type { OpenHandles } from "../open_handles.js";
 import type { ArenaGet, ArenaGetResult, PointReads, RangeCacheStats, Snapshot } from "../types.js";
 import type { WritePort } from "../write_queue.js";
 import { LoadCredit } from "./credit.js";
-import { flanksOf } from "./flanks.js";
 import { type RangeCacheLimits, rangeCacheLimits, thinningSlotsMin } from "./limits.js";
 import { type LoaderHost, PageLoader, type PageSource } from "./loader.js";
+import { neighbourPagesOf } from "./neighbour_pages.js";
 import type { CachePage } from "./page.js";
 import { Pages } from "./pages.js";
 import { pinsToKeep } from "./pins.js";
@@ -59,9 +59,9 @@ export class RangeCache implements LoaderHost, ReaderHost {
 
   /**
    * Returns a port that updates the cache with every write to `port`. All writes must pass it. A
-   * binding whose iterators run past their bounds needs `loadsFlanks`.
+   * binding whose iterators run past their bounds needs `loadsNeighbours`.
    */
-  watch(port: WritePort, loadsFlanks = false): WritePort {
+  watch(port: WritePort, loadsNeighbours = false): WritePort {
     if (this.isStopped) return port;
     const apply: WritePort["apply"] = (representation, sync, records) => {
       // The pages come first, because the engine shows a write before its promise resolves. If a batch sets a and b, a
@@ -83,8 +83,8 @@ export class RangeCache implements LoaderHost, ReaderHost {
       apply: (representation, sync, records) => {
         // The pages on both sides of a range are loaded before it is deleted. Afterwards the load's own iterator would
         // run through all the deleted entries.
-        const flanks = loadsFlanks && records.index.hasRanges ? flanksOf(records) : undefined;
-        const loading = flanks?.length ? this.loader.loadFirst(flanks) : undefined;
+        const neighbours = loadsNeighbours && records.index.hasRanges ? neighbourPagesOf(records) : undefined;
+        const loading = neighbours?.length ? this.loader.loadFirst(neighbours) : undefined;
         return loading?.then(() => apply(representation, sync, records)) ?? apply(representation, sync, records);
       },
     };

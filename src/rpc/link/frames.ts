@@ -5,7 +5,7 @@
  *     u32 length of the body | u32 id of the call | u8 kind | u8 length of the label | label | body
  */
 import { EMPTY_BYTES, MIB, utf8 } from "../../base/index.js";
-import { Gatherer } from "./gatherer.js";
+import { MicrotaskBatcher } from "./microtask_batcher.js";
 import type { LinkAnswer } from "./routes.js";
 
 export const FRAME = {
@@ -84,7 +84,7 @@ export function answerFrame(id: number, answer: LinkAnswer, label = ""): LinkFra
 export class FrameSender {
   private frames: LinkFrame[] = [];
   private bytes = 0;
-  private readonly gatherer = new Gatherer(() => this.flush());
+  private readonly batcher = new MicrotaskBatcher(() => this.flush());
 
   constructor(private readonly send: (batch: Buffer) => void) {}
 
@@ -97,7 +97,7 @@ export class FrameSender {
     this.frames.push(frame);
     this.bytes += sizeOf(frame);
     if (this.bytes >= BATCH_BYTES) this.flush();
-    else this.gatherer.onAdded();
+    else this.batcher.onAdded();
   }
 
   /** Sends the buffered frames. */

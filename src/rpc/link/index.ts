@@ -1,7 +1,6 @@
 export * from "./direct.js";
 export * from "./direct_txn.js";
 export { answerFrame, batchOf, FRAME, framesOf, type LinkFrame } from "./frames.js";
-export { Gatherer } from "./gatherer.js";
 export {
   LINK_MESSAGE,
   LINK_PATH,
@@ -10,6 +9,7 @@ export {
   type PortStream,
 } from "./grpc_streams.js";
 export { LINK_ENDPOINTS, Link, type LinkFailure } from "./link.js";
+export { MicrotaskBatcher } from "./microtask_batcher.js";
 export type { Part } from "./parts.js";
 export { type Pipe, type PipeListener, pipePair } from "./pipe.js";
 export { PortPipe } from "./port_pipe.js";

@@ -1,7 +1,8 @@
 /** The server's end of any number of links: passes each frame to the method that it names. */
 
+import { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
-import { EMPTY_BYTES } from "../../base/index.js";
+import { EMPTY_BYTES, errorMessage, MIB, rethrowAssertion } from "../../base/index.js";
 import { isDirectWrite } from "./direct.js";
 import { answerFrame, FRAME, FrameSender, framesOf, type LinkFrame, WANTS_TAKEN } from "./frames.js";
 import { Link } from "./link.js";
@@ -17,7 +18,6 @@ import {
   type StreamRoute,
   unimplemented,
 } from "./routes.js";
-import { ServedStream } from "./served_stream.js";
 
 /** This call is answered when all earlier direct writes of its link have ended. */
 export const FENCE_PATH = "/link/Fence";
@@ -157,5 +157,76 @@ export class LinkServer {
   close(): void {
     this.isClosed = true;
     for (const link of this.links) link.close();
+  }
+}
+
+/** The server's end of a stream. To its handler it looks like a call of grpc-js. */
+/** The flow-control window: with this many unacknowledged bytes, the handler's next write waits. */
+const UNTAKEN_BYTES_MAX = MIB;
+/** A client that has sent more messages than these without the handler reading them loses its stream. */
+const UNREAD_MAX = 65_536;
+
+class ServedStream extends Duplex {
+  /** The sizes of the messages that the client has not acknowledged, oldest first. */
+  private readonly untaken: number[] = [];
+  private untakenBytes = 0;
+  private onRoom: (() => void) | undefined;
+
+  constructor(
+    private readonly method: StreamRoute["method"],
+    private readonly send: (message: Uint8Array) => void,
+    private readonly finish: (end: LinkStatus) => void,
+  ) {
+    super({ objectMode: true });
+    this.on("error", (error: Error & Partial<LinkStatus>) => {
+      const { code = status.UNKNOWN, details } = error;
+      finish(details === undefined ? { code: status.INTERNAL, details: error.message } : { code, details });
+    });
+  }
+
+  onMessage(bytes: Uint8Array): void {
+    if (this.readableLength >= UNREAD_MAX) {
+      this.finish({ code: status.RESOURCE_EXHAUSTED, details: "too many messages wait" });
+      return;
+    }
+    let message: object;
+    try {
+      message = this.method.request.decode(bytes);
+    } catch (error) {
+      rethrowAssertion(error);
+      this.finish({ code: status.INVALID_ARGUMENT, details: errorMessage(error) });
+      return;
+    }
+    this.push(message);
+  }
+
+  onTaken(): void {
+    this.untakenBytes -= this.untaken.shift() ?? 0;
+    const { onRoom } = this;
+    if (this.untakenBytes >= UNTAKEN_BYTES_MAX) return;
+    this.onRoom = undefined;
+    onRoom?.();
+  }
+
+  /** Tells the handler that the stream is over, whoever has ended it. */
+  cancel(): void {
+    this.emit("cancelled");
+    this.destroy();
+  }
+
+  override _read(): void {}
+
+  override _write(message: object, _encoding: string, done: () => void): void {
+    const bytes = this.method.response.encode(message).finish();
+    this.untaken.push(bytes.length);
+    this.untakenBytes += bytes.length;
+    this.send(bytes);
+    if (this.untakenBytes < UNTAKEN_BYTES_MAX) done();
+    else this.onRoom = done;
+  }
+
+  override _final(done: () => void): void {
+    done();
+    this.finish({ code: status.OK, details: "OK" });
   }
 }

@@ -8,7 +8,7 @@ import * as assert from "uvu/assert";
 import { Cluster } from "../../../src/testing/index.js";
 import { backUp } from "../../../src/tools/backup/snapshot/backup.js";
 import { ProgressLine } from "../../../src/tools/import_export/progress.js";
-import { patientPd } from "../../support/pd/patient.js";
+import { retryingPd } from "../../support/pd/retrying.js";
 import { tmpDir } from "../../support/tmp.js";
 
 class Killed extends ProgressLine {
@@ -21,7 +21,7 @@ test("a backup that fails in a file has no manifest", async () => {
   const cluster = new Cluster({ shortTicks: false, mode: "inProcess", stores: 1, memory: true });
   await cluster.start();
   const { pdEndpoints } = cluster;
-  const pd = patientPd(pdEndpoints);
+  const pd = retryingPd(pdEndpoints);
   try {
     await (await cluster.client({ kind: "raw" })).put("k", "v");
     const folder = tmpDir("backup");

@@ -10,7 +10,7 @@ import { backUp } from "../../../src/tools/backup/snapshot/backup.js";
 import { type Manifest, verifiedBackup } from "../../../src/tools/backup/snapshot/manifest.js";
 import { ProgressLine } from "../../../src/tools/import_export/progress.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { patientPd } from "../../support/pd/patient.js";
+import { retryingPd } from "../../support/pd/retrying.js";
 import { setUp } from "../../support/set_up.js";
 import { tmpDir } from "../../support/tmp.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
@@ -30,7 +30,7 @@ async function backUpSome(folder: string, batches: number, notes: string[] = [])
   progress.show = () => {
     if (++written === batches) throw new Error("interrupted");
   };
-  const pd = patientPd([endpoint]);
+  const pd = retryingPd([endpoint]);
   const config = { pdEndpoints: [endpoint], timeoutMs: 120_000, retryBudgetMs: 120_000 };
   try {
     await backUp(folder, { config, pd, progress }, { saveMs: 0, note: (text) => notes.push(text) });
@@ -119,7 +119,7 @@ test("when GC has passed its timestamp, it begins anew and says so", async () =>
   const hour = 3_600_000n << 18n;
   const old = BigInt(saved.timestamp) - hour;
   writeFileSync(journal, JSON.stringify({ ...saved, timestamp: `${old}` }));
-  const pd = patientPd([endpoint]);
+  const pd = retryingPd([endpoint]);
   assert.ok((await pd.advanceTxnSafePoint(old + hour / 2n)).ok);
   pd.close();
   const notes: string[] = [];

@@ -17,7 +17,7 @@ import { verifiedBackup } from "../../../src/tools/backup/snapshot/manifest.js";
 import { withRawClient } from "../../../src/tools/import_export/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { finite } from "../../support/client/ttl.js";
-import { patientPd } from "../../support/pd/patient.js";
+import { retryingPd } from "../../support/pd/retrying.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
 import { startTxnCluster, text, Wire, wiredClient } from "../../support/txn/cluster.js";
@@ -166,7 +166,7 @@ test("PD: what lasts comes back, and what is temporary or names a store is named
       await http(pd, "POST", "v2/keyspaces", { name: "shop" });
       before = await settings(pd);
       await withRaw(pd, "", (raw) => raw.put("late", "1", { ttlSeconds: Number.MAX_SAFE_INTEGER }));
-      const client = patientPd([pd]);
+      const client = retryingPd([pd]);
       const etcd = await openEtcd(client);
       await etcd.write([mine]);
       etcd.close();

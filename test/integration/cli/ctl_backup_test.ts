@@ -15,7 +15,7 @@ import { isRestoredAfter } from "../../../src/format/region/index.js";
 import { openEtcd } from "../../../src/tools/backup/snapshot/etcd.js";
 import { verifiedBackup, writeManifest } from "../../../src/tools/backup/snapshot/manifest.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { patientPd } from "../../support/pd/patient.js";
+import { retryingPd } from "../../support/pd/retrying.js";
 import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -79,7 +79,7 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
       raw.close();
       await txn.close();
     }
-    const pd = patientPd([node.ready.pd]);
+    const pd = retryingPd([node.ready.pd]);
     const etcd = await openEtcd(pd);
     const safePoint = "/tidb/store/gcworker/saved_safe_point";
     for (const key of ["/tidb/ddl/version", safePoint])

@@ -12,7 +12,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, RawClient } from "../../../src/client/index.js";
 import { eventually } from "../../support/eventually.js";
-import { patientPd } from "../../support/pd/patient.js";
+import { retryingPd } from "../../support/pd/retrying.js";
 import { type Ready, Rutile, runRutile } from "../../support/process/rutile.js";
 import { leftIn, tmpDir, tmpDirInMemory } from "../../support/tmp.js";
 
@@ -60,7 +60,7 @@ test("three stores serve, PD knows them and keeps three replicas; SIGTERM ends a
     ready.stores.map((store) => [store.name, store.data_dir]),
     [1, 2, 3].map((i) => [`store-${i}`, join(dir, `store-${i}`)]),
   );
-  const pd = patientPd([ready.pd]);
+  const pd = retryingPd([ready.pd]);
   const stores = await pd.getAllStores();
   const config = await pd.getClusterConfig();
   pd.close();

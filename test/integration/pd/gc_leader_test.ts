@@ -17,7 +17,7 @@ import type { PdReply } from "../../../src/format/region/index.js";
 import type { GcState, PdClient } from "../../../src/pd_client/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { eventually } from "../../support/eventually.js";
-import { patientPd } from "../../support/pd/patient.js";
+import { retryingPd } from "../../support/pd/retrying.js";
 import { unary } from "../../support/store/tikv_server.js";
 
 const CONFIG = {
@@ -40,7 +40,7 @@ async function withCluster(use: (parts: Parts) => Promise<void>): Promise<void> 
   try {
     await cluster.start();
     await cluster.ready();
-    pd = patientPd(cluster.pdEndpoints);
+    pd = retryingPd(cluster.pdEndpoints);
     client = await TxnClient.connect({ pdEndpoints: cluster.pdEndpoints });
     await use({ cluster, pd, client });
     assert.equal(cluster.deaths, []);

@@ -21,7 +21,7 @@ import { backupCall, filesOf, responsesOf } from "../../support/backup/rig.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { KEY_MODES } from "../../support/key_modes.js";
-import { patientPd } from "../../support/pd/patient.js";
+import { retryingPd } from "../../support/pd/retrying.js";
 import { BatchClient, unary } from "../../support/store/tikv_server.js";
 import { HeldClock } from "../../support/time/held_clock.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -73,7 +73,7 @@ class Rig {
     readonly clock: HeldClock,
     private readonly mode: "V1" | "V2",
   ) {
-    this.pd = patientPd(cluster.pdEndpoints);
+    this.pd = retryingPd(cluster.pdEndpoints);
   }
 
   /** Returns a timestamp at which the key has the value "old", which is overwritten since. */

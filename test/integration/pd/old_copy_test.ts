@@ -19,7 +19,7 @@ import { PdTestClient, startTestPd, type TestPd } from "../../support/pd/embedde
 import { spawnEtcd } from "../../support/pd/etcd_process.js";
 import { EtcdWatch } from "../../support/pd/etcd_watch.js";
 import { mustAsk } from "../../support/pd/http.js";
-import { PATIENT_ETCDCTL, patientPd } from "../../support/pd/patient.js";
+import { PATIENT_ETCDCTL, retryingPd } from "../../support/pd/retrying.js";
 import { ANY_PORTS, ANY_STORE_PORTS, Rutile, runRutile } from "../../support/process/rutile.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { REAL_CLOCK } from "../../support/time/clocks.js";
@@ -68,7 +68,7 @@ async function regionsAfter(
   count: number,
   order: (ids: readonly number[]) => object,
 ): Promise<number[]> {
-  const pd = patientPd([address]);
+  const pd = retryingPd([address]);
   const all = new Uint8Array(0);
   return eventually(`${count} regions`, async () => {
     const found = await pd.scanRegions(all, all, 0);

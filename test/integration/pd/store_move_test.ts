@@ -8,7 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type PdTestClient, startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
 import { startFakeTikv } from "../../support/pd/fake_tikv.js";
-import { PATIENT_MS } from "../../support/pd/patient.js";
+import { PATIENT_MS } from "../../support/pd/retrying.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 
 const NEW_ADDRESS = "127.0.0.1:2";

@@ -15,7 +15,7 @@ import { eventually } from "../../support/eventually.js";
 import { TikvPd } from "../../support/net/tikv_pd.js";
 import { startTestPd } from "../../support/pd/embedded.js";
 import { mustAsk } from "../../support/pd/http.js";
-import { PATIENT_MS } from "../../support/pd/patient.js";
+import { PATIENT_MS } from "../../support/pd/retrying.js";
 import { ANY_STORE_PORTS } from "../../support/process/rutile.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 import { setUp } from "../../support/set_up.js";

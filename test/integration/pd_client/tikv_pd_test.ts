@@ -11,7 +11,7 @@ import { LogLines } from "../../support/log_lines.js";
 import { TikvPd } from "../../support/net/tikv_pd.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
 import { mustAsk } from "../../support/pd/http.js";
-import { PATIENT_MS } from "../../support/pd/patient.js";
+import { PATIENT_MS } from "../../support/pd/retrying.js";
 
 const OLDEST = "";
 /** It understands all data, but learns of no use under this PD. */

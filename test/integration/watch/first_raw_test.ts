@@ -11,7 +11,7 @@ import { TtlChecker } from "../../../src/store/storage/raw/ttl_checker.js";
 import { RawHistory } from "../../../src/store/storage/region/raw_history.js";
 import { NO_DEADLINES, PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
-import { PATIENT_MS } from "../../support/pd/patient.js";
+import { PATIENT_MS } from "../../support/pd/retrying.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { lineOf } from "../../support/watch/changes.js";
 

@@ -5,7 +5,7 @@ export const LOCK_BUGS: readonly Bug[] = [
   {
     name: "lock_taken_too_soon",
     what: "a waiter takes a lock after a fifth of its holder's time",
-    file: "src/client/locks/sightings.ts",
+    file: "src/client/locks/observed_leases.ts",
     edits: [{ find: "ttlSeconds * 1000", replace: "ttlSeconds * 200" }],
     workload: "locks",
   },

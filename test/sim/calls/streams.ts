@@ -4,10 +4,10 @@
  */
 import { err, type Result } from "../../../src/base/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
-import type { Dialect, SendFailure } from "../../../src/client/rpc/batch_conn.js";
+import type { SendFailure, StreamFormat } from "../../../src/client/rpc/batch_conn.js";
 import { isBatched } from "../../../src/client/rpc/commands.js";
-import { COMMANDS_DIALECT, LINK_DIALECT } from "../../../src/client/rpc/dialects.js";
 import type { DirectPort } from "../../../src/client/rpc/direct_port.js";
+import { COMMANDS_FORMAT, LINK_FORMAT } from "../../../src/client/rpc/stream_formats.js";
 import type { PortsDeps, RpcTarget } from "../txn/ports.js";
 
 type Reply<A> = Result<A, SendFailure>;
@@ -21,7 +21,7 @@ class Stream<Q, A> {
   constructor(
     private readonly deps: PortsDeps,
     private readonly target: RpcTarget,
-    private readonly dialect: Dialect<Q, A>,
+    private readonly format: StreamFormat<Q, A>,
   ) {}
 
   send(name: string, request: Q, timeoutMs: number, signal: AbortSignal | undefined): Promise<Reply<A>> {
@@ -43,13 +43,13 @@ class Stream<Q, A> {
   }
 
   private flush(): void {
-    const { deps, dialect, target } = this;
-    const bytes = dialect.encode(this.calls.splice(0));
+    const { deps, format, target } = this;
+    const bytes = format.encode(this.calls.splice(0));
     const { name: from, localUs: atUs } = deps.host;
     let isTaken = false;
     deps.network.send({ from, to: target.host.name, kind: "batch", bytes, atUs }, () => {
       // A connection delivers a frame only once, even if the network duplicates the message.
-      if (!isTaken) target.host.turn(() => target.serveFrame(dialect.path, bytes, this.sendBack));
+      if (!isTaken) target.host.turn(() => target.serveFrame(format.path, bytes, this.sendBack));
       isTaken = true;
     });
   }
@@ -61,7 +61,7 @@ class Stream<Q, A> {
   };
 
   private receive(bytes: Uint8Array): void {
-    this.dialect.decode(Buffer.from(bytes), (id, replyTo) => {
+    this.format.decode(Buffer.from(bytes), (id, replyTo) => {
       const call = this.pending.get(id);
       call?.settle(replyTo(call.name));
     });
@@ -69,19 +69,19 @@ class Stream<Q, A> {
 }
 
 /** Returns the function that gives the stream to an address; undefined if no such store is known. */
-function streamsOf<Q, A>(deps: PortsDeps, dialect: Dialect<Q, A>) {
+function streamsOf<Q, A>(deps: PortsDeps, format: StreamFormat<Q, A>) {
   const streams = new Map<string, Stream<Q, A>>();
   return (address: string): Stream<Q, A> | undefined => {
     const target = deps.storeById(Number(address));
     if (target === undefined) return undefined;
-    if (!streams.has(address)) streams.set(address, new Stream(deps, target, dialect));
+    if (!streams.has(address)) streams.set(address, new Stream(deps, target, format));
     return streams.get(address);
   };
 }
 
 /** Returns a port that sends through BatchCommands what that can carry, and the rest through `unary`. */
 export function batchRpc(deps: PortsDeps, unary: StoreRpc): StoreRpc {
-  const streamTo = streamsOf(deps, COMMANDS_DIALECT);
+  const streamTo = streamsOf(deps, COMMANDS_FORMAT);
   return {
     send(address, command, request, timeoutMs, signal) {
       const stream = isBatched(command) ? streamTo(address) : undefined;
@@ -95,7 +95,7 @@ export function batchRpc(deps: PortsDeps, unary: StoreRpc): StoreRpc {
 
 /** Returns the port of direct calls. `onAnswer` gets the path of each that a store has answered. */
 export function linkPort(deps: PortsDeps, onAnswer: (path: string) => void): DirectPort {
-  const streamTo = streamsOf(deps, LINK_DIALECT);
+  const streamTo = streamsOf(deps, LINK_FORMAT);
   return {
     stampsWrites: false,
     reaches: (address) => streamTo(address) !== undefined,

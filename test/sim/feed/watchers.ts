@@ -8,7 +8,7 @@ import { ClientError, WatchTooOldError } from "../../../src/client/index.js";
 import type { WireRange } from "../../../src/client/key_mode.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
-import { Gate } from "../../../src/client/region/gate.js";
+import { WatchBarrier } from "../../../src/client/region/watch_barrier.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import type { OpenWatch } from "../../../src/client/watch/open_watch.js";
 import { Watches } from "../../../src/client/watch/watches.js";
@@ -66,7 +66,7 @@ class Watcher {
     };
     const parts = partsOver({ ...ports, rpc }, options);
     const mode = keyModeFor(cluster.deps.options, "raw");
-    const raw = { parts: { ...parts, mode }, gate: new Gate(), admit: () => {} };
+    const raw = { parts: { ...parts, mode }, gate: new WatchBarrier(), admit: () => {} };
     this.transactions = new Transactions(parts, options);
     this.watches = new Watches(this.transactions, cluster.deps.options.watched === "raw" ? raw : undefined);
     this.sleep = (ms) => ports.time.sleep(ms, []);

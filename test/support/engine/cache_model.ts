@@ -143,7 +143,7 @@ class ModelRun {
 
   private async resumeWrite(fails: boolean): Promise<void> {
     const { paused } = this;
-    // A range delete may be about to start, after the load of its flanks.
+    // A range delete may be about to start, after the load of its neighbour pages.
     if (paused === undefined) return nextTurn();
     this.paused = undefined;
     if (fails) paused.reject(new Error("no space left on device"));

@@ -33,7 +33,7 @@ import {
 import { LogLines } from "../log_lines.js";
 import { REAL_CLOCK } from "../time/clocks.js";
 import { tmpDir } from "../tmp.js";
-import { PATIENT_MS } from "./patient.js";
+import { PATIENT_MS } from "./retrying.js";
 
 export interface TestPd {
   readonly pd: Pd;

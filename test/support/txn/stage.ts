@@ -7,7 +7,7 @@ import { fromBigInt, kvrpcpb } from "../../../src/format/pb/index.js";
 import type { PdReply } from "../../../src/format/region/index.js";
 import type { PdClient } from "../../../src/pd_client/index.js";
 import { type MetricsPage, scrape } from "../metrics/page.js";
-import { patientPd } from "../pd/patient.js";
+import { retryingPd } from "../pd/retrying.js";
 import { type RutileProcess, startRutile } from "../process/rutile_process.js";
 import { unary } from "../store/tikv_server.js";
 
@@ -22,7 +22,7 @@ export class TxnStage {
 
   static async start(config: string): Promise<TxnStage> {
     const node = await startRutile({ config });
-    const pd = patientPd([node.ready.pd]);
+    const pd = retryingPd([node.ready.pd]);
     const region = mustOk(await pd.getRegion(new Uint8Array(0)));
     assert.ok(region?.leader !== undefined);
     const { confVer, id, leader, version } = region;

@@ -249,7 +249,7 @@ test("a full cache loads many pages where they pay, and few where they do not", 
   assert.ok(loads < 20_000 / 400, `${loads} loads for gets of a part that nearly fits`);
 });
 
-test("no read asks the engine about a range that was deleted in slices, or about its flanks", async () => {
+test("no read asks the engine about a range that was deleted in slices, or about its neighbour pages", async () => {
   const { engine, faults } = await filled(5000);
   await apply(engine, [["range", "write", name(10), name(2000)]]);
   await apply(engine, [["range", "write", name(2000), name(4990)]]);

@@ -7,11 +7,11 @@ import { AssertionFailedError, isRetryable } from "../../txn/errors.js";
 import { pauseAfter } from "../../watch/transient_errors.js";
 import type { Change } from "../../watch/watch.js";
 import type { Watches } from "../../watch/watches.js";
-import { Alarm } from "./alarm.js";
+import { HandlerAttempts, type WorkerSetup } from "./attempts.js";
 import { listen } from "./listener.js";
 import { type Claim, Rounds } from "./rounds.js";
-import { Runs, type WorkerSetup } from "./runs.js";
-import { Timetable } from "./timetable.js";
+import { ScheduleRunner } from "./schedule_runner.js";
+import { WakeableSleep } from "./wakeable_sleep.js";
 
 /** A longer wait is cut into parts, since the local clock drifts from that of the cluster. */
 const SLEEP_MAX_MS = 3_600_000;
@@ -26,8 +26,8 @@ export class OpenWorker {
   readonly closed: Promise<void>;
   readonly #setup: WorkerSetup;
   readonly #rounds: Rounds;
-  readonly #runs: Runs;
-  readonly #alarm: Alarm;
+  readonly #runs: HandlerAttempts;
+  readonly #alarm: WakeableSleep;
   readonly #closing = new AbortController();
   readonly #stopped = new AbortController();
   #isListening = false;
@@ -38,12 +38,12 @@ export class OpenWorker {
 
   constructor(setup: WorkerSetup, watches: Watches) {
     this.#setup = setup;
-    this.#runs = new Runs(setup, () => this.#onChange());
-    this.#alarm = new Alarm(setup.jobs.context.parts.time);
+    this.#runs = new HandlerAttempts(setup, () => this.#onChange());
+    this.#alarm = new WakeableSleep(setup.jobs.context.parts.time);
     this.#rounds = new Rounds(setup.jobs, setup.plan, this.#stopped.signal, this.#alarm.ring);
     const working = Promise.race([this.#listen(watches), this.#work()]);
-    const timetable = new Timetable(setup.jobs, this.#closing.signal).run(watches);
-    this.closed = Promise.race([working, timetable.then(() => working)]).finally(() => this.#stop());
+    const scheduleRunner = new ScheduleRunner(setup.jobs, this.#closing.signal).run(watches);
+    this.closed = Promise.race([working, scheduleRunner.then(() => working)]).finally(() => this.#stop());
   }
 
   /** Lets the jobs that run end, and then gives the store closeTimeoutMs to take their outcomes. */

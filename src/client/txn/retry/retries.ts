@@ -18,6 +18,7 @@ import { mapKey } from "../../arguments.js";
 import type { WireRange } from "../../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../../options/client.js";
 import type { TransactionOptions } from "../../options/txn.js";
+import type { ClientTime } from "../../ports.js";
 import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
 import { scanForward } from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
@@ -28,7 +29,6 @@ import type { OpenTransaction } from "../open_transaction.js";
 import { awaitersOf, hasEnclosedWrite, onBegin, type TracedRun, traced } from "../order/own_calls.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
-import { Stalls } from "./stalls.js";
 
 const LOCKED_BYTES_MAX = MIB;
 /** A transaction that has lost a conflict is logged if it has taken so long. */
@@ -245,5 +245,47 @@ export class Retries {
 
   #nowMs(): number {
     return this.#context.parts.time.nowMs();
+  }
+}
+
+/**
+ * Measures how long a transaction's function blocks the event loop. No heartbeat leaves meanwhile, so the locks of its
+ * next attempt must live that long by themselves. Time that the function spends awaiting does not count: a longer TTL
+ * also makes others wait longer for a client that has died.
+ */
+const TICK_MS = 250;
+/** A lock has about half of its TTL left when a heartbeat is due, so this covers a stall of almost twice the length. */
+const TTL_PER_STALL = 4;
+
+class Stalls {
+  readonly #time: ClientTime;
+  #longestMs = 0;
+
+  constructor(time: ClientTime) {
+    this.#time = time;
+  }
+
+  /** The TTL with which locks outlast the stalls that were measured. */
+  get ttlMs(): number {
+    return TTL_PER_STALL * this.#longestMs;
+  }
+
+  /** Measures until the returned function is called. */
+  watch(): () => void {
+    let lastMs = this.#time.nowMs();
+    const note = (): void => {
+      const nowMs = this.#time.nowMs();
+      this.#longestMs = Math.max(this.#longestMs, nowMs - lastMs);
+      lastMs = nowMs;
+    };
+    const tick = (): void => {
+      note();
+      cancel = this.#time.after(TICK_MS, tick, true);
+    };
+    let cancel = this.#time.after(TICK_MS, tick, true);
+    return () => {
+      note();
+      cancel();
+    };
   }
 }

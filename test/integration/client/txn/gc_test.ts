@@ -20,7 +20,7 @@ import type { GcState, PdClient } from "../../../../src/pd_client/index.js";
 import type { Cluster } from "../../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
-import { patientPd } from "../../../support/pd/patient.js";
+import { retryingPd } from "../../../support/pd/retrying.js";
 import { setUp } from "../../../support/set_up.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { failure, pairs, startTxnCluster, text } from "../../../support/txn/cluster.js";
@@ -38,7 +38,7 @@ setUp(test, async () => {
     nowMs: clock.nowMs,
     config: { "gc.run-interval": "100ms", "gc.life-time": "25s", "gc.poll-interval": "50ms" },
   });
-  pd = patientPd(started.cluster.pdEndpoints);
+  pd = retryingPd(started.cluster.pdEndpoints);
 });
 test.after(async () => {
   pd.close();

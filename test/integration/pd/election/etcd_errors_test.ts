@@ -14,7 +14,7 @@ import { PdHealth } from "../../../../src/pd/server/grpc/health.js";
 import { memberOf } from "../../../../src/pd/server/member.js";
 import { LogLines } from "../../../support/log_lines.js";
 import { PdTestClient, statusOf } from "../../../support/pd/embedded.js";
-import { PATIENT_MS } from "../../../support/pd/patient.js";
+import { PATIENT_MS } from "../../../support/pd/retrying.js";
 import { REAL_CLOCK } from "../../../support/time/clocks.js";
 
 const LEADER_CHANGED = "UNAVAILABLE etcdserver: leader changed";

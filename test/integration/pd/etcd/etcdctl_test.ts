@@ -11,7 +11,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import { startTestPd } from "../../../support/pd/embedded.js";
 import { spawnEtcd } from "../../../support/pd/etcd_process.js";
-import { PATIENT_ETCDCTL } from "../../../support/pd/patient.js";
+import { PATIENT_ETCDCTL } from "../../../support/pd/retrying.js";
 import { hasProgram, requires } from "../../../support/requires.js";
 import { tmpDir } from "../../../support/tmp.js";
 

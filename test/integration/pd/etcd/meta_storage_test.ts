@@ -7,7 +7,7 @@ import { utf8, utf8Decode } from "../../../../src/base/index.js";
 import { fromBigInt, type MethodName, meta_storagepb } from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { collect, type PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
-import { PATIENT_MS } from "../../../support/pd/patient.js";
+import { PATIENT_MS } from "../../../support/pd/retrying.js";
 
 const META = "meta_storagepb.MetaStorage";
 const KV = "etcdserverpb.KV";

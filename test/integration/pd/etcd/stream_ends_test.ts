@@ -8,7 +8,7 @@ import { eventually } from "../../../support/eventually.js";
 import { ElectedPds } from "../../../support/pd/elected.js";
 import { PdTestClient, startTestPd } from "../../../support/pd/embedded.js";
 import { spawnEtcd } from "../../../support/pd/etcd_process.js";
-import { PATIENT_MS } from "../../../support/pd/patient.js";
+import { PATIENT_MS } from "../../../support/pd/retrying.js";
 import { hasProgram, requires } from "../../../support/requires.js";
 import { tmpDir } from "../../../support/tmp.js";
 

@@ -14,7 +14,7 @@ import { BUCKET, KEYS, type Seaweed, seaweedPresent, startSeaweed } from "../../
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { KEY_MODES } from "../../../support/key_modes.js";
-import { patientPd } from "../../../support/pd/patient.js";
+import { retryingPd } from "../../../support/pd/retrying.js";
 import { setUp } from "../../../support/set_up.js";
 
 const isPresent = seaweedPresent();
@@ -84,7 +84,7 @@ async function interruptBackup(url: string, endpoint: string): Promise<void> {
   progress.show = ({ pairs }) => {
     if (pairs === 1) throw new Error("interrupted");
   };
-  const pd = patientPd([endpoint]);
+  const pd = retryingPd([endpoint]);
   const config = { pdEndpoints: [endpoint], ...NO_DEADLINES };
   const outcome = await backUp(url, { config, pd, progress }).catch((error: Error) => error.message);
   pd.close();

@@ -14,7 +14,7 @@ import { ProgressLine } from "../../../../src/tools/import_export/progress.js";
 import { done, withRestored } from "../../../support/backup/moments.js";
 import { refusal, withBucket } from "../../../support/backup/s3_bucket.js";
 import type { S3Mock } from "../../../support/backup/s3_mock.js";
-import { patientPd } from "../../../support/pd/patient.js";
+import { retryingPd } from "../../../support/pd/retrying.js";
 import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
@@ -47,7 +47,7 @@ test.after(async () => {
 async function run(where: string, options: BackupOptions, onBatch = () => {}): Promise<Manifest> {
   const progress = new ProgressLine();
   progress.show = onBatch;
-  const pd = patientPd([endpoint]);
+  const pd = retryingPd([endpoint]);
   const config = { pdEndpoints: [endpoint], timeoutMs: 120_000, retryBudgetMs: 120_000 };
   const all = { folders: ["base"], takesFinished: true, saveMs: 0, ...options };
   return backUp(where, { config, pd, progress }, all).finally(() => pd.close());

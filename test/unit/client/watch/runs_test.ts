@@ -3,8 +3,7 @@ import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../../src/base/index.js";
-import { runsOf } from "../../../../src/client/watch/runs.js";
-import { Timeline } from "../../../../src/client/watch/timeline.js";
+import { runsOf, Timeline } from "../../../../src/client/watch/timeline.js";
 import type { FeedChange } from "../../../../src/client/watch/types.js";
 
 const pack = (run: readonly FeedChange[]): Uint8Array => Buffer.concat(run.map(({ key }) => key));

@@ -10,16 +10,16 @@ import type { Watches } from "../../watch/watches.js";
 import { type Jobs, LOOK_PAUSE_MIN_MS } from "../jobs.js";
 import { decodeSchedule, isOwnKey, lastPartOf, msOf } from "../layout.js";
 import { Schedules } from "../schedules.js";
-import { Alarm } from "./alarm.js";
 import { listen } from "./listener.js";
 import { SideTasks } from "./side_tasks.js";
+import { WakeableSleep } from "./wakeable_sleep.js";
 
 /** PD's clock decides, and the local one drifts from it. */
 const SLEEP_MAX_MS = 600_000;
 
-export class Timetable {
+export class ScheduleRunner {
   readonly #jobs: Jobs;
-  readonly #alarm: Alarm;
+  readonly #alarm: WakeableSleep;
   readonly #signal: AbortSignal;
   readonly #sideTasks: SideTasks;
   /** By name. These are only hints for when to check: a transaction decides. */
@@ -29,7 +29,7 @@ export class Timetable {
 
   constructor(jobs: Jobs, signal: AbortSignal) {
     this.#jobs = jobs;
-    this.#alarm = new Alarm(jobs.context.parts.time);
+    this.#alarm = new WakeableSleep(jobs.context.parts.time);
     this.#signal = signal;
     this.#sideTasks = new SideTasks(jobs.context, signal, this.#alarm.ring);
     signal.addEventListener("abort", this.#alarm.ring);

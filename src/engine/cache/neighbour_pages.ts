@@ -8,7 +8,7 @@ import { cfOfPrefix, wholeCf } from "../cf.js";
 import { type LoadRequest, loadRequest } from "./load.js";
 import { REQUESTS_MAX } from "./loader.js";
 
-export function flanksOf(records: BatchRecords): LoadRequest[] {
+export function neighbourPagesOf(records: BatchRecords): LoadRequest[] {
   const { bytes } = records;
   const requests: LoadRequest[] = [];
   const deleteRange = (startAt: number, startEnd: number, endAt: number, endEnd: number): void => {

@@ -3,14 +3,14 @@ import { status } from "@grpc/grpc-js";
 import { err, ok, utf8Decode } from "../../base/index.js";
 import { setImmediate } from "../../base/timers/index.js";
 import { methodInfo, type tikvpb, toSafeNumber } from "../../format/pb/index.js";
-import { batchOf, FRAME, framesOf, Gatherer, LINK_MESSAGE, LINK_PATH } from "../../rpc/link/index.js";
-import type { Dialect } from "./batch_conn.js";
+import { batchOf, FRAME, framesOf, LINK_MESSAGE, LINK_PATH, MicrotaskBatcher } from "../../rpc/link/index.js";
+import type { StreamFormat } from "./batch_conn.js";
 import type { AnyResponse } from "./commands.js";
 
 const BATCH_COMMANDS = methodInfo("tikvpb.Tikv", "BatchCommands");
 
 /** Requests are named by their command. Those of a turn of the event loop leave together. */
-export const COMMANDS_DIALECT: Dialect<object, AnyResponse> = {
+export const COMMANDS_FORMAT: StreamFormat<object, AnyResponse> = {
   path: BATCH_COMMANDS.path,
   requestsMax: Infinity,
   scheduler(flush) {
@@ -52,12 +52,12 @@ const NOT_BEGUN: ReadonlySet<status> = new Set([
 ]);
 
 /** Requests are named by their path. They do not wait for the end of the turn. */
-export const LINK_DIALECT: Dialect<Uint8Array, Uint8Array> = {
+export const LINK_FORMAT: StreamFormat<Uint8Array, Uint8Array> = {
   path: LINK_PATH,
   requestsMax: LINK_MESSAGE.framesMax,
   scheduler(flush) {
-    const gatherer = new Gatherer(flush);
-    return () => gatherer.onAdded();
+    const batcher = new MicrotaskBatcher(flush);
+    return () => batcher.onAdded();
   },
   encode: (calls) =>
     batchOf(

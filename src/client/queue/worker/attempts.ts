@@ -31,7 +31,7 @@ export function originOf({ key, schedule, scheduledMs }: StoredJob): JobOrigin {
   return { ...(key !== undefined && { key }), ...(at && { schedule: at }) };
 }
 
-export class Runs {
+export class HandlerAttempts {
   readonly #setup: WorkerSetup;
   readonly #onEnd: () => void;
   /** The stores of AsyncLocalStorage at the call of work(). */

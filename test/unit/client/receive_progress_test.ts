@@ -2,11 +2,11 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
-import { AnswerSizes } from "../../../src/client/region/answer_sizes.js";
-import { Arrivals } from "../../../src/client/rpc/arrivals.js";
+import { ResponseSizes } from "../../../src/client/region/response_sizes.js";
+import { ReceiveProgress } from "../../../src/client/rpc/receive_progress.js";
 
 test("an answer is under way while parts of it come", () => {
-  const arrivals = new Arrivals();
+  const arrivals = new ReceiveProgress();
   assert.is(arrivals.isUnderWay(0), false, "no connection");
   const socket = { bytesRead: 0 };
   arrivals.watch(socket);
@@ -25,7 +25,7 @@ test("an answer is under way while parts of it come", () => {
 });
 
 test("large pairs count at once, small ones by and by", () => {
-  const sizes = new AnswerSizes();
+  const sizes = new ResponseSizes();
   assert.is(sizes.fit(256), 256);
   sizes.note(256, 256 * 100);
   assert.is(sizes.fit(256), 256);

@@ -4,7 +4,7 @@
  */
 import { ANSWER_BYTES } from "../options/client.js";
 
-export class AnswerSizes {
+export class ResponseSizes {
   /**
    * Estimated bytes per pair, on the high side: rises at once, falls by at most half per answer.
    */

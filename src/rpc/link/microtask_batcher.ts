@@ -4,7 +4,7 @@ const RESOLVED = Promise.resolve();
  * Calls back when a round of microtasks has added nothing. So concurrent calls are sent in one batch, and a single call
  * waits for no timer and no turn of the event loop. Hot path.
  */
-export class Gatherer {
+export class MicrotaskBatcher {
   private isScheduled = false;
   private hasGrown = false;
 

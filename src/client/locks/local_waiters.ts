@@ -11,7 +11,7 @@ interface Link<T> {
   wake?: () => void;
 }
 
-export class Turns<T> {
+export class LocalWaiters<T> {
   readonly #links = new Map<T, Link<T>>();
   #first: Link<T> | undefined;
   #last: Link<T> | undefined;

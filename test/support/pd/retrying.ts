@@ -10,6 +10,6 @@ export const PATIENT_ETCDCTL: readonly string[] = ["dial", "command", "keepalive
 );
 
 /** Returns a client that waits for a slow PD. */
-export function patientPd(endpoints: readonly string[]): PdClient {
+export function retryingPd(endpoints: readonly string[]): PdClient {
   return new PdClient({ endpoints, requestTimeoutMs: PATIENT_MS, memberTimeoutMs: PATIENT_MS });
 }

@@ -3,10 +3,10 @@ import { RecentMap } from "../../base/index.js";
 import type { Lease } from "./layout.js";
 
 /** Beyond it, what was not seen for the longest time is forgotten. That only lengthens a wait. */
-const SIGHTINGS_MAX = 16_384;
+const LEASES_MAX = 16_384;
 
-export class Sightings {
-  readonly #sinceMs = new RecentMap<string, number>(SIGHTINGS_MAX);
+export class ObservedLeases {
+  readonly #sinceMs = new RecentMap<string, number>(LEASES_MAX);
 
   /** Returns the time from which the holder of a lease, which was read before `nowMs`, has given it up. */
   endMs({ renewed, ttlSeconds }: Lease, nowMs: number): number {

@@ -11,7 +11,7 @@ import { WatchTooOldError } from "./errors.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
 import type { Witness } from "./types.js";
 
-export class Witnesses {
+export class LostChangeCheck {
   readonly #deps: FeedDeps;
   /** By region. Those of regions that have merged go at the next check. */
   readonly #newest = new Map<number, Witness>();

@@ -47,7 +47,7 @@ const REPEATED = {
 } satisfies Partial<Record<CallName, number | undefined>>;
 
 /** Returns `pd` with calls that wait for a PD that is unavailable, within the client's limits. */
-export function patientPd(pd: PdClient, limits: Pick<ClientOptions, "timeoutMs" | "retryBudgetMs">): PdClient {
+export function retryingPd(pd: PdClient, limits: Pick<ClientOptions, "timeoutMs" | "retryBudgetMs">): PdClient {
   const closing = new AbortController();
   setMaxListeners(0, closing.signal);
   const repeat = async (ask: Ask, args: unknown[], at: number | undefined): ReturnType<Ask> => {

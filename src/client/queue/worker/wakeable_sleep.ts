@@ -2,7 +2,7 @@
 import { DUE_LOOK_MS, leaseTimeOf } from "../../lease_time.js";
 import type { ClientTime } from "../../ports.js";
 
-export class Alarm {
+export class WakeableSleep {
   readonly #time: ClientTime;
   #wake: (() => void) | undefined;
 

@@ -8,18 +8,18 @@ import type { LeaseRequest } from "../node/internal.js";
 import { readOwnerFile, unlessLocked } from "../rpc/ipc/index.js";
 import { Link } from "../rpc/link/index.js";
 import { checkOwnersBackup } from "./backup_setting.js";
-import { holdsData } from "./existing.js";
 import { presenceIn } from "./presence.js";
 import { Guest, leaseAlone, type Visit, visitOrLease } from "./shared.js";
+import { holdsData } from "./store_exists.js";
 import { IN_MEMORY } from "./target.js";
 import { TestClock } from "./test_clock.js";
 import { type Lease, leaseNode } from "./thread.js";
-import { YieldingNode } from "./yielding.js";
+import { YieldingNode } from "./yielding_node.js";
 
 /** The default of connectTimeoutMs here. An owner lets nobody in before it has read its log. */
 const PATIENCE_MS = 30_000;
 
-export interface Wanted {
+export interface AttachRequest {
   readonly path: string;
   readonly keys: LeaseRequest["keys"];
   readonly shared: boolean;
@@ -29,7 +29,7 @@ export interface Wanted {
   readonly log: Logger;
 }
 
-export interface Hold extends Pick<Lease, "failed" | "keyMode" | "release"> {
+export interface Attachment extends Pick<Lease, "failed" | "keyMode" | "release"> {
   readonly link: Link;
   readonly presence: Presence;
   /** False for a guest, which outlives its store. */
@@ -39,7 +39,10 @@ export interface Hold extends Pick<Lease, "failed" | "keyMode" | "release"> {
 }
 
 /** Throws TikvError. */
-export async function holdStore(wanted: Wanted, { connectTimeoutMs, signal }: ConnectOptions): Promise<Hold> {
+export async function attachStore(
+  wanted: AttachRequest,
+  { connectTimeoutMs, signal }: ConnectOptions,
+): Promise<Attachment> {
   const { keys, log, path, readOnly: isReadOnly, shared } = wanted;
   if (path === IN_MEMORY) return inMemory(wanted, signal);
   const dir = resolve(path);
@@ -70,7 +73,7 @@ export async function holdStore(wanted: Wanted, { connectTimeoutMs, signal }: Co
   return asGuest(wanted, found, patienceMs, (real) => leaseAtTakeover(real, wanted));
 }
 
-async function inMemory({ clock: given, keys, log }: Wanted, signal?: AbortSignal): Promise<Hold> {
+async function inMemory({ clock: given, keys, log }: AttachRequest, signal?: AbortSignal): Promise<Attachment> {
   const clock = given && new TestClock(given);
   // That is how long an idle watch takes to learn of an expiry.
   const all = clock ? { "cdc.min-ts-interval": "20ms", ...keys } : keys;
@@ -84,7 +87,7 @@ async function inMemory({ clock: given, keys, log }: Wanted, signal?: AbortSigna
 }
 
 /** Throws NoStore if there is none, and none may be created. */
-function checkExists({ createIfMissing, keys, readOnly }: Wanted, dir: string): void {
+function checkExists({ createIfMissing, keys, readOnly }: AttachRequest, dir: string): void {
   if (createIfMissing && !readOnly) return;
   const option = readOnly ? "readOnly" : "createIfMissing: false";
   if (keys["engine.binding"] === "memory")
@@ -94,7 +97,7 @@ function checkExists({ createIfMissing, keys, readOnly }: Wanted, dir: string): 
 }
 
 /** A reader never becomes the owner. While there is none, it visits a node of its own, which makes way for one. */
-async function asReadingGuest(wanted: Wanted, patienceMs: number, signal?: AbortSignal): Promise<Hold> {
+async function asReadingGuest(wanted: AttachRequest, patienceMs: number, signal?: AbortSignal): Promise<Attachment> {
   const { keys, log, path } = wanted;
   const dir = realpathSync(path);
   let opening = signal;
@@ -125,11 +128,11 @@ async function asReadingGuest(wanted: Wanted, patienceMs: number, signal?: Abort
 
 /** `takeOver` opens the directory when its owner has gone. */
 function asGuest(
-  wanted: Wanted,
+  wanted: AttachRequest,
   found: Visit,
   patienceMs: number,
   takeOver: (dir: string) => Promise<Lease | Visit>,
-): Hold {
+): Attachment {
   try {
     checkKeyMode(wanted, found.keyMode);
     // A symbolic link on the way may lead elsewhere by the time of a takeover.
@@ -149,20 +152,20 @@ function asGuest(
   }
 }
 
-function asOwner(lease: Lease, presence: Presence): Hold {
+function asOwner(lease: Lease, presence: Presence): Attachment {
   const backupSource = async (): Promise<BackupSource> => ({ ipcTarget: await lease.pass() });
   return { link: new Link(lease.pipe), stampsWrites: true, backupSource, presence, ...lease };
 }
 
 /** Other keys may differ from the owner's, as during a rolling restart. */
-function checkKeyMode({ keys, path }: Wanted, keyMode: Lease["keyMode"]): void {
+function checkKeyMode({ keys, path }: AttachRequest, keyMode: Lease["keyMode"]): void {
   const version = keys["storage.api-version"];
   if (version === undefined || keyMode.startsWith(`V${version}`)) return;
   throw invalidArgument(`apiVersion: ${path} is open with API ${keyMode}; pass that version, or omit the option`);
 }
 
 /** If another client of this process has taken over first, its keys hold, as those of any owner do. */
-async function leaseAtTakeover(dir: string, { keys, log }: Wanted): Promise<Lease> {
+async function leaseAtTakeover(dir: string, { keys, log }: AttachRequest): Promise<Lease> {
   try {
     return await leaseNode(dir, keys, log);
   } catch (error) {

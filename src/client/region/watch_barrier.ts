@@ -12,7 +12,7 @@ interface Bar {
   lifted: Promise<unknown> | undefined;
 }
 
-export class Gate {
+export class WatchBarrier {
   /** Holds back every operation, and is not in the index. */
   readonly #whole: Bar = { span: { start: "", end: "" }, lifted: undefined };
   /** By range. */

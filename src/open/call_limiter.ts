@@ -7,11 +7,11 @@ import { callAfter } from "../base/timers/index.js";
 import { ADMISSION } from "../client/internal.js";
 
 /** A client runs no more writes at once. */
-export const LINE_CALLS = 1024;
+export const CALLS_IN_FLIGHT_MAX = 1024;
 /** If no call ends for so long, the running calls wait for something, such as a lost store, and stop counting. */
-export const LINE_PATIENCE_MS = 1000;
+export const STALL_TIMEOUT_MS = 1000;
 
-export class CallLine {
+export class CallLimiter {
   private readonly running = new Set<Promise<unknown>>();
   /** Each is the function that begins a call. Invariant: calls wait only while `running` is full. */
   private readonly waiting = new Set<() => void>();
@@ -23,7 +23,7 @@ export class CallLine {
 
   /** `call` keeps `dataBytes` alive, and must not throw before it returns. Throws TooManyPending. */
   run<T>(call: () => Promise<T>, dataBytes = 0): Promise<T> {
-    if (this.running.size < LINE_CALLS) return this.begin(call);
+    if (this.running.size < CALLS_IN_FLIGHT_MAX) return this.begin(call);
     const leave = ADMISSION.enter("held", 0, dataBytes);
     return new Promise((resolve) => {
       this.waiting.add(() => {
@@ -44,13 +44,13 @@ export class CallLine {
   }
 
   private fill(): void {
-    while (this.waiting.size > 0 && this.running.size < LINE_CALLS) {
+    while (this.waiting.size > 0 && this.running.size < CALLS_IN_FLIGHT_MAX) {
       const begin = this.heads.next().value as () => void;
       this.waiting.delete(begin);
       begin();
     }
     this.cancel?.();
-    this.cancel = this.waiting.size === 0 ? undefined : this.after(LINE_PATIENCE_MS, () => this.forgetRunning());
+    this.cancel = this.waiting.size === 0 ? undefined : this.after(STALL_TIMEOUT_MS, () => this.forgetRunning());
   }
 
   private forgetRunning(): void {

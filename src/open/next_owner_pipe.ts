@@ -5,14 +5,14 @@ import type { Pipe, PipeListener } from "../rpc/link/index.js";
 /** A batch that finds more than this waiting ends the pipe; the client then repeats its calls. */
 const WAITING_BYTES_MAX = 64 * MIB;
 
-export interface NextPipeEvents {
+export interface NextOwnerPipeEvents {
   /** A batch waits. */
   onNeed(): void;
   /** The pipe is over, and the link has failed its calls. */
   onLoss(): void;
 }
 
-export class NextPipe implements Pipe {
+export class NextOwnerPipe implements Pipe {
   private listener: PipeListener | undefined;
   private pipe: Pipe | undefined;
   private readonly waiting: Buffer[] = [];
@@ -20,7 +20,7 @@ export class NextPipe implements Pipe {
   private isHeld = true;
   private isClosed = false;
 
-  constructor(private readonly events: NextPipeEvents) {}
+  constructor(private readonly events: NextOwnerPipeEvents) {}
 
   /** Goes on over `pipe`, beginning with what has waited. */
   connect(pipe: Pipe): void {

@@ -1,0 +1,92 @@
+/**
+ * Watches the bytes that arrive from one store, to distinguish a slow answer from a missing one:
+ * gRPC reports only whole messages, and a large message may take minutes over a slow link.
+ */
+import { monotonicMs, startDeadline, type Timer } from "../../base/timers/index.js";
+import { LATE_CHECK_MS } from "../options/client.js";
+
+/** The part of a socket that is used here. */
+export interface ByteCounter {
+  readonly bytesRead: number;
+}
+
+/** Fewer bytes are not counted as a part of an answer: pings, window updates, headers. */
+const PART_MIN_BYTES = 1024;
+/** An answer has stopped when nothing has arrived for so long, ms. */
+const STALL_MS = 5000;
+
+export class ReceiveProgress {
+  #socket: ByteCounter | undefined;
+  /** Bytes that had arrived when the last answer was complete. */
+  #wholeBytes = 0;
+  #seenBytes = 0;
+  #seenMs = 0;
+
+  /** Watches a new connection in place of the old one. */
+  watch(socket: ByteCounter): void {
+    this.#socket = socket;
+    this.#wholeBytes = 0;
+    this.#seenBytes = 0;
+  }
+
+  /** Records that an answer is complete. */
+  onAnswer(): void {
+    this.#wholeBytes = this.#socket?.bytesRead ?? 0;
+  }
+
+  /** Returns whether an answer has arrived in part and more of it is still coming. */
+  isUnderWay(nowMs: number): boolean {
+    const bytes = this.#socket?.bytesRead ?? 0;
+    if (bytes > this.#seenBytes) {
+      this.#seenBytes = bytes;
+      this.#seenMs = nowMs;
+    }
+    return bytes - this.#wholeBytes >= PART_MIN_BYTES && nowMs - this.#seenMs < STALL_MS;
+  }
+}
+
+/** Ends a unary call after its time-out, unless parts of its answer are still arriving. */
+export class UnaryDeadline {
+  readonly #arrivals: ReceiveProgress;
+  readonly #ending = new AbortController();
+  readonly #caller: AbortSignal | undefined;
+  #timer: Timer;
+  #hasExpired = false;
+
+  /** `caller`, when it fires, ends the call too. */
+  constructor(arrivals: ReceiveProgress, timeoutMs: number, caller: AbortSignal | undefined) {
+    this.#arrivals = arrivals;
+    this.#caller = caller;
+    this.#timer = startDeadline(this.#onTimer, timeoutMs);
+    if (caller?.aborted === true) this.#ending.abort();
+    else caller?.addEventListener("abort", this.abort, { once: true });
+  }
+
+  /** Fires when the call must end. */
+  get signal(): AbortSignal {
+    return this.#ending.signal;
+  }
+
+  /** Whether the call was ended because its answer did not arrive in time. */
+  get hasExpired(): boolean {
+    return this.#hasExpired;
+  }
+
+  /** Releases timer and listener after the call has ended. */
+  stop(): void {
+    this.#timer.stop();
+    this.#caller?.removeEventListener("abort", this.abort);
+  }
+
+  /** Ends the call. */
+  readonly abort = (): void => this.#ending.abort();
+
+  readonly #onTimer = (): void => {
+    if (this.#arrivals.isUnderWay(monotonicMs())) {
+      this.#timer = startDeadline(this.#onTimer, LATE_CHECK_MS);
+      return;
+    }
+    this.#hasExpired = true;
+    this.abort();
+  };
+}
