@@ -31,7 +31,7 @@ async function measure(name: StrainName, ms: number, options: TrialOptions): Pro
     counts = Object.entries(await countDuring(name, cluster, ms));
     console.log(`${name}, ${ms / 1000} s: ${counts.map((pair) => pair.join(" ")).join(", ")}`);
   };
-  const trial = new Trial({ hasLinks: name === "far", inject }, options);
+  const trial = new Trial({ hasCable: name === "far", inject }, options);
   try {
     await trial.start();
     const result = await trial.measure();

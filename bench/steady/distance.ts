@@ -1,6 +1,6 @@
 /** The rows of members that are far from each other: writes beside etcd, and a new replica. */
 import { MIB, utf8 } from "../../src/base/index.js";
-import { Links } from "../../test/support/net/links.js";
+import { Cable } from "../../test/support/net/cable.js";
 import type { GoalOptions } from "../goals/options.js";
 import type { Line, Load, Metric, Rows } from "../goals/rows.js";
 import { type Mode, randomBytes, seededU32 } from "../harness.js";
@@ -35,19 +35,19 @@ async function write(members: FarMembers, writers: number, goesOn: (count: numbe
 function writesLine(roundTripMs: number, { seconds, threads = WRITERS }: GoalOptions): Line {
   const title = `puts of 32 kB, three members, round trip of ${roundTripMs} ms`;
   const measure: Load["measure"] = async (side) => {
-    const links = new Links();
-    const members = side.build === undefined ? await farEtcd(links) : await FarStores.start(side, links, 3);
+    const cable = new Cable();
+    const members = side.build === undefined ? await farEtcd(cable) : await FarStores.start(side, cable, 3);
     const round = (): Promise<number> => {
       const endMs = performance.now() + 1000 * seconds;
       return write(members, threads, () => performance.now() < endMs);
     };
     try {
-      links.roundTripMs = roundTripMs;
+      cable.roundTripMs = roundTripMs;
       await round();
       return await sampleOf(members, round);
     } finally {
       await members.stop();
-      links.close();
+      cable.close();
     }
   };
   const load: Load = { name: title, peers: ["etcd"], measure };
@@ -60,12 +60,12 @@ function replicaLine(roundTripMs: number, bytes: number): Line {
   let elections = 0;
   const measure: Load["measure"] = async (side) => {
     if (side.build === undefined) throw new Error("this load has no peers");
-    const links = new Links();
-    const stores = await FarStores.start(side, links, 2);
+    const cable = new Cable();
+    const stores = await FarStores.start(side, cable, 2);
     try {
       const values = await write(stores, WRITERS, (count) => count * VALUE_BYTES < bytes);
       const term = await stores.term();
-      links.roundTripMs = roundTripMs;
+      cable.roundTripMs = roundTripMs;
       await stores.addStore();
       await stores.placed();
       const sample = await sampleOf(stores, () => stores.replicated().then(() => values));
@@ -73,7 +73,7 @@ function replicaLine(roundTripMs: number, bytes: number): Line {
       return sample;
     } finally {
       await stores.stop();
-      links.close();
+      cable.close();
     }
   };
   const load = { name: title, peers: [], isOnce: true, measure };

@@ -10,7 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { librocksdbPresent } from "../../src/engine/index.js";
 import { withCluster } from "../support/client/cluster.js";
-import { SlowLink } from "../support/client/slow_link.js";
+import { Cable } from "../support/net/cable.js";
 import { ANY_PORTS } from "../support/process/rutile.js";
 import { requires } from "../support/requires.js";
 import { ROOT } from "../tidy/sources.js";
@@ -66,12 +66,12 @@ for (const [name, host, run] of [
 ] as const) {
   run(`${name}: a client reads large values over a slow link`, () =>
     withCluster(async ({ cluster, pd, stores }) => {
-      const link = await SlowLink.open(stores[0]?.port as number, 4_000_000);
-      cluster.addresses.set(1, `127.0.0.1:${link.port}`);
+      const link = await Cable.to(stores[0]?.address, 4_000_000);
+      cluster.addresses.set(1, link.address);
       try {
         await project().run(host, "large.mjs", pd.address);
       } finally {
-        await link.close();
+        link.close();
       }
     }),
   );

@@ -1,5 +1,3 @@
-/** Three hosts with a store, a PD and a member of etcd each: real processes with default settings. */
-import { connect } from "node:net";
 import { join } from "node:path";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
 import { keyFromRaw } from "../../../src/format/codec/index.js";
@@ -7,8 +5,8 @@ import { PEER_ROLE } from "../../../src/format/region/index.js";
 import { type LocatedRegion, PdClient } from "../../../src/pd_client/index.js";
 import { runCtl } from "../../../test/support/client/ctl.js";
 import { scrape } from "../../../test/support/metrics/page.js";
+import { Cable } from "../../../test/support/net/cable.js";
 import { callersAmong } from "../../../test/support/net/callers.js";
-import { Links } from "../../../test/support/net/links.js";
 import { Host, type Program, type Settings, THIS_PROGRAM } from "../../../test/support/procedures/host.js";
 import { until } from "../../../test/support/procedures/site.js";
 import { tmpDir } from "../../../test/support/tmp.js";
@@ -20,8 +18,8 @@ export type Member = Host | EtcdMember;
 export interface ClusterOptions {
   /** Default: this build. */
   readonly program?: Program;
-  /** Whether all connections go through `links`. */
-  readonly hasLinks?: boolean;
+  /** Whether all connections go through `cable`. */
+  readonly hasCable?: boolean;
   /** One PD with a directory takes the place of three PDs and etcd. */
   readonly hasSinglePd?: boolean;
   /** May change the program or the settings of a store before its first start. */
@@ -49,7 +47,7 @@ export async function putLeaderFirst<T>(members: T[], leads: (member: T) => bool
 }
 
 export class Cluster {
-  readonly links = new Links();
+  readonly cable = new Cable();
   readonly etcds: EtcdMember[] = [];
   readonly pds: Host[] = [];
   readonly stores: Host[] = [];
@@ -143,7 +141,7 @@ export class Cluster {
   cut(isLost: (from: Member | undefined, to: Member | undefined) => boolean): Promise<void> {
     const { members } = this;
     const callerOf = callersAmong(members.map(({ pid }) => pid as number));
-    return this.links.cut(async (connection) => {
+    return this.cable.cut(async (connection) => {
       const callerPid = await callerOf(connection);
       const caller = members.find(({ pid }) => pid === callerPid);
       const callee = this.memberAtPort.get(connection.port);
@@ -180,7 +178,7 @@ export class Cluster {
 
   async close(): Promise<void> {
     this.pd_?.close();
-    this.links.close();
+    this.cable.close();
     await Promise.all(this.members.map((member) => member.kill()));
   }
 
@@ -207,8 +205,8 @@ export class Cluster {
     for (const index of HOSTS) {
       const member = new EtcdMember(`etcd-${index + 1}`, this.dir, this.etcds);
       this.etcds.push(member);
-      if (!this.options.hasLinks) continue;
-      this.memberAtPort.set(await member.routePeers(this.links), member);
+      if (!this.options.hasCable) continue;
+      this.memberAtPort.set(await member.routePeers(this.cable), member);
       await this.route(member);
     }
     await allStarted(this.etcds.map((member) => member.start()));
@@ -240,12 +238,12 @@ export class Cluster {
   }
 
   private async launch(host: Host, advertiseKey: string, scheme: string): Promise<void> {
-    if (this.options.hasLinks) host.settings[advertiseKey] = `"${scheme}${await this.route(host)}"`;
+    if (this.options.hasCable) host.settings[advertiseKey] = `"${scheme}${await this.route(host)}"`;
     await host.start();
   }
 
   private async route(member: Member): Promise<string> {
-    const port = await this.links.openTo(() => connect(Number(member.address.split(":")[1]), "127.0.0.1"));
+    const port = await this.cable.openTo(() => member.address);
     this.memberAtPort.set(port, member);
     this.proxies.set(member, `127.0.0.1:${port}`);
     return this.addressOf(member);

@@ -1,9 +1,8 @@
 /** A member of etcd with default timers that keeps its directory and its address over restarts. */
 import { once } from "node:events";
-import { connect } from "node:net";
 import { join } from "node:path";
 import { scrape } from "../../../test/support/metrics/page.js";
-import type { Links } from "../../../test/support/net/links.js";
+import type { Cable } from "../../../test/support/net/cable.js";
 import { type EtcdProcess, spawnEtcd } from "../../../test/support/pd/etcd_process.js";
 
 // Each member listens for the end of this process, and clusters run side by side.
@@ -31,8 +30,8 @@ export class EtcdMember {
   }
 
   /** Lets the other members reach it through a proxy, whose port it returns. */
-  async routePeers(links: Links): Promise<number> {
-    const port = await links.openTo(() => connect(join(this.folder, this.socketFile)));
+  async routePeers(cable: Cable): Promise<number> {
+    const port = await cable.openTo(() => join(this.folder, this.socketFile));
     this.peerUrl = `http://127.0.0.1:${port}`;
     return port;
   }

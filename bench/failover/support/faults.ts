@@ -6,7 +6,7 @@ import { allStarted, type Cluster, HOSTS, type Member } from "./cluster.js";
 
 /** A fault for one run. */
 export interface Injection {
-  readonly hasLinks?: boolean;
+  readonly hasCable?: boolean;
   /** Variables for the store that will be lost. */
   readonly env?: Readonly<Record<string, string>>;
   inject(cluster: Cluster): unknown;
@@ -34,7 +34,7 @@ function cutLink(title: string, isLost: (from: Side, to: Side) => boolean): Faul
     };
     return cluster.cut((from, to) => sideOf(from) !== sideOf(to) && isLost(sideOf(from), sideOf(to)));
   };
-  return { title, goalMs: 4000, prepare: () => ({ hasLinks: true, inject }) };
+  return { title, goalMs: 4000, prepare: () => ({ hasCable: true, inject }) };
 }
 
 async function restartAll(cluster: Cluster): Promise<void> {

@@ -87,8 +87,8 @@ const overload: Strain = async (cluster, goesOn, ms) => {
   return { ...batches, ...backups };
 };
 
-const far: Strain = async ({ links }, _, ms) => {
-  links.roundTripMs = ROUND_TRIP_MS;
+const far: Strain = async ({ cable }, _, ms) => {
+  cable.roundTripMs = ROUND_TRIP_MS;
   await sleep(ms);
   return {};
 };

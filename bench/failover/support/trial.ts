@@ -47,7 +47,7 @@ export class Trial {
     this.ledger = new Ledger(regions);
     const plan: ClusterOptions = {
       program,
-      hasLinks: injection.hasLinks === true,
+      hasCable: injection.hasCable === true,
       prepare(store, index) {
         if (options.sleep === "off") store.settings["raftstore.hibernate-regions"] = "false";
         if (index === 0) store.program = { ...program, env: { ...program.env, ...injection.env } };

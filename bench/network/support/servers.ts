@@ -5,7 +5,7 @@ import { chmodSync, existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../../../test/support/eventually.js";
 import { freePort } from "../../../test/support/free_ports.js";
-import { Links } from "../../../test/support/net/links.js";
+import { Cable } from "../../../test/support/net/cable.js";
 import { ANY_PORTS, Rutile } from "../../../test/support/process/rutile.js";
 import { hasProgram } from "../../../test/support/requires.js";
 import { tmpDir } from "../../../test/support/tmp.js";
@@ -57,18 +57,18 @@ export async function server(own: Own): Promise<Served> {
 
 /** The client is far from PD and the store. The rest of the process is near itself. */
 export async function farServer(own: Own): Promise<Served> {
-  const links = new Links();
+  const cable = new Cable();
   const [pdPort, storePort] = [await freePort(), await freePort()];
-  const [pd, store] = [await links.open(pdPort), await links.open(storePort)];
+  const [pd, store] = [await cable.open(pdPort), await cable.open(storePort)];
   const node = startServer(own, [
     ...["--pd-addr", `127.0.0.1:${pdPort}`, "--advertise-client-urls", `127.0.0.1:${pd}`],
     ...["--addr", `127.0.0.1:${storePort}`, "--advertise-addr", `127.0.0.1:${store}`],
     ...["--status-addr", "127.0.0.1:0"],
   ]);
   await node.ready();
-  links.roundTripMs = ROUND_TRIP_MS;
+  cable.roundTripMs = ROUND_TRIP_MS;
   const target = { kind: "rutile", build: own.build, place: `rutile://127.0.0.1:${pd}` } as const;
-  return { target, pids: [node.child.pid], stop: () => node.stop().finally(() => links.close()) };
+  return { target, pids: [node.child.pid], stop: () => node.stop().finally(() => cable.close()) };
 }
 
 export async function guest({ binding, build }: Own): Promise<Served> {

@@ -6,7 +6,7 @@ import { methodInfo } from "../../../src/format/pb/index.js";
 import { callUnary, type LocatedRegion, openChannel, PdClient } from "../../../src/pd_client/index.js";
 import { eventually } from "../../../test/support/eventually.js";
 import { freePort } from "../../../test/support/free_ports.js";
-import type { Links } from "../../../test/support/net/links.js";
+import type { Cable } from "../../../test/support/net/cable.js";
 import type { Ready } from "../../../test/support/process/rutile.js";
 import { termAt } from "../../failover/support/terms.js";
 import { startEtcd } from "../../server/support/etcd.js";
@@ -26,8 +26,8 @@ export interface FarMembers {
   stop(): Promise<void>;
 }
 
-export async function farEtcd(links: Links): Promise<FarMembers> {
-  const etcd = await startEtcd(3, links.open);
+export async function farEtcd(cable: Cable): Promise<FarMembers> {
+  const etcd = await startEtcd(3, cable.open);
   const channel = openChannel(`127.0.0.1:${etcd.port}`);
   return {
     async put(key, value) {
@@ -52,12 +52,12 @@ export class FarStores implements FarMembers {
 
   private constructor(
     private readonly processes: MemberProcesses,
-    private readonly links: Links,
+    private readonly cable: Cable,
   ) {}
 
   /** Resolves when each of `count` stores has a replica. */
-  static async start(side: OwnSide, links: Links, count: number): Promise<FarStores> {
-    const own = new FarStores(new MemberProcesses(side), links);
+  static async start(side: OwnSide, cable: Cable, count: number): Promise<FarStores> {
+    const own = new FarStores(new MemberProcesses(side), cable);
     own.pdAddress = await own.processes.startPd();
     own.pd = new PdClient({ endpoints: [own.pdAddress] });
     own.leader = openChannel(await own.addStore());
@@ -69,7 +69,7 @@ export class FarStores implements FarMembers {
   /** Returns the address at which the new store is near. */
   async addStore(): Promise<string> {
     const port = await freePort();
-    const [near, far] = [`127.0.0.1:${port}`, `127.0.0.1:${await this.links.open(port)}`];
+    const [near, far] = [`127.0.0.1:${port}`, `127.0.0.1:${await this.cable.open(port)}`];
     const addresses = ["--addr", near, "--advertise-addr", far, "--status-addr", "127.0.0.1:0"];
     const env = {
       RUTILE_COPROCESSOR_REGION_SPLIT_SIZE: "8GiB",

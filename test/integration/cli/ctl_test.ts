@@ -1,13 +1,10 @@
-/** `rutile ctl` against scripted PD and stores: what it prints, and its exit codes. */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
-import { pipeline } from "node:stream";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { parseBytes } from "../../../src/base/index.js";
 import { bytesText, json, table } from "../../../src/cli/ctl/output.js";
 import { type ClientCluster, withCluster } from "../../support/client/cluster.js";
 import { type Ran, runCtl, runCtlWith } from "../../support/client/ctl.js";
+import { Cable } from "../../support/net/cable.js";
 
 type Run = (...args: string[]) => Promise<Ran>;
 
@@ -119,13 +116,12 @@ test("an error is one line with its code, and exit code 1", async () => {
 
 test("--timeout holds for the search for PD's leader too", () =>
   withCluster(async ({ pd }) => {
-    const late = createServer((near) => {
-      const port = Number(pd.address.split(":")[1]);
-      setTimeout(() => pipeline(near, connect(port, "127.0.0.1"), near, () => {}), 1200);
-    });
-    await once(late.listen(0, "127.0.0.1"), "listening");
-    const address = `127.0.0.1:${(late.address() as AddressInfo).port}`;
-    const { error, code } = await runCtl("--pd-endpoints", address, "--timeout", "60", "tso");
+    const late = await Cable.to(pd.address);
+    late.onCaller = (near) => {
+      near.pause();
+      setTimeout(() => near.resume(), 1200);
+    };
+    const { error, code } = await runCtl("--pd-endpoints", late.address, "--timeout", "60", "tso");
     late.close();
     assert.equal([error, code], ["", 0]);
   }));

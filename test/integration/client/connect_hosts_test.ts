@@ -1,11 +1,3 @@
-/**
- * Connecting to hosts that are busy, have no leader, or belong to two clusters.
- *
- * @alone
- */
-import { once } from "node:events";
-import { type AddressInfo, connect as connectTcp, createServer, type Socket } from "node:net";
-import { pipeline } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
@@ -17,6 +9,7 @@ import { rejection } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
+import { Cable } from "../../support/net/cable.js";
 
 /** With it, a client asks no store. */
 const V1 = { apiVersion: "V1" } as const;
@@ -38,25 +31,12 @@ async function leaderless(clusterId: bigint): Promise<ScriptedPd> {
   return pd;
 }
 
-/** Returns an address of `pd` that takes connections, and answers only after wake(). */
-async function frozen(pd: ScriptedPd): Promise<{ address: string; wake(): void }> {
-  let wake = (): void => {};
-  const woken = new Promise<void>((resolve) => {
-    wake = resolve;
-  });
-  const sockets: Socket[] = [];
-  const port = Number(pd.address.split(":")[1]);
-  const server = createServer((near) => {
-    sockets.push(near.on("error", () => {}));
-    // The client may have left by then.
-    void woken.then(() => near.destroyed || pipeline(near, connectTcp(port, "127.0.0.1"), near, () => {}));
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  stops.push(() => {
-    server.close();
-    for (const socket of sockets) socket.destroy();
-  });
-  return { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, wake };
+/** Returns a cable to `pd` that takes connections, and answers only after plug(). */
+async function frozen(pd: ScriptedPd): Promise<Cable> {
+  const cable = await Cable.to(pd.address);
+  stops.push(() => cable.close());
+  cable.pull();
+  return cable;
 }
 
 test("addresses of two clusters are refused with their ids, also if one has no leader", async () => {
@@ -91,7 +71,7 @@ test("a silent address does not stop a client, which warns when it answers for a
   });
   // By then the first requests to it have timed out.
   await sleep(2500);
-  other.wake();
+  other.plug();
   const text = `cluster 6 at ${other.address}. This client stays with cluster 5`;
   assert.match((await warned).message, text);
 });
@@ -107,7 +87,7 @@ test("it waits for hosts that answer, as long as a call would, and for no others
     rejection(open((await leaderless(5n)).address, { ...V1, retryBudgetMs: 0 })),
   ]);
   electing.scripts.clear();
-  busy.wake();
+  busy.plug();
   assert.equal(await Promise.all(waiting), ["resolved", "resolved"]);
   assert.match(refused, /PdUnavailable: cannot connect to PD within 3000 ms: .*connection refused/);
   assert.match(explicit, /PdUnavailable: PD has answered .* no leader serves within 2500 ms/);

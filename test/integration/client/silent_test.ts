@@ -10,12 +10,12 @@ import * as assert from "uvu/assert";
 import { sleep } from "../../../src/base/timers/index.js";
 import { RawClient, type RawClientConfig } from "../../../src/client/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
-import { Cable } from "../../support/client/cable.js";
 import { type ClientCluster, NO_DEADLINES, rejection, withCluster } from "../../support/client/cluster.js";
 import { FakeCluster, type FakeRegion } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
 import type { ScriptedStore } from "../../support/client/scripted_store.js";
 import { eventually } from "../../support/eventually.js";
+import { Cable } from "../../support/net/cable.js";
 import { stall } from "../../support/time/stall.js";
 
 interface Cabled extends ClientCluster {
@@ -151,7 +151,7 @@ test("the wait for a frozen PD also reveals the store that was lost with it", ()
     } finally {
       client.close();
       next.stop();
-      await pdCable.close();
+      pdCable.close();
     }
   }));
 
@@ -177,7 +177,7 @@ for (const when of ["under way", "in a handshake"]) {
       client.close();
       old.stop();
       next.stop();
-      await cable.close();
+      cable.close();
     }
   });
 }

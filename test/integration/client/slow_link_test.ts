@@ -1,22 +1,13 @@
-/**
- * RawClient over a slow link: an answer of which parts arrive is waited for, one that does not come is
- * not; requests and answers are bounded by bytes.
- * @full
- * @alone
- */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
-import { pipeline } from "node:stream";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
-import { SlowLink } from "../../support/client/slow_link.js";
 import { eventually } from "../../support/eventually.js";
+import { Cable } from "../../support/net/cable.js";
 
 /** Puts a link of `bytesPerSecond` towards the client before the store. */
-async function slowDown({ cluster, stores }: ClientCluster, bytesPerSecond: number): Promise<SlowLink> {
-  const link = await SlowLink.open(stores[0]?.port as number, bytesPerSecond);
-  cluster.addresses.set(1, `127.0.0.1:${link.port}`);
+async function slowDown({ cluster, stores }: ClientCluster, bytesPerSecond: number): Promise<Cable> {
+  const link = await Cable.to(stores[0]?.address, bytesPerSecond);
+  cluster.addresses.set(1, link.address);
   return link;
 }
 
@@ -38,7 +29,7 @@ for (const batchCommands of [true, false]) {
           const swapped = await client.compareAndSwap("big", undefined, "");
           assert.is(swapped.previous?.length, VALUE.length);
         } finally {
-          await link.close();
+          link.close();
         }
       },
       // Half of the time that the value takes.
@@ -58,7 +49,7 @@ for (const batchCommands of [true, false]) {
           assert.ok(took > 1400, `${took} ms`);
           assert.ok(link.passedBytes < VALUE.length, "it ends ahead of its answer");
         } finally {
-          await link.close();
+          link.close();
         }
       },
       { batchCommands, requestTimeoutMs: 400 },
@@ -133,17 +124,14 @@ test("a stream that breaks while it is full does not hold up the next one", () =
   withCluster(
     async ({ client, cluster, stores }) => {
       let isFirst = true;
-      const relay = createServer((near) => {
-        const far = connect(stores[0]?.port as number, "127.0.0.1");
-        pipeline(near, far, near, () => {});
+      const relay = await Cable.to(stores[0]?.address);
+      relay.onCaller = (near) =>
         near.on("data", () => {
           if (!isFirst || near.bytesRead < 50_000) return;
           isFirst = false;
           near.destroy();
         });
-      });
-      await once(relay.listen(0, "127.0.0.1").unref(), "listening");
-      cluster.addresses.set(1, `127.0.0.1:${(relay.address() as AddressInfo).port}`);
+      cluster.addresses.set(1, relay.address);
       const keys = Array.from({ length: 40 }, (_, i) => `k${i}`);
       await Promise.all(keys.map((key) => client.put(key, VALUE.subarray(0, 100_000))));
       assert.is(isFirst, false);

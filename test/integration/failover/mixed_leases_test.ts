@@ -84,7 +84,7 @@ async function withCluster(
   prepare: (store: Host, index: number) => void,
   work: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
-  const cluster = new Cluster({ hasLinks: true, hasSinglePd: true, prepare });
+  const cluster = new Cluster({ hasCable: true, hasSinglePd: true, prepare });
   try {
     await cluster.start();
     await work(cluster);

@@ -3,13 +3,14 @@
  */
 import { once } from "node:events";
 import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
-import { type AddressInfo, connect as connectTcp, createServer } from "node:net";
+import { connect as connectTcp } from "node:net";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.js";
 import { askHttp, socketAddress } from "../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { eventually } from "../../support/eventually.js";
+import { Cable } from "../../support/net/cable.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -17,27 +18,10 @@ const test = suite("container");
 
 const LIMIT_MS = 60_000;
 
-/** A port outside the container. It cuts every connection until it is told where the inner port is. */
-async function outerPort() {
-  const mapping = { address: "", inner: "", cut: 0 };
-  const server = createServer((socket) => {
-    if (mapping.inner === "") {
-      mapping.cut++;
-      socket.destroy();
-      return;
-    }
-    const inner = connectTcp(socketAddress(mapping.inner));
-    socket.on("error", () => inner.destroy()).pipe(inner);
-    inner.on("error", () => socket.destroy()).pipe(socket);
-  });
-  await once(server.listen(0, "127.0.0.1").unref(), "listening");
-  mapping.address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  return mapping;
-}
-
 for (const files of [undefined, new TestAuthority().issue("server")]) {
   test(`behind mapped ports${files ? ", with TLS" : ""}: store, GC and page need no outer port`, async () => {
-    const [pd, store, status] = [await outerPort(), await outerPort(), await outerPort()];
+    // The ports outside the container close every connection until they are aimed at the inner ports.
+    const [pd, store, status] = [await Cable.to(), await Cable.to(), await Cable.to()];
     const env = {
       RUTILE_ADVERTISE_CLIENT_URLS: pd.address,
       RUTILE_SERVER_ADVERTISE_ADDR: store.address,
@@ -60,10 +44,10 @@ for (const files of [undefined, new TestAuthority().issue("server")]) {
       await eventually("a round of GC", async () =>
         /"gc_safe_point": ?"?[1-9]/.test((await ask("/pd/api/v1/gc/safepoint")).text),
       );
-      assert.equal([pd.cut, store.cut, status.cut], [0, 0, 0]);
+      assert.equal([pd.opened, store.opened, status.opened], [0, 0, 0]);
 
-      pd.inner = ready.pd as string;
-      store.inner = ready.listen as string;
+      pd.aim(ready.pd as string);
+      store.aim(ready.listen as string);
       const client = await connect({
         pdEndpoints: [pd.address],
         tls: files,
@@ -74,6 +58,7 @@ for (const files of [undefined, new TestAuthority().issue("server")]) {
       await client.close();
     } finally {
       await rutile.kill();
+      for (const cable of [pd, store, status]) cable.close();
     }
   });
 }

@@ -7,10 +7,10 @@ import { fromBigInt, pdpb, toBigInt, toNumber } from "../../../src/format/pb/ind
 import type { PdReply, RegionReport } from "../../../src/format/region/index.js";
 import { PdClient, type PdClientConfig } from "../../../src/pd_client/index.js";
 import type { PdPort, SchedulePort } from "../../../src/store/raftstore/index.js";
-import { Cable } from "../../support/client/cable.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
 import { eventually } from "../../support/eventually.js";
+import { Cable } from "../../support/net/cable.js";
 
 const CLUSTER_ID = 0xfedc_ba98_7654_3210n;
 
@@ -350,7 +350,7 @@ test("a store that has nothing to ask learns of the successor of a frozen PD", a
   client.close();
   a.stop();
   b.stop();
-  await cable.close();
+  cable.close();
 });
 
 test("2,000 region heartbeats arrive in order, though the caller has little time", () =>

@@ -1,6 +1,6 @@
 /** Tells which child process has made a connection, since on loopback all have one address. Linux only. */
 import { readdir, readFile, readlink } from "node:fs/promises";
-import type { Connection } from "./links.js";
+import type { Connection } from "./cable.js";
 
 /** A row of /proc/net/tcp: the local port, the remote port, and after six more columns the inode. */
 const ROW = /^ *\d+: \w+:(\w+) \w+:(\w+)(?: +\S+){6} +(\d+)/gm;

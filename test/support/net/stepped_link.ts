@@ -1,12 +1,6 @@
-/**
- * A long link between a client and a server of this process, in virtual time. It holds all bytes until
- * both ends have nothing more to send, and then passes them on: that is half a round trip. While it is
- * open, performance.now() moves only with these steps, so the machine's speed changes no count.
- * A test file that uses it needs a process of its own.
- */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
+import { Cable, type Direction } from "./cable.js";
 
 export const ROUND_TRIP_MS = 50;
 const QUIET_TURNS = 40;
@@ -24,31 +18,16 @@ export interface Passage {
   readonly bytesInFlight: number;
 }
 
-export class SteppedLink {
+export class SteppedLink extends Cable {
   bytesPerSecond = Number.POSITIVE_INFINITY;
   private readonly lanes: Lane[] = [];
-  private readonly server = createServer({ noDelay: true });
   private nowMs = performance.now();
   private quietTurns = 0;
 
   static async open(targetPort: number): Promise<SteppedLink> {
-    const link = new SteppedLink();
-    link.server.on("connection", (near) => {
-      const far = connect({ host: "127.0.0.1", port: targetPort, noDelay: true });
-      link.addLane(near, far);
-      link.addLane(far, near);
-    });
-    await once(link.server.listen(0, "127.0.0.1"), "listening");
+    const link = await new SteppedLink().listen(`127.0.0.1:${targetPort}`);
     performance.now = () => link.nowMs;
     return link;
-  }
-
-  get address(): string {
-    return `127.0.0.1:${(this.server.address() as AddressInfo).port}`;
-  }
-
-  get connections(): number {
-    return this.lanes.length / 2;
   }
 
   /** Passes bytes until `work` is done. */
@@ -69,22 +48,21 @@ export class SteppedLink {
     return { roundTrips: steps / 2, bytesInFlight };
   }
 
-  close(): void {
+  override close(): void {
     // The steps may have run ahead of real time, and a monotonic clock never goes back.
     const aheadMs = Math.max(0, this.nowMs - realNow());
     performance.now = () => realNow() + aheadMs;
-    for (const { to } of this.lanes) to.destroy();
-    this.server.close();
+    super.close();
   }
 
-  private addLane(from: Socket, to: Socket): void {
+  protected override forward(from: Socket, to: Socket): Direction {
     const held: Buffer[] = [];
     this.lanes.push({ to, held });
-    from.on("error", () => {});
     from.on("data", (bytes: Buffer) => {
       held.push(bytes);
       this.quietTurns = 0;
     });
+    return { isCut: false };
   }
 
   private async quiet(): Promise<void> {

@@ -1,6 +1,5 @@
-/** Several PDs as processes on one etcd. Each reaches it through relays of its own, which can be cut. */
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { eventually } from "../eventually.js";
+import { Cable } from "../net/cable.js";
 import { Rutile } from "../process/rutile.js";
 import { PdTestClient } from "./embedded.js";
 
@@ -8,9 +7,9 @@ export class ElectedPd {
   /** host:port; it changes with each start. */
   address = "";
   process!: Rutile;
-  private isCut = false;
-  private readonly relays: Server[] = [];
-  private readonly sockets = new Set<Socket>();
+  /** Leads to every member of etcd. */
+  readonly cable = new Cable();
+  private readonly etcd: string[] = [];
 
   constructor(
     readonly name: string,
@@ -18,42 +17,18 @@ export class ElectedPd {
   ) {}
 
   async relayTo(etcd: string): Promise<void> {
-    const relay = createServer({ noDelay: true }, (near) => {
-      const far = connect({ port: Number(etcd.split(":")[1]), host: "127.0.0.1", noDelay: true });
-      for (const [from, to] of [
-        [near, far],
-        [far, near],
-      ] as const) {
-        this.sockets.add(from);
-        from.on("data", (chunk) => to.write(chunk)).on("error", () => {});
-        from.on("close", () => {
-          this.sockets.delete(from);
-          to.destroy();
-        });
-        if (this.isCut) from.pause();
-      }
-    });
-    this.relays.push(relay);
-    await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
+    this.etcd.push(`127.0.0.1:${await this.cable.openTo(() => etcd)}`);
   }
 
   async start(): Promise<void> {
-    const etcd = this.relays.map((relay) => `127.0.0.1:${(relay.address() as AddressInfo).port}`);
-    const own = ["--name", this.name, "--client-urls", "127.0.0.1:0", "--etcd-endpoints", etcd.join()];
+    const own = ["--name", this.name, "--client-urls", "127.0.0.1:0", "--etcd-endpoints", this.etcd.join()];
     this.process = new Rutile(["pd", ...own, ...this.flags]);
     this.address = (await this.process.ready()).pd as string;
   }
 
-  /** Holds back all bytes between this PD and etcd; they arrive late, once it is healed. */
-  cut(isCut: boolean): void {
-    this.isCut = isCut;
-    for (const socket of this.sockets) socket[isCut ? "pause" : "resume"]();
-  }
-
   async stop(): Promise<void> {
     await this.process?.kill();
-    for (const socket of this.sockets) socket.destroy();
-    for (const relay of this.relays) relay.close();
+    this.cable.close();
   }
 }
 

@@ -26,7 +26,7 @@ const THINK_MS = 40;
 const FAULTS: readonly (readonly [string, (pd: ElectedPd) => unknown, (pd: ElectedPd) => unknown])[] = [
   ["kill", (pd) => pd.process.kill(), (pd) => pd.start()],
   ["freeze", (pd) => pd.process.child.kill("SIGSTOP"), (pd) => pd.process.child.kill("SIGCONT")],
-  ["cut", (pd) => pd.cut(true), (pd) => pd.cut(false)],
+  ["cut", (pd) => pd.cable.pull(), (pd) => pd.cable.plug()],
 ];
 
 /** Numbers that must be new, and above all that were known when they were asked for. */

@@ -67,7 +67,7 @@ test("a follower answers for itself, and without etcd it lives but is not ready"
         (await ask(address, VERBOSE)).includes('"is_bootstrapped":true'),
       );
     }
-    follower.cut(true);
+    follower.cable.pull();
     const answers = await eventually("the follower says that it is cut off", async () => {
       const all = await probe(follower.address);
       return all.slice(1).every((answer) => /^50.*etcd/.test(answer)) ? all : undefined;
@@ -77,7 +77,7 @@ test("a follower answers for itself, and without etcd it lives but is not ready"
       ["200", "503", "503", "500"],
     );
     assert.match(answers[2] as string, '{"health":"false","reason":"');
-    follower.cut(false);
+    follower.cable.plug();
     await isWell(follower.address);
   } finally {
     await pds.stop();

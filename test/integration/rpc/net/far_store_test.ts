@@ -45,7 +45,7 @@ for (const batchCommands of [true, false]) {
       const [got, ...rest] = await carry(send("RawGet", "a"), send("RawGet", "a"), ...many);
       assert.ok(got?.ok && LARGE.equals((got.value as kvrpcpb.RawGetResponse).value));
       assert.equal(outcomes(rest), ["tooMany", ...many.map(() => "ok")], "both share the limits");
-      assert.is(link.connections, 2);
+      assert.is(link.opened, 2);
     } finally {
       pool.close();
       link.close();

@@ -6,9 +6,9 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createSecureServer } from "node:http2";
-import { type AddressInfo, connect, createServer, type Server } from "node:net";
+import { type AddressInfo, connect, type Server } from "node:net";
 import { join } from "node:path";
-import { type Duplex, pipeline, Transform } from "node:stream";
+import { pipeline } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -16,6 +16,7 @@ import { issueAuthority, issueCertificate } from "../../../../src/rpc/tls/issue.
 import { backedUp, refused, restored } from "../../../support/backup/moments.js";
 import { type Bucket, refusal, withBucket } from "../../../support/backup/s3_bucket.js";
 import { eventually } from "../../../support/eventually.js";
+import { Cable } from "../../../support/net/cable.js";
 import { UserProgram } from "../../../support/open/program.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -42,12 +43,6 @@ function secureServerOf(bucket: Bucket): Server {
   };
   const server: Server = createSecureServer({ ...identity, allowHTTP1: true });
   return server.on("request", serve);
-}
-
-/** Relays a connection to a port. `change` sees what the client sends. */
-function relay(near: Duplex, port: number, change = (bytes: Buffer): Buffer => bytes): void {
-  const changing = new Transform({ transform: (bytes: Buffer, _, next) => next(null, change(bytes)) });
-  pipeline(near, changing, connect(port, "127.0.0.1"), near, () => {});
 }
 
 const securely = (url: string, port: number): string => url.replace(/http:[^&]+/, `https://127.0.0.1:${port}`);
@@ -77,17 +72,18 @@ test("a continuous backup continues after a damaged connection", () =>
     bucket.pageKeys = 1000;
     const service = await listen(secureServerOf(bucket));
     let isArmed = false;
-    const network = createServer((near) => {
+    const network = new Cable();
+    network.onCaller = (near) => {
       let chunks = 0;
-      relay(near, service, (bytes) => {
+      near.on("data", (bytes: Buffer) => {
         // The first chunks are the handshake.
-        if (++chunks <= 3 || !isArmed) return bytes;
+        if (++chunks <= 3 || !isArmed) return;
         isArmed = false;
-        return bytes.fill(bytes.readUInt8(bytes.length - 1) ^ 1, bytes.length - 1);
+        bytes.fill(bytes.readUInt8(bytes.length - 1) ^ 1, bytes.length - 1);
       });
-    });
+    };
     const program = backingUp(
-      securely(url, await listen(network)),
+      securely(url, await network.open(service)),
       `const writes = setInterval(() => db.put("a", "0"), 100);
       await new Promise((resolve) => process.stdin.on("end", resolve).resume());
       clearInterval(writes);`,
@@ -100,6 +96,7 @@ test("a continuous backup continues after a damaged connection", () =>
     await eventually("the backup continues", () => segments() >= before + 3);
     program.child.stdin?.end();
     assert.is(await program.ended, 0, program.stderr);
+    network.close();
     assert.equal(await restored(url), ["a=1"]);
   }));
 
@@ -113,7 +110,7 @@ test("requests go through HTTPS_PROXY, unless NO_PROXY names the host or the end
         return void near.end("HTTP/1.1 407 No\r\n\r\n");
       tunnels.push(target);
       near.write("HTTP/1.1 200 OK\r\n\r\n");
-      relay(near, service);
+      pipeline(near, connect(service, "127.0.0.1"), near, () => {});
     });
     const address = `127.0.0.1:${await listen(proxy)}`;
     const [secure, HTTPS_PROXY] = [securely(url, service), `http://me:p%40ss@${address}`];

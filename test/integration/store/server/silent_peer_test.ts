@@ -1,37 +1,28 @@
-/** A store does not wait for a peer that is frozen. */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER } from "../../../../src/base/index.js";
 import { CheckLeaderClient } from "../../../../src/store/server/check_leader.js";
 import { eventually } from "../../../support/eventually.js";
+import { Cable } from "../../../support/net/cable.js";
 import { startServed } from "../../../support/store/tikv_server.js";
 
 const HOUR_MS = 3_600_000;
 
 test("when a link freezes, a question and the stop of the server both end", async () => {
   const served = await startServed({});
-  const sockets: Socket[] = [];
-  const link = createServer((near) => {
-    const far = connect({ host: "127.0.0.1", port: served.server.port, allowHalfOpen: true });
-    for (const socket of [near, far]) sockets.push(socket.on("error", () => {}));
-    near.pipe(far).pipe(near);
-  }).listen(0, "127.0.0.1");
-  await once(link, "listening");
-  const address = `127.0.0.1:${(link.address() as AddressInfo).port}`;
+  const link = await Cable.to(`127.0.0.1:${served.server.port}`);
+  const { address } = link;
   const resolver = { resolve: async () => ({ address }), forget: () => {} };
   const client = new CheckLeaderClient({ resolver, logger: NULL_LOGGER });
   try {
     await eventually("the store stays", async () => Array.isArray(await client.askSuccessor(1, [])));
-    for (const socket of sockets) socket.unpipe();
+    link.pull();
     const [answer] = await Promise.all([client.askSuccessor(1, []), served.server.stop(HOUR_MS)]);
     assert.is(answer, "silent");
   } finally {
     client.close();
     link.close();
-    for (const socket of sockets) socket.destroy();
     await served.stop();
   }
 });

@@ -8,8 +8,8 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
-import { SlowLink } from "../../../../support/client/slow_link.js";
 import { LogLines } from "../../../../support/log_lines.js";
+import { Cable } from "../../../../support/net/cable.js";
 import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 
@@ -38,8 +38,8 @@ function connect(port: number): Client {
 async function overSlowLink(ask: (client: Client, served: Served) => Promise<void>): Promise<void> {
   const logs = new LogLines();
   const served = await startServed({ clock: REAL_CLOCK, server: SERVER, logger: logs });
-  const link = await SlowLink.open(served.server.port, BYTES_PER_SECOND);
-  const client = connect(link.port);
+  const link = new Cable(BYTES_PER_SECOND);
+  const client = connect(await link.open(served.server.port));
   try {
     const value = Buffer.alloc(VALUE_BYTES, 1);
     await unary(served.connect(), "RawPut", { context: served.context, key: KEY, value });
@@ -51,7 +51,7 @@ async function overSlowLink(ask: (client: Client, served: Served) => Promise<voi
     );
   } finally {
     client.close();
-    await link.close();
+    link.close();
     await served.stop();
   }
 }
