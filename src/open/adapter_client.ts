@@ -1,4 +1,4 @@
-/** The client behind an adapter: one that it opens and closes itself, or one that the program lends it. */
+/** The client behind an adapter. The adapter either opens and closes it, or borrows it from the program. */
 
 import { reportedElsewhere } from "../base/index.js";
 import type { Client } from "../client/index.js";
@@ -15,18 +15,18 @@ export function isClient(source: Source): source is Client {
 export class AdapterClient {
   private opening: Promise<Client> | undefined;
 
-  private readonly lent: Client | undefined;
+  private readonly borrowed: Client | undefined;
   /** A closure, so that a program that logs its adapter shows no secret of the target or the options. */
   private readonly open: () => Promise<Client>;
 
   constructor(source: Source, options: OpenOptions = {}) {
-    this.lent = isClient(source) ? source : undefined;
+    this.borrowed = isClient(source) ? source : undefined;
     this.open = () => open(source as OpenTarget, options);
   }
 
   /** Returns the client. After a failure to open it, or after close(), the next call opens it again. */
   get(): Promise<Client> {
-    if (this.lent !== undefined) return Promise.resolve(this.lent);
+    if (this.borrowed !== undefined) return Promise.resolve(this.borrowed);
     this.opening ??= this.open().catch((error: unknown) => {
       this.opening = undefined;
       throw error;

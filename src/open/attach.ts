@@ -1,4 +1,4 @@
-/** How a client comes by the store of a path: as its owner, or as a guest of another process. */
+/** Attaches a client to the store of a directory: as its owner, or as a guest of the process that owns it. */
 import { realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Logger, TikvError } from "../base/index.js";
@@ -9,15 +9,15 @@ import { readOwnerFile, unlessLocked } from "../rpc/ipc/index.js";
 import { Link } from "../rpc/link/index.js";
 import { checkOwnersBackup } from "./backup_setting.js";
 import { presenceIn } from "./presence.js";
-import { Guest, leaseAlone, type Visit, visitOrLease } from "./shared.js";
+import { Guest, leaseExclusive, type Visit, visitOrLease } from "./shared.js";
 import { holdsData } from "./store_exists.js";
 import { IN_MEMORY } from "./target.js";
 import { TestClock } from "./test_clock.js";
 import { type Lease, leaseNode } from "./thread.js";
 import { YieldingNode } from "./yielding_node.js";
 
-/** The default of connectTimeoutMs here. An owner lets nobody in before it has read its log. */
-const PATIENCE_MS = 30_000;
+/** The default connectTimeoutMs for a directory. An owner admits no guests until it has replayed its log. */
+const CONNECT_TIMEOUT_MS = 30_000;
 
 export interface AttachRequest {
   readonly path: string;
@@ -32,34 +32,38 @@ export interface AttachRequest {
 export interface Attachment extends Pick<Lease, "failed" | "keyMode" | "release"> {
   readonly link: Link;
   readonly presence: Presence;
-  /** False for a guest, which outlives its store. */
+  /**
+   * Whether the store may choose the start_ts of a write. False for a guest: it outlives its store, and then needs the
+   * start_ts to learn the outcome of a write.
+   */
   readonly stampsWrites: boolean;
   readonly time?: TestClock["time"];
   readonly backupSource: () => Promise<BackupSource>;
 }
 
-/** Throws TikvError. */
+/** Starts or joins the store at `request.path`. Throws TikvError. */
 export async function attachStore(
-  wanted: AttachRequest,
+  request: AttachRequest,
   { connectTimeoutMs, signal }: ConnectOptions,
 ): Promise<Attachment> {
-  const { keys, log, path, readOnly: isReadOnly, shared } = wanted;
-  if (path === IN_MEMORY) return inMemory(wanted, signal);
+  const { keys, log, path, readOnly: isReadOnly, shared } = request;
+  if (path === IN_MEMORY) return inMemory(request, signal);
   const dir = resolve(path);
-  checkExists(wanted, dir);
-  const patienceMs = connectTimeoutMs ?? PATIENCE_MS;
+  checkExists(request, dir);
+  const patienceMs = connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
   const sharing = {
     dir,
     patienceMs,
     lease: () => leaseNode(dir, keys, log, { isReadOnly, signal }),
   };
   const owning = presenceIn(dir, () => true);
-  if (!shared) return asOwner(await leaseAlone(sharing, signal), owning);
+  if (!shared) return asOwner(await leaseExclusive(sharing, signal), owning);
   if (keys["engine.binding"] === "memory") {
     throw invalidArgument('shared: the engine "memory" keeps nothing in the directory; choose another engine');
   }
-  if (isReadOnly) return asReadingGuest(wanted, patienceMs, signal);
-  // Any other guest needs no thread. Wrong keys must show here, and not when this process takes over.
+  if (isReadOnly) return asReadingGuest(request, patienceMs, signal);
+  // Invalid configuration keys must fail now, and not when this process takes over, so a guest with keys asks the
+  // store's thread first. So does a guest whose own process owns the directory. Other guests need no thread.
   if (Object.keys(keys).length > 0 || readOwnerFile(dir)?.pid === `${process.pid}`) {
     const leased = await unlessLocked(sharing.lease);
     if (leased.ok) return asOwner(leased.value, owning);
@@ -70,12 +74,12 @@ export async function attachStore(
     found.pipe.close();
     throw error;
   });
-  return asGuest(wanted, found, patienceMs, (real) => leaseAtTakeover(real, wanted));
+  return asGuest(request, found, patienceMs, (real) => leaseAtTakeover(real, request));
 }
 
 async function inMemory({ clock: given, keys, log }: AttachRequest, signal?: AbortSignal): Promise<Attachment> {
   const clock = given && new TestClock(given);
-  // That is how long an idle watch takes to learn of an expiry.
+  // This interval is how long an idle watch takes to learn of an expiry.
   const all = clock ? { "cdc.min-ts-interval": "20ms", ...keys } : keys;
   const lease = await leaseNode(IN_MEMORY, all, log, { clock: clock?.shared, signal });
   if (clock === undefined) return asOwner(lease, BY_NAME);
@@ -86,7 +90,7 @@ async function inMemory({ clock: given, keys, log }: AttachRequest, signal?: Abo
   };
 }
 
-/** Throws NoStore if there is none, and none may be created. */
+/** Throws NoStore if the directory holds no store and the options forbid creating one. */
 function checkExists({ createIfMissing, keys, readOnly }: AttachRequest, dir: string): void {
   if (createIfMissing && !readOnly) return;
   const option = readOnly ? "readOnly" : "createIfMissing: false";
@@ -96,16 +100,19 @@ function checkExists({ createIfMissing, keys, readOnly }: AttachRequest, dir: st
   throw new ClientError("RUTILE:Client:NoStore", `${dir} holds no store, and ${option} prevents creating one`);
 }
 
-/** A reader never becomes the owner. While there is none, it visits a node of its own, which makes way for one. */
-async function asReadingGuest(wanted: AttachRequest, patienceMs: number, signal?: AbortSignal): Promise<Attachment> {
-  const { keys, log, path } = wanted;
+/**
+ * A read-only client never becomes the owner. While the directory has no owner, the client uses a read-only node of its
+ * own, which stops when a writer asks for the directory.
+ */
+async function asReadingGuest(request: AttachRequest, patienceMs: number, signal?: AbortSignal): Promise<Attachment> {
+  const { keys, log, path } = request;
   const dir = realpathSync(path);
   let opening = signal;
   const node = new YieldingNode(dir, (makeWay) =>
     leaseNode(dir, keys, log, { isReadOnly: true, makeWay, signal: opening }),
   );
   const lease = async (): Promise<Visit> => {
-    // A guest seeks only when its pipe has ended.
+    // A guest looks for a store only after its pipe has ended, so the previous node is no longer in use.
     await node.stop();
     const { keyMode, pipe } = await node.lease();
     return { keyMode, pipe };
@@ -113,12 +120,12 @@ async function asReadingGuest(wanted: AttachRequest, patienceMs: number, signal?
   try {
     const found = await visitOrLease({ dir, patienceMs, lease }, signal);
     opening = undefined;
-    const hold = asGuest(wanted, found, patienceMs, lease);
+    const attachment = asGuest(request, found, patienceMs, lease);
     return {
-      ...hold,
-      release: () => hold.release().finally(() => node.stop()),
+      ...attachment,
+      release: () => attachment.release().finally(() => node.stop()),
       backupSource: async () =>
-        node.isRunning ? { ipcTarget: await (await node.lease()).pass() } : hold.backupSource(),
+        node.isRunning ? { ipcTarget: await (await node.lease()).pass() } : attachment.backupSource(),
     };
   } catch (error) {
     await node.stop();
@@ -126,17 +133,17 @@ async function asReadingGuest(wanted: AttachRequest, patienceMs: number, signal?
   }
 }
 
-/** `takeOver` opens the directory when its owner has gone. */
+/** `takeOver` opens the directory after its owner has closed or died. */
 function asGuest(
-  wanted: AttachRequest,
+  request: AttachRequest,
   found: Visit,
   patienceMs: number,
   takeOver: (dir: string) => Promise<Lease | Visit>,
 ): Attachment {
   try {
-    checkKeyMode(wanted, found.keyMode);
-    // A symbolic link on the way may lead elsewhere by the time of a takeover.
-    const real = realpathSync(wanted.path);
+    checkKeyMode(request, found.keyMode);
+    // A symbolic link in the path may point elsewhere by the time of a takeover.
+    const real = realpathSync(request.path);
     const guest = new Guest({ dir: real, patienceMs, lease: () => takeOver(real) }, found.pipe);
     const { failed, link, release, store } = guest;
     const presence = presenceIn(real, () => guest.isOwner);
@@ -157,14 +164,14 @@ function asOwner(lease: Lease, presence: Presence): Attachment {
   return { link: new Link(lease.pipe), stampsWrites: true, backupSource, presence, ...lease };
 }
 
-/** Other keys may differ from the owner's, as during a rolling restart. */
+/** Only the API version must match the owner's. Other configuration keys may differ, as during a rolling restart. */
 function checkKeyMode({ keys, path }: AttachRequest, keyMode: Lease["keyMode"]): void {
   const version = keys["storage.api-version"];
   if (version === undefined || keyMode.startsWith(`V${version}`)) return;
   throw invalidArgument(`apiVersion: ${path} is open with API ${keyMode}; pass that version, or omit the option`);
 }
 
-/** If another client of this process has taken over first, its keys hold, as those of any owner do. */
+/** If another client of this process has taken over first, its configuration applies, as any owner's does. */
 async function leaseAtTakeover(dir: string, { keys, log }: AttachRequest): Promise<Lease> {
   try {
     return await leaseNode(dir, keys, log);

@@ -26,7 +26,7 @@ const CANCEL_MS = 2000;
 const OWN_OPTIONS = ["timeoutMs", "signal", "keyFile"];
 const RESUME = "Repeat the call to resume it.";
 
-/** Where backups are being written. Their lock files keep out only other processes. */
+/** The targets of the backups in progress. Their lock files exclude only other processes. */
 const targets = new Set<string>();
 
 export class BackupThreads implements Backups {
@@ -73,7 +73,7 @@ export class BackupThreads implements Backups {
   async close(): Promise<void> {
     this.isClosed = true;
     for (const end of this.running.keys()) end.abort(interrupted("Closed", "close()"));
-    // Assertions: each of these has its own caller.
+    // Assertions: each backup reports its error to its own caller.
     await Promise.allSettled(this.running.values());
   }
 }
@@ -92,10 +92,13 @@ function targetOf(given: unknown): string {
   return /^\w\w+:\/\//.test(text) ? text : resolve(text);
 }
 
-/** Most programs take no backup, and should not wait for this module at their start. */
+/** Loaded on demand, because most programs take no backup and should not start more slowly for it. */
 export const loadStorage = onceWithFiles(() => import("../engine/external_storage/index.js"));
 
-/** The thread gets an absolute path, which no longer shows that "~/b" or "host:b" was meant as another place. */
+/**
+ * Checks the target as the program wrote it. The thread gets an absolute path, which no longer shows that "~/b" or
+ * "host:b" was meant as a home directory or a remote location.
+ */
 async function checkName(given: string | URL): Promise<void> {
   const { parseLocation } = await loadStorage().catch((error: unknown) => {
     rethrowAssertion(error);

@@ -1,21 +1,23 @@
-/** Refuses the settings of a continuous backup where another process decides about the backup. */
+/** Refuses continuous backup settings that cannot take effect, because another process runs the store. */
 import { invalidArgument } from "../client/internal.js";
 import { loadStorage } from "./backup.js";
 import type { OpenOptions } from "./target.js";
 
 type Keys = NonNullable<OpenOptions["config"]>;
 
-/** `backup.key-path` is not among them, because `db.backup()` uses it. */
-const OF_HOSTS = ["continuous", "retention", "interval", "gc-hold-time", "restore-if-empty"];
+/**
+ * The settings that only the process of a store can apply. `backup.key-path` is not one, because `db.backup()` uses it.
+ */
+const STORE_SETTINGS = ["continuous", "retention", "interval", "gc-hold-time", "restore-if-empty"];
 
 export function refuseBackupOfCluster(config: Keys): void {
-  const key = OF_HOSTS.map((name) => `backup.${name}`).find((it) => config[it]);
+  const key = STORE_SETTINGS.map((name) => `backup.${name}`).find((it) => config[it]);
   if (key === undefined) return;
   const fix = "remove it here, and set it in the configuration of each host";
   throw invalidArgument(`config: ${key} cannot take effect, because a client of a cluster runs no store; ${fix}`);
 }
 
-/** Throws unless a guest asks for the backup that the owner of `dir` runs, or leaves that open. */
+/** Throws InvalidArgument if a guest configures a different continuous backup than the owner of `dir` runs. */
 export async function checkOwnersBackup(
   dir: string,
   keys: Readonly<Record<string, unknown>>,

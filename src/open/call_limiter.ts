@@ -1,21 +1,27 @@
 /**
- * Passes the calls of an adapter to its client in their order, and only so many at once. Keyv makes one call for each
- * entry of setMany() or deleteMany(), so the program cannot pace them, and the client would refuse a part of a long
- * list. A call that waits here takes a fraction of the memory that it takes in the client.
+ * Passes an adapter's calls to its client in order, with a limit on the calls in flight. Keyv makes one call for each
+ * entry of setMany() or deleteMany(), so the program cannot pace them, and the client would refuse part of a long list.
+ * A call that waits here takes a fraction of the memory that it would take in the client.
  */
 import { callAfter } from "../base/timers/index.js";
 import { ADMISSION } from "../client/internal.js";
 
-/** A client runs no more writes at once. */
+/** A client does not run more writes than this concurrently. */
 export const CALLS_IN_FLIGHT_MAX = 1024;
-/** If no call ends for so long, the running calls wait for something, such as a lost store, and stop counting. */
+/**
+ * If no call ends for this long, the calls in flight are presumably stalled, as by a lost store, and stop counting
+ * towards the limit.
+ */
 export const STALL_TIMEOUT_MS = 1000;
 
 export class CallLimiter {
   private readonly running = new Set<Promise<unknown>>();
-  /** Each is the function that begins a call. Invariant: calls wait only while `running` is full. */
+  /** The functions that start the waiting calls. Invariant: calls wait only while `running` is full. */
   private readonly waiting = new Set<() => void>();
-  /** Never reaches its end. A new iterator would step over all deleted calls again. */
+  /**
+   * One iterator for the lifetime of the set; it is never exhausted. A new iterator would step over all deleted entries
+   * again.
+   */
   private readonly heads = this.waiting.values();
   private cancel: (() => void) | undefined;
 
@@ -54,7 +60,7 @@ export class CallLimiter {
   }
 
   private forgetRunning(): void {
-    // Otherwise a store that is away for a few seconds would fill the client, which would refuse the next calls.
+    // Without this check, an outage of a few seconds would fill the client, which would then refuse further calls.
     if (ADMISSION.hasRoom("held")) this.running.clear();
     this.fill();
   }

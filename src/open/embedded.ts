@@ -1,4 +1,4 @@
-/** Clients of a store that runs in a thread of this process, or of the one that shares its directory. */
+/** Creates the client of a directory, whose store runs in a thread of this process or in another process. */
 import { errorMessage, TikvError } from "../base/index.js";
 import { type Client, ClientError, type ConnectOptions } from "../client/index.js";
 import { checkedOptions, connectInside } from "../client/internal.js";
@@ -8,13 +8,13 @@ import type { OpenOptions } from "./target.js";
 
 type Keys = NonNullable<OpenOptions["config"]>;
 
-/** The keys of the configuration for which the option apiVersion stands. */
+/** The configuration keys that the option apiVersion sets. */
 const MODE_KEYS: Readonly<Record<string, Keys>> = {
   V1: { "storage.api-version": 1 },
   V2: { "storage.api-version": 2 },
 };
 
-/** Returns a client of the node on `path`, which it starts unless this process runs it already. */
+/** Returns a client of the node on `path`. Starts the node unless it is already running. */
 export async function openEmbedded(
   path: string,
   config: Keys,
@@ -23,17 +23,17 @@ export async function openEmbedded(
 ): Promise<Client> {
   const { log } = checkedOptions(options);
   const keys = { ...MODE_KEYS[options.apiVersion ?? "auto"], ...config };
-  let hold: Attachment | undefined;
+  let attachment: Attachment | undefined;
   try {
-    hold = await attachStore({ path, keys, log, ...how }, options);
+    attachment = await attachStore({ path, keys, log, ...how }, options);
     const store = {
-      backups: new BackupThreads(hold.backupSource, config),
+      backups: new BackupThreads(attachment.backupSource, config),
       isReadOnly: how.readOnly,
-      ...hold,
+      ...attachment,
     };
-    return await connectInside(hold.link, hold.keyMode, options, store);
+    return await connectInside(attachment.link, attachment.keyMode, options, store);
   } catch (error) {
-    await hold?.release();
+    await attachment?.release();
     if (error instanceof ClientError || !(error instanceof TikvError)) throw error;
     throw new ClientError(error.code, errorMessage(error), { cause: error, remedy: "" });
   }

@@ -1,4 +1,4 @@
-/** The face for sister folders, wider than what is published. */
+/** Exports for other folders of src, beyond the published API. */
 
 export { holdsData } from "./store_exists.js";
 export { type Lease, leaseNode } from "./thread.js";

@@ -1,4 +1,4 @@
-/** `rutile/keyv`: a storage adapter for Keyv 5 and 6. keyv_pairs.ts says where its pairs lie. */
+/** `rutile/keyv`: a storage adapter for Keyv 5 and 6. The layout of its keys is in keyv_pairs.ts. */
 import { EventEmitter } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ClientError } from "../client/index.js";
@@ -8,9 +8,9 @@ import { Keyv6Pairs, KeyvPairs, SharedPairs, sharedAdapter } from "./keyv_pairs.
 import type { OpenOptions } from "./target.js";
 
 /**
- * Keyv 6 tells its namespace only to an adapter that has these. Keyv 5 must not see them: it expects another
- * result of deleteMany(), and would trust has(), although stores count whole seconds and only Keyv knows the
- * millisecond of an expiry.
+ * Keyv 6 passes its namespace only to an adapter that has these methods. Keyv 5 must not see them: it expects a
+ * different result from deleteMany(), and it would trust has(), although stores expire keys by whole seconds and only
+ * Keyv knows the exact millisecond.
  */
 function methodsForKeyv6(store: KeyvRutile) {
   return {
@@ -31,24 +31,29 @@ export class KeyvRutile extends EventEmitter {
   /** Keyv 5 offers iterator() only for the dialects that it knows. etcd orders its keys as this adapter does. */
   readonly opts = { dialect: "etcd" };
   private readonly client: AdapterClient;
-  private readonly isLent: boolean;
+  private readonly isBorrowed: boolean;
   private _namespace: string | undefined;
-  /** All namespaces, if Keyvs of version 5 have named several. */
+  /** All namespaces, if several Keyv 5 instances with different namespaces use this adapter. */
   private shared: readonly string[] | undefined;
-  private isOfKeyv6 = false;
-  /** Each Keyv listens for errors before it names its namespace. This is the count with the first Keyv. */
+  private isKeyv6 = false;
+  /**
+   * Each Keyv instance adds an error listener before it sets its namespace, so the listeners count the instances. This
+   * is the count after the first instance.
+   */
   private firstListeners: number | undefined;
-  /** Whether a further Keyv 6 has come and named no namespace. It would work in that of the first. */
+  /**
+   * Whether a further Keyv 6 instance has attached without a namespace. It would use the first instance's namespace.
+   */
   private hasUnnamedGuest = false;
-  private readonly line = new CallLimiter();
-  private readonly underWay = new Set<Promise<unknown>>();
+  private readonly limiter = new CallLimiter();
+  private readonly inFlight = new Set<Promise<unknown>>();
   private closing: Promise<void> | undefined;
 
   /** Opens `source` on the first call to the adapter. */
   constructor(source: Source, options?: OpenOptions) {
     super();
     this.client = new AdapterClient(source, options);
-    this.isLent = isClient(source);
+    this.isBorrowed = isClient(source);
   }
 
   /**
@@ -59,7 +64,7 @@ export class KeyvRutile extends EventEmitter {
     const listeners = this.listenerCount("error") + 1;
     this.firstListeners ??= listeners;
     this.hasUnnamedGuest = listeners > this.firstListeners;
-    this.isOfKeyv6 = true;
+    this.isKeyv6 = true;
     Object.assign(this, methodsForKeyv6(this));
     return undefined;
   }
@@ -75,9 +80,9 @@ export class KeyvRutile extends EventEmitter {
     this.hasUnnamedGuest = false;
     const [before, named] = [this._namespace ?? "", namespace ?? ""];
     if (listeners > (this.firstListeners ?? 0) && named !== before) {
-      if (this.isOfKeyv6) throw sharedAdapter([before, named]);
+      if (this.isKeyv6) throw sharedAdapter([before, named]);
       this.shared = [...new Set([...(this.shared ?? [before]), named])];
-      // Keyv 5 binds this method next, so each Keyv keeps the one of its namespace.
+      // Keyv 5 binds this method right after setting the namespace, so each instance keeps its own iterator.
       this.iterator = () => this.entries(named);
     }
     this._namespace = namespace;
@@ -94,7 +99,7 @@ export class KeyvRutile extends EventEmitter {
   /** The store deletes the pair within a second after `ttlMs`. */
   async set(key: string, value: string, ttlMs = 0): Promise<boolean> {
     const seconds = Math.ceil(ttlMs / 1000);
-    // For Keyv, 0 means never, and a negative time is over already.
+    // For Keyv, 0 means no expiry, and a negative TTL has already expired.
     const ttlSeconds = ttlMs < 0 ? 1 : Number.isSafeInteger(seconds) && seconds > 0 ? seconds : Infinity;
     await this.call((pairs) => pairs.set(key, value, ttlSeconds), typeof value === "string" ? value.length : 0);
     return true;
@@ -123,9 +128,9 @@ export class KeyvRutile extends EventEmitter {
   async disconnect(): Promise<void> {
     // Keyv awaits its serializer, so a set that was called earlier arrives later.
     await nextTurn();
-    // Assertions: each of these has its own caller.
-    const settled = Promise.allSettled(this.underWay);
-    if (!this.isLent) this.closing ??= this.closeAfter(settled);
+    // Assertions: each call reports its error to its own caller.
+    const settled = Promise.allSettled(this.inFlight);
+    if (!this.isBorrowed) this.closing ??= this.closeAfter(settled);
     await (this.closing ?? settled);
   }
 
@@ -138,13 +143,13 @@ export class KeyvRutile extends EventEmitter {
     }
   }
 
-  /** Keyv 5 drops the entries that are not of the namespace that was named last, so only that one can be walked. */
+  /** Keyv 5 drops entries outside the namespace that was set last, so only that namespace can be iterated. */
   private async *entries<Value>(asked: string | undefined): AsyncGenerator<[string, Awaited<Value>], void> {
     if (this.shared !== undefined && asked !== this.namespace) throw sharedAdapter(this.shared);
     yield* (await this.call(async (pairs) => pairs.entries())) as AsyncGenerator<[string, Awaited<Value>]>;
   }
 
-  /** Every method takes this way, so all reach the client in the order of their calls. */
+  /** Every method goes through here, so calls reach the client in the order in which they were made. */
   private async call<T>(work: (pairs: KeyvPairs) => Promise<T>, dataBytes = 0): Promise<T> {
     const { namespace = "", shared } = this;
     if (this.hasUnnamedGuest && namespace !== "") throw sharedAdapter([namespace, ""]);
@@ -152,13 +157,13 @@ export class KeyvRutile extends EventEmitter {
       const remedy = "Await each call before disconnect().";
       throw new ClientError("RUTILE:Client:Closed", "the adapter is disconnecting", { remedy });
     }
-    const Pairs = this.isOfKeyv6 ? Keyv6Pairs : KeyvPairs;
-    const working = this.client.get().then(({ text }) => {
+    const Pairs = this.isKeyv6 ? Keyv6Pairs : KeyvPairs;
+    const result = this.client.get().then(({ text }) => {
       const pairs = shared ? new SharedPairs(text, namespace, shared) : new Pairs(text, namespace);
-      return this.line.run(async () => work(pairs), dataBytes);
+      return this.limiter.run(async () => work(pairs), dataBytes);
     });
-    this.underWay.add(working);
-    return working.finally(() => this.underWay.delete(working));
+    this.inFlight.add(result);
+    return result.finally(() => this.inFlight.delete(result));
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Where the pairs of one namespace of Keyv lie. Each method hands its writes to the client before it awaits
- * anything, so they take effect in the order of the calls.
+ * The key layout of one Keyv namespace. Each method passes its writes to the client before it awaits anything, so they
+ * take effect in the order of the calls.
  */
 import type { ArrayKey, Client, Snapshot, TextForm } from "../client/index.js";
 import { invalidArgument } from "../client/internal.js";
@@ -8,16 +8,16 @@ import { invalidArgument } from "../client/internal.js";
 /** PERSISTED: the first part of all keys. */
 const ROOT = "keyv";
 /**
- * PERSISTED: where an adapter that is not told the namespace has put all pairs of Keyv 6, each under
- * "namespace::key", or without a namespace under its key.
+ * PERSISTED: the former prefix of all Keyv 6 pairs, written by an adapter that did not know the namespace. Each pair is
+ * under "namespace::key", or under its plain key if it has no namespace.
  */
 const MIXED = [ROOT, ""];
 const SEPARATOR = "::";
 const AFTER_SEPARATOR = ":;";
-/** PERSISTED: the prefix of Keyv 6 without a namespace, and the mark that it was cleared. */
+/** PERSISTED: the prefix for Keyv 6 without a namespace, and the marker that clear() was called there. */
 const UNNAMED = [ROOT, false];
 const UNNAMED_CLEARED = [ROOT, true];
-const SWEPT_AT_ONCE = 1024;
+const DELETE_BATCH_KEYS = 1024;
 
 type Reader = Client<TextForm> | Snapshot<TextForm>;
 
@@ -60,9 +60,9 @@ export class KeyvPairs {
   }
 }
 
-/** Pairs that may still lie in a former place. Each stays there until it is written or deleted. */
+/** Pairs that may still be stored under a former key. Each stays there until it is written or deleted. */
 abstract class MovingPairs extends KeyvPairs {
-  /** A key whose presence hides all former places. */
+  /** If this key exists, all pairs under former keys are hidden. */
   protected readonly hiddenBy: ArrayKey | undefined;
 
   override async get(key: string): Promise<string | undefined> {
@@ -77,7 +77,7 @@ abstract class MovingPairs extends KeyvPairs {
   }
 
   override set(key: string, value: string, ttlSeconds: number): Promise<void> {
-    // Where both places are one, the later write of the batch counts.
+    // If the former key and the current key are the same, the put wins, because it comes later in the batch.
     const batch = this.client.batch().delete(this.formerKeyOf(key));
     return batch.put(this.keyOf(key), value, { ttlSeconds }).write();
   }
@@ -105,8 +105,8 @@ export function sharedAdapter(namespaces: Iterable<string>): Error {
 }
 
 /**
- * Several Keyvs of version 5 on one adapter. Each begins its keys with its namespace; a call without such a key
- * could be anyone's. The former place of all pairs is the namespace that was named last.
+ * Several Keyv 5 instances on one adapter. Each prefixes its keys with its namespace, so a call without such a key
+ * cannot be attributed. The former keys of all pairs are under the namespace that was set last.
  */
 export class SharedPairs extends MovingPairs {
   constructor(
@@ -137,14 +137,14 @@ export class SharedPairs extends MovingPairs {
 }
 
 /**
- * The former places of Keyv 6 are in MIXED. They cannot be sorted out at once: nothing tells whether "a::b" is a
- * key without a namespace, or the key "b" of "a".
+ * The former keys of Keyv 6 are under MIXED. They cannot be migrated in one pass, because "a::b" may be a key without a
+ * namespace, or the key "b" in the namespace "a".
  */
 export class Keyv6Pairs extends MovingPairs {
   protected override readonly hiddenBy = this.namespace === "" ? UNNAMED_CLEARED : undefined;
 
   override async clear(): Promise<void> {
-    const mixed = this.namespace === "" ? this.leaveMixed() : this.client.deleteRange(this.mixedRange());
+    const mixed = this.namespace === "" ? this.hideMixed() : this.client.deleteRange(this.mixedRange());
     await Promise.all([mixed, super.clear()]);
   }
 
@@ -165,14 +165,14 @@ export class Keyv6Pairs extends MovingPairs {
     return this.namespace === "" ? UNNAMED : super.prefix();
   }
 
-  /** Hides all of MIXED from the Keyv without a namespace, and deletes what cannot be another's. */
-  private async leaveMixed(): Promise<void> {
+  /** Hides all of MIXED from the Keyv without a namespace, and deletes the pairs that cannot belong to a namespace. */
+  private async hideMixed(): Promise<void> {
     const { client } = this;
     await client.put(UNNAMED_CLEARED, "1");
     const own: ArrayKey[] = [];
     for await (const { key } of client.scan({ prefix: MIXED, keyOnly: true })) {
       if (!nameOf(key).includes(SEPARATOR)) own.push(key);
-      if (own.length === SWEPT_AT_ONCE) await client.batchDelete(own.splice(0));
+      if (own.length === DELETE_BATCH_KEYS) await client.batchDelete(own.splice(0));
     }
     await client.batchDelete(own);
   }

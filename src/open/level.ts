@@ -1,4 +1,4 @@
-/** `rutile/level`: an abstract-level database on the pairs of open() that have a prefix. */
+/** `rutile/level`: an abstract-level database that stores its pairs under a key prefix. */
 import {
   type AbstractDatabaseOptions,
   type AbstractGetOptions,
@@ -37,7 +37,9 @@ export interface RutileLevelOptions<K, V> extends AbstractDatabaseOptions<K, V> 
   readonly client?: OpenOptions | undefined;
 }
 
-/** Text comes as it is, because abstract-level would take longer to encode it than a store takes to write it. */
+/**
+ * Strings are accepted unencoded, because abstract-level would take longer to encode them than a store to write them.
+ */
 type Encoded = Uint8Array | string;
 
 /** The options that abstract-level passes on, with keys encoded. */
@@ -53,7 +55,7 @@ interface RangeOptions extends ReadOptions {
   readonly lt?: Encoded;
   readonly lte?: Encoded;
   readonly reverse: boolean;
-  /** -1: all. */
+  /** -1 means no limit. */
   readonly limit: number;
   readonly values?: boolean;
 }
@@ -63,30 +65,30 @@ type Operation =
   | { readonly type: "del"; readonly key: Encoded };
 
 /** Keys that one transaction of clear() deletes. */
-const CLEARED_AT_ONCE = 1024;
+const CLEAR_BATCH_KEYS = 1024;
 
-/** Pairs from which approximateSize() takes the mean size of a pair. */
+/** The number of pairs that approximateSize() samples for their mean size. */
 const SAMPLED_PAIRS = 256;
 
-/** The package's types show neither this constructor nor that the class can be extended. */
+/** The types of abstract-level declare neither this constructor nor that the class can be extended. */
 const SnapshotBase = AbstractSnapshot as unknown as new (options: object) => AbstractSnapshot;
 
 class LevelSnapshot extends SnapshotBase {
   constructor(
-    readonly taking: Promise<Snapshot>,
+    readonly pendingSnapshot: Promise<Snapshot>,
     options: object,
   ) {
     super(options);
   }
 
   _close(): Promise<void> {
-    return closeTaken(this.taking);
+    return closeSnapshot(this.pendingSnapshot);
   }
 }
 
 /** A snapshot that could not be taken has failed the reads that needed it, and needs no closing. */
-async function closeTaken(taking: Promise<Snapshot>): Promise<void> {
-  (await taking.catch(reportedElsewhere))?.close();
+async function closeSnapshot(pendingSnapshot: Promise<Snapshot>): Promise<void> {
+  (await pendingSnapshot.catch(reportedElsewhere))?.close();
 }
 
 export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Array | string, K, V> {
@@ -96,18 +98,18 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   /** abstract-level passes calls on only after _open() has set it. */
   private client!: Client;
   /**
-   * Resolves when all reads so far have fixed what they see. A read must not see a write that is called
-   * after it, so writes wait for this.
+   * Resolves when all earlier reads have their snapshots. A read must not see a write that is called after it, so
+   * writes wait for this.
    */
   private earlierReads: Promise<unknown> = Promise.resolve();
-  /** Keeps writes in the order of their calls; clear() is many calls of the client. */
+  /** Keeps writes in call order. The client alone cannot, because clear() consists of many client calls. */
   private readonly writes: KeyLatches;
-  /** The calls of approximateSize() that run. close() waits for them, and writes do not. */
-  private readonly sizings = new Set<Promise<number>>();
+  /** The approximateSize() calls in flight. close() waits for them, but writes do not. */
+  private readonly sizeCalls = new Set<Promise<number>>();
 
   constructor(source: Source, options: RutileLevelOptions<K, V> = {}) {
     const { client, prefix = "level/", shared, ...others } = options;
-    // Without a prefix, level's empty key would be no key here.
+    // Without a prefix, Level's empty key would be an invalid key in Rutile.
     if (typeof prefix !== "string" || prefix === "") {
       throw invalidArgument(invalidValueText("prefix", prefix, "a non-empty string"));
     }
@@ -146,9 +148,9 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
       return encoding.encode(key) as Encoded;
     };
     const range = this.rangeOf({ gte: bytesOf("start", start), lt: bytesOf("end", end) });
-    const sizing = this.sizeOf(range);
-    this.sizings.add(sizing);
-    return sizing.finally(() => this.sizings.delete(sizing));
+    const sizeCall = this.sizeOf(range);
+    this.sizeCalls.add(sizeCall);
+    return sizeCall.finally(() => this.sizeCalls.delete(sizeCall));
   }
 
   private async sizeOf(range: KeyRange): Promise<number> {
@@ -167,14 +169,16 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   }
 
   protected async _close(): Promise<void> {
-    // Assertions: each of these has its own caller.
-    await Promise.all([this.earlierReads, this.writes.idle(), Promise.allSettled(this.sizings)]);
+    // Assertions: each approximateSize() call reports its error to its own caller.
+    await Promise.all([this.earlierReads, this.writes.idle(), Promise.allSettled(this.sizeCalls)]);
     await this.source.close();
   }
 
   protected async _get(key: Encoded, { snapshot, valueEncoding }: ReadOptions): Promise<Encoded | undefined> {
     const own = this.keyOf(key);
-    const value = await (snapshot ? (await snapshot.taking).get(own) : this.beforeWrites(this.client.get(own)));
+    const value = await (snapshot
+      ? (await snapshot.pendingSnapshot).get(own)
+      : this.beforeWrites(this.client.get(own)));
     return value && inFormat(value, valueEncoding);
   }
 
@@ -184,7 +188,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   ): Promise<(Encoded | undefined)[]> {
     const own = keys.map((key) => this.keyOf(key));
     const values = await (snapshot
-      ? (await snapshot.taking).batchGet(own)
+      ? (await snapshot.pendingSnapshot).batchGet(own)
       : this.beforeWrites(this.client.batchGet(own)));
     return values.map((value) => value && inFormat(value, valueEncoding));
   }
@@ -220,10 +224,10 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
     const range = this.rangeOf(options);
     if (!options.snapshot && options.limit < 0) return this.inOrder(range, () => this.client.deleteRange(range));
     return this.inOrder(range, async () => {
-      const source = (await options.snapshot?.taking) ?? this.client;
+      const source = (await options.snapshot?.pendingSnapshot) ?? this.client;
       const keys: Uint8Array[] = [];
       for await (const { key } of source.scan(range, scanOptions(options, true))) {
-        if (keys.push(key) === CLEARED_AT_ONCE) await this.client.batchDelete(keys.splice(0));
+        if (keys.push(key) === CLEAR_BATCH_KEYS) await this.client.batchDelete(keys.splice(0));
       }
       await this.client.batchDelete(keys);
     });
@@ -234,8 +238,8 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   }
 
   protected _iterator(options: RangeOptions): AbstractIterator<this, Encoded, Encoded> {
-    const taking = options.snapshot?.taking ?? this.beforeWrites(this.client.snapshot());
-    const scanned = { prefix: this.start, range: this.rangeOf(options), taking };
+    const pendingSnapshot = options.snapshot?.pendingSnapshot ?? this.beforeWrites(this.client.snapshot());
+    const scanned = { prefix: this.start, range: this.rangeOf(options), pendingSnapshot };
     return new LevelIterator(this, options, scanned);
   }
 
@@ -265,7 +269,7 @@ export class RutileLevel<K = string, V = string> extends AbstractLevel<Uint8Arra
   }
 }
 
-/** The result is from Node's pool: a long key would else need memory of its own. */
+/** Allocates from Node's buffer pool, because a long key would otherwise need a separate allocation. */
 function prefixed(prefix: Uint8Array, key: Encoded): Uint8Array {
   const whole = Buffer.allocUnsafe(prefix.length + Buffer.byteLength(key));
   whole.set(prefix);
@@ -274,7 +278,7 @@ function prefixed(prefix: Uint8Array, key: Encoded): Uint8Array {
   return whole;
 }
 
-/** Level replaces half of a surrogate pair, which the client would refuse. */
+/** Level replaces lone surrogates, whereas the client would refuse them. */
 function wellFormed(value: Encoded): Encoded {
   return typeof value === "string" ? value.toWellFormed() : value;
 }
@@ -287,7 +291,7 @@ function inFormat(bytes: Uint8Array, format: string | undefined): Encoded {
 interface Scanned {
   readonly prefix: Uint8Array;
   readonly range: KeyRange;
-  readonly taking: Promise<Snapshot>;
+  readonly pendingSnapshot: Promise<Snapshot>;
 }
 
 function scanOptions({ limit, reverse }: RangeOptions, keyOnly: boolean): ScanOptions {
@@ -295,7 +299,7 @@ function scanOptions({ limit, reverse }: RangeOptions, keyOnly: boolean): ScanOp
 }
 
 class LevelIterator<D> extends AbstractIterator<D, Encoded, Encoded> {
-  /** What the last seek has left of the range; undefined: nothing. */
+  /** The part of the range that remains after the last seek; undefined if the seek was out of range. */
   private rest: KeyRange | undefined;
   private pairs: Scan | undefined;
 
@@ -311,7 +315,7 @@ class LevelIterator<D> extends AbstractIterator<D, Encoded, Encoded> {
   async _next(): Promise<[Encoded, Encoded] | undefined> {
     if (this.rest === undefined) return undefined;
     const how = scanOptions(this.options, this.options.values === false);
-    this.pairs ??= (await this.scanned.taking).scan(this.rest, how);
+    this.pairs ??= (await this.scanned.pendingSnapshot).scan(this.rest, how);
     const { done, value: pair } = await this.pairs.next();
     if (done) return undefined;
     const { keyEncoding, valueEncoding } = this.options;
@@ -329,11 +333,10 @@ class LevelIterator<D> extends AbstractIterator<D, Encoded, Encoded> {
 
   async _close(): Promise<void> {
     await this.pairs?.return();
-    if (!this.options.snapshot) await closeTaken(this.scanned.taking);
+    if (!this.options.snapshot) await closeSnapshot(this.scanned.pendingSnapshot);
   }
 }
 
-/** Opens the client of `rutile/level`, with the conditions and the error codes of classic-level. */
 /** Returns the directory that a source names, if it names one. */
 function directoryOf(source: Source): string | undefined {
   if (isClient(source) || source === IN_MEMORY) return undefined;
@@ -342,12 +345,14 @@ function directoryOf(source: Source): string | undefined {
     return "path" in place ? place.path : undefined;
   } catch (error) {
     rethrowAssertion(error);
-    // Opening it says what is wrong with it.
+    // open() reports the invalid target later.
     return undefined;
   }
 }
 
-/** Throws InvalidArgument if the options forbid what is at `directory`. It changes nothing there. */
+/**
+ * Enforces classic-level's `createIfMissing` and `errorIfExists`, without changing `directory`. Throws InvalidArgument.
+ */
 function checkExistence(directory: string, options: AbstractOpenOptions): void {
   const { createIfMissing, errorIfExists } = options;
   if (createIfMissing && !errorIfExists) return;
@@ -368,7 +373,7 @@ const LEVEL_CODES: ReadonlyMap<string, string> = new Map([
   ["RUTILE:Engine:Io", "LEVEL_IO_ERROR"],
 ]);
 
-/** Where Level has a code for a failure, throws that, with Rutile's error as the cause. */
+/** Opens the client. If Level has an error code for the failure, throws that code with Rutile's error as the cause. */
 async function openForLevel(source: AdapterClient): Promise<Client> {
   try {
     return await source.get();

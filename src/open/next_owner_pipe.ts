@@ -1,14 +1,17 @@
-/** The pipe to the next owner of a directory. Calls wait in it until there is one, and spend no retries. */
+/**
+ * A pipe to the future owner of a directory. It buffers calls until there is an owner, so they spend no retries
+ * meanwhile.
+ */
 import { MIB } from "../base/index.js";
 import type { Pipe, PipeListener } from "../rpc/link/index.js";
 
-/** A batch that finds more than this waiting ends the pipe; the client then repeats its calls. */
+/** If more than this is buffered, the next batch ends the pipe, and the client retries its calls. */
 const WAITING_BYTES_MAX = 64 * MIB;
 
 export interface NextOwnerPipeEvents {
-  /** A batch waits. */
+  /** A batch was buffered, so an owner is needed. */
   onNeed(): void;
-  /** The pipe is over, and the link has failed its calls. */
+  /** The pipe has ended, and the link has failed its calls. */
   onLoss(): void;
 }
 
@@ -22,7 +25,7 @@ export class NextOwnerPipe implements Pipe {
 
   constructor(private readonly events: NextOwnerPipeEvents) {}
 
-  /** Goes on over `pipe`, beginning with what has waited. */
+  /** Forwards everything to `pipe` from now on, starting with the buffered batches. */
   connect(pipe: Pipe): void {
     if (this.isClosed) {
       pipe.close();
@@ -37,7 +40,7 @@ export class NextOwnerPipe implements Pipe {
     for (const batch of this.waiting.splice(0)) pipe.send(batch);
   }
 
-  /** Fails the calls that have no answer yet. */
+  /** Fails the calls in flight. */
   end(why: string): void {
     if (this.isClosed) return;
     this.listener?.onEnd(why);

@@ -1,8 +1,8 @@
 /**
- * Tells which of the processes that have used a directory have ended, so that their locks and jobs are free at once.
- * In doubt a process counts as living, and its leases run out.
+ * Detects which of the processes that used a directory have ended, so that their locks and jobs are freed at once. When
+ * in doubt, a process counts as alive, and its leases expire normally.
  *
- * PERSISTED in leases, with "-" for what is unknown:  PID@HOST BOOT SCOPE STARTED STORE
+ * PERSISTED in leases, with "-" for an unknown field:  PID@HOST BOOT SCOPE STARTED STORE
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import { rethrowAssertion } from "../base/index.js";
@@ -11,44 +11,47 @@ import { readOwnerFile } from "../rpc/ipc/index.js";
 
 export interface ProcessMark {
   readonly name: string;
-  /** Linux gives each start of a machine an id. */
+  /** Linux's boot id, which changes at each start of the machine. */
   readonly boot: string;
-  /** Processes of one scope know each other by the same ids. */
+  /** The PID and time namespaces. Processes in one scope see each other under the same PIDs. */
   readonly scope: string;
-  /** Tells apart the processes that have had one id. */
+  /** The start time of the process, which distinguishes processes that reuse a PID. */
   readonly started: string;
-  /** The run of the store, if the process has served the directory itself. */
+  /** Identifies one start of the store, if the process owned the directory itself. */
   readonly store: string;
 }
 
-/** What this machine says at the moment. */
+/** The current state of this machine. */
 export interface Machine {
-  /** Returns when the process of an id has started; undefined if there is none. */
+  /** Returns the start time of the process with this PID, or undefined if there is none. */
   startOf(pid: number): string | undefined;
-  /** Returns the run of the store that serves the directory. */
+  /** Returns the id of the store instance that now serves the directory. */
   store(): string;
 }
 
 const UNKNOWN = "-";
-/** Of the id of a boot, and of the key of a store. */
+/** How many characters of a boot id, and of a store's key, are kept. */
 const ID_LENGTH = 20;
-/** Among the fields of /proc/PID/stat that follow the program's name. */
+/** Indexes into the fields of /proc/PID/stat that follow the program's name. */
 const [STATE_FIELD, THREADS_FIELD, STARTED_FIELD] = [0, 17, 19];
 
 const hostIn = (name: string): string | undefined => name.split("@")[1];
-const differ = (a: string, b: string): boolean => a !== b && a !== UNKNOWN && b !== UNKNOWN;
+const knownToDiffer = (a: string, b: string): boolean => a !== b && a !== UNKNOWN && b !== UNKNOWN;
 
-/** Returns whether the process of `other` has surely ended, or the store that was its only way to the data. */
+/**
+ * Returns true only if the process `other` has certainly ended, or the store that was its only access to the data has.
+ */
 export function hasEnded(other: ProcessMark, own: ProcessMark, machine: Machine): boolean {
-  // Another boot proves no restart, because a container may have a boot id of its own. Its scope means nothing here.
-  const isElsewhere = differ(other.boot, own.boot) && hostIn(other.name) !== hostIn(own.name);
+  // A different boot id does not prove a restart, because a container may have its own boot id. With a different host
+  // name too, the scope of `other` means nothing here.
+  const isElsewhere = knownToDiffer(other.boot, own.boot) && hostIn(other.name) !== hostIn(own.name);
   const pid = Number.parseInt(other.name, 10);
   if (!isElsewhere && other.scope === own.scope && own.scope !== UNKNOWN && pid > 0) {
-    // One that lives may not have heard yet that its store has failed.
+    // The store is not compared here: a live process may not have noticed yet that its store has failed.
     const started = machine.startOf(pid);
-    return started === undefined || differ(started, other.started);
+    return started === undefined || knownToDiffer(started, other.started);
   }
-  return differ(other.store, machine.store());
+  return knownToDiffer(other.store, machine.store());
 }
 
 function orUnknown(read: () => string): string {
@@ -60,7 +63,7 @@ function orUnknown(read: () => string): string {
   }
 }
 
-/** A /proc of another namespace tells of other processes. */
+/** A /proc that was mounted in another PID namespace describes other processes. */
 const hasOwnProc = (): boolean => orUnknown(() => readlinkSync("/proc/self")) === `${process.pid}`;
 
 function startOf(pid: number): string | undefined {
@@ -71,7 +74,7 @@ function startOf(pid: number): string | undefined {
   }
   const stat = hasOwnProc() ? orUnknown(() => readFileSync(`/proc/${pid}/stat`, "latin1")) : "";
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  // Its parent has yet to ask how it has ended.
+  // A zombie: the process has ended, but its parent has not collected the exit status.
   if (fields[STATE_FIELD] === "Z" && fields[THREADS_FIELD] === "1") return undefined;
   return fields[STARTED_FIELD] ?? UNKNOWN;
 }
@@ -79,7 +82,7 @@ function startOf(pid: number): string | undefined {
 function ownScope(): string {
   if (process.platform !== "linux") return `${process.platform}:${hostIn(processName())}`;
   const numberOf = (kind: string): string => orUnknown(() => readlinkSync(`/proc/self/ns/${kind}`).replace(/\D/g, ""));
-  // A namespace of time shifts the starts that its processes read.
+  // A time namespace shifts the start times that its processes read, so it is part of the scope.
   return numberOf("pid") === UNKNOWN ? UNKNOWN : `${numberOf("pid")}:${numberOf("time")}`;
 }
 
@@ -95,7 +98,7 @@ function thisProcess(): ProcessMark {
   return { name: processName(), boot, scope: ownScope(), started, store: UNKNOWN };
 }
 
-/** `serves`: whether the client's store runs in this process. Once it does, the client ends with that store. */
+/** `serves` returns whether the client's store runs in this process. Once it does, the client ends with that store. */
 export function presenceIn(dir: string, serves: () => boolean): Presence {
   const store = (): string => readOwnerFile(dir)?.key.slice(-ID_LENGTH) ?? UNKNOWN;
   let own: ProcessMark | undefined;

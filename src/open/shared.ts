@@ -1,7 +1,7 @@
 /**
- * A client's hold on a directory that several processes share. It is a guest of the owner until that closes
- * or dies. Then all guests race for the lock of the directory, and the losers become guests of the winner.
- * To the client this is the restart of a store: it repeats its calls, and knows each write by its start_ts.
+ * Shares a directory among several processes. A client is a guest of the owner until the owner closes or dies. Then all
+ * guests race for the directory's lock, and the losers become guests of the winner. To the client this looks like a
+ * restart of the store: it retries its calls, and identifies each write by its start_ts.
  */
 import { err, errorMessage, ok, type Result, TikvError } from "../base/index.js";
 import {
@@ -17,7 +17,7 @@ import { Link, type Pipe } from "../rpc/link/index.js";
 import { NextOwnerPipe } from "./next_owner_pipe.js";
 import type { Lease } from "./thread.js";
 
-/** What a guest has in place of a lease. */
+/** A guest's connection to the owner. It takes the place of the owner's Lease. */
 export interface Visit {
   readonly pipe: Pipe;
   readonly keyMode: Lease["keyMode"];
@@ -26,9 +26,9 @@ export interface Visit {
 }
 
 export interface Sharing<T = Lease | Visit> {
-  /** Absolute. */
+  /** An absolute path. */
   readonly dir: string;
-  /** How long a directory may be locked by a process that lets nobody in, ms. */
+  /** How long to wait while the directory is locked by a process that admits no guests. */
   readonly patienceMs: number;
   /** Opens the directory in this process. Throws Locked. */
   lease(): Promise<T>;
@@ -36,7 +36,7 @@ export interface Sharing<T = Lease | Visit> {
 
 const ADVICE = "stop that process, or raise connectTimeoutMs";
 
-/** Becomes a guest of the owner, or the owner. Throws TikvError. */
+/** Becomes a guest of the owner, or the owner if there is none. Throws TikvError. */
 export function visitOrLease(sharing: Sharing, signal?: AbortSignal, known?: KnownStore): Promise<Lease | Visit> {
   const { dir, lease, patienceMs } = sharing;
   const methods = { visit: () => visit(dir, signal), own: lease, known };
@@ -57,10 +57,11 @@ async function visit(dir: string, signal?: AbortSignal): Promise<Result<Visit, s
 }
 
 /**
- * Returns a lease of a directory that is not to be shared. A visit makes `rutile ctl` give way, and finds the
- * URL of a server. Throws Locked.
+ * Returns a lease on a directory for a client without `shared`. If `rutile ctl` or a server has the directory, a
+ * connection is still tried: it makes ctl release the directory, or finds the server's URL for the error. Throws
+ * Locked.
  */
-export async function leaseAlone(sharing: Sharing<Lease>, signal?: AbortSignal): Promise<Lease> {
+export async function leaseExclusive(sharing: Sharing<Lease>, signal?: AbortSignal): Promise<Lease> {
   const leased = await unlessLocked(sharing.lease);
   if (leased.ok) return leased.value;
   if ((readOwnerFile(sharing.dir)?.kind ?? "program") === "program") throw leased.error;
@@ -74,12 +75,12 @@ export async function leaseAlone(sharing: Sharing<Lease>, signal?: AbortSignal):
 export class Guest {
   readonly link = new Link();
   private readonly failure = new AbortController();
-  /** Fires with the cause when the directory is gone, or this process has it and its store fails. */
+  /** Fires with the cause if the directory is removed, or if this process has taken over and its store fails. */
   readonly failed: AbortSignal = this.failure.signal;
   private readonly closing = new AbortController();
   readonly store: KnownStore;
   private next = this.attachNext();
-  private seeking: Promise<void> | undefined;
+  private search: Promise<void> | undefined;
   /** Set once this process has taken over. It then stays the owner until the client is closed. */
   private lease: Lease | undefined;
 
@@ -95,11 +96,11 @@ export class Guest {
     return this.lease !== undefined;
   }
 
-  /** Resolves when this client holds the directory no more. Idempotent. */
+  /** Resolves when this client has released the directory. Idempotent. */
   readonly release = async (): Promise<void> => {
     this.closing.abort();
     this.link.close();
-    await this.seeking;
+    await this.search;
     this.store.close();
     await this.lease?.release();
   };
@@ -108,15 +109,15 @@ export class Guest {
     const onLoss = (): void => {
       if (this.lease !== undefined) return;
       this.next = this.attachNext();
-      this.seek();
+      this.startSearch();
     };
-    const next = new NextOwnerPipe({ onNeed: () => this.seek(), onLoss });
+    const next = new NextOwnerPipe({ onNeed: () => this.startSearch(), onLoss });
     this.link.attach(next);
     return next;
   }
 
-  private seek(): void {
-    if (!this.closing.signal.aborted && !this.failed.aborted) this.seeking ??= this.findOwner();
+  private startSearch(): void {
+    if (!this.closing.signal.aborted && !this.failed.aborted) this.search ??= this.findOwner();
   }
 
   private async findOwner(): Promise<void> {
@@ -128,14 +129,15 @@ export class Guest {
       if ("release" in found) this.takeOver(found);
       this.next.connect(found.pipe);
     } catch (error) {
-      // Assertions: the calls of the client fail with it.
+      // Assertions: the client's calls fail with this error.
       if (found !== undefined && "release" in found) await found.release();
       else found?.pipe.close();
-      // Whoever has the directory may leave it: the calls that wait learn why, and their retries seek again.
+      // The holder of the lock may still release it. So only the waiting calls fail, and their retries look for an
+      // owner again.
       if (isLocked(error)) this.next.end(errorMessage(error));
       else this.failure.abort(error);
     }
-    this.seeking = undefined;
+    this.search = undefined;
   }
 
   private takeOver(lease: Lease): void {

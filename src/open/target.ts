@@ -1,4 +1,4 @@
-/** Reads what open() is given: whether it names a cluster or a directory, and with which options. */
+/** The arguments of open(): its options, and whether its target names a cluster or a directory. */
 import { statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import {
@@ -55,14 +55,14 @@ export interface OpenOptions extends Omit<ConnectOptions, "pdEndpoints" | "cf"> 
 
 export type Place =
   | { readonly cluster: ConnectTarget }
-  /** `isDoubtful`: it is taken for a directory only because that exists. */
+  /** `isDoubtful`: the target looks like something else, and counts as a path only because that directory exists. */
   | { readonly path: string; readonly isDoubtful?: true };
 
 export const IN_MEMORY = ":memory:";
 
 const SCHEME = /^\s*[a-z][a-z0-9+.-]+:\/\//i;
 const HALF_SCHEME = /^\s*rutile(:|\/\/)/i;
-/** Addresses with their ports. A directory of such a name needs "./" before it, even if it exists. */
+/** Matches addresses with ports. A directory with such a name must be written with "./", even if it exists. */
 const ADDRESSES = /^[^/\\]+:\d+\/?[\s,]*$/;
 const EXPECTED = `a directory, "${IN_MEMORY}" or "rutile://host:2379"`;
 const FOR_DIRECTORY = ". For a directory of that name, write ./ before it";
@@ -98,7 +98,7 @@ function isDirectory(path: string): boolean {
   try {
     return statSync(path).isDirectory();
   } catch {
-    // Also a name that is too long for a file, or that the system does not allow.
+    // This includes a name that is too long, or that the file system does not allow.
     return false;
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The option `clock` of ":memory:". The store's thread cannot call the program's function, so this thread reads it
- * into memory that both share: before each call leaves, which therefore sees the time at which it was made, and
- * on a timer, for the workers and watches that wait.
+ * Implements the option `clock` of ":memory:". The store's thread cannot call the program's function, so this thread
+ * copies its result into shared memory. It does so before each batch is sent, so that a call sees the time at which it
+ * was made, and on a timer, for waiting workers and watches.
  */
 import { errorMessage, invalidValueText, rethrowAssertion, SuspensionMeter } from "../base/index.js";
 import { monotonicMs, startInterval, type Timer } from "../base/timers/index.js";
@@ -11,21 +11,23 @@ import type { Pipe } from "../rpc/link/index.js";
 import { warnProgram } from "./warnings.js";
 
 const POLL_MS = 10;
-/** Timestamps have 46 bits for the milliseconds, and some programs take them for signed. */
+/** Timestamps have 46 bits for the milliseconds, and some programs treat them as signed. */
 const TIME_MAX_MS = 2 ** 45 - 2 ** 36;
 
 export class TestClock {
-  /** Milliseconds since 1970. They never decrease. */
+  /** Milliseconds since 1970. The value never decreases. */
   readonly shared = new BigInt64Array(new SharedArrayBuffer(8));
   private nowMs = 0;
   private readonly listeners = new Set<() => void>();
-  /** Timers that wait for a time of this clock come too late by what it has gained on the real one. */
+  /**
+   * Measures how far this clock has jumped ahead of real time. Timers that wait for its time would be that much late.
+   */
   private readonly gain: SuspensionMeter;
   private gainedMs = 0;
   private hasWarned = false;
   private timer: Timer | undefined;
 
-  /** What a client's time takes from it. */
+  /** The parts of ClientTime that this clock replaces. */
   readonly time: Required<Pick<ClientTime, "onLeap" | "wallMs">> = {
     wallMs: () => this.nowMs,
     onLeap: (listener) => {
@@ -40,7 +42,7 @@ export class TestClock {
     this.gain = new SuspensionMeter({ nowMs: this.time.wallMs, monotonicMs });
   }
 
-  /** Returns `pipe` with the clock read before each batch, and follows the clock until `stop`. */
+  /** Wraps `pipe` so that the clock is read before each batch, and polls the clock until stop(). */
   start(pipe: Pipe): Pipe {
     this.timer = startInterval(() => this.follow(), POLL_MS);
     this.timer.unref();

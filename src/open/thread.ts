@@ -1,7 +1,6 @@
 /**
- * The program's side of the thread that runs its stores (src/node/thread). The thread starts with the
- * first of them and then stays, so that the next one opens at once. It never keeps the process alive:
- * the port of each client does that.
+ * The program's side of the thread that runs its stores (src/node/thread). The thread starts with the first store and
+ * then stays, so that later stores open at once. The thread never keeps the process alive; each client's port does.
  */
 import { resolve } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
@@ -15,32 +14,32 @@ import { type Pipe, PortPipe } from "../rpc/link/index.js";
 import { IN_MEMORY } from "./target.js";
 import { catchUpAtExit, warnProgram } from "./warnings.js";
 
-/** One client's share of a node. */
+/** One client's reference to a node. The node stops when its last lease is released. */
 export interface Lease {
   readonly pipe: Pipe;
   readonly keyMode: Extract<FromNode, { kind: "opened" }>["keyMode"];
   /** Fires with the cause when the node has failed. */
   readonly failed: AbortSignal;
-  /** Returns what lets another thread through the node's IPC server. */
+  /** Returns a pass with which another thread can connect to the node's IPC server. */
   readonly pass: () => Promise<Pass>;
-  /** Resolves when the directory is free, unless other clients have it. Idempotent. */
+  /** Resolves when the directory is free, or at once if other clients still use it. Idempotent. */
   readonly release: () => Promise<void>;
 }
 
 /**
- * Copies of this package share the thread, and so their directories. They find it on a class of Node:
- * Jest gives each test file globals of its own.
+ * All copies of this package share the thread, and therefore its open directories. The thread is stored on Node's
+ * Worker class rather than on globalThis, because Jest gives each test file its own globals.
  */
 const THREAD = Symbol.for(`rutile ${VERSION} thread`);
-const shelf = Worker as { [THREAD]?: Thread | undefined };
+const registry = Worker as { [THREAD]?: Thread | undefined };
 
 function startThread(): Thread {
   guardExit();
   const worker = startWorker(new URL("../node/thread/main.js", import.meta.url));
   const forget = (): void => {
-    if (shelf[THREAD] === worker) shelf[THREAD] = undefined;
+    if (registry[THREAD] === worker) registry[THREAD] = undefined;
   };
-  // Each client listens.
+  // Each client adds listeners, so their number is unlimited.
   worker.setMaxListeners(0).on("error", forget).on("exit", forget).unref();
   return worker;
 }
@@ -50,13 +49,13 @@ function threadFailure(cause: unknown): TikvError {
   return new TikvError("RUTILE:Client:StoreUnavailable", text, { cause });
 }
 
-function theThread(): Thread {
+function sharedThread(): Thread {
   try {
-    shelf[THREAD] ??= startThread();
+    registry[THREAD] ??= startThread();
   } catch (error) {
     throw threadFailure(error);
   }
-  return shelf[THREAD];
+  return registry[THREAD];
 }
 
 function errorOf({ code, message, stack }: SentError): TikvError {
@@ -71,19 +70,19 @@ function warnOnce(warning: string | undefined): void {
   warnProgram(warning);
 }
 
-/** The conversation of one client with the thread. */
+/** One client's message channel to the thread. */
 class NodePort {
   readonly opened: Promise<Lease>;
-  private readonly worker = theThread();
+  private readonly worker = sharedThread();
   private readonly channel = new MessageChannel();
   private readonly pipe = new PortPipe<FromNode>(this.channel.port1, (it) => this.onMessage(it));
   private readonly failure = new AbortController();
   private readonly ended: Promise<void>;
   private onOpened = (_lease: Lease): void => {};
   private onEnded = (): void => {};
-  private onPass = (_answer: Pass | SentError): void => {};
+  private onPass = (_response: Pass | SentError): void => {};
   private onCaughtUp = (_isDone: boolean): void => {};
-  private forgetAtExit = (): void => {};
+  private cancelExitCatchUp = (): void => {};
   private passing: Promise<Pass> | undefined;
   private isOver = false;
 
@@ -100,11 +99,11 @@ class NodePort {
       this.onEnded = resolve;
     });
     this.worker.on("error", this.onGone).on("exit", this.onExit);
-    // The thread closes a port only by ending. The process must stay to hear why.
+    // The thread closes a port only by exiting. Keep the process alive until the thread's error or exit event says why.
     this.channel.port1.on("close", () => this.isOver || this.worker.ref());
   }
 
-  ask(wanted: Pick<LeaseRequest, "clock" | "isReadOnly" | "keys" | "path">): void {
+  requestLease(wanted: Pick<LeaseRequest, "clock" | "isReadOnly" | "keys" | "path">): void {
     const port = this.channel.port2;
     const request: LeaseRequest = {
       port,
@@ -120,11 +119,11 @@ class NodePort {
     }
   }
 
-  /** Closes the port, which the thread takes for a release. */
+  /** Closes the port, which the thread treats as a release. */
   end(failure?: Error): void {
     if (failure !== undefined) this.failure.abort(failure);
     this.isOver = true;
-    this.forgetAtExit();
+    this.cancelExitCatchUp();
     this.onCaughtUp(false);
     this.worker.off("error", this.onGone).off("exit", this.onExit);
     this.channel.port1.close();
@@ -145,11 +144,11 @@ class NodePort {
   private readonly pass = async (): Promise<Pass> => {
     this.failure.signal.throwIfAborted();
     this.passing ??= new Promise((resolve, reject) => {
-      this.onPass = (answer) => {
-        if ("key" in answer) return resolve(answer);
-        // The socket may open at the next try.
+      this.onPass = (response) => {
+        if ("key" in response) return resolve(response);
+        // The failure is not cached, because the socket may open at the next attempt.
         this.passing = undefined;
-        reject(errorOf(answer));
+        reject(errorOf(response));
       };
       void this.ended.then(() => reject(this.failure.signal.reason));
       this.channel.port1.postMessage({ kind: "pass" } satisfies ToNode);
@@ -169,7 +168,7 @@ class NodePort {
       case "opened":
         if (this.log === NULL_LOGGER && this.makeWay === undefined) warnOnce(message.engineWarning);
         if (message.hasBackup && !this.isOver)
-          this.forgetAtExit = catchUpAtExit({ log, catchUp, requests: () => pipe.batchesSent });
+          this.cancelExitCatchUp = catchUpAtExit({ log, catchUp, requests: () => pipe.batchesSent });
         this.onOpened({ pipe, keyMode: message.keyMode, failed: failure.signal, pass, release });
         return;
       case "failed":
@@ -197,14 +196,14 @@ class NodePort {
 
 export interface LeaseOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Called when a program wants the directory. With it, the node takes no guests. */
+  /** Called when a program asks for the directory. A node with this callback admits no guests. */
   readonly makeWay?: (() => void) | undefined;
-  /** The caller must refuse writes: the node would forget them. */
+  /** The caller must refuse writes, because the node would not store them. */
   readonly isReadOnly?: boolean;
   readonly clock?: LeaseRequest["clock"];
 }
 
-/** Returns a share of the node on `path`, which starts unless it runs already. Throws TikvError. */
+/** Returns a lease on the node of `path`. Starts the node unless it is already running. Throws TikvError. */
 export async function leaseNode(
   path: string,
   keys: LeaseRequest["keys"],
@@ -214,7 +213,7 @@ export async function leaseNode(
   const absolute = path === IN_MEMORY ? "" : resolve(path);
   const port = new NodePort(log, makeWay);
   const abort = (): void => port.end(new TikvError("RUTILE:Client:Aborted", "aborted", { cause: signal?.reason }));
-  port.ask({ path: absolute, keys, isReadOnly, clock });
+  port.requestLease({ path: absolute, keys, isReadOnly, clock });
   if (signal) onAbort(signal, abort);
   return port.opened.finally(() => signal && offAbort(signal, abort));
 }

@@ -30,7 +30,7 @@ export interface RutileDriverOptions extends OpenOptions {
   readonly driver?: string | undefined;
 }
 
-/** PERSISTED: an item lies under `[ROOT, base, key]`. */
+/** PERSISTED: an item is stored under `[ROOT, base, key]`. */
 const ROOT = "unstorage";
 const SEPARATOR = ":";
 const AFTER_SEPARATOR = ";";
@@ -42,22 +42,22 @@ const textOf = (bytes: Uint8Array | undefined): string | null =>
 class Items {
   private readonly client: AdapterClient;
   private readonly prefix: ArrayKey;
-  private readonly isLent: boolean;
+  private readonly isBorrowed: boolean;
   private readonly ttl: RutileDriverOptions["ttl"];
   private readonly watches = new Set<AbortController>();
 
   constructor({ base, driver: _, target, ttl, ...options }: RutileDriverOptions) {
     if (typeof (base ?? "") !== "string") throw invalidArgument(invalidValueText("base", base, "a string"));
     this.client = new AdapterClient(target, { ...options, shared: options.shared ?? true });
-    this.isLent = isClient(target);
+    this.isBorrowed = isClient(target);
     this.prefix = [ROOT, base ?? ""];
     this.ttl = ttl;
   }
 
-  /** Nitro disposes of no driver after it has prerendered pages, so an idle one must let the process end. */
+  /** Nitro does not dispose of its drivers after prerendering, so an idle driver must let the process exit. */
   async db(): Promise<Client> {
     const client = await this.client.get();
-    return this.isLent ? client : client.unref();
+    return this.isBorrowed ? client : client.unref();
   }
 
   keyOf(key: string): ArrayKey {
@@ -74,9 +74,9 @@ class Items {
 
   expiryOf(options: TransactionOptions | undefined): { readonly ttlSeconds: number } {
     const given = options?.ttl ?? this.ttl ?? 0;
-    // A setting from the environment is a text. One that is no number stays as it is, for the client's message.
+    // A setting from the environment is a string. A non-numeric one is passed on, so that the client's error quotes it.
     const seconds = typeof given === "string" && !Number.isNaN(Number(given)) ? Number(given) : given;
-    // For unstorage, 0 means never, and a negative time is over already.
+    // For unstorage, 0 means no expiry, and a negative TTL has already expired.
     if (seconds === 0) return { ttlSeconds: Infinity };
     return { ttlSeconds: seconds < 0 ? Number.MIN_VALUE : seconds };
   }
@@ -90,7 +90,7 @@ class Items {
     return pairs.map(({ key }) => `${key.at(-1)}`);
   }
 
-  /** Resolves once it hears all changes, also those of other processes. */
+  /** Resolves once the watch receives all changes, including changes by other processes. */
   async watch(callback: WatchCallback): Promise<() => void> {
     const ending = new AbortController();
     this.watches.add(ending);
@@ -98,7 +98,7 @@ class Items {
     await changes.ready;
     const follow = async (): Promise<void> => {
       for await (const { key, type } of changes) {
-        // What a listener throws is its program's affair, and must not end the watch.
+        // An exception in the callback belongs to the program, and must not end the watch.
         queueMicrotask(() => callback(type === "put" ? "update" : "remove", `${key.at(-1)}`));
       }
     };

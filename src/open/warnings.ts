@@ -1,6 +1,6 @@
 /**
- * What a program hears of dangers to its data, and what happens to its continuous backup when it ends without
- * close().
+ * Warns a program of dangers to its data. One such danger is an exit without close() while the continuous backup is
+ * behind, so this file also lets the backup catch up before the exit.
  */
 import { type LogFields, type Logger, NULL_LOGGER } from "../base/index.js";
 import { startInterval } from "../base/timers/index.js";
@@ -8,7 +8,9 @@ import { WARNING_NAME } from "../client/internal.js";
 
 const HOLD_MS = 60_000;
 
-/** A program without a log must hear too that its data is less safe than it has asked for. */
+/**
+ * Emits a process warning, so that a program without a logger also learns that its data is less safe than it asked for.
+ */
 export function warnProgram(message: string, fields: LogFields = {}): void {
   process.emitWarning(warningText(message, fields), WARNING_NAME);
 }
@@ -18,16 +20,16 @@ function warningText(message: string, { path, reason, target }: LogFields): stri
   return `${message}${reason ? `: ${reason}` : ""}${place}`;
 }
 
-/** A client of a store of this process that runs a continuous backup. */
+/** A client whose store runs in this process and has a continuous backup. */
 export interface BackedUpClient {
   readonly log: Logger;
-  /** Grows with each request to the store. */
+  /** A counter that grows with each request to the store. */
   requests(): number;
-  /** Resolves to whether the backup has all commits so far. It has warned if not. */
+  /** Resolves to whether the backup has all commits so far. If not, a warning has been given. */
   catchUp(): Promise<boolean>;
 }
 
-/** For each client, its requests when a catch-up began; "told" after one that has failed. */
+/** For each client, its request counter at the start of the last catch-up, or "told" if that failed with a warning. */
 const clients = new Map<BackedUpClient, number | "told" | undefined>();
 
 function isBehind(client: BackedUpClient): boolean {
@@ -35,7 +37,7 @@ function isBehind(client: BackedUpClient): boolean {
   return known !== "told" && known !== client.requests();
 }
 
-/** It closes nothing, because other listeners may go on with the client. Then the event comes again. */
+/** Closes nothing, because other listeners may still use the client. If they do, "beforeExit" fires again. */
 function onBeforeExit(): void {
   for (const client of [...clients.keys()].filter(isBehind)) {
     const hold = startInterval(() => {}, HOLD_MS);
@@ -51,14 +53,14 @@ function onExit(): void {
   const message = "the continuous backup may lack the last changes until the next start";
   const fields = { reason: "the process is exiting before close() has finished" };
   for (const { log } of [...clients.keys()].filter(isBehind)) {
-    // emitWarning waits for a tick that never comes.
+    // process.emitWarning() defers to the next tick, which never comes during "exit".
     const warning = Object.assign(new Error(warningText(message, fields)), { name: WARNING_NAME });
     if (log === NULL_LOGGER) process.emit("warning", warning);
     else log.warn(message, fields);
   }
 }
 
-/** Lets the backup catch up when the process runs out of work. Returns what undoes this. */
+/** Lets the backup catch up when the event loop runs out of work. Returns a function that unregisters the client. */
 export function catchUpAtExit(client: BackedUpClient): () => void {
   if (clients.size === 0) process.on("beforeExit", onBeforeExit).on("exit", onExit);
   clients.set(client, undefined);

@@ -1,8 +1,10 @@
-/** A node that this process runs only while no program wants its directory: that of `rutile ctl`, or of a reader. */
+/**
+ * A node that stops when a program asks for its directory. `rutile ctl` and shared read-only clients run such a node.
+ */
 import { rethrowAssertion, TikvError } from "../base/index.js";
 import type { Lease } from "./thread.js";
 
-/** How long the directory is left to a program that has asked for it, ms. */
+/** How long the node stays stopped after a program has asked for the directory. */
 const MAKE_WAY_MS = 3000;
 
 export class YieldingNode {
@@ -22,7 +24,9 @@ export class YieldingNode {
     return this.makesWayUntilMs > 0;
   }
 
-  /** Returns the node, which starts unless it runs. Throws Locked while the directory is left to a program. */
+  /**
+   * Returns the node's lease, and starts the node if necessary. Throws Locked while the directory is left to a program.
+   */
   lease(): Promise<Lease> {
     if (performance.now() < this.makesWayUntilMs) throw this.givenUp();
     this.node ??= this.start(() => void this.makeWay()).catch((error: unknown) => {

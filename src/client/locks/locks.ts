@@ -157,7 +157,7 @@ export class Locks {
     return lock;
   }
 
-  /** Removes the keys of a claim. After `waitMs` it returns, and goes on in the background. */
+  /** Removes the keys of a claim. After `waitMs` it returns, and continues in the background. */
   #leave(claim: LockClaim, waitMs: number): Promise<void> {
     const left = new AbortController();
     this.#open.set(claim, undefined);

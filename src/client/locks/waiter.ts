@@ -88,7 +88,7 @@ export class Waiter {
     const found = await this.#claim.take(this.#observedLeases, signal);
     this.#failure = undefined;
     if (found.kind === "taken") {
-      // After a late answer the lease may be nearly over. The next attempt writes a new one.
+      // After a late response the lease may be nearly over. The next attempt writes a new one.
       return leaseTimeOf(time) - found.sentMs < trustMs(ttlSeconds) / 2 ? found : undefined;
     }
     // A place that the first attempt finds was just written by the call before it.

@@ -177,9 +177,9 @@ export const BATCH_KEYS_MAX = 512;
 export const BATCH_KEYS_BYTES_MAX = MIB;
 /** Most bytes of requests in one stream message; a single request may be larger. */
 export const MESSAGE_BYTES_MAX = MIB;
-/** How often a request after its deadline checks whether its answer is still arriving, ms. */
+/** How often a request after its deadline checks whether its response is still arriving, ms. */
 export const LATE_CHECK_MS = 500;
-/** Intended size of answers to scans and batch reads, bytes; a single pair may be larger. */
+/** Intended size of responses to scans and batch reads, bytes; a single pair may be larger. */
 export const ANSWER_BYTES = 4 * MIB;
 /** Most bytes of pairs in one RawBatchPut; a single pair may be larger. */
 export const BATCH_PUT_BYTES_MAX = 16 * 1024;

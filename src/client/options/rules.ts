@@ -57,7 +57,7 @@ export const FROM_FIRST: OptionRule = ({ limit, reverse }) =>
     ? "reverse: this call counts its limit from the first key; scan for the last keys, and pass them explicitly"
     : undefined;
 
-/** For calls on a range that have no direction in which they could go on behind a key. */
+/** For calls on a range that have no direction in which they could continue behind a key. */
 export const NO_AFTER: OptionRule = ({ after }) =>
   isGiven(after) ? "after: only scan and reverseScan continue after a key; use start or end" : undefined;
 

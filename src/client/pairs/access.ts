@@ -1,6 +1,6 @@
 /**
- * What the calls of a client need from the pairs that they work on, raw or transactional. Keys are in
- * the form of requests, arguments are checked already, and results may be parts of answers.
+ * What the calls of a client need from the pairs that they work on, raw or transactional. Keys are in the form of
+ * requests, arguments are checked already, and results may be parts of responses.
  */
 import type { KeyMode, WireRange } from "../key_mode.js";
 import type { OptionRule } from "../options/rules.js";

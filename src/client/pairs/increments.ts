@@ -56,7 +56,7 @@ export class Increments {
     this.#writeOp = op;
   }
 
-  /** Forgets calls that get their answer. */
+  /** Forgets calls that get their response. */
   remove(calls: Iterable<Increment> = this.#calls): void {
     for (const call of calls) this.#calls.delete(call);
     if (this.#calls.size > 0) return;
@@ -73,7 +73,7 @@ export class Increments {
     if (dueMs >= (this.#timer?.dueMs ?? Infinity)) return;
     this.#timer?.cancel();
     const delayMs = Math.max(LATE_MS, Math.ceil(dueMs - this.#time.nowMs()));
-    // After a stall of this process, the answer may be waiting in a socket.
+    // After a stall of this process, the response may be waiting in a socket.
     const onDue = (): void => {
       const waitMs = graceMs(this.#time.nowMs() - dueMs + LATE_MS);
       this.#timer = { dueMs, cancel: this.#time.after(waitMs, () => this.#wake()) };

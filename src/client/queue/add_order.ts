@@ -2,7 +2,7 @@
  * Gives the adds of a client their timestamps, and so their places in a queue, in the order of their calls.
  *
  * PD keeps the order of the transactions that ask it, but a store's timestamp could be out of order with theirs. So a
- * direct add runs only while no other add to its queue does, and later ones wait for its answer.
+ * direct add runs only while no other add to its queue does, and later ones wait for its response.
  */
 import { mapKey } from "../arguments.js";
 import type { Backoffer } from "../region/backoff.js";

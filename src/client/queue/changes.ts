@@ -54,7 +54,7 @@ export class JobChanges {
     }
     const addOnce = async (txn: Transaction): Promise<string> => {
       const finder = new LockingFinder(this.#jobs, txn, scope);
-      // A job that runs goes on, and only loses its key.
+      // A job that runs continues, and only loses its key.
       const holder = await (job.replaces ? finder.take({ key }) : finder.find({ key }));
       return holder === undefined || job.replaces ? add(txn) : holder.job.id;
     };

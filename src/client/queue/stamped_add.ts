@@ -70,7 +70,7 @@ export async function addStamped(
   }
 }
 
-/** An add that is committed, and whose answer is lost. */
+/** An add that is committed, and whose response is lost. */
 interface LostAdd {
   readonly startTs: bigint;
   readonly commitTs: bigint;

@@ -16,7 +16,7 @@ import { type RawRequests, rawTtl } from "./requests.js";
 
 interface Counter {
   readonly key: Uint8Array;
-  /** Those of the swap under way too. */
+  /** Those of the swap in flight too. */
   readonly waiting: Increments;
   /** The value that the key most likely has; undefined: none. */
   value: Uint8Array | undefined;

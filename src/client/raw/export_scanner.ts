@@ -17,7 +17,7 @@ export interface PairWithTtl {
   readonly ttlSeconds: number | undefined;
 }
 
-/** Yields the pairs of a range in key order, in pages. Their values are views of the answers. */
+/** Yields the pairs of a range in key order, in pages. Their values are views of the responses. */
 export interface ExportScanner {
   withTtls(range: KeyRange<Uint8Array>, pageSize: number): AsyncGenerator<PairWithTtl[], void>;
   /** For API V1. The store may leave out what transactions have stored, so a page can be empty. */

@@ -1,6 +1,6 @@
 /**
- * The calls of a client on raw pairs, over any number of regions, against any server that speaks TiKV's
- * protocol. What follows when a write gets no answer is decided in region/request.ts.
+ * The calls of a client on raw pairs, over any number of regions, against any server that speaks TiKV's protocol. What
+ * follows when a write gets no response is decided in region/request.ts.
  */
 import { EMPTY_BYTES, equalBytes } from "../../base/index.js";
 import { toNumberSaturating } from "../../format/pb/index.js";

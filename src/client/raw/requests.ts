@@ -115,7 +115,7 @@ export class RawRequests {
     });
   }
 
-  /** Yields the pairs of a range; their bytes are those of answers, not copies. */
+  /** Yields the pairs of a range; their bytes are those of responses, not copies. */
   scan(
     plan: ScanPlan,
     options: OperationOptions,

@@ -86,7 +86,7 @@ export async function beforeEnd<T>(op: Backoffer, time: BackoffDeps, work: Promi
   const dueMs = time.nowMs() + op.leftMs();
   const end = time.sleep(op.leftMs(), signals).then(async () => {
     if (settled.signal.aborted) return work;
-    // After a stall of this process, the answer may be waiting in a socket.
+    // After a stall of this process, the response may be waiting in a socket.
     await time.sleep(graceMs(time.nowMs() - dueMs), signals);
     if (settled.signal.aborted) return work;
     op.check();

@@ -11,8 +11,8 @@ function warnProcess(text: string): void {
 }
 
 /**
- * Throws ClusterMismatch if the addresses of `pd` belong to several clusters. If that shows only later, it
- * warns and goes on: a host that bootstraps a cluster by mistake must not stop the running clients of the right one.
+ * Throws ClusterMismatch if the addresses of `pd` belong to several clusters. If that shows only later, it warns and
+ * continues: a host that bootstraps a cluster by mistake must not stop the running clients of the right one.
  */
 export async function checkOneCluster(pd: PdClient, warn = warnProcess): Promise<void> {
   const conflict = await pd.compareClusters((later, ownId) => {

@@ -51,7 +51,7 @@ interface OpenSearch extends Search {
   joinedMs: number;
   /** When PD last answered, or the search began; Infinity while PD is being asked. */
   checkedMs: number;
-  /** Whether the last answer came from a follower that knows no other peers than the client. */
+  /** Whether the last response came from a follower that knows no other peers than the client. */
   isConfirmed: boolean;
 }
 
@@ -165,7 +165,7 @@ export class LeaderSearches {
     const { checkedMs, probe, region } = search;
     search.checkedMs = Infinity;
     this.#pdQuestions++;
-    // An answer that makes no sense is reported to the call that next locates the key.
+    // A response that makes no sense is reported to the call that next locates the key.
     const newest = await this.#deps.locator.renew(region, probe.body.startKey).catch((error: unknown) => {
       logAssertion(this.#deps.log, error);
       return region;

@@ -1,7 +1,6 @@
 /**
- * Finds the region of a key: first in the cache, then at PD. The number of concurrent PD queries is
- * limited; a caller that had to wait checks the cache again, because another query's answer
- * often includes its key.
+ * Finds the region of a key: first in the cache, then at PD. The number of concurrent PD queries is limited; a caller
+ * that had to wait checks the cache again, because another query's response often includes its key.
  */
 import { compareBytes } from "../../base/index.js";
 import type { errorpb } from "../../format/pb/index.js";
@@ -81,8 +80,8 @@ export class RegionLocator {
   }
 
   /**
-   * Returns PD's region of `key` if that is newer than `old`, else `old`; undefined if PD does not answer.
-   * Calls go on using `old` meanwhile.
+   * Returns PD's region of `key` if that is newer than `old`, else `old`; undefined if PD does not answer. Calls
+   * continue using `old` meanwhile.
    */
   async renew(old: CachedRegion, key: Uint8Array): Promise<CachedRegion | undefined> {
     const reply = await this.#pd.getRegion(this.#mode.toPd(key));
@@ -115,7 +114,7 @@ export class RegionLocator {
     }
   }
 
-  /** Asks PD and caches its answer, before the callers that wait check the cache again. */
+  /** Asks PD and caches its response, before the callers that wait check the cache again. */
   async #load(ask: RegionQuery, op: Backoffer): Promise<PdFailure | undefined> {
     const reply = await ask(Math.max(1, op.leftMs()), op.signal);
     if (!reply.ok) return reply.error;

@@ -51,7 +51,7 @@ export interface Attempts {
   readonly context?: kvrpcpb.IContext;
   /** Requests sent so far; from the second on, the context marks them as retries. */
   sent: number;
-  /** Whether an attempt got no answer: it may have been executed, or may still be. */
+  /** Whether an attempt got no response: it may have been executed, or may still be. */
   isOpen: boolean;
 }
 
@@ -83,7 +83,7 @@ interface Miss {
   readonly selector: ReplicaSelector;
   readonly probe: () => Probe;
   readonly op: Backoffer;
-  /** Whether the call may go on although the outcome of this attempt is unknown. */
+  /** Whether the call may continue although the outcome of this attempt is unknown. */
   readonly mayGoOn: boolean;
 }
 
@@ -119,8 +119,8 @@ export class RegionSender {
   }
 
   /**
-   * Returns the store's answer or RELOAD. The answer has no region error and, for raw commands, no
-   * other error; the caller handles the key errors of transactional commands. Throws ClientError.
+   * Returns the store's response or RELOAD. The response has no region error and, for raw commands, no other error; the
+   * caller handles the key errors of transactional commands. Throws ClientError.
    */
   async send<C extends CommandName>(
     region: CachedRegion,
@@ -177,9 +177,7 @@ export class RegionSender {
     }
   }
 
-  /**
-   * Sends a request to the region of `key`, following splits and merges, and returns the answer.
-   */
+  /** Sends a request to the region of `key`, following splits and merges, and returns the response. */
   async sendTo<C extends CommandName>(
     key: Uint8Array,
     command: C,
@@ -353,7 +351,7 @@ export class RegionSender {
     if (nowMs - region.failingSinceMs < FAILING_MAX_MS) return;
     region.failingSinceMs = nowMs;
     for (const { storeId } of region.peers) stores.refresh(storeId);
-    // An answer that makes no sense is reported to the call that next locates the key.
+    // A response that makes no sense is reported to the call that next locates the key.
     locator.renew(region, probe().body.startKey).catch((error: unknown) => logAssertion(this.#deps.log, error));
   }
 
@@ -398,7 +396,7 @@ export class RegionSender {
     const error = response.regionError as NonNullable<AnyResponse["regionError"]>;
     const words = regionErrorText(error);
     const text = `store ${peer.storeId}: ${words}`;
-    // It is as if the answer were lost.
+    // It is as if the response were lost.
     if (error.undeterminedResult !== null && miss.mayGoOn) {
       selector.giveUp(peer);
       return this.#awaitLeader("regionScheduling", text, miss);

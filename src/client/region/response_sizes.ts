@@ -1,6 +1,6 @@
 /**
- * How many keys a batch read may name so that its answer stays within a few MiB: a store answers for all of them.
- * Estimated from the sizes of recent answers. Pure.
+ * How many keys a batch read may name so that its response stays within a few MiB: a store answers for all of them.
+ * Estimated from the sizes of recent responses. Pure.
  */
 import { ANSWER_BYTES } from "../options/client.js";
 
@@ -10,7 +10,7 @@ export class ResponseSizes {
    */
   #pairBytes = 0;
 
-  /** Records that the answer to a request for `asked` pairs (at least 1) held `bytes`. */
+  /** Records that the response to a request for `asked` pairs (at least 1) held `bytes`. */
   note(asked: number, bytes: number): void {
     this.#pairBytes = Math.max(bytes / asked, this.#pairBytes / 2);
   }

@@ -13,7 +13,7 @@ import type { StoreRpc } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
 import { onPdFailure } from "./locator.js";
 
-/** Stores that are asked at once; the first answer counts. */
+/** Stores that are asked at once; the first response counts. */
 const ASKED_MAX = 3;
 const ANSWER_MS = 1000;
 

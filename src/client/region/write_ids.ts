@@ -44,7 +44,7 @@ export function isKnownLost(answer: kvrpcpb.RawScanResponse, ageMs: number, epoc
   return epoch.version === version ? epoch.confVer > confVer : epoch.version > version;
 }
 
-/** Returns the answer to a request that was applied. A swap writes only if it finds what it expects. */
+/** Returns the response to a request that was applied. A swap writes only if it finds what it expects. */
 export function appliedAnswer(command: CommandName, body: object): object {
   const done = { regionError: null, error: "" };
   if (command !== "RawCompareAndSwap") return done;

@@ -19,7 +19,7 @@ const REFUSALS: readonly string[] = [PORT_FULL_TEXT, "Stream refused by server"]
 /** While so many messages have not left the process, further requests wait here, where their outcome is known. */
 const UNSENT_MESSAGES_MAX = 16;
 
-/** A request that got no answer. `sent` false: the store cannot have seen it. */
+/** A request that got no response. `sent` false: the store cannot have seen it. */
 export interface SendFailure {
   readonly kind: "unreachable" | "timeout" | "aborted" | "tooMany" | "tooLarge" | "protocol";
   readonly message: string;
@@ -76,7 +76,7 @@ export interface StreamFormat<Q, A> {
 interface Pending<Q, A> extends Named<Q> {
   readonly hasMoved: HasMoved | undefined;
   readonly bytes: number;
-  /** Extended while parts of an answer are arriving, up to lastMs. */
+  /** Extended while parts of a response are arriving, up to lastMs. */
   deadlineMs: number;
   readonly lastMs: number;
   readonly settle: (reply: Result<A, SendFailure>) => void;
@@ -108,7 +108,7 @@ export function pendingLimitText(
   return `requests of ${countBytes} bytes are waiting for this store, pendingBytesMax is ${pendingBytesMax}`;
 }
 
-/** Requests that wait for their answers. */
+/** Requests that wait for their responses. */
 export interface Waiting {
   count: number;
   bytes: number;
@@ -128,14 +128,14 @@ export class BatchConn<Q, A> {
   /** Ids of requests that are not sent yet. */
   #queue: number[] = [];
   #stream: DirectCall | undefined;
-  /** Whether the newest stream has brought an answer. */
+  /** Whether the newest stream has brought a response. */
   #hasAnswered = false;
   #unsentMessages = 0;
   #nextId = 1;
   #timer: Timer | undefined;
   #timerAtMs = 0;
 
-  /** `arrivals` watches the channel's connections; this class reports each answer to it. */
+  /** `arrivals` watches the channel's connections; this class reports each response to it. */
   constructor(
     format: StreamFormat<Q, A>,
     target: BatchTarget,
@@ -197,7 +197,7 @@ export class BatchConn<Q, A> {
     this.#queue = this.#queue.filter((id) => this.#pending.has(id));
   }
 
-  /** Whether a request that has left waits for its answer. */
+  /** Whether a request that has left waits for its response. */
   get hasSent(): boolean {
     const [oldest] = this.#pending.keys();
     return oldest !== undefined && this.#isSent(oldest);
@@ -211,7 +211,7 @@ export class BatchConn<Q, A> {
     this.#disarmIfIdle();
   }
 
-  /** Writes the queue to the stream; goes on when that has a connection, or room again. */
+  /** Writes the queue to the stream; continues when that has a connection, or room again. */
   #flush(): void {
     // What has ended meanwhile must not open a stream.
     if (this.#target.isSilent() || this.#pending.size === 0) return;

@@ -1,6 +1,6 @@
 /**
- * Watches the bytes that arrive from one store, to distinguish a slow answer from a missing one:
- * gRPC reports only whole messages, and a large message may take minutes over a slow link.
+ * Watches the bytes that arrive from one store, to distinguish a slow response from a missing one: gRPC reports only
+ * whole messages, and a large message may take minutes over a slow link.
  */
 import { monotonicMs, startDeadline, type Timer } from "../../base/timers/index.js";
 import { LATE_CHECK_MS } from "../options/client.js";
@@ -10,14 +10,14 @@ export interface ByteCounter {
   readonly bytesRead: number;
 }
 
-/** Fewer bytes are not counted as a part of an answer: pings, window updates, headers. */
+/** Fewer bytes are not counted as a part of a response: pings, window updates, headers. */
 const PART_MIN_BYTES = 1024;
-/** An answer has stopped when nothing has arrived for so long, ms. */
+/** A response has stopped when nothing has arrived for so long, ms. */
 const STALL_MS = 5000;
 
 export class ReceiveProgress {
   #socket: ByteCounter | undefined;
-  /** Bytes that had arrived when the last answer was complete. */
+  /** Bytes that had arrived when the last response was complete. */
   #wholeBytes = 0;
   #seenBytes = 0;
   #seenMs = 0;
@@ -29,12 +29,12 @@ export class ReceiveProgress {
     this.#seenBytes = 0;
   }
 
-  /** Records that an answer is complete. */
+  /** Records that a response is complete. */
   onAnswer(): void {
     this.#wholeBytes = this.#socket?.bytesRead ?? 0;
   }
 
-  /** Returns whether an answer has arrived in part and more of it is still coming. */
+  /** Returns whether a response has arrived in part and more of it is still coming. */
   isUnderWay(nowMs: number): boolean {
     const bytes = this.#socket?.bytesRead ?? 0;
     if (bytes > this.#seenBytes) {
@@ -45,7 +45,7 @@ export class ReceiveProgress {
   }
 }
 
-/** Ends a unary call after its time-out, unless parts of its answer are still arriving. */
+/** Ends a unary call after its time-out, unless parts of its response are still arriving. */
 export class UnaryDeadline {
   readonly #arrivals: ReceiveProgress;
   readonly #ending = new AbortController();
@@ -67,7 +67,7 @@ export class UnaryDeadline {
     return this.#ending.signal;
   }
 
-  /** Whether the call was ended because its answer did not arrive in time. */
+  /** Whether the call was ended because its response did not arrive in time. */
   get hasExpired(): boolean {
     return this.#hasExpired;
   }

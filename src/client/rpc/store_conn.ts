@@ -1,9 +1,9 @@
 /**
- * The connections to one store. The main one has a large window only for answers (grpc/flow/one_way.ts),
- * so raw writes and large prewrites take a second one. Each has a stream of BatchCommands, and one of the link.
+ * The connections to one store. The main one has a large window only for responses (grpc/flow/one_way.ts), so raw
+ * writes and large prewrites take a second one. Each has a stream of BatchCommands, and one of the link.
  *
- * While the store is silent, new requests stay here, so that their outcome is known. A request is given
- * up only when another store serves its region: a store that wakes up then can no longer execute it.
+ * While the store is silent, new requests stay here, so that their outcome is known. A request is given up only when
+ * another store serves its region: a store that wakes up then can no longer execute it.
  */
 import { type Client, status } from "@grpc/grpc-js";
 import { err, KIB, MIB } from "../../base/index.js";
@@ -223,7 +223,7 @@ export class StoreConn {
     for (const stream of this.#streams()) stream.close("the stream was idle");
   }
 
-  /** Breaks the feeds, and calls back when the requests under way have ended. */
+  /** Breaks the feeds, and calls back when the requests in flight have ended. */
   retire(onRetired: () => void): void {
     this.#onRetired = onRetired;
     this.#silence.wake();

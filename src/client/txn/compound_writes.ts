@@ -16,14 +16,14 @@ import { type ReadView, readEntry } from "./own_reads.js";
 import { keysIn } from "./range_keys.js";
 import type { UnionStore } from "./union_store.js";
 
-/** The transaction, as a call has it while it holds its latches. */
+/** What a call can use of its transaction while it holds its latches. */
 export interface LatchedCall {
-  /** Its reads take no latches, and share the time of the call. */
+  /** Reads through this view take no latches, and count against the call's timeout. */
   readonly view: ReadView;
   readonly own: UnionStore;
   readonly locked: LockedKeys | undefined;
   readonly options: LockOptions;
-  /** Returns `earlierBytes` of the same call plus those of the pair. Throws TxnTooLarge. */
+  /** Returns the size of the pair plus `earlierBytes`, the size of the call's earlier pairs. Throws TxnTooLarge. */
   readonly checkSize: (key: Uint8Array, valueBytes: number, earlierBytes?: number) => number;
 }
 
@@ -52,14 +52,14 @@ export async function writeAll(call: LatchedCall, writes: readonly KeyWrite[]): 
 export async function deleteFirst(call: LatchedCall, range: WireRange, limit: number): Promise<void> {
   const deletes: KeyWrite[] = [];
   let bytes = 0;
-  // Even a client that sees the keys of locks leaves them to their holders.
-  const isSpared = locksIn(range, call.view.mode);
+  // The keys of named locks are never deleted, even by a client that can see them.
+  const isLockRecord = locksIn(range, call.view.mode);
   let { start } = range;
   for (let left = limit; left > 0; left = limit - deletes.length) {
     let last = start;
     for await (const { key } of keysIn(call.view, { start, end: range.end }, left, {})) {
       [last, left] = [key, left - 1];
-      if (isSpared(key)) continue;
+      if (isLockRecord(key)) continue;
       // A range that is too large must fail before it fills the memory.
       bytes = call.checkSize(key, 0, bytes);
       deletes.push({ key: new Uint8Array(key) });
@@ -70,7 +70,7 @@ export async function deleteFirst(call: LatchedCall, range: WireRange, limit: nu
   await writeAll(call, deletes);
 }
 
-/** Returns the sum. */
+/** Adds `by` to the counter at `key`, and returns the sum. */
 export async function addTo(
   { checkSize, locked, options, own, view }: LatchedCall,
   key: Uint8Array,

@@ -1,4 +1,4 @@
-/** What all transactions of one client share. */
+/** The state that all transactions of one client share. */
 
 import { RecentMap } from "../../base/index.js";
 import { tsPhysical } from "../../format/codec/index.js";
@@ -30,13 +30,13 @@ const KEYS_LIMIT: ChunkLimit<Keyed> = {
   sizeOf: ({ key }) => key.length,
 };
 
-const LOST_KEYS_MAX = 256;
-/** The longest wait for a timestamp of the future. */
+const CONFLICT_KEYS_MAX = 256;
+/** The longest wait for PD's clock to reach a timestamp in the future. */
 const AHEAD_MAX_MS = 60_000;
-/** The PD of a cluster moves the time of its timestamps in such steps. */
+/** A cluster's PD advances the physical part of its timestamps in steps of this size. */
 export const CLOCK_STEP_MS = 50;
 
-/** Returns the attempts of a request that has not been sent. */
+/** Returns the attempt state of a request that has not been sent yet. */
 export function freshAttempts(): Attempts {
   return { sent: 0, isOpen: false };
 }
@@ -51,23 +51,23 @@ export class TxnClientContext {
   readonly retrying: KeyPlaces;
   /** The transactions that wait for their first lock. */
   readonly locking: KeyPlaces;
-  /** By map key: when a run that was not the first has lost on it. */
-  readonly lostAgainMs = new RecentMap<string, number>(LOST_KEYS_MAX);
+  /** By map key: the last time that a retry, as opposed to a first attempt, conflicted on the key. */
+  readonly retryConflictsMs = new RecentMap<string, number>(CONFLICT_KEYS_MAX);
   readonly prefetched = new PrefetchedTimestamps();
   readonly undetermined = new UndeterminedWrites((startTs, keys, op) =>
     startTs === 0n ? fenceStamped(this, op) : fence({ startTs, keys, minCommitTs: 0n }, this, op),
   );
   readonly window: CallWindow;
-  /** A write enters it before `window`. */
+  /** Limits the bytes in flight. A write enters it before `window`. */
   readonly largeWrites: LargeWrites;
-  /** For transactions that hold locks: the writes in `largeWrites` may be queued behind waiters for those locks. */
+  /** A separate limit for transactions that hold locks: the writes in `largeWrites` may be waiting for those locks. */
   readonly largeWritesOfHolders: LargeWrites;
   readonly gcHold: GcHold;
   readonly history: HistoryCheck;
   readonly expirySupport: ExpirySupport;
   /** Fires when the client is closed. */
   readonly closing: AbortSignal;
-  readonly #gate = new WatchBarrier();
+  readonly #barrier = new WatchBarrier();
   /** The greatest timestamp that PD has given to this client. */
   #newestTs = 0n;
   #lastAsked: Promise<unknown> | undefined;
@@ -87,49 +87,52 @@ export class TxnClientContext {
     this.closing = closing;
   }
 
-  /** Returns the retries of one operation; throws if the client is closed. */
+  /**
+   * Returns the Backoffer of a new operation, which holds its deadline and retry budget. Throws if the client is
+   * closed.
+   */
   newOp(operation: OperationOptions = {}): Backoffer {
     const op = newBackoffer(this.options, this.parts.time, operation, this.closing);
     op.check();
     return op;
   }
 
-  /** Returns the retries of background work. */
+  /** Returns a Backoffer for background work. */
   backgroundOp(): Backoffer {
     return this.newOp({ timeoutMs: this.options.backgroundTimeoutMs });
   }
 
-  /** Whether new timestamps wait for one of leadingTimestamp(). */
+  /** Whether new timestamps currently wait for a leadingTimestamp(). */
   get holdsTimestamps(): boolean {
-    return this.#gate.opening() !== undefined;
+    return this.#barrier.opening() !== undefined;
   }
 
-  /** The last request for a timestamp, until it has ended. PD answers in order. It never rejects. */
+  /** The latest timestamp request, while it is in flight. PD responds in order. It never rejects. */
   get lastAsked(): Promise<unknown> | undefined {
     return this.#lastAsked;
   }
 
   /** Returns a new timestamp. */
   timestamp(op: Backoffer): Promise<bigint> {
-    const opening = this.#gate.opening();
-    if (opening === undefined) return this.#askTimestamp(op);
-    return beforeEnd(op, this.parts.time, opening).then(() => this.#askTimestamp(op));
+    const opening = this.#barrier.opening();
+    if (opening === undefined) return this.#requestTimestamp(op);
+    return beforeEnd(op, this.parts.time, opening).then(() => this.#requestTimestamp(op));
   }
 
   /**
-   * Returns a new timestamp below those of all later calls of timestamp(), even if PD fails at first.
-   * It is asked for once `after` has resolved.
+   * Returns a new timestamp that is below the result of every later timestamp() call, even if its request needs
+   * retries. The request is sent once `after` has resolved.
    */
   leadingTimestamp(op: Backoffer, after?: Promise<void>): Promise<bigint> {
-    const ask = (): Promise<bigint> => this.#askTimestamp(op);
+    const ask = (): Promise<bigint> => this.#requestTimestamp(op);
     const ts = beforeEnd(op, this.parts.time, after?.then(ask) ?? ask());
-    this.#gate.shut(ts);
+    this.#barrier.shut(ts);
     return ts;
   }
 
   /**
-   * Waits until the cluster's time has reached `ts`. A read ahead of it would make stores commit in the future,
-   * where no other reader looks. Throws InvalidArgument at once if the wait would be too long.
+   * Waits until the cluster's time has reached `ts`. A read in the future would force stores to commit above it, where
+   * other readers would not see the commits yet. Throws InvalidArgument at once if the wait would be too long.
    */
   async reach(ts: bigint, op: Backoffer): Promise<void> {
     while (ts > this.#newestTs) {
@@ -144,20 +147,20 @@ export class TxnClientContext {
     }
   }
 
-  /** Waits for `ms`; throws if the operation is over by then. */
+  /** Waits for `ms`. Throws if the operation has timed out or was aborted by then. */
   async sleep(ms: number, op: Backoffer): Promise<void> {
     await this.parts.time.sleep(ms, op.signal ? [this.closing, op.signal] : [this.closing]);
     op.check();
   }
 
-  async #askTimestamp(op: Backoffer): Promise<bigint> {
+  async #requestTimestamp(op: Backoffer): Promise<bigint> {
     const ts = await untilAnswered(op, () => {
       const asked = this.parts.pd.getTimestamps(1);
       this.#lastAsked = asked;
       void asked.then(() => {
         if (this.#lastAsked === asked) this.#lastAsked = undefined;
       });
-      // Most operations outlast the time-out of the shared request, and need no timer of their own.
+      // Most operations have a later deadline than the shared request to PD, and so need no timer of their own.
       const sharedMs = this.options.pdTimeoutMs ?? PD_CLIENT_DEFAULTS.requestTimeoutMs;
       return op.signal || op.leftMs() < sharedMs ? op.join(asked) : asked;
     });
@@ -165,7 +168,7 @@ export class TxnClientContext {
     return ts;
   }
 
-  /** Notes a timestamp that PD has just given, to this client or to a store for it. */
+  /** Records a timestamp that PD has just issued, either to this client or to a store on its behalf. */
   onTimestamp(ts: bigint): void {
     if (ts > this.#newestTs) this.#newestTs = ts;
     this.gcHold.onTimestamp(ts);
@@ -183,25 +186,25 @@ export class TxnClientContext {
   }
 }
 
-/** The commits that have begun, which a client lets end before it closes. */
+/** Counts the commits in flight, which a client lets finish before it closes. */
 class RunningCommits {
   #count = 0;
   #isClosed = false;
-  readonly #none = new AbortController();
+  readonly #drained = new AbortController();
 
-  /** Throws Closed: a commit that began now could be cut off, and its outcome be unknown. */
+  /** Throws Closed during close(), because a commit that began then could be cut off with an unknown outcome. */
   begin(): void {
     if (this.#isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
     this.#count++;
   }
 
   end(): void {
-    if (--this.#count === 0 && this.#isClosed) this.#none.abort();
+    if (--this.#count === 0 && this.#isClosed) this.#drained.abort();
   }
 
-  /** Refuses further commits, and waits for the others, at most `ms`. */
+  /** Refuses new commits, and waits at most `ms` for the commits in flight. */
   async close(ms: number, time: ClientTime): Promise<void> {
     this.#isClosed = true;
-    if (this.#count > 0) await time.sleep(ms, [this.#none.signal]);
+    if (this.#count > 0) await time.sleep(ms, [this.#drained.signal]);
   }
 }

@@ -129,7 +129,7 @@ export class TxnAbortedError extends ClientError {
 /** The event with which a store's history begins. */
 export type HistoryStart = "gc" | "restore" | "creation";
 
-/** Returns why a store lacks what lies before `ts`. */
+/** Returns the text that explains why a store has no data before `ts`. */
 export function historyText(start: HistoryStart, ts: bigint): string {
   if (start === "gc") return `GC has reached ${ts}`;
   const time = new Date(Number(tsPhysical(ts))).toISOString();

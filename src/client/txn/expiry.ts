@@ -7,7 +7,7 @@ import { toWireTtl } from "../options/ttl.js";
 
 /** When a value expires; undefined: never. */
 export type Expiry =
-  /** That long after the attempt that commits (commit/expiry_origin.ts). */
+  /** Relative to the attempt that commits (commit/expiry_origin.ts). */
   { readonly afterSeconds: number } | { readonly atTs: bigint } | undefined;
 
 /** A value with its expiry. */
@@ -16,13 +16,13 @@ export interface Entry {
   readonly expiry: Expiry;
 }
 
-/** Returns the expiry that the option `ttlSeconds` asks for; also takes the 0 that requests have for never. */
+/** Returns the expiry for the option `ttlSeconds`. Also accepts 0, which means no expiry in requests. */
 export function expiryAfter(seconds: number | null | undefined): Expiry {
   const afterSeconds = toWireTtl(seconds);
   return afterSeconds > 0 ? { afterSeconds } : undefined;
 }
 
-/** Returns the expiry that a store has told; 0n: never. */
+/** Converts an expiry from a store's response, in which 0n means never. */
 export function expiryAt(expiresTs: bigint): Expiry {
   return expiresTs === 0n ? undefined : { atTs: expiresTs };
 }

@@ -10,14 +10,14 @@ import type { ScanNeeds } from "./snapshot_reader.js";
 
 export interface PairWithExpiry {
   readonly key: Uint8Array;
-  /** A view of an answer. */
+  /** A view of the response's buffer, not a copy. */
   readonly value: Uint8Array;
   /** Reads at this timestamp and later do not see the pair; 0n: it never expires. */
   readonly expiresTs: bigint;
 }
 
 export interface ExportPage {
-  /** The field `pairs` of a ScanResponse, if the store has sent it so. */
+  /** The undecoded field `pairs` of a ScanResponse, if the store sent the page in that form. */
   readonly encoded: Uint8Array | undefined;
   /** Bytes before the user's part of each key in `encoded`. */
   readonly prefixLength: number;
@@ -53,7 +53,7 @@ export async function* exportPages(
   }));
 }
 
-/** The same, decoded. */
+/** Like exportPages(), but yields decoded pages. */
 export async function* pagesWithExpiry(
   reads: KeyReads,
   range: KeyRange<Uint8Array>,
@@ -63,7 +63,7 @@ export async function* pagesWithExpiry(
   for await (const page of exportPages(reads, range, pageSize, needs)) yield page.pairs();
 }
 
-/** The same, pair by pair. */
+/** Like pagesWithExpiry(), but yields single pairs. */
 export function scanWithExpiry(...scan: Parameters<typeof pagesWithExpiry>): AsyncGenerator<PairWithExpiry, void> {
   return pairsOf(pagesWithExpiry(...scan));
 }

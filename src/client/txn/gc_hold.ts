@@ -1,11 +1,10 @@
 /**
- * Keeps GC from deleting what this client's transactions and snapshots (its "readers") still read.
- * While a reader is older than HOLD_AFTER_MS, PD holds a barrier for the client at the oldest
- * reader. The barrier is renewed as long as there are readers, removed with the last of them or by
- * close(), and expires when the process dies.
+ * Keeps GC from deleting what this client's transactions and snapshots (its "readers") still read. While a reader is
+ * older than HOLD_AFTER_MS, PD holds a barrier for the client at the oldest reader. The barrier is renewed as long as
+ * there are readers, removed with the last of them or by close(), and expires when the process dies.
  *
- * The barrier is a service safe point, not one of PD's GC barriers: every PD version supports it,
- * and the answer to the same call says whether GC has already passed.
+ * The barrier is a service safe point, not one of PD's GC barriers: every PD version supports it, and the response to
+ * the same call says whether GC has already passed.
  */
 
 import { randomBytes } from "node:crypto";
@@ -58,12 +57,12 @@ export class GcHold {
   #newest: { readonly physicalMs: bigint; readonly atMs: number } | undefined;
   #firstTs: bigint | undefined;
   #cancel: (() => void) | undefined;
-  /** Whether the next check is further away than HOLD_AFTER_MS. A reader that begins or ends brings it forward. */
-  #isResting = false;
-  /** The end of the pending calls to PD, which run one at a time. */
-  #lastHold: Promise<void> = Promise.resolve();
-  /** Whether the last of those calls has yet to look at the readers, so that further readers can share it. */
-  #isHoldDue = false;
+  /** Whether the next check is more than HOLD_AFTER_MS away. A reader that begins or ends then brings it forward. */
+  #isCheckDistant = false;
+  /** Resolves when all queued barrier updates have ended. They run one at a time. */
+  #lastUpdate: Promise<void> = Promise.resolve();
+  /** Whether the last queued update has not started yet, so that new readers can share it. */
+  #isUpdateQueued = false;
   #isClosed = false;
 
   /** `maxMs`: longest time that a reader may hold GC back. */
@@ -80,7 +79,7 @@ export class GcHold {
     this.#newest = { physicalMs, atMs: this.#deps.time.nowMs() };
   }
 
-  /** Returns whether `ts` is only moments old, and this client knew the cluster by then. */
+  /** Returns whether `ts` is less than HOLD_AFTER_MS old, and not older than this client's first timestamp. */
   isRecent(ts: bigint): boolean {
     return ts >= (this.#firstTs ?? TS_MAX) && this.#ageMs(ts) < HOLD_AFTER_MS;
   }
@@ -93,12 +92,14 @@ export class GcHold {
     return this.#add(owner, ts, HOLD_AFTER_MS);
   }
 
-  /** As `add`, at any `ts`; GC no longer passes it. Throws GcTooEarly if GC already has. */
+  /**
+   * Like add(), but for a `ts` of any age. Once it resolves, GC cannot pass `ts`. Throws GcTooEarly if it already has.
+   */
   async addOld(owner: object, ts: bigint): Promise<() => void> {
     if (this.#ageMs(ts) < HOLD_AFTER_MS) return this.add(owner, ts);
     const release = this.#add(owner, ts, 0);
     // The barrier rises only when its renewal is due, so no call in flight can take it past `ts`.
-    if (!this.#covers(ts, this.#deps.time.nowMs())) await this.#ask();
+    if (!this.#covers(ts, this.#deps.time.nowMs())) await this.#queueUpdate();
     this.check(ts);
     return release;
   }
@@ -115,7 +116,7 @@ export class GcHold {
     if (this.#deps.pd.updateServiceGcSafePoint === undefined) return;
     this.#readers.clear();
     const over = new AbortController();
-    await Promise.race([this.#ask(), this.#deps.time.sleep(CLOSE_WAIT_MS, [over.signal])]);
+    await Promise.race([this.#queueUpdate(), this.#deps.time.sleep(CLOSE_WAIT_MS, [over.signal])]);
     over.abort();
   }
 
@@ -141,25 +142,25 @@ export class GcHold {
 
   #remove(reader: Reader): void {
     this.#readers.delete(reader);
-    if (this.#isResting) this.#schedule();
+    if (this.#isCheckDistant) this.#schedule();
   }
 
   #schedule(delayMs = HOLD_AFTER_MS): void {
-    if ((this.#cancel !== undefined && !this.#isResting) || this.#isClosed) return;
+    if ((this.#cancel !== undefined && !this.#isCheckDistant) || this.#isClosed) return;
     const check = (): void => {
-      this.#isResting = false;
-      void this.#ask().then(() => {
+      this.#isCheckDistant = false;
+      void this.#queueUpdate().then(() => {
         this.#cancel = undefined;
-        if (this.#readers.size > 0 || this.#held !== undefined) this.#schedule(this.#restMs());
+        if (this.#readers.size > 0 || this.#held !== undefined) this.#schedule(this.#nextCheckMs());
       });
     };
     this.#cancel?.();
-    this.#isResting = delayMs > HOLD_AFTER_MS;
+    this.#isCheckDistant = delayMs > HOLD_AFTER_MS;
     this.#cancel = this.#deps.time.after(delayMs, check, true);
   }
 
   /** Returns the time until the next check. While the barrier covers all readers, only its renewal is due. */
-  #restMs(): number {
+  #nextCheckMs(): number {
     const held = this.#held;
     if (held === undefined || this.#readers.size === 0) return HOLD_AFTER_MS;
     let dueMs = held.renewAtMs;
@@ -175,20 +176,20 @@ export class GcHold {
     return held !== undefined && held.ts <= ts && nowMs < held.renewAtMs;
   }
 
-  #ask(): Promise<void> {
-    if (this.#isHoldDue) return this.#lastHold;
-    this.#isHoldDue = true;
-    this.#lastHold = this.#lastHold
+  #queueUpdate(): Promise<void> {
+    if (this.#isUpdateQueued) return this.#lastUpdate;
+    this.#isUpdateQueued = true;
+    this.#lastUpdate = this.#lastUpdate
       .then(() => {
-        this.#isHoldDue = false;
-        return this.#hold();
+        this.#isUpdateQueued = false;
+        return this.#updateBarrier();
       })
       .catch((error: unknown) => logAssertion(this.#deps.log, error));
-    return this.#lastHold;
+    return this.#lastUpdate;
   }
 
   /** Moves, renews or removes the barrier at PD as the current readers need it. */
-  async #hold(): Promise<void> {
+  async #updateBarrier(): Promise<void> {
     const nowMs = this.#deps.time.nowMs();
     const oldest = this.#oldest(nowMs);
     if (oldest === undefined) {
@@ -207,15 +208,15 @@ export class GcHold {
     } else {
       this.#passed = reply.value;
       // GC has passed the oldest reader; younger ones may still need the barrier.
-      await this.#hold();
+      await this.#updateBarrier();
     }
   }
 
   /**
-   * Lets the owner be garbage-collected. Only for old readers: registration is the most expensive
-   * step here, and most readers end before.
+   * Drops the strong reference to the owner, so that it can be garbage-collected. Only for old readers: registration is
+   * the most expensive step here, and most readers end sooner.
    */
-  #watch(reader: Reader): void {
+  #holdWeakly(reader: Reader): void {
     const { owner } = reader;
     if (owner === undefined) return;
     reader.owner = undefined;
@@ -231,7 +232,7 @@ export class GcHold {
         continue;
       }
       if (nowMs < fromMs) continue;
-      this.#watch(reader);
+      this.#holdWeakly(reader);
       if (oldest === undefined || ts < oldest) oldest = ts;
     }
     return oldest;

@@ -1,6 +1,6 @@
 /**
- * Refuses timestamps from before the history of the data. A restore writes each key anew, so at an earlier timestamp a
- * store would show no keys, and from there a watch would miss deletions and report puts that nobody made.
+ * Refuses timestamps from before the store's history began. A restore writes every key anew, so at an earlier timestamp
+ * the store would show no keys. A watch from there would miss deletions, and report puts that nobody made.
  */
 import { FIRST_REAL_TS } from "../../format/codec/index.js";
 import type { PdReply } from "../../format/region/index.js";
@@ -14,7 +14,9 @@ import type { GcHold } from "./gc_hold.js";
 export class HistoryCheck {
   readonly #pd: PdPort;
   readonly #gcHold: GcHold;
-  /** No answer is kept, because a restore may come at any time. Calls share the request that is under way. */
+  /**
+   * Concurrent calls share the request in flight. The response is not cached, because a restore can happen at any time.
+   */
   #asking: Promise<PdReply<History>> | undefined;
 
   constructor(pd: PdPort, gcHold: GcHold) {
@@ -23,8 +25,8 @@ export class HistoryCheck {
   }
 
   /**
-   * Throws GcTooEarly if `ts` is before a restore, or if another store must have given it. A date or a small number
-   * before the creation of a store passes: it means the empty store.
+   * Throws GcTooEarly if `ts` is before a restore, or before the store was created, in which case it must come from
+   * another store. A date or a small number before the creation is accepted, and means the empty store.
    */
   async check(ts: bigint, op: Backoffer, isDate = false): Promise<void> {
     const ask = this.#pd.getHistory?.bind(this.#pd);

@@ -1,6 +1,7 @@
 /**
- * Keeps the keys of queues and locks out of a program's ranges. They lie among its own keys, and a record may lie
- * between any two jobs, so each key is judged by itself: by its shape, and then by its value.
+ * Hides the keys of queues and locks from a program's range operations. They are interleaved with the program's keys,
+ * and a program's record may lie between any two jobs. So each key is tested individually: by its shape, then by its
+ * value.
  */
 import { equalBytes, keyInRange, nextKey } from "../../base/index.js";
 import { mayBeInternalKey, queueSectionOf } from "../../format/codec/index.js";
@@ -9,27 +10,33 @@ import { ALL_LOCKS, isLockKey, isSurelyOfQueue } from "../records/recognize.js";
 import { RELOAD } from "../region/request.js";
 import type { Page, PagePair, ReadPage, ScanDeps } from "../region/scan.js";
 
-/** Takes a key as requests carry it. Without a value, the key's shape decides. */
+/** Takes a key in request form. Without a value, the key's shape alone decides. */
 export type IsHidden = (key: Uint8Array, value: Uint8Array | undefined) => boolean;
 
 const SHOWN = Symbol("with internal keys");
-/** The pages that pass over hidden keys grow to this size. */
-const PASSED_KEYS_MAX = 8192;
+/** While a scan skips hidden keys, its pages grow up to this many keys. */
+const SKIPPED_KEYS_MAX = 8192;
 
 /** Returns a range in which a scan or count also finds the keys of queues. */
 export function withJobs<R extends object>(range: R): R {
   return { [SHOWN]: true, ...range };
 }
 
-/** Returns which keys of a range belong to locks, unless the range has nothing else. */
+/**
+ * Returns a test for the keys of named locks. If the range lies entirely within their prefix, the caller wants them,
+ * and the test matches nothing.
+ */
 export function locksIn({ start, end }: WireRange, mode: KeyMode): (key: Uint8Array) => boolean {
   const locks = mode.range(ALL_LOCKS.start, ALL_LOCKS.end);
   const isAmong = (key: Uint8Array): boolean => keyInRange(key, locks.start, locks.end);
-  const isAimed = isAmong(start) && (isAmong(end) || equalBytes(end, locks.end));
-  return (key) => !isAimed && isAmong(key) && isLockKey(mode.fromWire(key));
+  const isWithinLocks = isAmong(start) && (isAmong(end) || equalBytes(end, locks.end));
+  return (key) => !isWithinLocks && isAmong(key) && isLockKey(mode.fromWire(key));
 }
 
-/** Returns which keys a call with these options passes over; undefined if none. A range of one key names that key. */
+/**
+ * Returns a test for the keys that a call with these options skips, or undefined if it skips none. A range of exactly
+ * one key asks for that key, so nothing is hidden.
+ */
 export function hiddenIn(range: WireRange, mode: KeyMode, options: object): IsHidden | undefined {
   if (mode.hidesInternalKeys !== true || SHOWN in options) return undefined;
   if (range.end.length === range.start.length + 1 && equalBytes(range.end, nextKey(range.start))) return undefined;
@@ -37,8 +44,9 @@ export function hiddenIn(range: WireRange, mode: KeyMode, options: object): IsHi
 }
 
 /**
- * Returns the dependencies of one scan, whose pages lack the hidden keys. A page without the shape of such a key costs
- * no further request. `depsOf` reads pairs at one timestamp; `asked` reads at the same, and may sum them.
+ * Wraps the dependencies of a scan so that its pages omit hidden keys. A page costs an extra request only if it has no
+ * values and one of its keys is shaped like a queue's. `depsOf` reads pairs at one timestamp; `asked` reads at the same
+ * timestamp, and may return sums instead.
  */
 export function withoutHidden(
   depsOf: (keyOnly: boolean) => ScanDeps,
@@ -47,15 +55,15 @@ export function withoutHidden(
   asked = depsOf(keyOnly),
 ): ScanDeps {
   if (isHidden === undefined) return asked;
-  /** Above 0 while the scan is among hidden keys. Then its pages have values, and are not bound by a small limit. */
-  let passing = 0;
+  /** Above 0 while the scan is among hidden keys. Pages are then read with values, and with at least this many keys. */
+  let skipping = 0;
   const readPage: ReadPage = async (region, range, limit, op) => {
-    let page = await (passing > 0 ? depsOf(false) : asked).readPage(region, range, Math.max(limit, passing), op);
-    if (page !== RELOAD && keyOnly && passing === 0 && page.pairs.some(hasQueueShape))
+    let page = await (skipping > 0 ? depsOf(false) : asked).readPage(region, range, Math.max(limit, skipping), op);
+    if (page !== RELOAD && keyOnly && skipping === 0 && page.pairs.some(hasQueueShape))
       page = await depsOf(false).readPage(region, range, limit, op);
     if (page === RELOAD) return page;
     const pairs = page.pairs.filter(({ key, value }) => !isHidden(key, value));
-    passing = Math.min(2 * (page.pairs.length - pairs.length), PASSED_KEYS_MAX);
+    skipping = Math.min(2 * (page.pairs.length - pairs.length), SKIPPED_KEYS_MAX);
     return firstOf(page, pairs, limit);
   };
   return { locator: asked.locator, newOp: asked.newOp, readPage };

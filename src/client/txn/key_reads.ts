@@ -33,7 +33,7 @@ export abstract class KeyReads<F extends Form = BytesForm> extends Scans<F> {
     readViewOf = (reads) => reads.readView({});
   }
 
-  /** Returns the view through which one read reads. */
+  /** Returns the view for one read. */
   protected abstract readView(options: OperationOptions): ReadView;
 
   /** Returns the value of a key; undefined if there is none. Throws ClientError. */

@@ -1,6 +1,6 @@
 /**
- * What the calls of a pessimistic transaction do under locks: take them, read the newest values, and refuse a
- * write that would undo another's. One call runs at a time; pessimistic.ts has the requests.
+ * The locking operations of a pessimistic transaction: take locks, read the newest values, and refuse a write that
+ * would overwrite another transaction's change unseen. One call runs at a time. The requests are in pessimistic.ts.
  */
 
 import { mapKey } from "../arguments.js";
@@ -16,7 +16,7 @@ import type { LockedValues, LockRequest, PessimisticLocks } from "./pessimistic.
 import type { SnapshotReader } from "./snapshot_reader.js";
 import type { UnionStore } from "./union_store.js";
 
-/** The keys of a batch whose versions are compared at the same time. */
+/** How many keys of a batch are checked for newer versions concurrently. */
 const CHECKS_AT_ONCE = 64;
 
 /** The parts of the transaction. */
@@ -28,11 +28,11 @@ export interface LockedKeysDeps {
   readonly startTs: bigint;
   readonly readerAt: (ts: bigint) => SnapshotReader;
   readonly isSerializable: boolean;
-  /** For calls that name none. */
+  /** The default for calls without their own `lockWaitMs`. */
   readonly lockWaitMs: number;
 }
 
-/** Of a call in a group; `waitedMs` is how long that has waited already. */
+/** The options of a call in a group of lock calls. `waitedMs` is how long the call has already waited in the group. */
 type GroupedOptions = LockKeysOptions & Pick<LockRequest, "ahead"> & { readonly waitedMs?: number };
 
 export class LockedKeys {
@@ -45,7 +45,7 @@ export class LockedKeys {
     this.#deps = deps;
   }
 
-  /** The locked keys that `checkNotStale` has found as the snapshot has them. */
+  /** The locked keys that checkNotStale() has found unchanged since the snapshot. */
   get unchanged(): Uint8Array[] {
     return [...this.#unchanged.values()];
   }
@@ -95,7 +95,7 @@ export class LockedKeys {
     const { context, own, readerAt, reads, startTs } = this.#deps;
     const { forUpdateTs } = this.locks;
     if (own.get(key) !== undefined || !reads?.mayBeStale(key)) return;
-    // A lock at start_ts has shown that there is no newer version.
+    // If the key was locked at start_ts, the store has already verified that there is no newer version.
     if (forUpdateTs !== startTs) {
       const { mode } = context.parts;
       await checkKeys([key], { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode }, op);
@@ -104,8 +104,8 @@ export class LockedKeys {
   }
 
   /**
-   * Throws WriteConflict if a serializable transaction has met a key that its snapshot lacks. The commit would
-   * not notice: it checks nothing if nothing is locked, and the key may be gone again by then.
+   * Throws WriteConflict if a serializable transaction has found a key that is not in its snapshot. The commit would
+   * not notice: it checks nothing if nothing is locked, and the key may have been deleted again by then.
    */
   async #checkInSnapshot(key: Uint8Array, op: Backoffer): Promise<void> {
     const { context, isSerializable, readerAt, startTs } = this.#deps;
@@ -125,7 +125,7 @@ export class LockedKeys {
     const distinct = new Map(wanted.map((key) => [mapKey(key), key]));
     const keys = [...distinct.values()].filter((key) => !this.locks.has(key));
     const values: LockedValues = keys.length === 0 ? new Map() : await this.#take(keys, options, mustBeAbsent, op);
-    // Also the keys that a retry has locked in advance: from here on they are part of the commit.
+    // This includes keys that a retry locked in advance: from now on they are part of the commit.
     for (const key of wanted) own.lock(key);
     return values;
   }
@@ -151,8 +151,8 @@ export class LockedKeys {
   }
 
   /**
-   * Returns the newest values of locked keys: own writes first, then `known` values from the
-   * answers to lock requests, then reads.
+   * Returns the newest values of locked keys: own writes first, then `known` values from the responses to lock
+   * requests, then reads.
    */
   async #newest(keys: readonly Uint8Array[], known: LockedValues, op: Backoffer): Promise<(Uint8Array | undefined)[]> {
     const { own, readerAt } = this.#deps;

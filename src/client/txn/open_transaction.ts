@@ -1,8 +1,8 @@
 /**
- * The state and the rules of one transaction, behind its public face in transaction.ts. Keys are in
- * the form of requests; arguments are checked already.
+ * The state and the rules of one transaction, behind the public class in transaction.ts. Keys are in request form, and
+ * arguments are already checked.
  *
- * Invariant: calls take effect in their order, whether the caller awaits them or not. Each takes its place
+ * Invariant: calls take effect in call order, whether or not the caller awaits them. Each call enters the latch queue
  * before its first await.
  */
 
@@ -32,7 +32,7 @@ import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError, WriteConflictError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
 import type { Guard } from "./isolation/guard.js";
-import { type OpenReads, ReadSet } from "./isolation/read_set.js";
+import { ReadSet, type UnlockedReads } from "./isolation/read_set.js";
 import { SerialCheck } from "./isolation/serial_check.js";
 import type { LockResolver } from "./lock/resolver.js";
 import { LockedKeys } from "./locked_keys.js";
@@ -41,7 +41,7 @@ import { onBegin, onEnd, onOwnWrite } from "./order/own_calls.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks } from "./pessimistic.js";
 import type { LockedStart } from "./retry/locked_start.js";
-import { checkNoQueue, joinLocks } from "./retry/locked_start.js";
+import { checkNoQueue, reconcileLocks } from "./retry/locked_start.js";
 import { type KnownValues, SnapshotReader } from "./snapshot_reader.js";
 import { UnionStore } from "./union_store.js";
 
@@ -53,26 +53,26 @@ import { UnionStore } from "./union_store.js";
  */
 export type TxnState = "active" | "committing" | "committed" | "rolledBack" | "undetermined";
 
-/** A getForUpdate also locks the keys of so many calls that wait behind it. */
+/** A getForUpdate also locks the keys of up to this many calls that are queued behind it. */
 const LOCKS_AHEAD_MAX = 255;
 
-/** What a transaction may begin with. */
+/** The internal options with which a transaction begins. */
 export interface Opening {
   readonly guard?: Guard | undefined;
-  /** Counts its calls; by default, the bound of the thread. */
+  /** Bounds its waiting calls. The default is the bound that the whole thread shares. */
   readonly admission?: Admission | undefined;
-  /** Whether it is from begin(), so that the program ends it. */
+  /** Whether it comes from begin(), so that the program must commit or roll it back. */
   readonly isManual?: boolean;
-  /** Whether the work runs again after a conflict, and then waits for its keys. */
+  /** Whether a conflict is followed by another attempt, which waits for the locks of its keys. */
   readonly mayRetry?: boolean;
-  /** Of a retry. The transaction reads at the for_update_ts of these locks. */
+  /** Only for a retry: the locks that it took in advance. The transaction reads at their for_update_ts. */
   readonly start?: LockedStart | undefined;
 }
 
 export class OpenTransaction {
   /** The timestamp of its snapshot. */
   readonly startTs: bigint;
-  /** The start_ts in its locks and records. It is earlier only if the transaction has begun with locks. */
+  /** The start_ts in its locks and records. It is earlier than `startTs` only for a retry that began with locks. */
   readonly lockTs: bigint;
   readonly isPessimistic: boolean;
   readonly mayRetry: boolean;
@@ -90,11 +90,11 @@ export class OpenTransaction {
   readonly #snapshot: SnapshotReader;
   /** Returns the time since `lockTs`. */
   readonly #elapsedMs: () => number;
-  /** Of a pessimistic transaction, and of a retry. */
+  /** Only for a pessimistic transaction or a retry. */
   readonly #locks: PessimisticLocks | undefined;
-  /** Of a pessimistic transaction. */
+  /** Only for a pessimistic transaction. */
   readonly #locked: LockedKeys | undefined;
-  /** Why the commit must fail: the locks were given up. */
+  /** Set once giveWay() has released the locks. The commit must then throw this error. */
   #gaveWay: WriteConflictError | undefined;
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
@@ -102,17 +102,17 @@ export class OpenTransaction {
   #isStartRecent = false;
   #committed: Promise<bigint | undefined> | undefined;
   readonly #latches: KeyLatches;
-  /** Undefined where the prewrite checks all that the isolation asks for. */
+  /** Undefined if the prewrite's conflict check is all that the isolation level requires. */
   readonly #reads: ReadSet | undefined;
   /** The end of the latest lock call; lock calls run one at a time. */
   #lastLocking: Promise<unknown> = Promise.resolve();
-  /** The keys of the latest lock calls, if those are getForUpdate without options. They share requests. */
+  /** The keys of the latest consecutive getForUpdate calls without options. Such calls share their requests. */
   #lockGroup: Uint8Array[] | undefined;
-  /** Writes and lock calls whose end the caller has not seen. */
+  /** The writes and lock calls in flight. */
   readonly #changes = new Set<Promise<unknown>>();
   #atCommit: ((nowTs: bigint) => void)[] | undefined;
 
-  /** `startTs` is fresh. */
+  /** `startTs` must be a timestamp that PD has just issued. */
   constructor(
     startTs: bigint,
     options: BeginOptions,
@@ -174,9 +174,10 @@ export class OpenTransaction {
   }
 
   /**
-   * Returns the keys that it has written or locked, and what else it has read, if its isolation keeps track of that.
+   * Returns the keys that the transaction has written or locked, and its other reads if the isolation level tracks
+   * them.
    */
-  usedKeys(): { readonly written: readonly Uint8Array[]; readonly reads: OpenReads | undefined } {
+  usedKeys(): { readonly written: readonly Uint8Array[]; readonly reads: UnlockedReads | undefined } {
     const written = this.#own.writes().map(({ key }) => key);
     return { written, reads: this.#reads?.without(written) };
   }
@@ -191,8 +192,9 @@ export class OpenTransaction {
   }
 
   /**
-   * Releases the locks of a retry, because a call of its function waits for `key`. The run is lost with them: it could
-   * continue only with another primary, while other clients may still ask this one about the transaction.
+   * Releases the locks of a retry, because a client call inside its function is waiting for `key`. The attempt then
+   * fails: it could continue only with another primary, while other clients may still check the old primary for its
+   * status.
    */
   async giveWay(key = this.#locks?.primary as Uint8Array): Promise<void> {
     if (!this.canGiveWay) return;
@@ -203,31 +205,34 @@ export class OpenTransaction {
     await this.#locks?.release();
   }
 
-  /** The commit will throw, so the keys need not wait for a function that ignores the signal. */
+  /** The commit will throw anyway, so the locks need not stay until a function that ignores the signal returns. */
   readonly #onAbort = (): void => {
     if (this.#state === "active") void this.#locks?.release();
   };
 
-  /** What is written here passes no check of sizes, waits for no earlier call and takes no lock. */
+  /** Direct access to the write buffer. Writes made here skip the size checks, the latches and the locks. */
   get own(): UnionStore {
     return this.#own;
   }
 
   /**
-   * Declares that whatever the commit must follow had ended before start_ts was asked for, as in a single call.
-   * That saves the trip for a second timestamp.
+   * Declares that everything that the commit must follow had ended before start_ts was requested, as for a single
+   * write. That saves the round trip for a second timestamp.
    */
   followOnlyStart(): void {
     this.#isStartRecent = true;
   }
 
-  /** Lets `step` change the own writes by a timestamp of the commit. */
+  /** Registers `step`, which runs at the start of the commit and may change the writes, using a new timestamp. */
   atCommit(step: (nowTs: bigint) => void): void {
     this.#atCommit ??= [];
     this.#atCommit.push(step);
   }
 
-  /** Runs a write or a lock call. A commit that is called before it has ended waits for it, and fails with it. */
+  /**
+   * Runs a write or a lock call. If commit() is called while it is in flight, the commit waits for it, and fails if it
+   * fails.
+   */
   async change<T>(run: () => Promise<T>): Promise<T> {
     if (this.#context.options.isReadOnly) throw readOnlyError();
     const running = run();
@@ -270,7 +275,7 @@ export class OpenTransaction {
     const isPlain = returnValues && wires.length === 1 && Object.keys(options).length === 1;
     const group = (isPlain && this.#lockGroup) || [];
     const place = isPlain ? group.push(wires[0] as Uint8Array) : 0;
-    // The calls of a group wait together, so both limits of each count from when it was made.
+    // The calls of a group wait together, so each call's timeout and lock wait count from when it was made.
     const calledMs = this.#elapsedMs();
     const earlyOp = place > 1 ? this.#beginCall(options) : undefined;
     const locking = this.#locking(wires, options, async (turnOp) => {
@@ -359,7 +364,7 @@ export class OpenTransaction {
     return this.#committed;
   }
 
-  /** Ends as the commit does, if one is running. */
+  /** If a commit is in flight, waits for it and throws its error. */
   async awaitCommit(): Promise<void> {
     if (this.#state === "committing") await this.#committed;
   }
@@ -369,11 +374,11 @@ export class OpenTransaction {
     let committed: readonly CommitMutation[] = [];
     try {
       if (this.#changes.size > 0 || this.#atCommit) await this.#completeWrites(op);
-      const advance = this.lockTs === this.startTs || this.#own.isEmpty ? undefined : this.#locks;
-      if (advance && this.#gaveWay) throw this.#gaveWay;
-      // The other locks name the primary, so it is part of the commit even if this run has not written it.
-      if (advance) this.#own.lock(advance.primary as Uint8Array);
-      const inserted = advance && !this.isPessimistic ? await joinLocks(advance, this.#own, op) : [];
+      const advanceLocks = this.lockTs === this.startTs || this.#own.isEmpty ? undefined : this.#locks;
+      if (advanceLocks && this.#gaveWay) throw this.#gaveWay;
+      // The other locks name the primary, so it is part of the commit even if this attempt has not written it.
+      if (advanceLocks) this.#own.lock(advanceLocks.primary as Uint8Array);
+      const inserted = advanceLocks && !this.isPessimistic ? await reconcileLocks(advanceLocks, this.#own, op) : [];
       const absent = [...inserted, ...this.#own.keepLocksOfUndoneInserts()];
       if (absent.length > 0) await this.#checkAbsent(absent, op);
       const input = this.#commitInput(options, isSingleCall);
@@ -382,7 +387,7 @@ export class OpenTransaction {
         this.#state = "committed";
         return undefined;
       }
-      // For what is written to `own` directly.
+      // change() has not checked the writes that were made to `own` directly.
       if (this.#context.options.isReadOnly) throw readOnlyError();
       const keys = input.mutations.map(({ key }) => key);
       const released = onOwnWrite(keys, this.lockTs);
@@ -394,22 +399,22 @@ export class OpenTransaction {
         heartbeat.start(input.primary, LOCK_TTL_MS / 2);
         return commitTwoPhase(input, this.#context, this.#resolver, op);
       };
-      // A single call is in the windows already.
+      // A single write has already entered the limits on calls and bytes in flight.
       const commitTs = await (isSingleCall ? commit() : this.#inWindows(input.mutations, op, commit));
       committed = input.mutations;
       this.#state = "committed";
       onEnd(this.#begun);
       return this.#own.isReadOnly ? undefined : commitTs;
     } catch (error) {
-      // After a bug in the middle of the protocol, nothing is known.
+      // After an unexpected error in the middle of the protocol, the outcome is unknown.
       const isOpen = error instanceof CommitUndeterminedError || (heartbeat && !(error instanceof TikvError));
       this.#state = isOpen ? "undetermined" : "rolledBack";
       throw this.#withLongKey(error, () => this.#own.writes().map(({ key }) => key));
     } finally {
       heartbeat?.stop();
       this.#end();
-      // This is safe even if the outcome is unknown. It removes no prewritten lock, and a prewrite that arrives later
-      // takes a missing lock again only if nothing was written since.
+      // This is safe even if the outcome is unknown. It removes no prewritten lock, and a delayed prewrite takes a
+      // missing lock again only if nothing was written to the key since.
       if (this.#locks !== undefined) await this.#locks.release(committed);
       this.#context.commits.end();
     }
@@ -431,7 +436,10 @@ export class OpenTransaction {
     await this.#locks?.release();
   }
 
-  /** Throws if a call fails that the caller has not awaited: it may count on that call. */
+  /**
+   * Waits for the calls that the program has not awaited. Throws if one fails, because the program may rely on its
+   * write.
+   */
   async #completeWrites(op: Backoffer): Promise<void> {
     await beforeEnd(op, this.#context.parts.time, Promise.all([...this.#changes, this.#latches.idle()]));
     if (this.#atCommit === undefined) return;
@@ -461,7 +469,7 @@ export class OpenTransaction {
     const primary = primaryOf(mutations, locks?.primary);
     if (primary === undefined) return undefined;
     const serialCheck = this.#serialCheck(mutations);
-    const isQuick = serialCheck?.needsTwoPhases !== true;
+    const allowsFastCommit = serialCheck?.needsTwoPhases !== true;
     return {
       serialCheck,
       startTs: this.lockTs,
@@ -471,15 +479,15 @@ export class OpenTransaction {
       mutations,
       primary,
       isPessimistic: this.isPessimistic,
-      // The store checks the keys without a lock for versions above it, so for those it must be the snapshot.
+      // The store checks unlocked keys for versions above this timestamp, so for them it must be the snapshot's.
       forUpdateTs: this.#locked?.locks.forUpdateTs ?? (locks ? this.startTs : 0n),
       expectedLocks: locks?.expected,
       sizeBytes: this.#own.sizeBytes,
       elapsedMs: this.#elapsedMs,
       assertions,
       modes: {
-        onePc: isQuick && onePc && mutations.some(leavesLock),
-        async: isQuick && asyncCommit && fitsAsyncCommit(mutations),
+        onePc: allowsFastCommit && onePc && mutations.some(leavesLock),
+        async: allowsFastCommit && asyncCommit && fitsAsyncCommit(mutations),
       },
     };
   }
@@ -492,7 +500,7 @@ export class OpenTransaction {
     return new SerialCheck(open, this, this.#context, this.#resolver, this.#guard);
   }
 
-  /** Makes a write under the latch of its key; a pessimistic transaction locks the key first. */
+  /** Performs a write under the latch of its key. A pessimistic transaction locks the key first. */
   #write(
     key: Uint8Array,
     valueBytes: number,
@@ -534,13 +542,13 @@ export class OpenTransaction {
     const locking = this.#latches.run(keys, async () => {
       await before;
       if (this.#state !== "committing") this.#checkActive();
-      // A call that the release of the locks has ended reports why they were released.
+      // A call that failed because giveWay() released the locks reports that reason instead.
       return work(this.#newOp(options)).catch((error: unknown) => {
         rethrowAssertion(error);
         throw this.#gaveWay ?? this.#withLongKey(error, () => ("start" in keys ? [] : keys));
       });
     });
-    // Assertions: the caller gets them with `locking`.
+    // Assertions: the caller gets the error through `locking`.
     this.#lastLocking = locking.catch(() => before);
     return locking;
   }
@@ -551,7 +559,7 @@ export class OpenTransaction {
     return this.#latches.run(span, step, (ready) => beforeEnd(op, this.#context.parts.time, ready));
   }
 
-  /** Returns the view through which one read reads. A read that has begun goes on after the end. */
+  /** Returns the view for one read. A read that has begun continues even after the transaction ends. */
   readView(options: OperationOptions): ReadView {
     this.#checkActive();
     return {
@@ -564,7 +572,7 @@ export class OpenTransaction {
     };
   }
 
-  /** Returns a view of the own writes over the present state. What it reads is not checked at the commit. */
+  /** Returns a view of the own writes on top of the latest committed state. Its reads are not checked at the commit. */
   async presentView(options: OperationOptions): Promise<ReadView> {
     const view = this.readView(options);
     const reader = new SnapshotReader(await this.#context.timestamp(view.newOp()), this.#context, this.#resolver);

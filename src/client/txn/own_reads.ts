@@ -20,13 +20,16 @@ import { mergeOwn, type OwnPair, UnionStore } from "./union_store.js";
 export interface ReadView {
   readonly mode: KeyMode;
   readonly admission: Admission;
-  /** Returns what `look` finds in the own writes that were called before this read, and in no later one. */
+  /**
+   * Calls `look` with the own writes, after all earlier writes to `span` have taken effect and before any later one
+   * has.
+   */
   readonly own: <T>(span: KeySpan, op: Backoffer, look: (own: UnionStore) => T) => T | Promise<T>;
   /** Collects what is read from the snapshot, if the transaction needs to know. */
   readonly reads?: ReadSet | undefined;
   /** Returns the snapshot of a read that begins now. */
   readonly reader: (op: Backoffer) => Promise<SnapshotReader>;
-  /** Returns the retries of one request. */
+  /** Returns the Backoffer for one request. */
   readonly newOp: () => Backoffer;
 }
 
@@ -45,7 +48,7 @@ export async function readOne(view: ReadView, key: Uint8Array): Promise<Uint8Arr
   return (await view.reader(op)).get(key, op);
 }
 
-/** As `readOne`, with the expiry of the value and the seconds that it has left (0: for ever). */
+/** Like readOne(), and also returns the value's expiry and its remaining seconds (0 if it never expires). */
 export async function readEntry(
   view: ReadView,
   key: Uint8Array,

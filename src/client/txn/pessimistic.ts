@@ -1,21 +1,21 @@
 /**
- * The pessimistic locks of a transaction. They are taken on the newest state; the store queues
- * requests for locked keys; a call that fails releases its locks again. Source: client-go
+ * The pessimistic locks of a transaction. They are taken on the newest state, and the store queues requests for keys
+ * that are already locked. A call that fails releases the locks that it took. Source: client-go
  * txnkv/transaction/pessimistic.go.
  *
- * The keys of a call are locked in their order, so calls that sort them never deadlock each other. A direct call locks
- * fairly: each key as soon as it is granted (tikv#13298). A request by Region takes all its keys or none, and has to
- * ask again after each wait.
+ * The keys of a call are locked in the given order, so calls that sort them never deadlock each other. A direct call
+ * locks fairly: it takes each key as soon as that key is granted (tikv#13298). A request by Region takes all its keys
+ * or none, and must be sent again after each wait.
  *
- * A request waits in a store for at most STORE_WAIT_MS. If each of N waiters then asked again, the work would grow
- * with N², so all but the first few wait in the client (order/places.ts). The deadlock detector does not see those, so
- * this is only for waits that can close no cycle.
+ * A request waits in a store for at most STORE_WAIT_MS. If each of N waiters then sent it again, the work would grow
+ * with N², so all but the first few wait in the client (order/places.ts). The deadlock detector does not see those
+ * waiters, so this is only done for waits that cannot be part of a cycle.
  */
 
 import { assert, keyInRange } from "../../base/index.js";
 import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
-import { DIRECT, LOCKED_KEYS_MAX, lockAnswerOf, type Part, packLockRead } from "../../rpc/link/index.js";
+import { DIRECT, LOCKED_KEYS_MAX, lockResponseOf, type Part, packLockRead } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import { STORE_WAIT_MS, TXN_BATCH_BYTES_MAX, UNDO_WAIT_MS } from "../options/txn.js";
@@ -40,7 +40,9 @@ import type { Place } from "./order/places.js";
 export interface LockRequest {
   /** Distinct keys that are not locked yet; the first becomes the primary if there is none. */
   readonly keys: readonly Uint8Array[];
-  /** The keys of the next requests, which ask for the same. They may be locked along with a single key. */
+  /**
+   * The keys of the following calls, which have the same options. They may be locked ahead, together with a single key.
+   */
   readonly ahead?: readonly Uint8Array[] | undefined;
   readonly waitMs: number;
   readonly returnValues?: boolean;
@@ -55,33 +57,33 @@ export interface LockRequest {
 /** Newest values by map key, undefined for missing keys; empty unless `returnValues` was set. */
 export type LockedValues = Map<string, Uint8Array | undefined>;
 
-/** A request under way. */
+/** A request in flight. */
 interface Call {
   readonly request: LockRequest;
   readonly primary: Uint8Array;
   readonly values: LockedValues;
-  /** When it began, by `elapsedMs`. */
+  /** When the call began, measured by `elapsedMs`. */
   readonly beganMs: number;
-  /** How long the next request may wait in a store: no longer than the lock in its way lives. */
+  /** How long the next request may wait in a store: no longer than the remaining TTL of the lock that blocks it. */
   storeWaitMs: number;
-  /** The holders of that lock whose primaries were alive. */
+  /** The holders of that lock that were alive at the last check. */
   liveTxns: readonly bigint[];
   /** The retries whose functions wait for this call, as the latest request has named them to the deadlock detector. */
   awaiters: TracedRun[];
   /** The keys to read at a new timestamp once all locks are held. */
   readonly reads?: readonly Uint8Array[];
-  /** The answer to that read. Without one, no store has taken the timestamp. */
+  /** The response to that read. If it is missing, no store has taken the new timestamp. */
   read?: Part;
 }
 
-/** The answer to one request. */
+/** The response to one request. */
 interface Step {
-  /** How many of the first keys it has locked. */
+  /** How many keys the request has locked, counted from its first key. */
   readonly count: number;
   readonly response: kvrpcpb.PessimisticLockResponse;
 }
 
-/** An answer that took longer comes from the store's queue of waiters, ms. */
+/** A response that took longer than this is assumed to have waited in the store's lock queue. */
 const SERVER_WAITED_MS = 100;
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
@@ -93,15 +95,15 @@ export class PessimisticLocks {
   readonly #ttlMs: number;
   readonly #beganMs: number;
   #releaseGc: (() => void) | undefined;
-  /** All three by map key. */
+  /** This map and the next two are keyed by mapKey(). */
   readonly #locked = new Map<string, Uint8Array>();
   /** Keys that may have a shared lock. They are not part of the commit. */
   readonly #shared = new Map<string, Uint8Array>();
-  /** Keys that were locked for a request that has yet to come. */
+  /** Keys that were locked ahead, for a call that has not started yet. */
   readonly #ahead = new Map<string, { readonly key: Uint8Array; readonly value: Uint8Array | undefined }>();
   /** The keys of the call that is running. */
   #pending: readonly Uint8Array[] = [];
-  /** Its place among the waiters for its first key, until the transaction holds a lock. */
+  /** The call's place among this client's waiters for its first key, until the transaction holds a lock. */
   #place: Place | undefined;
   #primary: Uint8Array | undefined;
   /** Runs from when the primary is locked. */
@@ -111,11 +113,11 @@ export class PessimisticLocks {
   /** Whether locks up to for_update_ts are being released: new locks need a newer for_update_ts. */
   #isReleasing = false;
   #expected: Map<string, bigint> | undefined;
-  /** Ends when the locks of the direct calls that were given up are released. */
+  /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
   #isEnded = false;
 
-  /** `startTs` is fresh. The locks outlive a client that dies by `ttlMs`. */
+  /** `startTs` must be a timestamp that PD has just issued. If the client dies, the locks expire within `ttlMs`. */
   constructor(startTs: bigint, context: TxnClientContext, resolver: LockResolver, ttlMs: number) {
     this.startTs = startTs;
     this.#context = context;
@@ -138,8 +140,9 @@ export class PessimisticLocks {
   }
 
   /**
-   * Set once a direct call is unanswered. Should it arrive after a lock was lost, it would take the lock again over
-   * a newer version. So the prewrite checks the for_update_ts of each later lock, which this has by map key.
+   * The for_update_ts that each lock must have at the prewrite, by map key. It is tracked once a direct call has got no
+   * response: if that call arrives after a lock was lost, it takes the lock again over a newer version, and only the
+   * different for_update_ts reveals this.
    */
   get expected(): ReadonlyMap<string, bigint> | undefined {
     return this.#expected;
@@ -150,7 +153,10 @@ export class PessimisticLocks {
     return new Set(this.#locked.keys());
   }
 
-  /** For locks that are older than their transaction's snapshot. Stores refuse a start_ts that GC has passed. */
+  /**
+   * Holds GC back for locks that are older than the transaction's snapshot. Stores refuse a start_ts that GC has
+   * passed.
+   */
   holdGcUntilRelease(): void {
     this.#releaseGc = this.#context.gcHold.add(this, this.startTs);
   }
@@ -191,7 +197,7 @@ export class PessimisticLocks {
   /**
    * Takes the first locks of a transaction, and then a new for_update_ts, at which the transaction can read. Those of
    * `request.keys` that are in `shared` get shared locks where a store offers them, and otherwise none. Returns the
-   * answer to a direct read of `reads` at that timestamp, if a store has given one. After an error, call `release`.
+   * response to a direct read of `reads` at that timestamp, if a store has given one. After an error, call `release`.
    */
   async lockBeforeReading(
     request: LockRequest,
@@ -209,7 +215,7 @@ export class PessimisticLocks {
     return call.read;
   }
 
-  /** Gives up the shared locks among `keys`. A store lets no holder of such a lock take the key for itself. */
+  /** Releases the shared locks among `keys`. A store does not let the holder of a shared lock upgrade it. */
   unshare(keys: readonly Uint8Array[], op: Backoffer): Promise<void> | undefined {
     const held = keys.filter((key) => this.shares(key));
     if (held.length === 0) return undefined;
@@ -220,8 +226,9 @@ export class PessimisticLocks {
   }
 
   /**
-   * Ends the locking, and removes all locks but those of `committed`. It waits for that for a while, because a commit
-   * that met one of them would be a conflict. A call that is running releases what it gets later, and throws.
+   * Ends all locking, and removes all locks except on the keys in `committed`. It waits up to UNDO_WAIT_MS for the
+   * removal, because a commit that met one of the locks would conflict. A lock call in flight releases what it acquires
+   * later, and throws.
    */
   async release(committed: readonly { readonly key: Uint8Array }[] = []): Promise<void> {
     this.#isEnded = true;
@@ -266,12 +273,13 @@ export class PessimisticLocks {
     const name = mapKey(request.keys[0] as Uint8Array);
     const early = request.ahead && this.#ahead.get(name);
     if (early === undefined) {
-      // A function may come to await a single write at any time, and each client has only one of those for a key.
-      const closesNoCycle =
+      // A single write never waits in the client: a transaction's function may start to await it at any time, and each
+      // client has only one such write per key anyway.
+      const cannotDeadlock =
         this.#heartbeat === undefined &&
         request.write === undefined &&
         awaitersOf(this.startTs, undefined).length === 0;
-      this.#place = closesNoCycle ? this.#context.locking.enter(primary) : undefined;
+      this.#place = cannotDeadlock ? this.#context.locking.enter(primary) : undefined;
       try {
         await this.#lockInOrder(call, op);
       } finally {
@@ -287,7 +295,7 @@ export class PessimisticLocks {
   }
 
   /**
-   * The primary is the first key, and so is locked before all others: other clients ask there whether a lock is
+   * The primary is the first key, so it is locked before all others. Other clients check it to learn whether a lock is
    * valid.
    */
   async #lockInOrder(call: Call, op: Backoffer): Promise<void> {
@@ -313,12 +321,12 @@ export class PessimisticLocks {
       this.#checkNotEnded();
       if (count > 0 && this.#heartbeat === undefined) {
         this.#place?.leave();
-        // Not only when the call ends: it may wait for its other keys for longer than the primary's lock lives.
+        // Start the heartbeat now, because the call may wait for its other keys for longer than the primary's TTL.
         this.#heartbeat = new Heartbeat(this.#context, this.startTs, this.elapsedMs, this.#ttlMs);
         this.#heartbeat.start(primary);
       }
       if (await this.#hasExpired(response, call, op)) {
-        // The requests of the other keys read them again.
+        // A value has expired meanwhile. Discard the values that were read ahead; their own calls read them again.
         for (const key of early) this.#ahead.delete(mapKey(key));
         continue;
       }
@@ -326,7 +334,7 @@ export class PessimisticLocks {
       const { liveTxns } = call;
       call.storeWaitMs = STORE_WAIT_MS;
       call.liveTxns = [];
-      // A later request meets the error of its key itself.
+      // An error on a key that was only locked ahead is ignored here. That key's own call will get it.
       if (response.errors.length > 0 && left.length > ahead.length) {
         await this.#onErrors(
           response.errors,
@@ -339,7 +347,10 @@ export class PessimisticLocks {
     }
   }
 
-  /** When the call's time to wait is over, it asks the store once more, to learn who holds the lock. */
+  /**
+   * Waits for the call's turn in the client. When its lock wait ends, it sends one more request, to learn who holds the
+   * lock.
+   */
   async #awaitPlace(call: Call, op: Backoffer): Promise<void> {
     const place = this.#place;
     if (place?.ready === undefined) return;
@@ -367,7 +378,7 @@ export class PessimisticLocks {
     }
   }
 
-  /** Asks for the first keys, as far as they fit into one request. Returns undefined if their Region has changed. */
+  /** Locks as many of the first keys as fit into one request. Returns undefined if their Region has changed. */
   async #sendByRegion(call: Call, left: readonly Uint8Array[], op: Backoffer): Promise<Step | undefined> {
     const { locator, sender } = this.#context.parts;
     const region = await locator.locate(left[0] as Uint8Array, op);
@@ -378,7 +389,7 @@ export class PessimisticLocks {
       bytes += key.length;
       keys.push(key);
     }
-    // It may wait for a later key while the first is free.
+    // Leave the place to the next waiter: this request may wait for a later key while the first key is free.
     if (keys.length > 1) this.#place?.leave();
     const forUpdateTs = this.#forUpdateTs;
     const body = this.#body(call, keys, this.#waitMs(call, op));
@@ -389,7 +400,10 @@ export class PessimisticLocks {
     return { count: keys.length, response };
   }
 
-  /** Asks for the first keys, as far as one store leads them. Returns undefined if that has not served the call. */
+  /**
+   * Locks as many of the first keys as one store leads. Returns undefined if the call was not sent, was declined or
+   * failed.
+   */
   async #sendDirect(call: Call, left: readonly Uint8Array[], op: Backoffer): Promise<Step | undefined> {
     const context = this.#context;
     const { locator, sender } = context.parts;
@@ -401,8 +415,8 @@ export class PessimisticLocks {
     if (part === undefined) return undefined;
     const { route } = part;
     const isCurrent = sender.understands(route, "lock-read");
-    const unoffered = isCurrent ? -1 : wanted.findIndex((key) => this.shares(key));
-    const keys = wanted.slice(0, unoffered < 0 ? part.count : Math.min(part.count, unoffered));
+    const firstUnsupported = isCurrent ? -1 : wanted.findIndex((key) => this.shares(key));
+    const keys = wanted.slice(0, firstUnsupported < 0 ? part.count : Math.min(part.count, firstUnsupported));
     if (keys.length === 0) return undefined;
     op.check();
     const waitMs = this.#waitMs(call, op);
@@ -410,36 +424,41 @@ export class PessimisticLocks {
     const lock = withContext(route, body);
     const reads = isCurrent && keys.length === left.length ? call.reads : undefined;
     const [path, request] = reads ? [DIRECT.lockRead, packLockRead({ lock, reads })] : [DIRECT.lock, lock];
-    // The store takes the locks whether or not the caller still waits, so the call outlasts a caller that may give up.
+    // The store takes the locks even if the caller stops waiting. So if the caller may time out or abort, the request
+    // gets its own deadline, and its locks are released afterwards.
     const mayGiveUp = op.signal !== undefined || op.leftMs() <= 2 * waitMs;
     const sent = sender
       .sendDirect(route, path, request, keys[0] as Uint8Array, mayGiveUp ? context.backgroundOp() : op)
       .then((reply) => {
         if (!reply.ok && reply.error.sent) this.#expected ??= new Map();
-        return reply.ok ? lockAnswerOf(reply.value) : noteFailure(op, route, reply.error);
+        return reply.ok ? lockResponseOf(reply.value) : noteFailure(op, route, reply.error);
       });
     try {
-      const answer = await (mayGiveUp ? op.join(sent) : sent);
-      if (this.#expected !== undefined || answer?.forUpdateTs === 0n) await this.renew(op);
-      if (answer === undefined) return undefined;
-      if (answer.forUpdateTs && answer.forUpdateTs >= this.#forUpdateTs) {
-        this.#forUpdateTs = answer.forUpdateTs;
-        context.onTimestamp(answer.forUpdateTs);
-        call.read = answer.read;
+      const result = await (mayGiveUp ? op.join(sent) : sent);
+      if (this.#expected !== undefined || result?.forUpdateTs === 0n) await this.renew(op);
+      if (result === undefined) return undefined;
+      if (result.forUpdateTs && result.forUpdateTs >= this.#forUpdateTs) {
+        this.#forUpdateTs = result.forUpdateTs;
+        context.onTimestamp(result.forUpdateTs);
+        call.read = result.read;
       }
-      const response = kvrpcpb.PessimisticLockResponse.decode(answer.response);
+      const response = kvrpcpb.PessimisticLockResponse.decode(result.response);
       return { count: response.notFounds.length, response };
     } catch (error) {
-      // A lock that was taken over a newer version has that as its for_update_ts, so the release needs a new timestamp.
+      // A lock that was taken over a newer version has that version as its for_update_ts, so the release needs a new
+      // timestamp.
       const released = sent.then(async () => this.#rollBack(keys, await context.timestamp(context.backgroundOp())));
-      // Assertions: the background logs those of `released`.
+      // Assertions: the background task logs the errors of `released`.
       this.#abandoned = Promise.allSettled([this.#abandoned, released]);
       await context.background.run("release locks", () => released);
       throw error;
     }
   }
 
-  /** A lock reads the newest state, and for a value that expires, that depends on the time. */
+  /**
+   * Returns whether a value in the response has expired by now. A lock reads the newest state, which for such a value
+   * depends on the current time.
+   */
   async #hasExpired(response: kvrpcpb.PessimisticLockResponse, { request }: Call, op: Backoffer): Promise<boolean> {
     const expiresTs = firstExpiryIn(response);
     if (expiresTs === 0n) return false;
@@ -474,7 +493,7 @@ export class PessimisticLocks {
       startVersion: fromBigInt(this.startTs),
       lockTtl: fromMs(this.elapsedMs() + this.#ttlMs),
       forUpdateTs: fromBigInt(this.#forUpdateTs),
-      // If nobody can wait for this transaction, its wait closes no cycle.
+      // If nobody can be waiting for this transaction, its wait cannot be part of a deadlock.
       isFirstLock: this.#heartbeat === undefined && awaiters.length === 0,
       awaitedBy: awaiters.map(({ txn }) => fromBigInt(txn.lockTs)),
       waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
@@ -485,7 +504,7 @@ export class PessimisticLocks {
     };
   }
 
-  /** Prepares another attempt after a conflict or a lock of others; throws other errors. */
+  /** Prepares another attempt after a conflict or another transaction's lock. Throws all other errors. */
   async #onErrors(
     errors: readonly kvrpcpb.KeyError[],
     call: Call,
@@ -515,8 +534,8 @@ export class PessimisticLocks {
       throw new LockTimeoutError(mode.fromWire(first.key), first.startTs, waitedMs);
     }
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
-    // A request that has waited in the store's queue returns there at once: the store wakes it.
-    // So does one that the store may have turned away because a holder seemed dead.
+    // A request that waited in the store's queue is sent again at once, because the store wakes it when the lock is
+    // free. So is a request that the store may have rejected only because a holder seemed dead.
     if (last.hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
     else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
   }
@@ -532,7 +551,7 @@ export class PessimisticLocks {
     throw error;
   }
 
-  /** Moves for_update_ts to the present. */
+  /** Advances for_update_ts to a new timestamp. */
   async renew(op: Backoffer): Promise<void> {
     const nowTs = await this.#context.timestamp(op);
     if (nowTs > this.#forUpdateTs) this.#forUpdateTs = nowTs;

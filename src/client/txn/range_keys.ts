@@ -11,7 +11,7 @@ import { sumRange } from "./sums/range_sum.js";
 const PAGE_KEYS = 1024;
 const WIRE_KEYS: Coding<BytesForm> = { ...BYTES, key: (wireKey) => wireKey as BytesForm["key"] };
 
-/** Yields the first `limit` keys as requests carry them, not copies. All pages share one time-out. */
+/** Yields the first `limit` keys in request form, without copying them. All pages share one timeout. */
 export function keysIn(
   view: ReadView,
   range: WireRange,

@@ -1,13 +1,12 @@
 /**
- * Reads at one timestamp over any number of regions, and resolves or waits for the locks in the
- * way. Keys are in the form of requests; values are parts of answers, not copies. snapshot.ts and transaction.ts read
- * through this.
+ * Reads at one timestamp over any number of regions, and resolves or waits for the locks in the way. Keys are in the
+ * form of requests; values are parts of responses, not copies. snapshot.ts and transaction.ts read through this.
  */
 
 import { EMPTY_BYTES } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb, toBigInt } from "../../format/pb/index.js";
-import type { Part, ReadAnswer } from "../../rpc/link/index.js";
+import type { Part, ReadResponse } from "../../rpc/link/index.js";
 import { PREFETCHED_KEYS_MAX } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
@@ -34,7 +33,10 @@ import type { OnExpiry } from "./isolation/read_set.js";
 import { locksOf } from "./key_error.js";
 import type { LockResolver } from "./lock/resolver.js";
 
-/** Most transactions whose outcome a reader remembers; the oldest are asked for again when met. */
+/**
+ * How many outcomes of other transactions a reader remembers. It forgets the oldest, and checks them again if
+ * necessary.
+ */
 const REMEMBERED_TXNS_MAX = 256;
 
 const GET_LIMIT: ChunkLimit<Keyed> = {
@@ -58,20 +60,20 @@ interface PairSink {
 export type KnownValues = Map<string, { readonly value: Part; readonly expiresTs: bigint }>;
 
 export interface ReaderOptions {
-  /** What was read at the same timestamp. Each value answers one read, which then owns it. */
+  /** Values that were prefetched at the same timestamp. Each serves one read, which then owns its bytes. */
   readonly known?: KnownValues | undefined;
-  /** Is told of the values that gets find. */
+  /** Called with the expiry of each value that a get finds. */
   readonly onExpiry?: OnExpiry | undefined;
   /**
-   * start_ts of a transaction that may hold locks while it reads. The reader passes those. The lock of a younger
-   * transaction is a conflict, as in a prewrite: that one may be waiting for this one.
+   * The start_ts of a transaction that may hold locks while it reads. The reader ignores those locks. The lock of a
+   * younger transaction is a conflict, as in a prewrite, because the younger one may be waiting for this one.
    */
   readonly ofTxn?: bigint;
 }
 
 export class SnapshotReader {
   readonly ts: bigint;
-  /** The keys of its first gets. */
+  /** The keys of its first gets. A retry prefetches them. */
   readonly firstReads: Uint8Array[] = [];
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
@@ -89,20 +91,20 @@ export class SnapshotReader {
   /** Returns the value of a key; undefined if there is none. */
   async get(key: Uint8Array, op: Backoffer): Promise<Uint8Array | undefined> {
     const direct = this.#readDirect([key], op);
-    const answer = direct && (await direct);
-    return answer ? answer.values[0] : (await this.#get(key, {}, op))?.value;
+    const response = direct && (await direct);
+    return response ? response.values[0] : (await this.#get(key, {}, op))?.value;
   }
 
   /** As `get`, with the expiry of the value. */
   async getEntry(key: Uint8Array, op: Backoffer): Promise<Entry | undefined> {
     const direct = this.#readDirect([key], op);
-    const answer = direct && (await direct);
-    if (answer) return entryIn(answer);
+    const response = direct && (await direct);
+    if (response) return entryIn(response);
     const found = await this.#get(key, { needExpiry: true }, op);
     return found && { value: found.value, expiry: expiryAt(toBigInt(found.expiresTs)) };
   }
 
-  /** As `batchGet`, with all that the store tells about each version. */
+  /** Like batchGet(), but returns the commit_ts and expiry of each version too. */
   async versions(keys: readonly Uint8Array[], op: Backoffer): Promise<Map<string, kvrpcpb.KvPair>> {
     const found = new Map<string, kvrpcpb.KvPair>();
     const needs = { needExpiry: true, needCommitTs: true };
@@ -120,8 +122,8 @@ export class SnapshotReader {
   /** Returns the values of keys by map key; missing keys are left out. */
   async batchGet(keys: readonly Uint8Array[], op: Backoffer): Promise<Map<string, Uint8Array>> {
     const direct = this.#readDirect(keys, op);
-    const answer = direct && (await direct);
-    if (answer) return byMapKey(keys, answer.values);
+    const response = direct && (await direct);
+    if (response) return byMapKey(keys, response.values);
     const found = new Map<string, Uint8Array>();
     await this.#getByRegion(keys, { take: ({ key, value }) => found.set(mapKey(key), value) }, op);
     return found;
@@ -154,18 +156,18 @@ export class SnapshotReader {
     };
   }
 
-  #readDirect(keys: readonly Uint8Array[], op: Backoffer): Promise<ReadAnswer | undefined> | undefined {
-    // A direct read passes no locks.
+  #readDirect(keys: readonly Uint8Array[], op: Backoffer): Promise<ReadResponse | undefined> | undefined {
+    // A direct read cannot carry a list of locks to ignore or read through.
     if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
     if (this.firstReads.length + keys.length <= PREFETCHED_KEYS_MAX) this.firstReads.push(...keys);
-    return (this.#takeKnown(keys) ?? readDirect(this.#context, keys, op, this.ts))?.then((answer) => {
+    return (this.#takeKnown(keys) ?? readDirect(this.#context, keys, op, this.ts))?.then((response) => {
       const { onExpiry } = this.#options;
-      if (answer && onExpiry) for (const [i, key] of keys.entries()) onExpiry(key, answer.expiries[i] ?? 0n);
-      return answer;
+      if (response && onExpiry) for (const [i, key] of keys.entries()) onExpiry(key, response.expiries[i] ?? 0n);
+      return response;
     });
   }
 
-  #takeKnown(keys: readonly Uint8Array[]): Promise<ReadAnswer | undefined> | undefined {
+  #takeKnown(keys: readonly Uint8Array[]): Promise<ReadResponse | undefined> | undefined {
     const { known } = this.#options;
     if (known === undefined || keys.length > known.size) return undefined;
     const names = keys.map(mapKey);
@@ -193,7 +195,7 @@ export class SnapshotReader {
         onExpiry?.(key, toBigInt(response.expiresTs));
         return response.notFound ? undefined : response;
       }
-      await this.#pass([response.error], op);
+      await this.#resolveLocks([response.error], op);
     }
   }
 
@@ -231,7 +233,7 @@ export class SnapshotReader {
       }
       sizes.note(left.length, bytes);
       if (errors.length === 0) return response;
-      await this.#pass(errors, op);
+      await this.#resolveLocks(errors, op);
       if (response.error === null) left = locked;
     }
   }
@@ -248,7 +250,7 @@ export class SnapshotReader {
       const response = await sender.send(region, "Scan", body, op, this.#nextAttempts());
       if (response === RELOAD) return RELOAD;
       if (response.error !== null) {
-        await this.#pass([response.error], op);
+        await this.#resolveLocks([response.error], op);
         continue;
       }
       if (response.sum) return summedPage(response.sum);
@@ -258,22 +260,22 @@ export class SnapshotReader {
       const lastKey = lastOfFull(keys, how.limit, isCut);
       return pairs.every(({ error }) => error === null)
         ? { pairs, lastKey, isCut }
-        : this.#unlocked(pairs, lastKey, how, op);
+        : this.#rereadLocked(pairs, lastKey, how, op);
     }
   }
 
   /**
-   * Returns a page whose locked keys are read again, each by itself, after their locks. The store has not counted
-   * their values, so the page may end early.
+   * Resolves or waits for the locks in a page, and then reads each locked key again. The store has not counted their
+   * values towards the page's size, so the page may end early.
    */
-  async #unlocked(
+  async #rereadLocked(
     pairs: readonly kvrpcpb.KvPair[],
     lastKey: Uint8Array | undefined,
     { keyOnly, needExpiry = false }: PageOptions,
     op: Backoffer,
   ): Promise<Page> {
     const errors = pairs.map(({ error }) => error).filter((error) => error !== null);
-    await this.#pass(errors, op);
+    await this.#resolveLocks(errors, op);
     const found: PagePair[] = [];
     let bytes = 0;
     for (const { error, expiresTs, key, value } of pairs) {
@@ -296,7 +298,7 @@ export class SnapshotReader {
   }
 
   /** Resolves the locks that a read has met, or waits for them; throws other errors. */
-  async #pass(errors: readonly kvrpcpb.KeyError[], op: Backoffer): Promise<void> {
+  async #resolveLocks(errors: readonly kvrpcpb.KeyError[], op: Backoffer): Promise<void> {
     const { mode } = this.#context.parts;
     const { ofTxn } = this.#options;
     const locks = locksOf(errors, this.ts, mode);
@@ -314,7 +316,7 @@ export class SnapshotReader {
     }
   }
 
-  /** Returns the state of a new request, with the known transactions. Throws GcTooEarly. */
+  /** Returns the attempt state for a new request, with the transactions whose outcome is known. Throws GcTooEarly. */
   #nextAttempts(): Attempts | undefined {
     this.#context.gcHold.check(this.ts);
     const { ofTxn } = this.#options;
@@ -328,7 +330,7 @@ export class SnapshotReader {
   }
 }
 
-/** Returns the values of `keys`, which are in their order, by map key. */
+/** Returns the values by map key. `values` is in the order of `keys`. */
 export function byMapKey(keys: readonly Uint8Array[], values: readonly Part[]): Map<string, Uint8Array> {
   const found = new Map<string, Uint8Array>();
   for (const [i, key] of keys.entries()) if (values[i]) found.set(mapKey(key), values[i]);
@@ -336,7 +338,7 @@ export function byMapKey(keys: readonly Uint8Array[], values: readonly Part[]): 
 }
 
 /** Returns what a direct read of one key has found. */
-function entryIn({ expiries: [expiresTs = 0n], values: [value] }: ReadAnswer): Entry | undefined {
+function entryIn({ expiries: [expiresTs = 0n], values: [value] }: ReadResponse): Entry | undefined {
   return value && { value, expiry: expiryAt(expiresTs) };
 }
 

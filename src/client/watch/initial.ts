@@ -29,7 +29,7 @@ type RawPage = { readonly pairs: readonly InitialPair[] } | { readonly end: Uint
 
 type Pairs = AsyncGenerator<InitialPair, void>;
 
-/** After an outage or a lock that has outlasted one read, the next read goes on behind the last pair. */
+/** After an outage or a lock that has outlasted one read, the next read continues behind the last pair. */
 export async function* initialPairs(read: InitialRead, deps: FeedDeps): Pairs {
   const { end } = read.range;
   let { start } = read.range;

@@ -44,7 +44,7 @@ export interface FeedOwner {
   onWitness?(regionId: number, witness: Witness): void;
   /** Returns the limits of one attempt to find a leader. */
   newOp(signal: AbortSignal): Backoffer;
-  /** Returns whether the feed goes on trying when such an attempt finds the cluster unavailable. */
+  /** Returns whether the feed continues trying when such an attempt finds the cluster unavailable. */
   isPatient(): boolean;
   onChanges(changes: readonly FeedChange[]): void;
   /** What has arrived for a range may be incomplete, and will be sent again. */

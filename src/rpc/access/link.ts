@@ -7,7 +7,6 @@ import { status } from "@grpc/grpc-js";
 import { concatBytes, errorMessage, type KeyRange, rethrowAssertion } from "../../base/index.js";
 import { kvrpcpb } from "../../format/pb/index.js";
 import {
-  answerFrame,
   batchOf,
   DIRECT,
   FRAME,
@@ -21,6 +20,7 @@ import {
   pageRequestOf,
   prewritePartOf,
   readOf,
+  responseFrame,
   stampRequestOf,
   TIMESTAMPS_PATH,
   UPDATE,
@@ -104,11 +104,11 @@ export function checkLink(
       const judged = BY_PATH.get(frame.label)?.(frame.body);
       const details = refusalOf(judged?.need ?? onEverything("admin")) ?? (judged?.also && refusalOf(judged.also));
       if (details === undefined) rest.push({ ...frame, body: judged?.body ?? frame.body });
-      else answers.push(answerFrame(frame.id, { code: status.PERMISSION_DENIED, details }));
+      else answers.push(responseFrame(frame.id, { code: status.PERMISSION_DENIED, details }));
     } catch (error) {
       rethrowAssertion(error);
       const details = `cannot decode the request: ${errorMessage(error)}`;
-      answers.push(answerFrame(frame.id, { code: status.INVALID_ARGUMENT, details }));
+      answers.push(responseFrame(frame.id, { code: status.INVALID_ARGUMENT, details }));
     }
   }
   const packed = (part: LinkFrame[]) => (part.length === 0 ? undefined : batchOf(part));

@@ -1,24 +1,25 @@
 /**
- * Direct calls: the store takes their timestamps itself, so each is one round trip. Requests and answers are lists of
- * parts (parts.ts), whose order only this file and direct_txn.ts know. It never changes: a client of a shared directory
- * may be of another version. Any other answer declines the call, which has had no effect then. A request that lacks a
- * part throws MalformedWire. Hot path.
+ * Direct calls: the store takes the timestamps itself, so each call is one round trip. Hot path.
+ *
+ * Requests and responses are lists of parts (parts.ts), whose order only this file and direct_txn.ts know. The order
+ * never changes, because a client of a shared directory may run another version. A response that is not a list of parts
+ * declines the call, which then has had no effect. A request that lacks a part throws MalformedWire.
  */
 
 import { assert, EMPTY_BYTES, MIB } from "../../base/index.js";
-import { flagOf, needed, numberOf, type Part, packParts, partOf, partsOf } from "./parts.js";
+import { flagOf, numberOf, type Part, packParts, partOf, partsOf, required } from "./parts.js";
 import { leadingU64, u64Bytes } from "./timestamps.js";
 
 export const DIRECT = {
   read: "/link/Read",
-  /** The first page of a scan, at a new timestamp that the answer names. What it has read is a kvrpcpb.ScanResponse. */
+  /** Reads the first page of a scan at a new timestamp. The response has that timestamp and a kvrpcpb.ScanResponse. */
   scan: "/link/Scan",
   write: "/link/Write",
   update: "/link/Update",
   stamp: "/link/Stamp",
   /** The calls from here on need the capability "link-txn", as do reads and writes with keys in several Regions. */
   prewrite: "/link/Prewrite",
-  /** A kvrpcpb.CommitRequest, with a WriteAnswer. */
+  /** The request is a kvrpcpb.CommitRequest, and the response a WriteResponse. */
   commit: "/link/Commit",
   /** A kvrpcpb.PessimisticLockRequest, whose keys are locked one after the other. */
   lock: "/link/Lock",
@@ -30,10 +31,10 @@ export function isDirectWrite(path: string): boolean {
   return path === DIRECT.write || path === DIRECT.update || path === DIRECT.stamp || path === DIRECT.prewrite;
 }
 
-/** The answer to a call that has had no effect. */
+/** The response to a call that has had no effect. */
 export const DECLINED = EMPTY_BYTES;
 
-/** A read of several keys whose values have more bytes is declined with TOO_LARGE. */
+/** A read of several keys is declined with TOO_LARGE if their values exceed this size. */
 export const READ_BYTES_MAX = 8 * MIB;
 export const TOO_LARGE = Uint8Array.of(1);
 
@@ -48,21 +49,21 @@ export const UPDATE = {
   renew: 3,
 } as const;
 
-/** The sum of two numbers of a smaller magnitude is a safe integer, so a store never meets an overflow. */
+/** The sum of two numbers below this magnitude is a safe integer, so the addition in the store cannot overflow. */
 export const ADDEND_LIMIT = 1e15;
 
 export interface ReadRequest {
   /** An encoded kvrpcpb.Context. */
   readonly context: Uint8Array;
-  /** Undefined: a new timestamp. */
+  /** The timestamp to read at. If undefined, the store takes a new one. */
   readonly ts: bigint | undefined;
   readonly keys: readonly Uint8Array[];
 }
 
 /** Both lists are in the order of the keys. */
-export interface ReadAnswer {
+export interface ReadResponse {
   readonly values: readonly Part[];
-  /** It ends after the last key that expires; the others have 0n. */
+  /** The list ends after the last key that expires. Earlier keys without an expiry have 0n. */
   readonly expiries: readonly bigint[];
 }
 
@@ -79,23 +80,25 @@ export interface PageRequest {
   readonly bytesMax?: number | undefined;
 }
 
-/** The answer to DIRECT.scan. No other call gets its timestamp. */
-export interface FirstAnswer {
+/** The response to DIRECT.scan. Its timestamp is unique to this call. */
+export interface FirstPageResponse {
   readonly ts: bigint;
-  /** It may be declined, as at a lock. */
+  /** The encoded page. The read may be declined although the timestamp is valid, for example because of a lock. */
   readonly read: Uint8Array;
 }
 
 export interface WriteRequest {
   /** A PrewriteRequest for one phase, without timestamps. */
   readonly prewrite: Uint8Array;
-  /** Whether that has expiries, which count from the present. */
+  /** Whether the prewrite has expiries. They are relative to the current time. */
   readonly hasExpiries: boolean;
-  /** Whether it depends on no read. Then its start_ts only identifies it, and a version above that is no conflict. */
+  /**
+   * Whether the write depends on no read. Its start_ts then only identifies it, and a newer version is not a conflict.
+   */
   readonly isBlind: boolean;
   /**
-   * Whether the caller may give up within COMMIT_WAIT_MS. Then the store does not hold the write back for a commit in
-   * its way, because a caller that leaves a write behind cannot know its outcome.
+   * Whether the caller may time out or abort within COMMIT_WAIT_MS. The store then does not make the write wait for
+   * another commit, because a caller that abandons a write in flight cannot know its outcome.
    */
   readonly mustNotWait: boolean;
 }
@@ -113,23 +116,24 @@ export interface UpdateRequest {
 }
 
 /**
- * A pair that the store completes with its timestamp, in 16 hex digits, and with the time of that. The key is
- * `prefix` and the array [time + delayMs, timestamp + suffix]. The value is `head`, the timestamp, and `tail`.
+ * A pair into which the store inserts the transaction's timestamp, as 16 hex digits, and the physical time of that
+ * timestamp. The key is `prefix` followed by the array [time + delayMs, timestamp + suffix]. The value is `head`, the
+ * timestamp, and `tail`.
  */
 export interface StampedPair {
   readonly prefix: Uint8Array;
   readonly suffix: Uint8Array;
-  /** Without it, the key is deleted. */
+  /** If missing, the key is deleted. */
   readonly head: Part;
   readonly tail: Uint8Array;
 }
 
-/** Writes such pairs in one transaction. The answer has the timestamp in `seen`. */
+/** Writes StampedPairs in one transaction. The response has the timestamp in `seen`. */
 export interface StampRequest {
   readonly context: Uint8Array;
   /**
-   * Gets a record that changes nothing. A client that does not know the other keys can check this one for the outcome
-   * of the transaction.
+   * A key that gets a commit record without a change of its value. The client does not know the stamped keys, so after
+   * a lost response it checks this key to learn the outcome of the transaction.
    */
   readonly fenceKey: Part;
   readonly delayMs: bigint;
@@ -146,27 +150,33 @@ export interface Seen {
   readonly ts: bigint;
 }
 
-/** What has become of a call that writes. Only "written" has had an effect, and "unknown" may have. */
+/** The outcome of a direct write. Only "written" has had an effect, and "unknown" may have had one. */
 export type WriteOutcome =
-  /** Of a part of an async commit, `commitTs` is its min_commit_ts. */
+  /** For one store's part of an async commit, `commitTs` is the min_commit_ts of that part. */
   | { readonly kind: "written"; readonly commitTs: bigint; readonly seen?: Seen | undefined }
   /** An update has found nothing to write. */
   | { readonly kind: "unchanged"; readonly seen: Seen }
   /** A newer version, or a lock, is in the way. `error` is an encoded kvrpcpb.KeyError. */
   | { readonly kind: "conflict"; readonly error: Uint8Array }
   | { readonly kind: "locked"; readonly error: Uint8Array }
-  /** For any other reason, which the complete path will tell. */
+  /**
+   * Not written for any other reason. The client repeats the write as an ordinary transaction, which reports the
+   * reason.
+   */
   | { readonly kind: "declined" }
-  /** No answer has come, or the store does not know. */
+  /** No response has arrived, or the store itself does not know the outcome. */
   | { readonly kind: "unknown"; readonly why: string };
 
 export type KnownOutcome = Exclude<WriteOutcome, { kind: "unknown" }>;
 
 export const WRITE_DECLINED = { kind: "declined" } as const;
 
-export interface WriteAnswer {
+export interface WriteResponse {
   readonly outcome: KnownOutcome;
-  /** A unique prefetched timestamp, for a caller that supplied one. */
+  /**
+   * A unique timestamp that the client can use as the start_ts of a later write. Only sent if the request had a
+   * start_ts.
+   */
   readonly spareTs?: bigint | undefined;
 }
 
@@ -175,17 +185,17 @@ export function packRead({ context, keys, ts }: ReadRequest): Uint8Array {
 }
 
 export function readOf(bytes: Uint8Array): ReadRequest {
-  const parts = needed(partsOf(bytes));
-  return { context: needed(parts[0]), ts: numberOf(parts[1]), keys: parts.slice(2).map(needed) };
+  const parts = required(partsOf(bytes));
+  return { context: required(parts[0]), ts: numberOf(parts[1]), keys: parts.slice(2).map(required) };
 }
 
-export function packReadAnswer({ expiries, values }: ReadAnswer): Uint8Array {
+export function packReadResponse({ expiries, values }: ReadResponse): Uint8Array {
   if (expiries.length === 0) return packParts(values);
   return packParts([...values, ...Array.from(expiries, (ts) => partOf(ts || undefined))]);
 }
 
 /** `count` is the number of keys. Returns undefined if the call was declined. */
-export function readAnswerOf(bytes: Uint8Array, count: number): ReadAnswer | undefined {
+export function readResponseOf(bytes: Uint8Array, count: number): ReadResponse | undefined {
   const values = partsOf(bytes);
   return values && { values, expiries: values.splice(count).map((part) => numberOf(part) ?? 0n) };
 }
@@ -205,14 +215,14 @@ export function packPage(request: PageRequest): Uint8Array {
   ]);
 }
 
-const u32Of = (part: Part): number => Number(BigInt.asUintN(32, needed(numberOf(part))));
+const u32Of = (part: Part): number => Number(BigInt.asUintN(32, required(numberOf(part))));
 
 export function pageRequestOf(bytes: Uint8Array): PageRequest {
-  const [context, startKey, endKey, limit, keyOnly, reverse, needSum, bytesMax] = needed(partsOf(bytes));
+  const [context, startKey, endKey, limit, keyOnly, reverse, needSum, bytesMax] = required(partsOf(bytes));
   return {
-    context: needed(context),
-    startKey: needed(startKey),
-    endKey: needed(endKey),
+    context: required(context),
+    startKey: required(startKey),
+    endKey: required(endKey),
     limit: u32Of(limit),
     keyOnly: keyOnly !== undefined,
     reverse: reverse !== undefined,
@@ -221,14 +231,14 @@ export function pageRequestOf(bytes: Uint8Array): PageRequest {
   };
 }
 
-export function packFirstAnswer({ read, ts }: FirstAnswer): Uint8Array {
+export function packFirstPageResponse({ read, ts }: FirstPageResponse): Uint8Array {
   return packParts([u64Bytes(ts), read]);
 }
 
 /** Returns undefined if the call was declined. */
-export function firstAnswerOf(bytes: Uint8Array): FirstAnswer | undefined {
+export function firstPageResponseOf(bytes: Uint8Array): FirstPageResponse | undefined {
   const parts = partsOf(bytes);
-  return parts && { ts: needed(numberOf(parts[0])), read: needed(parts[1]) };
+  return parts && { ts: required(numberOf(parts[0])), read: required(parts[1]) };
 }
 
 export function packWrite(startTs: bigint | undefined, request: WriteRequest): Uint8Array {
@@ -240,10 +250,10 @@ export function packWrite(startTs: bigint | undefined, request: WriteRequest): U
 }
 
 export function writeOf(bytes: Uint8Array): Started<WriteRequest> {
-  const [start, prewrite, expiries, blind, noWait] = needed(partsOf(bytes));
+  const [start, prewrite, expiries, blind, noWait] = required(partsOf(bytes));
   return {
     startTs: numberOf(start),
-    prewrite: needed(prewrite),
+    prewrite: required(prewrite),
     hasExpiries: expiries !== undefined,
     isBlind: blind !== undefined,
     mustNotWait: noWait !== undefined,
@@ -256,11 +266,11 @@ export function packUpdate(startTs: bigint | undefined, request: UpdateRequest):
 }
 
 export function updateOf(bytes: Uint8Array): Started<UpdateRequest> {
-  const [start, context, key, kind, operand, value, life] = needed(partsOf(bytes));
+  const [start, context, key, kind, operand, value, life] = required(partsOf(bytes));
   return {
     startTs: numberOf(start),
-    context: needed(context),
-    key: needed(key),
+    context: required(context),
+    key: required(key),
     kind: kind?.[0],
     operand,
     value,
@@ -275,18 +285,21 @@ export function packStamp(startTs: bigint | undefined, request: StampRequest): U
 }
 
 export function stampRequestOf(bytes: Uint8Array): Started<StampRequest> {
-  const [start, context, fenceKey, delay, ...rest] = needed(partsOf(bytes));
+  const [start, context, fenceKey, delay, ...rest] = required(partsOf(bytes));
   const pairs: StampedPair[] = [];
   for (let at = 0; at < rest.length; at += 4) {
     const [prefix, suffix, head, tail] = rest.slice(at, at + 4);
-    pairs.push({ prefix: needed(prefix), suffix: needed(suffix), head, tail: needed(tail) });
+    pairs.push({ prefix: required(prefix), suffix: required(suffix), head, tail: required(tail) });
   }
-  const delayMs = needed(numberOf(delay));
-  return { startTs: numberOf(start), context: needed(context), fenceKey, delayMs, pairs };
+  const delayMs = required(numberOf(delay));
+  return { startTs: numberOf(start), context: required(context), fenceKey, delayMs, pairs };
 }
 
-/** The parts: commit_ts, spare, three of what was seen, conflict, lock. A commit_ts of 0 means a refusal. */
-export function packWriteAnswer({ outcome, spareTs }: WriteAnswer): Uint8Array {
+/**
+ * The parts are: commit_ts, the prefetched timestamp, the three fields of Seen, the conflict, and the lock. A commit_ts
+ * of 0 means that the write was refused.
+ */
+export function packWriteResponse({ outcome, spareTs }: WriteResponse): Uint8Array {
   const spare = partOf(spareTs);
   const seenParts = (seen: Seen | undefined): Part[] =>
     seen ? [seen.value, u64Bytes(seen.expiresTs), u64Bytes(seen.ts)] : [];
@@ -307,7 +320,7 @@ export function packWriteAnswer({ outcome, spareTs }: WriteAnswer): Uint8Array {
   }
 }
 
-export function writeAnswerOf(bytes: Uint8Array): WriteAnswer {
+export function writeResponseOf(bytes: Uint8Array): WriteResponse {
   const [commit, spare, value, expiry, read, conflict, lock] = partsOf(bytes) ?? [];
   const [commitTs, spareTs] = [numberOf(commit), numberOf(spare)];
   const seen = read && { value, expiresTs: numberOf(expiry) ?? 0n, ts: leadingU64(read) };

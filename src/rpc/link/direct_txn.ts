@@ -1,7 +1,7 @@
 /** The direct calls (direct.ts) of transactions that span stores or lock keys. */
-import { flagOf, needed, numberOf, type Part, packParts, partOf, partsOf } from "./parts.js";
+import { flagOf, numberOf, type Part, packParts, partOf, partsOf, required } from "./parts.js";
 
-/** One store's part of an async commit. Its WriteAnswer has min_commit_ts in place of commit_ts. */
+/** One store's part of an async commit. Its WriteResponse has min_commit_ts in place of commit_ts. */
 export interface PrewritePart {
   readonly startTs: bigint;
   /** A PrewriteRequest without start_ts and min_commit_ts. */
@@ -19,27 +19,30 @@ export interface LockReadRequest {
   readonly reads: readonly Uint8Array[];
 }
 
-export interface LockAnswer {
-  /** A PessimisticLockResponse, with `notFounds` for each key that is locked, and the error of the next. */
+export interface LockResponse {
+  /**
+   * A PessimisticLockResponse. It has `notFounds` for each key that was locked, and the error of the first key that was
+   * not.
+   */
   readonly response: Uint8Array;
   /**
-   * A timestamp that covers all versions of the locked keys, or 0n if PD has given none. Undefined if the
-   * for_update_ts of the request does.
+   * A timestamp at or above all versions of the locked keys, or 0n if PD did not supply one. Undefined if the request's
+   * for_update_ts is already high enough.
    */
   readonly forUpdateTs: bigint | undefined;
   /**
-   * Of a LockRead that has locked all its keys: the answer to its read, which may be declined. The read is at
-   * `forUpdateTs`, which was taken after the last lock, and which no other call gets.
+   * Only for a LockRead that has locked all its keys: the response to its read, which may be declined. The read is at
+   * `forUpdateTs`, which was taken after the last lock and is unique to this call.
    */
   readonly read?: Part;
 }
 
-/** The most keys of a call that locks. */
+/** The maximum number of keys that one call locks. */
 export const LOCKED_KEYS_MAX = 4096;
-/** The most keys that such a call reads. */
+/** The maximum number of keys that one LockRead reads. */
 export const PREFETCHED_KEYS_MAX = 64;
 
-const listOf = (part: Part): Uint8Array[] => needed(partsOf(needed(part))).map(needed);
+const listOf = (part: Part): Uint8Array[] => required(partsOf(required(part))).map(required);
 
 export function packPrewritePart(part: PrewritePart): Uint8Array {
   const { mustNotWait, prewrite, startTs, takesTimestamp } = part;
@@ -47,10 +50,10 @@ export function packPrewritePart(part: PrewritePart): Uint8Array {
 }
 
 export function prewritePartOf(bytes: Uint8Array): PrewritePart {
-  const [start, prewrite, takes, _unused, noWait] = needed(partsOf(bytes));
+  const [start, prewrite, takes, _unused, noWait] = required(partsOf(bytes));
   return {
-    startTs: needed(numberOf(start)),
-    prewrite: needed(prewrite),
+    startTs: required(numberOf(start)),
+    prewrite: required(prewrite),
     takesTimestamp: takes !== undefined,
     mustNotWait: noWait !== undefined,
   };
@@ -61,16 +64,16 @@ export function packLockRead({ lock, reads }: LockReadRequest): Uint8Array {
 }
 
 export function lockReadOf(bytes: Uint8Array): LockReadRequest {
-  const [lock, reads] = needed(partsOf(bytes));
-  return { lock: needed(lock), reads: listOf(reads) };
+  const [lock, reads] = required(partsOf(bytes));
+  return { lock: required(lock), reads: listOf(reads) };
 }
 
-export function packLockAnswer({ forUpdateTs, read, response }: LockAnswer): Uint8Array {
+export function packLockResponse({ forUpdateTs, read, response }: LockResponse): Uint8Array {
   return packParts([response, partOf(forUpdateTs), read]);
 }
 
 /** Returns undefined if the call was declined. */
-export function lockAnswerOf(bytes: Uint8Array): LockAnswer | undefined {
+export function lockResponseOf(bytes: Uint8Array): LockResponse | undefined {
   const parts = partsOf(bytes);
-  return parts && { response: needed(parts[0]), forUpdateTs: numberOf(parts[1]), read: parts[2] };
+  return parts && { response: required(parts[0]), forUpdateTs: numberOf(parts[1]), read: parts[2] };
 }

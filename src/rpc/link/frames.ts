@@ -1,23 +1,23 @@
 /**
- * The format of a batch: frames, one after the other. Processes of different versions may share a link,
- * so a reader skips the kinds that it does not know.
+ * The wire format of a link. A batch is a sequence of frames. Processes of different versions may share a link, so a
+ * reader skips frames of unknown kinds.
  *
  *     u32 length of the body | u32 id of the call | u8 kind | u8 length of the label | label | body
  */
 import { EMPTY_BYTES, MIB, utf8 } from "../../base/index.js";
 import { MicrotaskBatcher } from "./microtask_batcher.js";
-import type { LinkAnswer } from "./routes.js";
+import type { LinkResponse } from "./routes.js";
 
 export const FRAME = {
   /** To the server: a request, labelled with the path of its method. */
   call: 1,
-  /** To the server: the start of a stream, labelled likewise. */
+  /** To the server: the start of a stream, labelled with the path of its method. */
   open: 2,
-  /** The answer to a call, or a message of a stream. The label WANTS_TAKEN asks for `taken`. */
+  /** The response to a call, or a message of a stream. The label WANTS_TAKEN asks for an acknowledgement. */
   message: 3,
-  /** To the server: the client has consumed a message. */
+  /** To the server: acknowledges that the client has consumed a message. */
   taken: 4,
-  /** To the server: a cancellation. To the client: a status of gRPC as the label, and its text. */
+  /** To the server: a cancellation. To the client: a gRPC status code as the label, and its details as the body. */
   end: 5,
 } as const;
 
@@ -34,7 +34,7 @@ const HEAD_BYTES = 10;
 /** A batch that has reached this size is sent immediately. */
 const BATCH_BYTES = MIB;
 
-/** Returns the frames of a batch, whose bodies are views of it; undefined if it is cut short or has too many. */
+/** Returns the frames of a batch, or undefined if it is truncated or has too many. The bodies are views of `batch`. */
 export function framesOf(batch: Buffer, framesMax = Infinity): LinkFrame[] | undefined {
   const frames: LinkFrame[] = [];
   for (let at = 0; at < batch.length; ) {
@@ -74,13 +74,13 @@ function sizeOf({ body, label }: LinkFrame): number {
   return HEAD_BYTES + label.length + body.length;
 }
 
-/** Returns the frame that answers the call `id`. */
-export function answerFrame(id: number, answer: LinkAnswer, label = ""): LinkFrame {
-  if (answer instanceof Uint8Array) return { kind: FRAME.message, id, label, body: answer };
-  return { kind: FRAME.end, id, label: String(answer.code), body: utf8(answer.details) };
+/** Returns the frame that carries the response to the call `id`. */
+export function responseFrame(id: number, response: LinkResponse, label = ""): LinkFrame {
+  if (response instanceof Uint8Array) return { kind: FRAME.message, id, label, body: response };
+  return { kind: FRAME.end, id, label: String(response.code), body: utf8(response.details) };
 }
 
-/** Collects frames, and sends those together that were written together. */
+/** Buffers frames, so that concurrent calls or responses are sent in one batch. */
 export class FrameSender {
   private frames: LinkFrame[] = [];
   private bytes = 0;

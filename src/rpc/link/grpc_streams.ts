@@ -1,8 +1,10 @@
 /**
- * The link on a port: each message of rutilepb.Link/Open is a batch. Its clients are untrusted, so it carries only
- * calls, ignores `taken`, and bounds all that a client can make it hold. Hot path.
+ * Serves the link on a TCP port: each message of the gRPC stream rutilepb.Link/Open is a batch. Clients on a port are
+ * untrusted, so the server accepts only calls, ignores `taken`, and bounds the memory that a client can make it hold.
+ * Hot path.
  *
- * It takes its streams over before grpc-js wraps them into objects. The interceptors before it see every message.
+ * An interceptor takes over each stream before grpc-js wraps it in a Node stream. Earlier interceptors still see every
+ * message.
  */
 import type { EventEmitter } from "node:events";
 import {
@@ -14,15 +16,22 @@ import {
 import { assert, MIB } from "../../base/index.js";
 import { methodInfo, serviceDefinition } from "../../format/pb/index.js";
 import { forwardCall, RequestReader } from "../grpc/index.js";
-import { answerFrame, FRAME, FrameSender, framesOf, type LinkFrame } from "./frames.js";
-import { answerOf, type LinkAnswer, type LinkCaller, type LinkStatus, type Routes, type RouteTable } from "./routes.js";
+import { FRAME, FrameSender, framesOf, type LinkFrame, responseFrame } from "./frames.js";
+import {
+  dispatch,
+  type LinkCaller,
+  type LinkResponse,
+  type LinkStatus,
+  type Routes,
+  type RouteTable,
+} from "./routes.js";
 
 export const LINK_PATH = methodInfo("rutilepb.Link", "Open").path;
 
-/** What a client may put into one message. Servers of every version take that much. */
+/** The limits of one message from a client. Servers of every version accept messages of this size. */
 export const LINK_MESSAGE = { bytesMax: 4 * MIB, framesMax: 4096 } as const;
 
-/** The bytes of a stream's messages that have unanswered calls. Above, it is not read. */
+/** A stream is paused while its messages with calls in flight exceed this size. */
 const HELD_BYTES_MAX = 64 * MIB;
 
 const BROKEN = {
@@ -30,7 +39,9 @@ const BROKEN = {
   details: `a batch of the link is truncated, or has more than ${LINK_MESSAGE.framesMax} frames`,
 };
 
-/** For addService(). Its handler is reached only where no interceptor takes the stream: on a PD that does not lead. */
+/**
+ * The arguments for addService(). The handler runs only if no interceptor takes the stream, that is, on a PD follower.
+ */
 export const LINK_SERVICE = [
   serviceDefinition("rutilepb.Link", ["Open"]),
   {
@@ -39,22 +50,22 @@ export const LINK_SERVICE = [
 ] as const;
 
 export interface LinkStreamLimits {
-  /** Unanswered calls of one stream, and of all. Above, a stream is not read. */
+  /** The calls in flight of one stream, and of all streams. At either limit, a stream is paused. */
   readonly streamCallsMax: number;
   readonly callsMax: number;
-  /** The same for the bytes of answers that are unsent. */
+  /** A stream is also paused while its unsent responses exceed this size. */
   readonly unsentBytesMax: number;
-  /** Called when a stream passes that last bound, and when it is back within it or has ended. */
+  /** Called when a stream exceeds `unsentBytesMax`, and again when it has recovered or ended. */
   readonly onSlowReader?: (stream: PortStream, isSlow: boolean) => void;
 }
 
 export class LinkStreams {
   readonly routes: RouteTable;
-  /** Calls without an answer, also those whose client has gone. */
+  /** The calls in flight, including calls whose client has disconnected. */
   calls = 0;
   readonly open = new Set<PortStream>();
   /** The streams that are paused because of `callsMax`. */
-  readonly crowded = new Set<PortStream>();
+  readonly paused = new Set<PortStream>();
   private finishing: LinkStatus | undefined;
 
   constructor(
@@ -70,22 +81,22 @@ export class LinkStreams {
     return forwardCall(call, () => new PortStream(call, this).start(this.finishing)) as never;
   };
 
-  /** Reads no more. Each stream ends with `end` once its calls are answered. */
+  /** Stops reading requests. Each stream ends with `end` once its calls have their responses. */
   drain(end: LinkStatus): void {
     this.finishing = end;
     for (const stream of this.open) stream.finish(end);
   }
 
-  /** Ends the streams that are open, and drops their missing answers. */
+  /** Ends all open streams at once. Responses to their calls in flight are dropped. */
   failAll(end: LinkStatus): void {
     for (const stream of this.open) stream.fail(end);
   }
 
-  onAnswered(): void {
-    if (--this.calls >= this.limits.callsMax || this.crowded.size === 0) return;
-    const waiting = [...this.crowded];
-    this.crowded.clear();
-    for (const stream of waiting) stream.goOn();
+  onCallEnded(): void {
+    if (--this.calls >= this.limits.callsMax || this.paused.size === 0) return;
+    const waiting = [...this.paused];
+    this.paused.clear();
+    for (const stream of waiting) stream.resume();
   }
 }
 
@@ -100,12 +111,12 @@ class PortCaller implements LinkCaller {
 }
 
 export class PortStream {
-  /** Of the messages that were sent completely. */
+  /** The total size of the messages that were sent completely. */
   sentBytes = 0;
   private readonly out = new FrameSender((batch) => this.send(batch));
   private readonly gone = new AbortController();
-  /** The `onTaken` of the answers in `out`. */
-  private takers: (() => void)[] = [];
+  /** The `onTaken` callbacks of the responses that are buffered in `out`. */
+  private takenCallbacks: (() => void)[] = [];
   private calls = 0;
   private heldBytes = 0;
   private unsentBytes = 0;
@@ -126,7 +137,7 @@ export class PortStream {
     this.call.start({
       onReceiveMetadata: () => {
         this.all.open.add(this);
-        this.goOn();
+        this.resume();
       },
       onReceiveMessage: (batch: Buffer) => this.onBatch(batch),
       onReceiveHalfClose: () => this.finish({ code: status.OK, details: "OK" }),
@@ -134,10 +145,10 @@ export class PortStream {
     });
   }
 
-  /** Reads no more, and ends once all calls are answered. */
+  /** Stops reading requests, and ends the stream once all calls have their responses. */
   finish(end: LinkStatus): void {
     this.finishing ??= end;
-    this.goOn();
+    this.resume();
   }
 
   fail(end: LinkStatus): void {
@@ -146,8 +157,8 @@ export class PortStream {
     this.call.sendStatus(end);
   }
 
-  /** Ends the stream or reads it, as far as its state allows. */
-  goOn(): void {
+  /** Resumes reading if the limits allow it, or ends a finishing stream that has no call in flight. */
+  resume(): void {
     this.reader.read();
     if (this.finishing === undefined || this.calls > 0) return;
     this.out.flush();
@@ -156,8 +167,8 @@ export class PortStream {
 
   private wantsMore(): boolean {
     if (this.isOver || this.finishing !== undefined) return false;
-    const { calls, crowded, limits } = this.all;
-    if (calls >= limits.callsMax) crowded.add(this);
+    const { calls, paused, limits } = this.all;
+    if (calls >= limits.callsMax) paused.add(this);
     const isFull = this.calls >= limits.streamCallsMax || this.heldBytes > HELD_BYTES_MAX;
     return calls < limits.callsMax && !isFull && !this.isSlow;
   }
@@ -173,44 +184,44 @@ export class PortStream {
     let left = calls.length;
     this.calls += left;
     this.all.calls += left;
-    // The requests are views, so the last of them holds the whole message.
+    // The requests are views of the batch, so all of it stays in memory until the last call has ended.
     if (left > 0) this.heldBytes += batch.length;
     for (const { body, id, label } of calls) {
       const caller = new PortCaller(this.gone.signal);
-      const end = (answer: LinkAnswer): void => {
+      const end = (response: LinkResponse): void => {
         if (--left === 0) this.heldBytes -= batch.length;
-        this.answer(id, caller, answer);
+        this.respond(id, caller, response);
       };
-      const answer = answerOf(this.all.routes, label, body, caller);
-      if (answer instanceof Promise) void answer.then(end);
-      else end(answer);
+      const response = dispatch(this.all.routes, label, body, caller);
+      if (response instanceof Promise) void response.then(end);
+      else end(response);
     }
-    this.goOn();
+    this.resume();
   }
 
-  private answer(id: number, { onTaken }: LinkCaller, answer: LinkAnswer): void {
+  private respond(id: number, { onTaken }: LinkCaller, response: LinkResponse): void {
     assert(this.calls > 0, "a call is answered once");
     this.calls--;
     assert(this.calls > 0 || this.heldBytes === 0, "only unanswered calls hold their messages");
     if (!this.isOver) {
-      if (onTaken !== undefined) this.takers.push(onTaken);
-      this.out.add(answerFrame(id, answer));
+      if (onTaken !== undefined) this.takenCallbacks.push(onTaken);
+      this.out.add(responseFrame(id, response));
     }
-    this.all.onAnswered();
+    this.all.onCallEnded();
   }
 
   private send(batch: Buffer): void {
-    const { takers } = this;
+    const { takenCallbacks } = this;
     const { length } = batch;
     if (this.isOver) return;
-    this.takers = [];
+    this.takenCallbacks = [];
     this.countUnsent(length);
     this.call.sendMessage(batch, () => {
       if (this.isOver) return;
       this.sentBytes += length;
       this.countUnsent(-length);
-      for (const onTaken of takers) onTaken();
-      this.goOn();
+      for (const onTaken of takenCallbacks) onTaken();
+      this.resume();
     });
   }
 
@@ -228,7 +239,7 @@ export class PortStream {
     this.isOver = true;
     this.countUnsent(-this.unsentBytes);
     this.all.open.delete(this);
-    this.all.crowded.delete(this);
+    this.all.paused.delete(this);
     this.gone.abort(null);
   }
 }

@@ -1,6 +1,6 @@
 export * from "./direct.js";
 export * from "./direct_txn.js";
-export { answerFrame, batchOf, FRAME, framesOf, type LinkFrame } from "./frames.js";
+export { batchOf, FRAME, framesOf, type LinkFrame, responseFrame } from "./frames.js";
 export {
   LINK_MESSAGE,
   LINK_PATH,
@@ -15,8 +15,8 @@ export { type Pipe, type PipeListener, pipePair } from "./pipe.js";
 export { PortPipe } from "./port_pipe.js";
 export {
   type CallRoute,
-  type LinkAnswer,
   type LinkCaller,
+  type LinkResponse,
   type Routes,
   routesOf,
 } from "./routes.js";

@@ -1,6 +1,6 @@
 /**
- * The client's end of a link: calls and streams by the paths of their methods. Failures are values, and
- * nothing here retries. A link outlives its pipe: without one its calls fail, until it gets another.
+ * The client's end of a link. Calls and streams are addressed by the gRPC paths of their methods. Failures are returned
+ * as values, and nothing here retries. A link outlives its pipe: while it has no pipe, its calls fail.
  */
 import { status } from "@grpc/grpc-js";
 import { err, ok, type Result, utf8Decode } from "../../base/index.js";
@@ -8,10 +8,12 @@ import { monotonicMs, offAbort, onAbort, setImmediate, startDeadline, type Timer
 import { FRAME, FrameSender, framesOf, type LinkFrame, WANTS_TAKEN } from "./frames.js";
 import type { Pipe } from "./pipe.js";
 
-/** For the options of a client, which must name an address. No host has this one (RFC 2606). */
+/** A placeholder for client options, which require an address. No host has this name (RFC 2606). */
 export const LINK_ENDPOINTS = ["link.invalid:1"];
 
-/** Why a call has no answer, or why a stream has ended. `sent` false: the server cannot have seen it. */
+/**
+ * Why a call has no response, or why a stream has ended. If `sent` is false, the server cannot have seen the request.
+ */
 export interface LinkFailure {
   readonly status: status;
   readonly message: string;
@@ -20,14 +22,14 @@ export interface LinkFailure {
 
 export type LinkReply = Result<Uint8Array, LinkFailure>;
 
-/** They come in later turns only, and not after cancel(). */
+/** These callbacks are never called synchronously by open(), and never after cancel(). */
 export interface LinkStreamEvents {
   onMessage(message: Uint8Array): void;
   onEnd(end: LinkFailure): void;
 }
 
 export interface LinkStream {
-  /** Without effect on a stream that is over. */
+  /** Has no effect after the stream has ended. */
   write(message: Uint8Array): void;
   cancel(): void;
 }
@@ -38,13 +40,14 @@ interface Pending extends LinkStreamEvents {
 }
 
 /**
- * One timer serves all calls. On a busy link it runs on after their answers, which is cheaper than one for each. On a
- * quiet link it would wake the thread for nothing. So each time that it has fired, the next few pauses stop it.
+ * One timer serves the deadlines of all calls. On a busy link it stays armed when no call is in flight, which is
+ * cheaper than restarting it for each call. On a quiet link it would wake the thread for nothing. So after the timer
+ * has fired, it is stopped the next DISARMS_MAX times that the link becomes idle.
  */
 const DISARMS_MAX = 64;
 
 export class Link {
-  /** By id. Callers bound their number. */
+  /** The calls and streams in flight, by id. The callers bound their number. */
   private readonly pending = new Map<number, Pending>();
   private pipe: Pipe | undefined;
   private out: FrameSender | undefined;
@@ -62,7 +65,7 @@ export class Link {
     if (pipe !== undefined) this.attach(pipe);
   }
 
-  /** Switches to `pipe`. What is pending on an earlier one fails. */
+  /** Switches to `pipe`. Calls and streams in flight on the previous pipe fail. */
   attach(pipe: Pipe): void {
     if (this.isClosed) {
       pipe.close();
@@ -105,7 +108,7 @@ export class Link {
     });
   }
 
-  /** Opens a stream in both directions. The server ends it if it falls far behind with reading. */
+  /** Opens a bidirectional stream. The server ends it if its handler falls far behind in reading messages. */
   open(path: string, { onEnd, onMessage }: LinkStreamEvents): LinkStream {
     const { out } = this;
     const id = this.add({ isStream: true, deadlineMs: Infinity, onMessage, onEnd });
@@ -121,7 +124,7 @@ export class Link {
     };
   }
 
-  /** Closes the pipe; what is pending fails. Idempotent. */
+  /** Closes the pipe, and fails the calls and streams in flight. Idempotent. */
   close(): void {
     this.isClosed = true;
     this.detach("the client was closed");

@@ -1,14 +1,14 @@
 const RESOLVED = Promise.resolve();
 
 /**
- * Calls back when a round of microtasks has added nothing. So concurrent calls are sent in one batch, and a single call
- * waits for no timer and no turn of the event loop. Hot path.
+ * Calls back once a round of microtasks has passed without a new item. Concurrent calls are therefore sent in one
+ * batch, and a single call waits for neither a timer nor a turn of the event loop. Hot path.
  */
 export class MicrotaskBatcher {
   private isScheduled = false;
   private hasGrown = false;
 
-  constructor(private readonly onGathered: () => void) {}
+  constructor(private readonly onBatchReady: () => void) {}
 
   onAdded(): void {
     this.hasGrown = true;
@@ -19,6 +19,6 @@ export class MicrotaskBatcher {
     this.isScheduled = this.hasGrown;
     this.hasGrown = false;
     if (this.isScheduled) void RESOLVED.then(this.afterRound);
-    else this.onGathered();
+    else this.onBatchReady();
   };
 }

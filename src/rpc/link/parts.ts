@@ -1,5 +1,6 @@
 /**
- * Lists of parts, each of which is bytes or missing. No protobuf message begins as they do. Hot path.
+ * The encoding of direct calls: a list of parts, each of which is a byte string or missing. The leading 0 distinguishes
+ * a list from any protobuf message. Hot path.
  *
  *     00 | for each part: varint of its length + 1, or 0 if it is missing | its bytes
  */
@@ -22,10 +23,10 @@ export function packParts(parts: readonly Part[]): Uint8Array {
   return writer.finish();
 }
 
-/** Keeps the work for one request small. Our clients send a few thousand at most. */
+/** Bounds the work of parsing one request. Our clients send a few thousand parts at most. */
 const PARTS_MAX = 65_536;
 
-/** Returns views of the parts; undefined if the bytes are no list. Throws MalformedWire for a broken one. */
+/** Returns views of the parts, or undefined if the bytes are not a list. Throws MalformedWire for a damaged list. */
 export function partsOf(bytes: Uint8Array): Part[] | undefined {
   if (bytes[0] !== 0) return undefined;
   const { buffer, byteOffset } = bytes;
@@ -44,7 +45,7 @@ export const partOf = (number: bigint | undefined): Part => (number === undefine
 export const flagOf = (isSet: boolean): Part => (isSet ? EMPTY_BYTES : undefined);
 export const numberOf = (part: Part): bigint | undefined => part && leadingU64(part);
 
-export function needed<T>(part: T | undefined): T {
+export function required<T>(part: T | undefined): T {
   if (part === undefined) throw new MalformedWire("a direct call lacks a part");
   return part;
 }

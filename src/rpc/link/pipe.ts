@@ -1,7 +1,7 @@
-/** What a link runs on: a message port, a socket, or nothing but the event loop. */
+/** The transport of a link: a message port, a socket, or a pair of ends within one thread. */
 import { setImmediate } from "../../base/timers/index.js";
 
-/** It is called in later turns only, and not after the pipe's close(). */
+/** A listener is only called asynchronously, and never after the pipe's close(). */
 export interface PipeListener {
   /** The listener may keep the batch. */
   onBatch(batch: Buffer): void;
@@ -11,7 +11,7 @@ export interface PipeListener {
 
 /** Carries batches of bytes in both directions, whole and in order. */
 export interface Pipe {
-  /** The pipe owns the batch from here on. */
+  /** The pipe takes ownership of the batch. */
   send(batch: Buffer): void;
   /** Called once, before the first batch is sent. */
   listen(listener: PipeListener): void;

@@ -10,7 +10,7 @@ export class PortPipe<Message extends object> implements Pipe {
   batchesSent = 0;
   private listener: PipeListener | undefined;
 
-  /** Its owner closes the port. */
+  /** The caller remains responsible for closing the port. */
   constructor(
     private readonly port: MessagePort,
     onOther: (message: Message) => void,

@@ -4,24 +4,27 @@ import { status, type UntypedServiceImplementation } from "@grpc/grpc-js";
 import { errorMessage } from "../../base/index.js";
 import { type MethodInfo, methodsOf, type ServiceName } from "../../format/pb/index.js";
 
-/** How a call or a stream ends, if not with an answer. */
+/** The gRPC status that ends a stream, or a call without a response. */
 export interface LinkStatus {
   readonly code: status;
   readonly details: string;
 }
 
-export type LinkAnswer = Uint8Array | LinkStatus;
+export type LinkResponse = Uint8Array | LinkStatus;
 
 export interface LinkCaller {
-  /** Whether nobody waits for the answer any more. */
+  /** Whether the client has stopped waiting for the response. */
   cancelled: boolean;
   /** Shared by all calls of a client. It fires when the client disconnects. */
   readonly gone: AbortSignal;
-  /** A route may set it before it answers. Called when the answer is taken or dropped, until `gone`. */
+  /**
+   * A route may set this before it responds. It is called when the response has been consumed or dropped, unless `gone`
+   * fires first.
+   */
   onTaken: (() => void) | undefined;
 }
 
-export type CallRoute = (request: Uint8Array, caller: LinkCaller) => LinkAnswer | Promise<LinkAnswer>;
+export type CallRoute = (request: Uint8Array, caller: LinkCaller) => LinkResponse | Promise<LinkResponse>;
 
 type Method = MethodInfo<object, object, object, object>;
 
@@ -45,7 +48,7 @@ function thrown(error: unknown): LinkStatus {
 }
 
 /** Calls the method at `path`. Never throws or rejects. */
-export function answerOf(
+export function dispatch(
   routes: RouteTable,
   path: string,
   request: Uint8Array,
@@ -53,9 +56,9 @@ export function answerOf(
 ): ReturnType<CallRoute> {
   const route = routes.get(path);
   try {
-    const answer = typeof route === "function" ? route(request, caller) : unimplemented(path);
+    const response = typeof route === "function" ? route(request, caller) : unimplemented(path);
     // Assertions: the caller gets INTERNAL, with the message.
-    return answer instanceof Promise ? answer.catch(thrown) : answer;
+    return response instanceof Promise ? response.catch(thrown) : response;
   } catch (error) {
     // Assertions: the caller gets INTERNAL, with the message.
     return thrown(error);
@@ -70,8 +73,8 @@ type UnaryHandler = (
 function callRoute(method: Method, handler: UnaryHandler): CallRoute {
   return (bytes) =>
     new Promise((resolve) => {
-      handler({ request: method.request.decode(bytes) }, (failure, answer) =>
-        resolve(failure ?? method.response.encode(answer).finish()),
+      handler({ request: method.request.decode(bytes) }, (failure, response) =>
+        resolve(failure ?? method.response.encode(response).finish()),
       );
     });
 }

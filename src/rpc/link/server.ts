@@ -4,14 +4,14 @@ import { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
 import { EMPTY_BYTES, errorMessage, MIB, rethrowAssertion } from "../../base/index.js";
 import { isDirectWrite } from "./direct.js";
-import { answerFrame, FRAME, FrameSender, framesOf, type LinkFrame, WANTS_TAKEN } from "./frames.js";
+import { FRAME, FrameSender, framesOf, type LinkFrame, responseFrame, WANTS_TAKEN } from "./frames.js";
 import { Link } from "./link.js";
 import { type Pipe, pipePair } from "./pipe.js";
 import {
-  answerOf,
   type CallRoute,
-  type LinkAnswer,
+  dispatch,
   type LinkCaller,
+  type LinkResponse,
   type LinkStatus,
   type Routes,
   type RouteTable,
@@ -19,18 +19,18 @@ import {
   unimplemented,
 } from "./routes.js";
 
-/** This call is answered when all earlier direct writes of its link have ended. */
+/** The server responds to this call once all earlier direct writes of the same link have ended. */
 export const FENCE_PATH = "/link/Fence";
 
 class ServedLink {
   private readonly out: FrameSender;
   private readonly gone = new AbortController();
-  /** All by id, and bounded by the client, which is our own. */
+  /** These maps are keyed by call id. The client is trusted to bound their size. */
   private readonly calls = new Map<number, LinkCaller>();
   private readonly untaken = new Map<number, LinkCaller>();
   private readonly streams = new Map<number, ServedStream>();
-  /** The answers of the direct writes that run, including those that the client has abandoned. */
-  private readonly writes = new Set<Promise<LinkAnswer>>();
+  /** The direct writes in flight, including writes that the client has abandoned. */
+  private readonly writes = new Set<Promise<LinkResponse>>();
 
   constructor(
     private readonly pipe: Pipe,
@@ -66,19 +66,19 @@ class ServedLink {
 
   private call({ body, id, label }: LinkFrame): void {
     const caller: LinkCaller = { cancelled: false, gone: this.gone.signal, onTaken: undefined };
-    const answer =
+    const response =
       label === FENCE_PATH
         ? Promise.all(this.writes).then(() => EMPTY_BYTES)
-        : answerOf(this.routes, label, body, caller);
-    if (!(answer instanceof Promise)) {
-      this.answer(id, caller, answer);
+        : dispatch(this.routes, label, body, caller);
+    if (!(response instanceof Promise)) {
+      this.respond(id, caller, response);
       return;
     }
     this.calls.set(id, caller);
-    if (isDirectWrite(label)) this.writes.add(answer);
-    void answer.then((later) => {
-      this.writes.delete(answer);
-      if (this.calls.delete(id)) this.answer(id, caller, later);
+    if (isDirectWrite(label)) this.writes.add(response);
+    void response.then((later) => {
+      this.writes.delete(response);
+      if (this.calls.delete(id)) this.respond(id, caller, later);
       else caller.onTaken?.();
     });
   }
@@ -98,9 +98,9 @@ class ServedLink {
     route.handler(stream);
   }
 
-  private answer(id: number, caller: LinkCaller, answer: LinkAnswer): void {
+  private respond(id: number, caller: LinkCaller, response: LinkResponse): void {
     if (caller.onTaken !== undefined) this.untaken.set(id, caller);
-    this.send(id, answer, caller.onTaken === undefined ? "" : WANTS_TAKEN);
+    this.send(id, response, caller.onTaken === undefined ? "" : WANTS_TAKEN);
   }
 
   private onTaken(id: number): void {
@@ -109,8 +109,8 @@ class ServedLink {
     this.untaken.delete(id);
   }
 
-  private send(id: number, answer: LinkAnswer, label = ""): void {
-    this.out.add(answerFrame(id, answer, label));
+  private send(id: number, response: LinkResponse, label = ""): void {
+    this.out.add(responseFrame(id, response, label));
   }
 
   private forget(id: number): void {
@@ -127,7 +127,7 @@ export class LinkServer {
   private readonly links = new Set<ServedLink>();
   private isClosed = false;
 
-  /** Serves further methods. Returns a function after which they are UNAVAILABLE. */
+  /** Adds methods. Returns a function that withdraws them, after which they respond with UNAVAILABLE. */
   add(routes: Routes): () => void {
     for (const [path, route] of routes) this.routes.set(path, route);
     const gone = { code: status.UNAVAILABLE, details: "server is shutting down" };
@@ -153,19 +153,19 @@ export class LinkServer {
     return new Link(own);
   }
 
-  /** Closes all pipes; calls that still run get no answer. */
+  /** Closes all pipes. Calls in flight get no response. */
   close(): void {
     this.isClosed = true;
     for (const link of this.links) link.close();
   }
 }
 
-/** The server's end of a stream. To its handler it looks like a call of grpc-js. */
 /** The flow-control window: with this many unacknowledged bytes, the handler's next write waits. */
 const UNTAKEN_BYTES_MAX = MIB;
-/** A client that has sent more messages than these without the handler reading them loses its stream. */
+/** A stream is ended if this many messages from the client wait for the handler to read them. */
 const UNREAD_MAX = 65_536;
 
+/** The server's end of a stream. To its handler it looks like a grpc-js call. */
 class ServedStream extends Duplex {
   /** The sizes of the messages that the client has not acknowledged, oldest first. */
   private readonly untaken: number[] = [];
@@ -208,7 +208,7 @@ class ServedStream extends Duplex {
     onRoom?.();
   }
 
-  /** Tells the handler that the stream is over, whoever has ended it. */
+  /** Tells the handler that the stream is over, regardless of which side ended it. */
   cancel(): void {
     this.emit("cancelled");
     this.destroy();

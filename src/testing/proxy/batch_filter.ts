@@ -3,7 +3,7 @@
 import { startTimer } from "../../base/timers/index.js";
 import { kvrpcpb, tikvpb } from "../../format/pb/index.js";
 import { frameOf, messageOf } from "../../rpc/grpc/index.js";
-import { answerFrame, batchOf, DECLINED, framesOf } from "../../rpc/link/index.js";
+import { batchOf, DECLINED, framesOf, responseFrame } from "../../rpc/link/index.js";
 import { regionError } from "../region_errors.js";
 import type { RpcFault } from "../rpc_faults.js";
 
@@ -59,7 +59,7 @@ export function filterBatch(frame: Buffer, { answer, faultOf, forward }: BatchFi
 /** Returns the frame that declines all calls in a frame of the link. */
 export function declineCalls(frame: Buffer): Buffer {
   const calls = framesOf(messageOf(frame) ?? Buffer.alloc(0)) ?? [];
-  return frameOf(batchOf(calls.map(({ id }) => answerFrame(id, DECLINED))));
+  return frameOf(batchOf(calls.map(({ id }) => responseFrame(id, DECLINED))));
 }
 
 function encode(group: CommandGroup): Buffer {

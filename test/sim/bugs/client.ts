@@ -34,8 +34,8 @@ export const CLIENT_BUGS: readonly Bug[] = [
     file: "src/client/txn/commit/plan.ts",
     edits: [
       {
-        find: "this.#isRefused ||= keys.some((key) => this.#open.has(mapKey(key)));",
-        replace: "for (const key of keys) this.#open.delete(mapKey(key));",
+        find: "this.#isRefused ||= keys.some((key) => this.#unknown.has(mapKey(key)));",
+        replace: "for (const key of keys) this.#unknown.delete(mapKey(key));",
       },
     ],
     workload: "single",

@@ -15,7 +15,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "waits_readers_in_single_file",
     what: "a retry locks the keys that it only reads exclusively",
     file: RETRIES,
-    edits: [{ find: 'isCutShort ? "exclusive" : "shared"', replace: '"exclusive"' }],
+    edits: [{ find: 'wasInterrupted ? "exclusive" : "shared"', replace: '"exclusive"' }],
   },
   {
     name: "waits_retry_without_heartbeat",
@@ -49,7 +49,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "waits_reader_starves",
     what: "no run locks the keys that it only reads",
     file: RETRIES,
-    edits: [{ find: "choice.add(this.#lost, how);", replace: "return choice;" }],
+    edits: [{ find: "choice.add(this.#conflictKeys, how);", replace: "return choice;" }],
   },
 ];
 

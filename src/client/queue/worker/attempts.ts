@@ -115,7 +115,7 @@ export class HandlerAttempts {
     }
   }
 
-  /** The handler may go on, but nothing waits for it. */
+  /** The handler may continue, but nothing waits for it. */
   #timeOut(claim: Claim, controller: AbortController): void {
     const text = `the job has run for longer than jobTimeoutMs (${this.#setup.plan.jobTimeoutMs})`;
     const remedy = "Raise jobTimeoutMs, or make the job smaller.";

@@ -106,7 +106,7 @@ export class ScheduleRunner {
     const nextMs = await jobs
       .transact((txn) => new Schedules(jobs, txn).fire(name), options)
       .catch((error: unknown) => {
-        // This process may lack the time zone, or have lower limits. The other schedules must go on.
+        // This process may lack the time zone, or have lower limits. The other schedules must continue.
         const isLasting = error instanceof ClientError && /:(InvalidArgument|TxnTooLarge)$/.test(error.code);
         if (!isLasting) throw error;
         this.#warn(error, name);

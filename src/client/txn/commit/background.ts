@@ -1,6 +1,6 @@
 /**
- * Runs work that callers need not wait for: second phases of commits, rollbacks, locks of ended
- * transactions. If it fails, the next client that meets the locks finishes it.
+ * Runs work that callers need not wait for: second phases of commits, rollbacks, and the resolution of locks of ended
+ * transactions. If a task fails, the next client that meets the locks finishes it.
  *
  * Invariant: at most `max` tasks run in the background; beyond that the caller waits for its task.
  */
@@ -29,7 +29,7 @@ export class Background {
    */
   async run(what: string, work: () => Promise<void>): Promise<void> {
     const isFull = this.#running.size >= this.#max;
-    const running = this.#watch(what, work);
+    const running = this.#runLogged(what, work);
     if (isFull) await running;
     else {
       this.#running.add(running);
@@ -47,7 +47,7 @@ export class Background {
     over.abort();
   }
 
-  /** Waits until no task is running, at most `ms`; returns whether none is. */
+  /** Waits at most `ms` for all tasks to end. Returns whether they have. */
   async drain(ms: number): Promise<boolean> {
     const over = new AbortController();
     const timeout = this.#time.sleep(ms, [over.signal]).then(() => true);
@@ -59,7 +59,7 @@ export class Background {
     return this.#running.size === 0;
   }
 
-  async #watch(what: string, work: () => Promise<void>): Promise<void> {
+  async #runLogged(what: string, work: () => Promise<void>): Promise<void> {
     try {
       await work();
     } catch (error) {

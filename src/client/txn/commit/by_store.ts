@@ -1,11 +1,11 @@
 /**
- * The phases of a commit as one direct call to each store, however many Regions that leads. Each call is sent once.
- * What a store declines is left to the requests by Region (prewrite.ts, second_phase.ts). Hot path.
+ * Sends each phase of a commit as one direct call per store, however many Regions the store leads. Each call is sent
+ * once. Keys that a store declines are sent again by Region (prewrite.ts, second_phase.ts). Hot path.
  */
 
 import { TS_MAX } from "../../../format/codec/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
-import { DIRECT, packPrewritePart, writeAnswerOf } from "../../../rpc/link/index.js";
+import { DIRECT, packPrewritePart, writeResponseOf } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import { afterEarlierReads, directBytesMax, directWrite, sendWrite, writeDirect } from "../direct/calls.js";
@@ -14,17 +14,20 @@ import { type StorePart, shareOf, storeParts } from "../direct/routes.js";
 import { type CommitMutation, fitsAsyncCommit } from "./plan.js";
 import { type CommitInput, type DirectPrewrite, prewriteTtlMs } from "./prewrite.js";
 
-/** Prewrites in one phase where that is possible, and else for an async commit. Undefined: nothing is sent. */
+/**
+ * Sends a one-phase commit if possible, otherwise the prewrites of an async commit. Returns undefined if it sends
+ * nothing.
+ */
 export function prewriteByStore(
   input: CommitInput,
   context: TxnClientContext,
   op: Backoffer,
 ): Promise<DirectPrewrite[]> | undefined {
   const { expectedLocks, isSingleCall, modes, mutations, serialCheck, startTs } = input;
-  // The calls carry neither the for_update_ts that each lock must have, nor a bound for commit_ts.
+  // Direct calls carry neither the expected for_update_ts of each lock, nor an upper bound for commit_ts.
   if (expectedLocks !== undefined || (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX))
     return undefined;
-  // A single call has tried one phase already, and has its timestamp.
+  // A single write has already tried a direct call to this Region, and already has its timestamp.
   const write = modes.onePc ? directWrite(context, mutations, input) : undefined;
   if (write !== undefined && isSingleCall && write.regions === undefined) return undefined;
   if (write === undefined) return modes.async ? prewriteAsync(input, context, op) : undefined;
@@ -38,7 +41,7 @@ function prewriteAsync(
   op: Backoffer,
 ): Promise<DirectPrewrite[]> | undefined {
   const { forUpdateTs, mutations: all, nowTs, primary, sizeBytes, startTs } = input;
-  // Lifetimes must count from one timestamp on all stores.
+  // TTLs must count from the same timestamp on all stores, but each store would take its own.
   if (sizeBytes > directBytesMax(context) || all.some(({ expiry }) => expiry !== undefined)) return undefined;
   const keys = all.map(({ key }) => key);
   const parts = storeParts(context, keys);
@@ -66,15 +69,15 @@ function prewriteAsync(
   const sendAll = async (): Promise<DirectPrewrite[]> => {
     const earlier = afterEarlierReads(context, (parts[0] as StorePart).route, op);
     if (earlier !== undefined) await earlier;
-    // This is the last point at which the commit may end with nothing to undo. All parts leave in this turn, and each
-    // gets an outcome, so the caller knows of every lock that may exist.
+    // This is the last point at which the commit can fail with nothing to undo. All parts are sent in this turn, and
+    // each gets an outcome, so the caller knows of every lock that may exist.
     op.check();
     return Promise.all(parts.map(send));
   };
   return sendAll();
 }
 
-/** Commits locks of a committed transaction. Returns the mutations whose locks may be left. */
+/** Commits the locks of a committed transaction. Returns the mutations whose locks may remain. */
 export async function commitByStore(
   mutations: readonly CommitMutation[],
   bodyOf: (keys: Uint8Array[]) => kvrpcpb.ICommitRequest,
@@ -92,7 +95,7 @@ export async function commitByStore(
     const keys = share.map(({ key }) => key);
     const request = withContext(part.route, kvrpcpb.CommitRequest.encode(bodyOf(keys)).finish());
     const reply = await context.parts.sender.sendDirect(part.route, DIRECT.commit, request, keys[0] as Uint8Array, op);
-    return reply.ok && writeAnswerOf(reply.value).outcome.kind === "written" ? [] : share;
+    return reply.ok && writeResponseOf(reply.value).outcome.kind === "written" ? [] : share;
   };
   return parts === undefined ? mutations : (await Promise.all(parts.map(send))).flat();
 }

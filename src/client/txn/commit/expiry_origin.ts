@@ -1,29 +1,30 @@
 /**
- * The timestamp from which the `ttlSeconds` of a commit count, and when it is too old. A lock holds its
- * expiry as a timestamp, so a commit that has waited must write its locks again. Pure.
+ * Tracks the *origin* of a commit: the timestamp from which its `ttlSeconds` count. A lock stores its expiry as an
+ * absolute timestamp, so a commit that was delayed must renew its locks, that is, write them again with a later origin.
+ * Pure.
  *
- * Invariant: all values of a transaction count from one origin, so equal lifetimes end together.
+ * Invariant: all values of a transaction count from one origin, so values with equal TTLs expire together.
  */
 import { SAFE_WINDOW_MS } from "../../options/txn.js";
 import type { CommitMutation } from "./plan.js";
 
-/** A new timestamp would gain too little on a younger one to be worth a trip to PD. */
+/** An origin younger than this is not worth replacing by a round trip to PD. */
 const FRESH_MS = 100;
-/** The share of its life that a value may lose to the commit; never more than SAFE_WINDOW_MS. */
+/** The fraction of its TTL that a value may lose to a slow commit; never more than SAFE_WINDOW_MS. */
 const LOST_SHARE_MAX = 1 / 4;
-/** A slow store prewrites so much. A renewal takes that time again, and so cannot win it back. */
+/** The prewrite rate of a slow store. This time is tolerated too, because a renewal would take just as long again. */
 const KEYS_PER_MS = 4;
 const BYTES_PER_MS = 4096;
-/** Over a slow link each renewal is late too, and the commit must end all the same. */
+/** On a slow network every renewal is late too, and the commit must still end. */
 const RENEWALS_MAX = 3;
 
-/** Returns the seconds that a value lives after its commit; Infinity if its end does not depend on that. */
+/** Returns the TTL of a mutation in seconds, or Infinity if its expiry does not depend on the time of the commit. */
 function lifeOf({ expiry }: CommitMutation): number {
   return expiry !== undefined && "afterSeconds" in expiry ? expiry.afterSeconds : Infinity;
 }
 
 export class ExpiryOrigin {
-  /** The mutations that count from the origin. */
+  /** The mutations whose TTLs count from the origin. */
   readonly mutations: readonly CommitMutation[];
   /** How long after the origin the transaction may commit, whole ms. */
   readonly slackMs: number;
@@ -47,7 +48,7 @@ export class ExpiryOrigin {
     return this.#ts;
   }
 
-  /** Whether a prewrite that leaves now should take a new timestamp. */
+  /** Whether a prewrite that is sent now should take a new origin. */
   get isStale(): boolean {
     return this.#isOlder(FRESH_MS);
   }
@@ -57,19 +58,19 @@ export class ExpiryOrigin {
     return this.#renewals < RENEWALS_MAX && (this.#hasMoved || this.#isOlder(this.slackMs));
   }
 
-  /** Sets the origin before any prewrite. `takenMs` counts from the beginning of the transaction. */
+  /** Sets the origin before the first prewrite. `takenMs` counts from the start of the transaction. */
   set(ts: bigint, takenMs = this.#elapsedMs()): void {
     this.#ts = ts;
     this.#takenMs = takenMs;
   }
 
-  /** Sets it for a repeated prewrite, which may find locks with the earlier origin. */
+  /** Sets the origin for a retried prewrite, which may find its own locks with the earlier origin. */
   move(ts: bigint): void {
     this.set(ts);
     this.#hasMoved = true;
   }
 
-  /** Sets it for a renewal of all locks. */
+  /** Sets the origin for a renewal of all locks. */
   renew(ts: bigint): void {
     this.set(ts);
     this.#hasMoved = false;

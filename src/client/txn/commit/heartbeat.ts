@@ -1,6 +1,6 @@
 /**
- * Keeps the primary lock of a long transaction alive. The TTL of a lock counts from start_ts, so
- * each heartbeat requests the elapsed time plus the time that the lock is to outlive its client.
+ * Keeps the primary lock of a long transaction alive. A lock's TTL counts from start_ts, so each heartbeat asks for the
+ * elapsed time plus the time for which the lock should survive the death of its client.
  */
 
 import { offAbort, onAbort } from "../../../base/timers/index.js";
@@ -37,7 +37,7 @@ export class Heartbeat {
     this.#schedule(firstMs);
   }
 
-  /** Stops the heartbeats for good; a pending request does no harm. */
+  /** Stops the heartbeats permanently. A heartbeat in flight does no harm. */
   stop(): void {
     this.#isStopped = true;
     this.#primary = undefined;
@@ -46,7 +46,10 @@ export class Heartbeat {
     offAbort(this.#context.closing, this.#onClosing);
   }
 
-  /** A lock may have waited in a queue for STORE_WAIT_MS of its TTL. The first beat comes within half of the rest. */
+  /**
+   * A lock request may have spent STORE_WAIT_MS of its TTL in a queue. The first heartbeat comes within half of the
+   * rest.
+   */
   get #intervalMs(): number {
     return Math.max(this.#ttlMs - STORE_WAIT_MS, this.#ttlMs / 2) / 2;
   }
@@ -76,7 +79,7 @@ export class Heartbeat {
         startVersion: fromBigInt(this.#startTs),
         adviseLockTtl: fromMs(elapsedMs + this.#ttlMs),
       };
-      // A key error means that the lock does not exist yet, or no longer: commit finds out which.
+      // A key error means that the lock does not exist yet, or no longer exists. The commit finds out which.
       await this.#context.parts.sender.sendTo(primary, "TxnHeartBeat", body, op);
     } finally {
       if (this.#primary !== undefined) this.#schedule(this.#intervalMs);

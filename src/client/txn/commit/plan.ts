@@ -1,6 +1,6 @@
 /**
- * The decisions of a commit: its mutations, the primary, the TTL of locks, and the state that the
- * answers to prewrites add up to. Pure. Source: client-go txnkv/transaction/2pc.go.
+ * The decisions of a commit: its mutations, its primary key, the TTL of its locks, and what the responses to its
+ * prewrites imply. Pure. Source: client-go txnkv/transaction/2pc.go.
  */
 
 import { assert, EMPTY_BYTES, MIB } from "../../../base/index.js";
@@ -16,7 +16,7 @@ export interface CommitMutation {
   readonly key: Uint8Array;
   readonly op: kvrpcpb.Op;
   readonly value: Uint8Array;
-  /** Of a Put or Insert. */
+  /** Only for a Put or Insert. */
   readonly expiry?: Expiry;
   readonly assertion: kvrpcpb.Assertion;
   /** Whether this transaction holds a pessimistic lock on the key. */
@@ -56,8 +56,8 @@ export function toMutations(writes: readonly OwnWrite[], locked: ReadonlySet<str
 }
 
 /**
- * Returns how a transaction with pessimistic locks has a key checked. One that it has not locked may have newer
- * versions, as in an optimistic transaction.
+ * Returns how the store checks a key of a transaction with pessimistic locks. A key that is not locked may have newer
+ * versions, so it gets the conflict check of an optimistic transaction.
  */
 export function actionOf({ isLocked }: { readonly isLocked?: boolean }): kvrpcpb.PrewriteRequest.PessimisticAction {
   const { DO_CONSTRAINT_CHECK, DO_PESSIMISTIC_CHECK } = kvrpcpb.PrewriteRequest.PessimisticAction;
@@ -80,10 +80,9 @@ export function choosePrimary(mutations: readonly CommitMutation[]): Uint8Array 
 }
 
 /**
- * Returns whether async commit is possible, which commits as soon as all locks exist: the
- * transaction is small enough to list its secondaries in the primary lock, and every key leaves a
- * lock. A check leaves none; if it failed, another client that found all the locks would take the
- * transaction for committed.
+ * Returns whether async commit is possible, which commits as soon as all locks exist: the transaction is small enough
+ * to list its secondaries in the primary lock, and every key leaves a lock. A CheckNotExists leaves no lock, so if it
+ * failed, another client could still find all the locks and conclude that the transaction is committed.
  */
 export function fitsAsyncCommit(mutations: readonly CommitMutation[]): boolean {
   if (mutations.length > ASYNC_COMMIT_KEYS_MAX || !mutations.every(leavesLock)) return false;
@@ -95,11 +94,11 @@ export function fitsAsyncCommit(mutations: readonly CommitMutation[]): boolean {
 /** The default of raftstore.raft-entry-max-size, less the header of an entry. */
 const ENTRY_BYTES_MAX = 8 * MIB - 1024;
 /**
- * A store may have to fetch each key from its disk. Many more keys then outlast the safe window, and the
- * rules decide them all in one turn, for which every other request waits.
+ * A store may have to read each key from disk, so many more keys would outlast the safe window. It also checks all keys
+ * in one turn of its event loop, which delays every other request.
  */
 export const ONE_PC_KEYS_MAX = 8192;
-/** What the records of a key take beside the key and its value, at most. */
+/** An upper bound for the size of a key's records, apart from the key and the value. */
 const RECORD_OVERHEAD_BYTES = 80;
 
 /** Returns whether a commit in one phase fits into one entry of a Region's log. */
@@ -130,17 +129,17 @@ export function maxCommitTs(nowTs: bigint, withinMs = SAFE_WINDOW_MS): bigint {
 export type CommitMode = "onePc" | "async" | "twoPhase";
 
 /**
- * The state that the answers to prewrites add up to. The mode only ever changes to a slower one.
+ * Accumulates the responses to the prewrites of one commit. The mode only ever changes to a slower one.
  *
- * Invariant: when all keys are done, the transaction is committed at `commitTs` in modes "onePc"
- * and "async", and not committed in mode "twoPhase" unless `isRisky`.
+ * Invariant: when all keys are done, the transaction is committed at `commitTs` in modes "onePc" and "async". In mode
+ * "twoPhase" it is not committed, unless `hasLostCommitRequest`.
  */
 export class PrewriteProgress {
   readonly #keysCount: number;
   readonly #done = new Set<string>();
-  /** Keys of requests that got no answer: they may be locked, now or when such a request arrives. */
-  readonly #open = new Set<string>();
-  #isRisky = false;
+  /** Keys of requests that got no response: they may be locked, now or when such a request arrives. */
+  readonly #unknown = new Set<string>();
+  #hasLostCommitRequest = false;
   #isRefused = false;
   #mode: CommitMode;
   readonly #fallback: CommitMode;
@@ -174,11 +173,13 @@ export class PrewriteProgress {
     if (this.#mode === "onePc") this.#mode = this.#fallback;
   }
 
-  /** Records that a store has prewritten `keys`. A timestamp of 0: it declined that mode. */
+  /**
+   * Records that a store has prewritten `keys`. A timestamp of 0 means that the store declined the corresponding mode.
+   */
   onDone(keys: readonly Uint8Array[], minCommitTs: bigint, onePcCommitTs: bigint): void {
     for (const key of keys) {
       const name = mapKey(key);
-      this.#open.delete(name);
+      this.#unknown.delete(name);
       this.#done.add(name);
     }
     assert(this.#done.size <= this.#keysCount, "only the transaction's own keys are prewritten");
@@ -192,42 +193,44 @@ export class PrewriteProgress {
     else if (minCommitTs > this.#commitTs) this.#commitTs = minCommitTs;
   }
 
-  /** Records that a request for `keys` was sent and got no answer. */
+  /** Records that a request for `keys` was sent and got no response. */
   onOpen(keys: readonly Uint8Array[]): void {
-    if (this.#mode !== "twoPhase") this.#isRisky = true;
-    for (const key of keys) if (!this.#done.has(mapKey(key))) this.#open.add(mapKey(key));
+    if (this.#mode !== "twoPhase") this.#hasLostCommitRequest = true;
+    for (const key of keys) if (!this.#done.has(mapKey(key))) this.#unknown.add(mapKey(key));
   }
 
   /**
-   * Records that a store has refused `keys`. That says nothing about an earlier request for them, which may
-   * arrive when the obstacle is gone.
+   * Records that a store has refused `keys`. That says nothing about an earlier request for them, which may still
+   * arrive after the conflict is gone.
    */
   onRefused(keys: readonly Uint8Array[]): void {
-    this.#isRefused ||= keys.some((key) => this.#open.has(mapKey(key)));
+    this.#isRefused ||= keys.some((key) => this.#unknown.has(mapKey(key)));
   }
 
-  /** Whether a store has refused the repetition of a request that got no answer. */
+  /** Whether a store has refused the retry of a request that got no response. */
   get isRepeatRefused(): boolean {
     return this.#isRefused;
   }
 
-  /** Whether a request that got no answer could have committed the transaction. */
-  get isRisky(): boolean {
-    return this.#isRisky;
+  /** Whether a request that got no response could have committed the transaction. */
+  get hasLostCommitRequest(): boolean {
+    return this.#hasLostCommitRequest;
   }
 
   /** Whether a prewrite may have left a lock on any key. */
   get mayHaveLocks(): boolean {
-    return this.#done.size + this.#open.size > 0;
+    return this.#done.size + this.#unknown.size > 0;
   }
 
   /** Returns whether a prewrite may have left a lock on the key; a refused prewrite leaves none. */
   mayBeLocked(key: Uint8Array): boolean {
-    return this.#done.has(mapKey(key)) || this.#open.has(mapKey(key));
+    return this.#done.has(mapKey(key)) || this.#unknown.has(mapKey(key));
   }
 
-  /** Whether the transaction may be committed although some prewrites got no answer. */
+  /** Whether the transaction may be committed although some prewrites got no response. */
   get mayBeCommitted(): boolean {
-    return this.#isRisky && this.#open.size > 0 && this.#done.size + this.#open.size === this.#keysCount;
+    return (
+      this.#hasLostCommitRequest && this.#unknown.size > 0 && this.#done.size + this.#unknown.size === this.#keysCount
+    );
   }
 }

@@ -34,16 +34,16 @@ import {
 export interface CommitInput {
   readonly startTs: bigint;
   readonly isSingleCall?: boolean;
-  /** start_ts, if that was taken after all that the commit must follow. */
+  /** Set to start_ts if that was taken after everything that the commit must follow. It saves a round trip to PD. */
   readonly nowTs?: bigint | undefined;
   /** In key order, not empty. */
   readonly mutations: readonly CommitMutation[];
   readonly primary: Uint8Array;
-  /** Whether its locks live for managedTtlMs, as those that it holds already. */
+  /** Whether the prewrite's locks get the TTL managedTtlMs, like the pessimistic locks that the transaction holds. */
   readonly isPessimistic: boolean;
-  /** Whether a conflict is followed by a run that queues for the key. */
+  /** Whether a conflict is followed by another attempt, which will wait in the key's lock queue. */
   readonly mayRetry?: boolean;
-  /** 0n unless it holds pessimistic locks. It has read the keys without one at this timestamp. */
+  /** 0n unless the transaction holds pessimistic locks. Keys without such a lock were read at this timestamp. */
   readonly forUpdateTs: bigint;
   /** By map key: the for_update_ts that a lock must have; see PessimisticLocks. */
   readonly expectedLocks?: ReadonlyMap<string, bigint> | undefined;
@@ -53,11 +53,11 @@ export interface CommitInput {
   readonly elapsedMs: () => number;
   readonly assertions: AssertionLevelName;
   readonly modes: { readonly onePc: boolean; readonly async: boolean };
-  /** Of a serializable transaction. */
+  /** Only for a serializable transaction. */
   readonly serialCheck?: SerialCheck | undefined;
 }
 
-/** A call of by_store.ts, and what has become of it. */
+/** A direct call of by_store.ts, and its outcome. */
 export interface DirectPrewrite {
   readonly mutations: readonly CommitMutation[];
   readonly isOnePc: boolean;
@@ -91,8 +91,8 @@ export class PrewritePhase {
   #minCommitTs = 0n;
   #maxCommitTs = 0n;
   #isRetry = false;
-  /** Whether each request so far has held all keys. */
-  #isWhole = true;
+  /** Whether every request so far has contained all keys of the transaction. */
+  #isOneRequest = true;
 
   constructor(input: CommitInput, context: TxnClientContext, resolver: LockResolver) {
     this.#input = input;
@@ -102,16 +102,18 @@ export class PrewritePhase {
     this.#origin = new ExpiryOrigin(input.mutations, input.sizeBytes, input.elapsedMs);
   }
 
-  /** Prewrites all keys that direct calls have left. When it throws, it waits for no answer any more. */
+  /**
+   * Prewrites the keys that the direct calls `sent` have not written. When it throws, it no longer awaits any response.
+   */
   async run(sent: readonly DirectPrewrite[], op: Backoffer): Promise<void> {
-    this.#takeOver(sent);
+    this.#recordDirect(sent);
     if (sent.length > 0 && sent.every(isWritten)) return;
     this.#context.gcHold.check(this.#input.startTs);
     const expiring = this.#input.mutations.find(({ expiry }) => expiry !== undefined);
     if (expiring !== undefined) {
       await this.#context.expirySupport.check(expiring.key, this.#input.startTs, op);
     }
-    // Checked in advance: a transaction that then takes two phases needs no timestamp here.
+    // Checked first, because a transaction that falls back to two phases needs no timestamp here.
     if (this.progress.mode === "onePc" && !(await this.#isOneRegion(op))) {
       this.progress.leaveOnePc();
     }
@@ -121,11 +123,11 @@ export class PrewritePhase {
       if (nowTs === undefined || this.#origin.isStale) this.#origin.set(await this.#context.timestamp(op));
       this.#boundCommitTs();
     }
-    if (this.#outgrowsChunk()) {
+    if (this.#needsLargeRequest()) {
       try {
         return await this.#sendAll(this.#input.mutations, ONE_REQUEST, op);
       } catch (error) {
-        // The store has a smaller limit than the default. It has written nothing of that request.
+        // The store's entry limit is below the default. It has written nothing of that request, so send smaller ones.
         if (!(error instanceof TikvError && error.code === "KV:Raftstore:EntryTooLarge")) throw error;
         this.#isRetry = true;
       }
@@ -139,10 +141,10 @@ export class PrewritePhase {
   }
 
   /**
-   * Enters the outcomes of direct calls as if requests by Region had got them. Throws the conflict that one has met,
-   * but only after all are entered: the caller must know every lock that it has to undo.
+   * Records the outcomes of direct calls as if they were responses by Region. Throws a conflict only after all outcomes
+   * are recorded, because the caller must know every lock that it has to undo.
    */
-  #takeOver(sent: readonly DirectPrewrite[]): void {
+  #recordDirect(sent: readonly DirectPrewrite[]): void {
     const errors: kvrpcpb.KeyError[] = [];
     for (const { isOnePc, mutations, outcome } of sent) {
       const keys = mutations.map(({ key }) => key);
@@ -167,17 +169,17 @@ export class PrewritePhase {
           unreachable(outcome);
       }
     }
-    this.#giveWay(locksOf(errors, this.#input.startTs, this.#context.parts.mode));
+    this.#throwIfConflict(locksOf(errors, this.#input.startTs, this.#context.parts.mode));
   }
 
-  /** Whether values would lose too much of their lifetime if the locks were committed as they are. */
+  /** Whether values would lose too much of their TTL if the locks were committed as they are. */
   get needsRenewal(): boolean {
     return this.#origin.needsRenewal;
   }
 
   /**
-   * Lets the lifetimes in the locks begin anew, if they need it. Only between two phases, while no request
-   * can commit the primary: readers take the values of a committed transaction from its locks.
+   * Writes the locks again with a new origin for their TTLs, if necessary. Call it only between the two phases, while
+   * no request in flight can commit the primary: readers take the values of a committed transaction from its locks.
    */
   async renew(op: Backoffer): Promise<void> {
     while (this.#origin.needsRenewal) {
@@ -203,13 +205,14 @@ export class PrewritePhase {
   }
 
   /**
-   * Brings a prewrite that has waited, and that could commit, up to the present. One of several requests must
-   * keep the origin of the others. If that is too old, its bounds make the store fall back to two phases.
+   * Refreshes the timestamps of a delayed prewrite that could commit the transaction. If the keys are split over
+   * several requests, all must keep the same origin. If that origin is too old, min_commit_ts passes max_commit_ts, and
+   * the store falls back to two phases.
    */
-  async #catchUp(op: Backoffer): Promise<void> {
+  async #refreshTimestamps(op: Backoffer): Promise<void> {
     const nowTs = await this.#context.timestamp(op);
     op.check();
-    if (this.#isWhole) {
+    if (this.#isOneRequest) {
       this.#origin.move(nowTs);
       this.#boundCommitTs();
     } else if (nowTs >= this.#minCommitTs) {
@@ -217,8 +220,8 @@ export class PrewritePhase {
     }
   }
 
-  /** Returns whether one phase is possible only by a request that is larger than the usual ones. */
-  #outgrowsChunk(): boolean {
+  /** Returns whether a one-phase commit is possible, but needs a request above the usual size limit. */
+  #needsLargeRequest(): boolean {
     const { mutations, sizeBytes } = this.#input;
     return this.progress.mode === "onePc" && sizeBytes > TXN_BATCH_BYTES_MAX && fitsOneEntry(mutations);
   }
@@ -244,7 +247,7 @@ export class PrewritePhase {
   async #send(region: CachedRegion, part: readonly CommitMutation[], op: Backoffer): Promise<object | typeof RELOAD> {
     const keys = part.map(({ key }) => key);
     if (part.length < this.#input.mutations.length) {
-      this.#isWhole = false;
+      this.#isOneRequest = false;
       this.progress.leaveOnePc();
     }
     const attempts = { ...freshAttempts(), sent: this.#isRetry ? 1 : 0 };
@@ -267,22 +270,25 @@ export class PrewritePhase {
         return response;
       }
       this.progress.onRefused(keys);
-      await this.#pass(response.errors, op);
+      await this.#resolveLocks(response.errors, op);
     }
   }
 
-  /** Returns the body of a request; one for each attempt if it could commit values that expire. */
+  /**
+   * Returns the body of a request. If it could commit values that expire, returns a function that builds one per
+   * attempt.
+   */
   #bodies(part: readonly CommitMutation[], op: Backoffer): kvrpcpb.IPrewriteRequest | MakeBody<"Prewrite"> {
     if (this.#origin.mutations.length === 0 || this.progress.mode === "twoPhase") return this.#body(part);
-    return () => (this.#origin.isStale ? this.#catchUp(op).then(() => this.#body(part)) : this.#body(part));
+    return () => (this.#origin.isStale ? this.#refreshTimestamps(op).then(() => this.#body(part)) : this.#body(part));
   }
 
   #body(part: readonly CommitMutation[]): kvrpcpb.IPrewriteRequest {
     const { assertions, forUpdateTs, mutations, primary, startTs } = this.#input;
     const { isAsync, mode } = this.progress;
     const isTwoPhase = mode === "twoPhase";
-    // Readers wait for a lock without min_commit_ts. If they pushed it, the check of reads would begin
-    // again each time, and might never end.
+    // Readers wait for a lock that has no min_commit_ts. If they could push commit_ts instead, the serializable check
+    // would restart after each push, and might never finish.
     const isPushable = this.#input.serialCheck?.needsTwoPhases !== true;
     const least = isPushable ? (forUpdateTs > startTs ? forUpdateTs : startTs) + 1n : 0n;
     const hasPrimary = part.some(({ key }) => key === primary);
@@ -313,14 +319,14 @@ export class PrewritePhase {
   }
 
   /**
-   * Resolves the locks of ended transactions, and waits for commits in progress. It never waits for a pessimistic lock:
-   * that lasts as long as its owner's function, and meanwhile the readers of our other keys would wait for us.
+   * Resolves the locks of ended transactions, and waits for commits in progress. It never waits for a pessimistic lock,
+   * which lasts as long as its owner's function runs. Readers of our other keys would be blocked for all that time.
    */
-  async #pass(errors: readonly kvrpcpb.KeyError[], op: Backoffer): Promise<void> {
+  async #resolveLocks(errors: readonly kvrpcpb.KeyError[], op: Backoffer): Promise<void> {
     const locks = locksOf(errors, this.#input.startTs, this.#context.parts.mode);
-    this.#giveWay(locks);
-    // Only a lock whose owner lives is a conflict. Otherwise a transaction that is not retried could never get past
-    // the lock of a dead client.
+    this.#throwIfConflict(locks);
+    // Only a lock whose owner is alive is a conflict. Otherwise a transaction without retries could never get past the
+    // lock of a dead client.
     for (const lock of locks.filter(({ isPessimistic }) => isPessimistic))
       if ((await this.#resolver.forWrite([lock], op)) > 0) throw this.#conflictWith(lock);
     const prewritten = locks.filter(({ isPessimistic }) => !isPessimistic);
@@ -330,17 +336,18 @@ export class PrewritePhase {
     else op.note(reason);
   }
 
-  /** Throws WriteConflict if one of the locks ends this commit whatever has become of its owner. */
-  #giveWay(locks: readonly LockView[]): void {
+  /** Throws WriteConflict if one of the locks fails this commit regardless of the state of its owner. */
+  #throwIfConflict(locks: readonly LockView[]): void {
     const { forUpdateTs, mayRetry, startTs } = this.#input;
     const winner = locks.find((lock) => {
-      // To a pessimistic prewrite, stores show the locks of others as expired. Resolving them would end live
+      // Stores report other transactions' locks to a pessimistic prewrite as expired. Resolving them would abort live
       // transactions.
       if (forUpdateTs !== 0n) return true;
-      // The next run waits in the queue of the key, and finds out there whether the owner lives.
+      // The next attempt waits in the key's lock queue, and finds out there whether the owner is alive.
       if (lock.isPessimistic) return mayRetry === true;
-      // Two commits may each have prewritten a key that the other needs, and no deadlock detector sees that. So all
-      // waits go from the younger to the older. The older loses nothing: the younger's commit would be a conflict.
+      // Two commits may each have prewritten a key that the other needs, and no deadlock detector sees that. So only a
+      // younger transaction waits for an older one. The older one loses nothing by failing now, because it would
+      // conflict with the younger one's commit anyway.
       return lock.startTs > startTs;
     });
     if (winner !== undefined) throw this.#conflictWith(winner);

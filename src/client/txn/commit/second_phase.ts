@@ -48,35 +48,36 @@ export class Committer {
       (mutation) => leavesLock(mutation) && !this.#withPrimary.has(mutation.key),
     );
     if (rest.length === 0) return Promise.resolve();
-    return this.#context.background.run("commit secondaries", () => this.#all(rest, commitTs));
+    return this.#context.background.run("commit secondaries", () => this.#commitSecondaries(rest, commitTs));
   }
 
   async #commitPrimary(locks: PrewritePhase, attempts: Attempts, op: Backoffer): Promise<bigint> {
     const { primary, startTs } = this.#input;
     const { locator, mode, sender } = this.#context.parts;
     let commitTs = await this.#newCommitTs(locks, op);
-    let barredTs = 0n;
-    const isLate = (): boolean => locks.needsRenewal && barredTs !== commitTs;
+    let pushedTs = 0n;
+    const isLate = (): boolean => locks.needsRenewal && pushedTs !== commitTs;
     for (;;) {
       if (isLate()) {
-        await this.#bar(commitTs, op);
-        barredTs = commitTs;
-        // Only its repetition tells whether a request without an answer has committed.
+        await this.#pushMinCommitTs(commitTs, op);
+        pushedTs = commitTs;
+        // A Commit without a response may have succeeded. Only a retry with the same commit_ts can tell, so keep it.
         if (!attempts.isOpen) commitTs = await this.#newCommitTs(locks, op);
       }
       const region = await locator.locate(primary, op);
       const keys = this.#primaryBatch(region);
       assert(keys[0] === primary, "the first commit request carries the primary");
       const body = this.#body(keys, commitTs, kvrpcpb.CommitRole.Primary);
-      const inTime = () => (isLate() ? RELOAD : body);
-      const response = await sender.send(region, "Commit", inTime, op, attempts);
+      const bodyUnlessLate = () => (isLate() ? RELOAD : body);
+      const response = await sender.send(region, "Commit", bodyUnlessLate, op, attempts);
       if (response === RELOAD) continue;
       const { error } = response;
       if (error === null) {
         for (const key of keys) this.#withPrimary.add(key);
         return commitTs;
       }
-      // Two refusals hold for earlier requests too: a lock stays gone, and min_commit_ts never falls.
+      // Two kinds of refusal also settle earlier requests without a response: a lock that is gone never returns, and
+      // min_commit_ts never decreases.
       if (error.commitTsExpired === null) {
         const refusal = errorOf(error, startTs, mode);
         if (refusal instanceof TxnAbortedError) attempts.isOpen = false;
@@ -90,10 +91,11 @@ export class Committer {
   }
 
   /**
-   * Waits until the primary's region answers, and pushes its lock above `commitTs` as a reader would. The next
-   * Commit shows what has come of that. Without current_ts the lock cannot count as expired.
+   * Waits until the primary's Region responds, and pushes the lock's min_commit_ts above `commitTs`, as a reader would.
+   * A delayed Commit at `commitTs` then cannot succeed any more. The next Commit shows whether the push came first. The
+   * request has no current_ts, so the store cannot treat the lock as expired.
    */
-  async #bar(commitTs: bigint, op: Backoffer): Promise<void> {
+  async #pushMinCommitTs(commitTs: bigint, op: Backoffer): Promise<void> {
     const { primary, startTs } = this.#input;
     const body = {
       primaryKey: primary,
@@ -107,8 +109,8 @@ export class Committer {
   async #newCommitTs(locks: PrewritePhase, op: Backoffer): Promise<bigint> {
     await locks.renew(op);
     let commitTs = await this.#context.timestamp(op);
-    // A lock may have been taken over a version whose logical part PD has not reached, because a reader invented it.
-    // A commit below that version would be lost.
+    // A pessimistic lock may have been taken over a version whose timestamp PD has not issued yet, because a reader
+    // made up its logical part. A commit below that version would be lost.
     while (commitTs <= this.#input.forUpdateTs) {
       await op.wait("maxTsNotSynced", `PD has not reached the timestamp ${this.#input.forUpdateTs} of a locked key`);
       commitTs = await this.#context.timestamp(op);
@@ -129,7 +131,7 @@ export class Committer {
     return batch.map(({ key }) => key);
   }
 
-  async #all(rest: readonly CommitMutation[], commitTs: bigint): Promise<void> {
+  async #commitSecondaries(rest: readonly CommitMutation[], commitTs: bigint): Promise<void> {
     const { locator, mode, sender } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;
     const deps = { locator, op: this.#context.backgroundOp(), concurrencyMax };

@@ -30,7 +30,8 @@ export async function commitTwoPhase(
   resolver: LockResolver,
   op: Backoffer,
 ): Promise<bigint | undefined> {
-  // An earlier blind write of this client may still be on its way. It would pass over this commit, and undo it.
+  // An earlier blind write of this client may still be in flight. If it arrived after this commit, it would overwrite
+  // it.
   if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input), "blind", op);
   const sending = prewriteByStore(input, context, op);
   const sent = sending === undefined ? [] : await sending;
@@ -39,14 +40,15 @@ export async function commitTwoPhase(
   try {
     return await commitByRegion(input, sent, context, resolver, op);
   } catch (error) {
-    // The caller's time may be all that has run out. Left alone, the locks would keep others waiting for their TTL.
+    // Possibly only the caller's timeout has expired. Without cleanup, the locks would block others until their TTL
+    // ends.
     if (error instanceof CommitUndeterminedError)
       await context.background.run("end a commit", () => decide(input, context));
     throw error;
   }
 }
 
-/** Does what the direct calls `sent` have left. */
+/** Continues the commit by Region, for whatever the direct calls `sent` have not done. */
 async function commitByRegion(
   input: CommitInput,
   sent: readonly DirectPrewrite[],
@@ -59,10 +61,10 @@ async function commitByRegion(
   try {
     await prewriter.run(sent, op);
   } catch (error) {
-    // If the requests without an answer have arrived, all keys are locked, and that alone commits. A rollback now
-    // could remove some locks of a transaction that a reader has already found committed.
+    // If the requests without a response did arrive, all keys are locked, and that alone commits the transaction. A
+    // rollback now could remove locks of a transaction that a reader has already found to be committed.
     if (progress.mayBeCommitted) {
-      // Only stores that answer can be asked, and GC may have removed what they would answer from.
+      // The outcome can be checked only if the stores respond, and if GC has not removed the records that show it.
       const canAsk = progress.isRepeatRefused && !(error instanceof GcTooEarlyError);
       if (!canAsk) {
         context.undetermined.add(input.startTs, lockedKeysOf(input), false);
@@ -71,10 +73,10 @@ async function commitByRegion(
       const commitTs = await settle(input, context, op);
       if (commitTs !== undefined) return commitTs;
     }
-    // Whoever meets one of our locks asks at the primary, and waits for as long as that has neither a lock nor a
-    // record. So the primary is rolled back even if it was never locked.
-    const isDue = ({ key }: CommitMutation): boolean => key === input.primary || progress.mayBeLocked(key);
-    if (progress.mayHaveLocks) await undo(input, input.mutations.filter(isDue), context);
+    // A client that meets one of our locks checks the primary, and waits as long as the primary has neither a lock nor
+    // a record. So the primary is rolled back even if it was never locked.
+    const needsRollback = ({ key }: CommitMutation): boolean => key === input.primary || progress.mayBeLocked(key);
+    if (progress.mayHaveLocks) await undo(input, input.mutations.filter(needsRollback), context);
     throw error;
   }
   if (!input.mutations.some(leavesLock)) return undefined;
@@ -84,8 +86,8 @@ async function commitByRegion(
     await committer.commitRest(progress.commitTs);
     return progress.commitTs;
   }
-  // A prewrite for two phases succeeds also on keys that an unanswered one has committed.
-  const earlierTs = progress.isRisky ? await settle(input, context, op) : undefined;
+  // A two-phase prewrite also succeeds on keys that an earlier request without a response has already committed.
+  const earlierTs = progress.hasLostCommitRequest ? await settle(input, context, op) : undefined;
   if (earlierTs !== undefined) return earlierTs;
   try {
     const commitTs = await committer.commitPrimary(prewriter, op);
@@ -102,33 +104,34 @@ function lockedKeysOf({ mutations }: CommitInput): Uint8Array[] {
 }
 
 /**
- * Returns commit_ts if prewrites without an answer have committed the transaction. Otherwise it makes sure
- * that they never will. Throws CommitUndetermined.
+ * Returns commit_ts if prewrites without a response have committed the transaction. Otherwise it makes sure that they
+ * never will. Throws CommitUndetermined.
  */
 async function settle(input: CommitInput, context: TxnClientContext, op: Backoffer): Promise<bigint | undefined> {
   const keys = lockedKeysOf(input);
-  const fate = await fenceOwn(input.startTs, keys, context, op).catch((error: unknown) => {
+  const outcome = await fenceOwn(input.startTs, keys, context, op).catch((error: unknown) => {
     context.undetermined.add(input.startTs, keys, false);
     throw error;
   });
-  if (fate.kind !== "committed") return undefined;
-  await new Committer(input, context).commitRest(fate.commitTs);
-  return fate.commitTs;
+  if (outcome.kind !== "committed") return undefined;
+  await new Committer(input, context).commitRest(outcome.commitTs);
+  return outcome.commitTs;
 }
 
-/** Ends a transaction whose outcome is unknown, one way or the other, as a client would that met its expired locks. */
+/** Commits or rolls back a transaction whose outcome is unknown, as another client would after its locks expired. */
 async function decide(input: CommitInput, context: TxnClientContext): Promise<void> {
   const [keys, op] = [lockedKeysOf(input), context.backgroundOp()];
-  let fate = await fenceOwn(input.startTs, keys, context, op);
-  if (fate.kind === "prewritten") {
-    // All keys are locked for two phases, and the commit of the primary may be on its way. Only the primary can settle
-    // that race, so it is rolled back alone. If the commit has won, the store refuses, and the fence tells commit_ts.
+  let outcome = await fenceOwn(input.startTs, keys, context, op);
+  if (outcome.kind === "prewritten") {
+    // All keys are locked for two phases, and the Commit of the primary may be in flight. Only the primary can settle
+    // that race, so it is rolled back alone. If the Commit has won, the store refuses the rollback, and the fence
+    // returns commit_ts.
     const primary = input.mutations.filter(({ key }) => key === input.primary);
     await rollBack(input, primary, context).catch(rethrowAssertion);
-    fate = await fenceOwn(input.startTs, keys, context, op);
+    outcome = await fenceOwn(input.startTs, keys, context, op);
   }
-  if (fate.kind === "rolledBack") await rollBack(input, input.mutations.filter(leavesLock), context);
-  else if (fate.kind === "committed") await new Committer(input, context).commitRest(fate.commitTs);
+  if (outcome.kind === "rolledBack") await rollBack(input, input.mutations.filter(leavesLock), context);
+  else if (outcome.kind === "committed") await new Committer(input, context).commitRest(outcome.commitTs);
 }
 
 /** Rolls keys back; continues in the background if that takes longer than UNDO_WAIT_MS. */

@@ -12,12 +12,12 @@ import {
   packRead,
   packWrite,
   READ_BYTES_MAX,
-  type ReadAnswer,
-  readAnswerOf,
+  type ReadResponse,
+  readResponseOf,
   TOO_LARGE,
   WRITE_DECLINED,
   type WriteOutcome,
-  writeAnswerOf,
+  writeResponseOf,
 } from "../../../rpc/link/index.js";
 import { leaseTimeOf } from "../../lease_time.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../../options/txn.js";
@@ -52,8 +52,12 @@ export interface DirectWrite {
 export type SettledOutcome = KnownOutcome & { readonly lostTs?: bigint };
 
 /** Returns what a read of `keys` has found; undefined if it was declined. */
-function valuesIn({ parts }: TxnClientContext, keys: readonly Uint8Array[], read: Uint8Array): ReadAnswer | undefined {
-  const answer = readAnswerOf(read, keys.length);
+function valuesIn(
+  { parts }: TxnClientContext,
+  keys: readonly Uint8Array[],
+  read: Uint8Array,
+): ReadResponse | undefined {
+  const answer = readResponseOf(read, keys.length);
   if (answer && keys.length > 1) parts.sizes.note(keys.length, read.length);
   else if (!answer && equalBytes(read, TOO_LARGE)) parts.sizes.note(keys.length, 2 * READ_BYTES_MAX);
   return answer;
@@ -68,7 +72,7 @@ export function readDirect(
   keys: readonly Uint8Array[],
   op: Backoffer,
   ts?: bigint,
-): Promise<ReadAnswer | undefined> | undefined {
+): Promise<ReadResponse | undefined> | undefined {
   if (keys.length > context.parts.sizes.fit(TXN_BATCH_GET_KEYS_MAX)) return undefined;
   const route = directRoute(context, keys);
   if (route !== undefined) return readFrom(context, route, keys, op, ts);
@@ -80,7 +84,7 @@ export function readDirect(
   return Promise.all(reads).then((answers) => joined(parts, answers));
 }
 
-function joined(parts: readonly StorePart[], answers: readonly (ReadAnswer | undefined)[]): ReadAnswer | undefined {
+function joined(parts: readonly StorePart[], answers: readonly (ReadResponse | undefined)[]): ReadResponse | undefined {
   const [values, expiries]: [Part[], bigint[]] = [[], []];
   for (const [at, { items }] of parts.entries()) {
     const answer = answers[at];
@@ -99,7 +103,7 @@ function readFrom(
   keys: readonly Uint8Array[],
   op: Backoffer,
   ts: bigint | undefined,
-): Promise<ReadAnswer | undefined> {
+): Promise<ReadResponse | undefined> {
   const request = packRead({ context: route.context, ts, keys });
   return context.parts.sender
     .sendDirect(route, DIRECT.read, request, keys[0] as Uint8Array, op)
@@ -205,7 +209,7 @@ export async function sendWrite(
     noteFailure(op, route, reply.error);
     return reply.error.sent ? { kind: "unknown", why: reply.error.message } : WRITE_DECLINED;
   }
-  const { outcome, spareTs } = writeAnswerOf(reply.value);
+  const { outcome, spareTs } = writeResponseOf(reply.value);
   if (spareTs !== undefined) prefetched.add(spareTs, leaseTimeOf(parts.time));
   if (outcome.kind === "written") assert(outcome.commitTs > (startTs ?? 0n), "a write commits above its start_ts");
   // They may have got further replicas, of which no error of the complete path would tell.

@@ -7,7 +7,7 @@
 
 import { assert } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
-import { DIRECT, firstAnswerOf, packPage } from "../../../rpc/link/index.js";
+import { DIRECT, firstPageResponseOf, packPage } from "../../../rpc/link/index.js";
 import { ANSWER_BYTES } from "../../options/client.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { lastOfFull, type Page, type ReadPage, type ScanDeps, scanBounds, summedPage } from "../../region/scan.js";
@@ -68,7 +68,7 @@ export class FirstPage {
   }
 
   #onAnswer(bytes: Uint8Array, limit: number): Page | undefined {
-    const answer = firstAnswerOf(bytes);
+    const answer = firstPageResponseOf(bytes);
     if (answer === undefined) return undefined;
     this.#context.onTimestamp(answer.ts);
     this.#beginAt(answer.ts);

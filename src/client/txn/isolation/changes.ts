@@ -12,7 +12,7 @@ import { WriteConflictError } from "../errors.js";
 import { withoutHidden } from "../internal_keys.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
-/** Both values of so many keys are in memory together. */
+/** The keys that are compared at a time. Both values of each are in memory together. */
 const KEYS_AT_ONCE = 64;
 
 export interface TwoTimes {
@@ -23,7 +23,7 @@ export interface TwoTimes {
 
 type Version = Omit<PagePair, "key">;
 
-/** Values are compared too, because not every answer tells commit_ts. */
+/** Values are compared too, because not every response includes commit_ts. */
 function isSame(a: Version | undefined, b: Version | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   const [first, second] = [toBigInt(a.commitTs ?? 0), toBigInt(b.commitTs ?? 0)];
@@ -49,7 +49,7 @@ export async function checkKeys(keys: readonly Uint8Array[], times: TwoTimes, op
   }
 }
 
-/** The same for all keys of a range, also those that have come into it. */
+/** Like checkKeys(), for all keys of a range, including keys that were inserted into it. */
 export async function checkRange(range: WireRange, seesJobs: boolean, times: TwoTimes, op: Backoffer): Promise<void> {
   const plan = { range, limit: Infinity, pageSize: SCAN_PAGE_DEFAULT, keyOnly: false };
   const isHidden = seesJobs ? undefined : isSurelyOfQueue;
@@ -69,7 +69,7 @@ export async function checkRange(range: WireRange, seesJobs: boolean, times: Two
   }
 }
 
-/** Returns the conflict over a key; `now`: its version, if that is known. */
+/** Returns the conflict error for a key. `now` is its current version, if known. */
 export function changed(key: Uint8Array, now: Version | undefined, mode: KeyMode): WriteConflictError {
   const reason = "changed since this transaction read it";
   return new WriteConflictError(mode.fromWire(key), 0n, toBigInt(now?.commitTs ?? 0), reason);

@@ -5,13 +5,13 @@ import type { Lock } from "../../options/lock.js";
 import { isGiven } from "../../options/rules.js";
 import type { BeginOptions } from "../../options/txn.js";
 
-/** A guard only reads its key, so the transactions that share one have no conflict over it. */
+/** A guard only reads its key, so transactions that share a guard do not conflict on it. */
 export interface Guard {
-  /** In the form of requests. */
+  /** In request form. */
   readonly key: Uint8Array;
-  /** Throws if the client knows by itself that the condition has ended. */
+  /** Throws if the client already knows that the lock is lost. */
   check(): void;
-  /** The same, and throws unless `value`, which the key has at commit_ts, allows the commit. */
+  /** Like check(), and also throws unless `value`, the key's value at commit_ts, allows the commit. */
   confirm(value: Uint8Array | undefined): void;
 }
 

@@ -1,28 +1,31 @@
-/** What a transaction has read from its snapshot without a lock, whether it found values there or not. Pure. */
+/**
+ * The keys and ranges that a transaction has read from its snapshot without a lock, including keys that had no value.
+ * Pure.
+ */
 import { nextKey } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
 import type { WireRange } from "../../key_mode.js";
 import { namedRange, RangeMap } from "../order/range_map.js";
 
-/** A value that was read, and the timestamp from which it is gone. */
+/** A key that was read, and the timestamp at which its value expires. */
 export interface ReadExpiry {
   readonly key: Uint8Array;
   readonly expiresTs: bigint;
 }
 
-/** Is told of each value that a read finds; `expiresTs` 0n: it never expires. */
+/** Called for each value that a read finds. An `expiresTs` of 0n means that it never expires. */
 export type OnExpiry = (key: Uint8Array, expiresTs: bigint) => void;
 
-/** Reads that nothing keeps from changing. */
-export interface OpenReads {
+/** The reads that no lock protects, and that a serializable commit must therefore check. */
+export interface UnlockedReads {
   readonly keys: readonly Uint8Array[];
   readonly ranges: readonly WireRange[];
-  /** False if all scans have passed over the keys of queues, so that a change of those is no conflict. */
+  /** False if all scans skipped the keys of queues. A change of such a key is then not a conflict. */
   readonly seesJobs: boolean;
   readonly firstExpiry: ReadExpiry | undefined;
 }
 
-/** Stands for one scan. */
+/** Identifies one scan. */
 export interface TrackedScan {
   readonly range: WireRange;
   readonly reverse: boolean;
@@ -32,9 +35,11 @@ export interface TrackedScan {
 export class ReadSet {
   readonly #keys = new Map<string, Uint8Array>();
   readonly #ranges = new RangeMap<true>();
-  /** How far scans have come since #ranges was last asked. A pair of a scan costs only this entry. */
+  /**
+   * How far each scan has advanced since it was last merged into #ranges. Each scanned pair only updates this entry.
+   */
   readonly #scans = new Map<TrackedScan, Uint8Array | undefined>();
-  /** Locked keys whose newest value the transaction has seen since its last get, with #refreshes at that time. */
+  /** The locked keys whose newest value was read after their last snapshot get, each with #refreshes at that time. */
   readonly #fresh = new Map<string, number>();
   #refreshes = 0;
   #seesJobs = false;
@@ -51,14 +56,17 @@ export class ReadSet {
   }
 
   /**
-   * Records that a scan has covered its range up to and with `key`. Without a key it counts whole: it has
-   * ended, or looks for a pair that may lie anywhere.
+   * Records that a scan has covered its range up to and including `key`. Without a key, the whole range counts: the
+   * scan has ended, or is looking for its next pair, which may be anywhere.
    */
   cover(scan: TrackedScan, key?: Uint8Array): void {
     this.#scans.set(scan, key);
   }
 
-  /** Moves a scan to the sorted ranges, and lets go of its key, which is a view of a whole answer. */
+  /**
+   * Merges a scan's progress into the sorted ranges. This also drops its key, which is a view that keeps a whole
+   * response in memory.
+   */
   settle(scan: TrackedScan): void {
     const key = this.#scans.get(scan);
     if (!this.#scans.delete(scan)) return;
@@ -78,7 +86,7 @@ export class ReadSet {
     this.#firstExpiry = { key: new Uint8Array(key), expiresTs };
   };
 
-  /** Records that the transaction has read locked keys at their newest. */
+  /** Records that the transaction has read the newest values of locked keys. */
   refresh(keys: readonly Uint8Array[]): void {
     this.#settleAll();
     this.#refreshes++;
@@ -95,7 +103,7 @@ export class ReadSet {
   }
 
   /** Returns the reads, except those of keys that are known to be unchanged and stay locked. */
-  without(guarded: readonly Uint8Array[]): OpenReads {
+  without(guarded: readonly Uint8Array[]): UnlockedReads {
     this.#settleAll();
     const keys = new Map(this.#keys);
     for (const key of guarded) keys.delete(mapKey(key));

@@ -1,11 +1,11 @@
 /**
- * Makes a commit serializable: between its two phases, checks that all reads of the transaction give at commit_ts
- * what they gave at start_ts. The transaction then has in effect run at commit_ts alone.
+ * Makes a commit serializable. Between the two phases, it checks that every read of the transaction returns the same at
+ * commit_ts as it did at start_ts. In effect, the whole transaction has then run at commit_ts.
  *
- * The result lasts, because a read at commit_ts keeps every later commit above that timestamp. Two transactions
- * that have read each other's keys cannot both pass, because each has locked its keys before it took commit_ts.
+ * The result stays valid, because a read at commit_ts forces every later commit above that timestamp. Two transactions
+ * that have read each other's keys cannot both pass, because each locked its keys before it took commit_ts.
  *
- * The guard of a transaction, whatever its isolation, is checked at the same moment.
+ * A transaction's guard (guard.ts) is checked at the same point, at every isolation level.
  */
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
@@ -13,22 +13,28 @@ import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { changed, checkKeys, checkRange } from "./changes.js";
 import type { Guard } from "./guard.js";
-import type { OpenReads } from "./read_set.js";
+import type { UnlockedReads } from "./read_set.js";
 
-/** When the transaction has read, and the start_ts in its locks. */
+/** The timestamp at which the transaction has read, and the start_ts in its locks. */
 interface ReadTimes {
   readonly startTs: bigint;
   readonly lockTs: bigint;
 }
 
 export class SerialCheck {
-  readonly #reads: OpenReads;
+  readonly #reads: UnlockedReads;
   readonly #times: ReadTimes;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #guard: Guard | undefined;
 
-  constructor(reads: OpenReads, times: ReadTimes, context: TxnClientContext, resolver: LockResolver, guard?: Guard) {
+  constructor(
+    reads: UnlockedReads,
+    times: ReadTimes,
+    context: TxnClientContext,
+    resolver: LockResolver,
+    guard?: Guard,
+  ) {
     this.#reads = reads;
     this.#times = times;
     this.#context = context;
@@ -36,12 +42,14 @@ export class SerialCheck {
     this.#guard = guard;
   }
 
-  /** Whether stores must be asked, so that no prewrite may commit by itself. */
+  /**
+   * Whether the check needs requests to stores. If so, no prewrite may commit by itself, as with 1PC or async commit.
+   */
   get needsTwoPhases(): boolean {
     return this.#reads.keys.length > 0 || this.#reads.ranges.length > 0 || this.#guard !== undefined;
   }
 
-  /** Returns `ts`, or the last timestamp before a value expires that was read, if that is earlier. */
+  /** Returns `ts`, lowered if necessary to just before the first expiry of a value that was read. */
   cap(ts: bigint): bigint {
     const expiresTs = this.#reads.firstExpiry?.expiresTs;
     return expiresTs !== undefined && expiresTs <= ts ? expiresTs - 1n : ts;

@@ -1,7 +1,7 @@
 /**
- * Learns from its keys what has become of a transaction that its prewrites alone may commit. The question
- * is also a fence: a store that finds neither a lock nor a commit writes a rollback record, on which a
- * prewrite fails that arrives later.
+ * Determines from its keys the outcome of a transaction that prewrites alone can commit (1PC or async commit). The
+ * check is also a *fence*: a store that finds neither a lock nor a commit writes a rollback record, so a prewrite that
+ * arrives later fails.
  */
 
 import { EMPTY_BYTES } from "../../../base/index.js";
@@ -22,13 +22,13 @@ interface FenceDeps {
 
 export interface FencedTxn {
   readonly startTs: bigint;
-  /** The keys that get a lock, except those that are known to have one of an async commit. */
+  /** The keys that the transaction locks, except keys already known to have an async commit lock. */
   readonly keys: readonly Uint8Array[];
   /** The greatest min_commit_ts of those known locks; 0n if there are none. */
   readonly minCommitTs: bigint;
 }
 
-export type Fate =
+export type FenceOutcome =
   | { readonly kind: "committed"; readonly commitTs: bigint }
   /** No commit exists, and none can follow. */
   | { readonly kind: "rolledBack" }
@@ -36,8 +36,8 @@ export type Fate =
   | { readonly kind: "prewritten" };
 
 /**
- * No commit was found and none can follow, but GC may have removed one. A transaction that still has a lock is rolled
- * back, because GC resolves the locks of committed transactions first.
+ * No commit was found and none can follow, but GC may have removed the record of one. If the transaction still has a
+ * lock, it counts as rolled back, because GC resolves the locks of committed transactions first.
  */
 interface Collected {
   readonly kind: "collected";
@@ -48,7 +48,7 @@ export async function fence(
   { keys, minCommitTs, startTs }: FencedTxn,
   context: FenceDeps,
   op: Backoffer,
-): Promise<Fate | Collected> {
+): Promise<FenceOutcome | Collected> {
   const { mode, sender } = context.parts;
   let commitTs = minCommitTs;
   let decided: bigint | undefined;
@@ -59,7 +59,7 @@ export async function fence(
     const response = await sender.send(region, "CheckSecondaryLocks", body, partOp);
     if (response === RELOAD) return RELOAD;
     if (response.error !== null) throw errorOf(response.error, startTs, mode);
-    // One region may still have the commit that another has collected.
+    // One Region may still have the commit record although GC has removed it from another.
     if (response.locks.length < part.length) decided ||= toBigInt(response.commitTs);
     gcSafePoint ||= toBigInt(response.gcSafePoint);
     for (const lock of response.locks.map(lockView)) {
@@ -80,17 +80,20 @@ export async function fenceOwn(
   keys: readonly Uint8Array[],
   context: FenceDeps,
   op: Backoffer,
-): Promise<Fate> {
+): Promise<FenceOutcome> {
   try {
-    const fate = await fence({ startTs, keys, minCommitTs: 0n }, context, op);
-    if (fate.kind === "collected") throw new GcTooEarlyError(startTs, fate.gcSafePoint);
-    return fate;
+    const outcome = await fence({ startTs, keys, minCommitTs: 0n }, context, op);
+    if (outcome.kind === "collected") throw new GcTooEarlyError(startTs, outcome.gcSafePoint);
+    return outcome;
   } catch (error) {
     throw new CommitUndeterminedError(startTs, error);
   }
 }
 
-/** Waits for the writes whose start_ts only the own store knows. No rollback record can stop those. */
+/**
+ * Waits for the direct writes whose start_ts was chosen by this process's store. The client does not know that
+ * start_ts, so it cannot stop them with a rollback record.
+ */
 export async function fenceStamped({ parts }: FenceDeps, op: Backoffer): Promise<void> {
   const { direct } = parts.rpc;
   while (direct?.stampsWrites) {

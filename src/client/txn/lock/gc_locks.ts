@@ -44,8 +44,8 @@ export class GcLocks {
   }
 
   /**
-   * Resolves the locks in all regions. Rejects with ClientError when a lock cannot be resolved.
-   * A transaction that `isDead` does not count as running.
+   * Resolves the locks in all regions. Rejects with ClientError when a lock cannot be resolved. A transaction for which
+   * `isDead` returns true is treated as expired.
    */
   async resolve(isDead = (_startTs: bigint): boolean => false): Promise<GcLocksResult> {
     let [regions, resolvedLocks] = [0, 0];

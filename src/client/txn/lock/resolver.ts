@@ -26,7 +26,7 @@ export interface ReadVerdict {
    * locks.
    */
   readonly committed: readonly bigint[];
-  /** 0: no other lock is left. */
+  /** 0 if no lock remains to wait for. */
   readonly waitMs: number;
 }
 
@@ -52,7 +52,7 @@ export class LockResolver {
     let waitMs = Number.POSITIVE_INFINITY;
     for (const group of byStatus(locks)) {
       const [lock] = group as [LockView];
-      const status = await this.#ended(lock, readTs, op);
+      const status = await this.#statusOf(lock, readTs, op);
       if (status.kind === "alive") {
         if (status.isPushed) ignored.push(lock.startTs);
         else waitMs = Math.min(waitMs, Math.max(1, status.remainingMs));
@@ -76,23 +76,23 @@ export class LockResolver {
     return livesMs.length === 0 ? 0 : livesMs.reduce((a, b) => Math.min(a, b));
   }
 
-  /** As `forWrite`, but returns by start_ts how long each of the others lives at least, ms. */
+  /** Like forWrite(), but returns the remaining TTL of each live transaction in ms, by start_ts. */
   async liveAmong(locks: readonly LockView[], op: Backoffer): Promise<Map<bigint, number>> {
     const live = new Map<bigint, number>();
     for (const group of byStatus(locks)) {
       const [lock] = group as [LockView];
-      const status = await this.#ended(lock, 0n, op);
+      const status = await this.#statusOf(lock, 0n, op);
       if (status.kind === "alive") live.set(lock.startTs, Math.max(1, status.remainingMs));
       else await this.#finish(group, status, op);
     }
     return live;
   }
 
-  /** Returns the status of the lock's transaction; ends the transaction if it has expired. */
-  async #ended(lock: LockView, callerTs: bigint, op: Backoffer): Promise<TxnStatus> {
+  /** Returns the status of the lock's transaction, and ends the transaction if it has expired. */
+  async #statusOf(lock: LockView, callerTs: bigint, op: Backoffer): Promise<TxnStatus> {
     const known = this.#cache.get(lock.startTs);
     if (known !== undefined) return known;
-    let status = await this.#ask(lock, callerTs, false, op);
+    let status = await this.#checkPrimary(lock, callerTs, false, op);
     const primary = status.kind === "alive" ? status.primary : undefined;
     if (status.kind === "alive" && primary?.isAsync === true && status.remainingMs < 0) {
       status = await this.#endAsync(lock, primary, callerTs, op);
@@ -101,8 +101,10 @@ export class LockResolver {
     return status;
   }
 
-  /** Asks the primary. While that has neither lock nor record, the transaction lives as long as `lock`. */
-  async #ask(lock: LockView, callerTs: bigint, forceSyncCommit: boolean, op: Backoffer): Promise<TxnStatus> {
+  /**
+   * Checks the primary. While it has neither a lock nor a record, the transaction counts as alive until `lock` expires.
+   */
+  async #checkPrimary(lock: LockView, callerTs: bigint, forceSyncCommit: boolean, op: Backoffer): Promise<TxnStatus> {
     let rollbackIfNotExist = false;
     for (let waits = 0; ; waits++) {
       const nowTs = lock.ttlMs === 0n ? TS_MAX : await this.#context.timestamp(op);
@@ -127,8 +129,9 @@ export class LockResolver {
         rollbackIfNotExist = true;
         continue;
       }
-      // The caller must look at its key again, whose lock may be gone. The primary may never tell: a rollback leaves
-      // no record where another commit has its timestamp, and a later rollback of the key removes that record.
+      // The caller must check its own key again, because that lock may be gone. The primary may never show the outcome:
+      // a rollback leaves no record where another commit has the same timestamp, and a later rollback of the key
+      // removes the record.
       if (lock.isPessimistic || waits >= PRIMARY_WAITS.count) return alive(leftMs);
       await op.wait("txnNotFound", `transaction ${lock.startTs} has no primary lock yet`, 0, PRIMARY_WAITS.mostMs);
     }
@@ -140,16 +143,16 @@ export class LockResolver {
    */
   async #endAsync(lock: LockView, primary: LockView, callerTs: bigint, op: Backoffer): Promise<TxnStatus> {
     const { minCommitTs, secondaries: keys } = primary;
-    const fate = await fence({ startTs: lock.startTs, keys, minCommitTs }, this.#context, op);
-    if (fate.kind === "prewritten") return this.#ask(lock, callerTs, true, op);
-    const status = fate.kind === "committed" ? fate : ROLLED_BACK;
+    const outcome = await fence({ startTs: lock.startTs, keys, minCommitTs }, this.#context, op);
+    if (outcome.kind === "prewritten") return this.#checkPrimary(lock, callerTs, true, op);
+    const status = outcome.kind === "committed" ? outcome : ROLLED_BACK;
     await this.#context.background.run("finish an async commit", () =>
       this.#resolve([primary.key, ...primary.secondaries], lock.startTs, status, this.#context.backgroundOp()),
     );
     return status;
   }
 
-  /** Resolves one group of `byStatus`, whose status is not "alive". */
+  /** Resolves one group from byStatus(), whose transaction has ended. */
   async #finish(locks: readonly LockView[], status: TxnStatus, op: Backoffer): Promise<void> {
     const [first] = locks as [LockView];
     if (first.isPessimistic) return this.#unlock(locks, op);
@@ -194,7 +197,7 @@ export class LockResolver {
   }
 }
 
-/** The lock names a key as its primary that is not: the lock protects nothing. */
+/** The key that a pessimistic lock names as its primary is no longer the primary, so the lock protects nothing. */
 const NOT_LOCKED: TxnStatus = { kind: "rolledBack", isFinal: false };
 
 function alive(leftMs: number): TxnStatus {
@@ -202,11 +205,11 @@ function alive(leftMs: number): TxnStatus {
 }
 
 /**
- * Groups the locks for which one answer of a primary holds, and keeps one lock for each key.
+ * Groups the locks to which the same response from a primary applies, and keeps one lock for each key.
  *
- * A pessimistic lock can be void although its transaction lives: the primary gets no rollback record, and may still be
- * prewritten and committed. If that answer removed a prewritten lock too, the commit would lack that key. Likewise, a
- * lock that names an abandoned primary says nothing about the locks that name the present one.
+ * A pessimistic lock can be invalid although its transaction is alive: the primary gets no rollback record, and may
+ * still be prewritten and committed. If that response also removed a prewritten lock, the commit would lose that key.
+ * Likewise, a lock that names an abandoned primary says nothing about the locks that name the current one.
  */
 function byStatus(locks: readonly LockView[]): LockView[][] {
   const groups = new Map<string, Map<string, LockView>>();

@@ -9,7 +9,7 @@ import type { TxnClientContext } from "../context.js";
 import { errorOf } from "../key_error.js";
 import { type LockView, lockView } from "./view.js";
 
-/** Most locks of one page. */
+/** The maximum number of locks in one page. */
 const SCAN_LIMIT = 256;
 
 export interface LockPage {

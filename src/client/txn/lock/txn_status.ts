@@ -4,20 +4,20 @@ import { type LockView, lockView, remainingMs } from "./view.js";
 
 export type TxnStatus =
   | { readonly kind: "committed"; readonly commitTs: bigint }
-  /** `isFinal` false: only the lock in question is known to be invalid. */
+  /** If `isFinal` is false, only the lock in question is known to be invalid. */
   | { readonly kind: "rolledBack"; readonly isFinal: boolean }
   | {
       readonly kind: "alive";
-      /** Time until the primary lock expires; negative if it has: then this is an async commit. */
+      /** The time until the primary lock expires. It is negative only for an expired async commit. */
       readonly remainingMs: number;
-      /** Whether it will be committed after the caller's timestamp. */
+      /** Whether the transaction can only commit above the caller's timestamp. */
       readonly isPushed: boolean;
       readonly primary: LockView | undefined;
     };
 
 const { Action } = kvrpcpb;
 
-/** Returns the status of the transaction `startTs` at `nowTs`, from a store's answer. */
+/** Returns the status of the transaction `startTs` at `nowTs`, from a store's response. */
 export function statusOf(response: kvrpcpb.CheckTxnStatusResponse, startTs: bigint, nowTs: bigint): TxnStatus {
   const { action, lockInfo } = response;
   const ttlMs = toBigInt(response.lockTtl);

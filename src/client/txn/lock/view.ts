@@ -7,7 +7,7 @@ export interface LockView {
   readonly key: Uint8Array;
   readonly primary: Uint8Array;
   readonly startTs: bigint;
-  /** 0n: expired, whatever its age. */
+  /** 0n means that the lock has expired, regardless of its age. */
   readonly ttlMs: bigint;
   readonly txnSize: bigint;
   readonly isPessimistic: boolean;

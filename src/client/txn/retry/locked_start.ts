@@ -1,14 +1,14 @@
 /**
- * How work begins again after a conflict: it takes pessimistic locks, and only then its snapshot. Nobody can write a
- * locked key above that snapshot, so the work cannot lose on it again, however long it takes.
+ * Starts the next attempt after a conflict: it takes pessimistic locks first, and only then its snapshot. Nobody can
+ * write a locked key above that snapshot, so the attempt cannot conflict on the key again, however long it takes.
  *
  * Such a transaction has two timestamps. Its locks and records have the start_ts that it took before it waited, which
- * also gives its place in the queues. It reads at for_update_ts.
+ * also determines its position in the lock queues. It reads at for_update_ts.
  */
 
 import { compareBytes } from "../../../base/index.js";
 import { quoteKey } from "../../../format/codec/index.js";
-import { readAnswerOf } from "../../../rpc/link/index.js";
+import { readResponseOf } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
 import { ClientError } from "../../errors.js";
 import { RETRY_LOCK_TTL_MS } from "../../options/txn.js";
@@ -27,29 +27,29 @@ export interface WantedLocks {
   /** Not empty. No key is in both lists, or twice in one. */
   readonly exclusive: readonly Uint8Array[];
   readonly shared: readonly Uint8Array[];
-  /** Keys that the work is likely to read. */
+  /** Keys that the attempt is likely to read. They are fetched together with the last lock. */
   readonly reads: readonly Uint8Array[];
-  /** Whether the locks are those of a pessimistic transaction, and live as long. */
+  /** Whether the locks belong to a pessimistic transaction, and so get its longer TTL. */
   readonly isPessimistic: boolean;
-  /** For each lock. `op` bounds the whole wait. */
+  /** The longest wait for each lock. `op` bounds the total. */
   readonly waitMs: number;
   /** How long the locks must live without a heartbeat, if that is longer than usual. */
   readonly ttlMinMs?: number;
   /** The single write for which the keys are locked. */
   readonly write?: QueuedCall;
-  /** Whether it takes a place among the retries of this client that begin with the same key. */
+  /** Whether the attempt first queues in the client, behind other retries with the same primary key. */
   readonly queuesHere?: boolean;
 }
 
 export interface LockedStart {
   readonly locks: PessimisticLocks;
-  /** What a store has read at the locks' for_update_ts. */
+  /** The values of `reads` that a store has returned, at the locks' for_update_ts. */
   readonly known: KnownValues | undefined;
-  /** With `queuesHere`. The caller leaves it when the transaction has ended. */
+  /** Only with `queuesHere`. The caller must leave this place when the transaction has ended. */
   readonly place: Place | undefined;
 }
 
-/** Waits for the locks. After an error it holds none, and waits for none. */
+/** Waits for the locks. After an error, no lock is held and no request is left waiting. */
 export async function lockThenBegin(
   wanted: WantedLocks,
   context: TxnClientContext,
@@ -58,7 +58,8 @@ export async function lockThenBegin(
 ): Promise<LockedStart> {
   const all = [...wanted.exclusive, ...wanted.shared].sort(compareBytes);
   // All retries lock in key order, and so never deadlock each other. The exception is a shared key below the first
-  // exclusive one, because the primary comes first and cannot be shared. After a deadlock that key is the primary.
+  // exclusive key, because the primary is locked first and cannot be shared. After a deadlock, the lowest key becomes
+  // the primary.
   let primary = wanted.exclusive.reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
   for (;;) {
     try {
@@ -73,7 +74,7 @@ export async function lockThenBegin(
   }
 }
 
-/** The general remedy of these two codes leaves open whether something was written. */
+/** Rewrites Timeout and Aborted to say that nothing was written, which their usual remedy leaves open. */
 function explained(error: ClientError, first: Uint8Array, count: number, { parts }: TxnClientContext): ClientError {
   const isTimeout = error.code === "RUTILE:Client:Timeout";
   if (!isTimeout && error.code !== "RUTILE:Client:Aborted") return error;
@@ -90,7 +91,7 @@ function explained(error: ClientError, first: Uint8Array, count: number, { parts
 async function attempt(
   primary: Uint8Array,
   all: readonly Uint8Array[],
-  { isPessimistic, queuesHere, reads: likely, shared, ttlMinMs = 0, waitMs, write }: WantedLocks,
+  { isPessimistic, queuesHere, reads: likelyReads, shared, ttlMinMs = 0, waitMs, write }: WantedLocks,
   { context, op, resolver }: { context: TxnClientContext; resolver: LockResolver; op: Backoffer },
 ): Promise<LockedStart> {
   const { managedTtlMs } = context.options;
@@ -102,7 +103,7 @@ async function attempt(
   try {
     if (queuesHere) place = context.retrying.enter(primary);
     if (place?.ready !== undefined) await op.join(place.ready);
-    const reads = readsBeside(keys.at(-1) as Uint8Array, likely, context);
+    const reads = readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
     const read = await locks.lockBeforeReading({ keys, waitMs, write }, sharedKeys, reads, op);
     return { locks, known: read && knownValues(reads, read), place };
@@ -113,44 +114,48 @@ async function attempt(
   }
 }
 
-/** Returns those of `reads` that the store of `key` leads. */
-function readsBeside(key: Uint8Array, reads: readonly Uint8Array[], context: TxnClientContext): readonly Uint8Array[] {
+/** Returns the keys of `reads` that have the same leader store as `key`. */
+function readsOnSameStore(
+  key: Uint8Array,
+  reads: readonly Uint8Array[],
+  context: TxnClientContext,
+): readonly Uint8Array[] {
   const keys = [key, ...reads];
   const part = storeParts(context, keys)?.[0];
   return part === undefined ? [] : shareOf(part, keys).slice(1);
 }
 
 function knownValues(keys: readonly Uint8Array[], read: Uint8Array): KnownValues | undefined {
-  const answer = readAnswerOf(read, keys.length);
+  const response = readResponseOf(read, keys.length);
   return (
-    answer &&
-    new Map(keys.map((key, i) => [mapKey(key), { value: answer.values[i], expiresTs: answer.expiries[i] ?? 0n }]))
+    response &&
+    new Map(keys.map((key, i) => [mapKey(key), { value: response.values[i], expiresTs: response.expiries[i] ?? 0n }]))
   );
 }
 
-/** What the commit of a run does first, because of the locks that retries take in advance. */
 /**
- * Makes the locks of an optimistic retry fit the writes that it has made. Returns the keys that the caller must find
- * absent in its snapshot.
+ * Before the commit of an optimistic retry, reconciles the locks that it took in advance with the writes that it has
+ * made. Returns the keys that the caller must verify to be absent in its snapshot.
  */
-export async function joinLocks(locks: PessimisticLocks, own: UnionStore, op: Backoffer): Promise<Uint8Array[]> {
+export async function reconcileLocks(locks: PessimisticLocks, own: UnionStore, op: Backoffer): Promise<Uint8Array[]> {
   const writes = own.writes();
   await locks.unshare(
     writes.map(({ key }) => key),
     op,
   );
   const inserts = writes.filter(({ mustBeAbsent }) => mustBeAbsent).map(({ key }) => key);
-  // A pessimistic prewrite cannot check a key without locking it, as it must if the insert was deleted again.
+  // An insert that was deleted again must still be checked, and a pessimistic prewrite can only check keys that it
+  // locks.
   for (const key of inserts) own.lock(key);
-  // A store does not look at the versions of a locked key, so the client has to find out whether it may be inserted.
-  // No version can be newer than the snapshot, which was taken under the lock.
+  // A store does not check the versions of a locked key, so the client must check that it can be inserted. No version
+  // can be newer than the snapshot, which was taken under the lock.
   return inserts.filter((key) => locks.has(key));
 }
 
 /**
- * Throws WriteConflict if retries of this client hold one of the written `keys` or wait for it. The store would give
- * the same answer, so this only saves a request: nothing has been sent, and the next run queues for that key. Keys
- * that were only read must not be passed, because a lock is no conflict for them.
+ * Throws WriteConflict if retries of this client hold or wait for one of the written `keys`. The store would report the
+ * same conflict, so this only saves a request: nothing has been sent, and the next attempt queues for that key. Do not
+ * pass keys that were only read, because a lock does not conflict with a read.
  */
 export function checkNoQueue(keys: readonly Uint8Array[], { parts, retrying }: TxnClientContext): void {
   const key = keys.find((it) => retrying.has(it));

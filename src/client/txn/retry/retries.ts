@@ -1,14 +1,14 @@
 /**
- * Decides which keys each run of one `transaction()` locks in advance (locked_start.ts).
+ * Decides which keys each attempt of one `transaction()` locks in advance (locked_start.ts).
  *
- *     first run    none
- *     second run   the key that the first has lost on, if the transaction writes it
- *     later runs   all that the last has written; and with shared locks, all that it has read and must not change
+ *     first attempt    none
+ *     second attempt   the key on which the first attempt conflicted, if the transaction writes it
+ *     later attempts   all keys that the last attempt wrote; with shared locks, all that it read and must not change
  *
- * So a transaction whose keys stay the same commits by its third run. A key that it only reads is not locked sooner,
- * because most such keys change seldom, and a shared lock holds their writers up for as long as the function takes.
- * Where retries of this client have lately lost on a key, second runs lock it too: they would lose again. That only
- * takes a lock of the third run sooner, and isolation depends on none of these locks.
+ * So a transaction whose keys stay the same commits by its third attempt. A key that is only read is not locked
+ * earlier, because most such keys rarely change, and a shared lock blocks their writers for as long as the function
+ * runs. If retries of this client have recently conflicted on a key, second attempts lock it too, because they would
+ * conflict again. That only takes one of the third attempt's locks earlier. Isolation depends on none of these locks.
  */
 
 import { keyInRange, MIB } from "../../../base/index.js";
@@ -31,17 +31,21 @@ import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
 
 const LOCKED_BYTES_MAX = MIB;
-/** A transaction that has lost a conflict is logged if it has taken so long. */
+/** A transaction with a conflict is logged if it has taken this long in total. */
 const SLOW_MS = 1000;
-/** A key that stays contended costs one third run in this time. */
-const LATELY_MS = 30_000;
+/**
+ * How long a retry's conflict on a key is remembered. A key that stays contended costs one third attempt per period.
+ */
+const CONFLICT_MEMORY_MS = 30_000;
 /**
  * See TracedRun. Once a retry has given way, it allows its function twice the time of the first run, up to `most`. A
  * function that does not await its call ends by then, and so does not give way again and again.
  */
 const AWAITED_AFTER_MS = { least: 50, most: 5000 };
 
-/** The keys for one run, within the limits. Those that are added first get in. */
+/**
+ * The keys that one attempt locks, within the limits on their number and size. Keys that are added first have priority.
+ */
 class KeyChoice {
   /** By map key. */
   readonly all = new Map<string, Uint8Array>();
@@ -67,23 +71,23 @@ class KeyChoice {
 
 export class Retries {
   runs = 0;
-  /** For locks, and in the pauses between runs. */
+  /** The time spent waiting for locks, and in the pauses between attempts. */
   waitedMs = 0;
-  /** Whether the function has made a write through a client that was in the way of its latest run. */
+  /** Whether the latest attempt was blocked by a write that its own function made through a client. */
   hasWrittenItself = false;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #beganMs: number;
-  /** The keys that runs have lost on, the latest first. */
-  readonly #lost: Uint8Array[] = [];
-  /** Those of the latest run. */
+  /** The keys on which attempts have conflicted, the latest first. */
+  readonly #conflictKeys: Uint8Array[] = [];
+  /** The keys that the latest attempt locked in advance. */
   #keys: KeyChoice | undefined;
-  /** Undefined in the first run, which most transactions never leave. */
-  #stalls: Stalls | undefined;
+  /** Undefined during the first attempt, which is the only one for most transactions. */
+  #stalls: StallMeter | undefined;
   #isTraced = false;
   #timesGivenWay = 0;
-  #firstRunMs = 0;
-  /** Whether the latest run has come to the end of its function, and so has shown all its writes. */
+  #firstAttemptMs = 0;
+  /** Whether the function of the latest attempt ran to its end, so that all its writes are known. */
   #isComplete = false;
 
   constructor(context: TxnClientContext, resolver: LockResolver) {
@@ -92,7 +96,7 @@ export class Retries {
     this.#beganMs = this.#nowMs();
   }
 
-  /** Runs the function. */
+  /** Runs the function for one attempt. */
   async follow<T>(run: OpenTransaction, work: () => Promise<T>): Promise<T> {
     const [begun, keys] = [onBegin(), this.#keys?.all];
     this.runs++;
@@ -109,27 +113,30 @@ export class Retries {
     }
   }
 
-  /** Notes what has ended a run. */
+  /** Records the error that has ended an attempt. */
   onFailure(error: unknown): void {
     if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
     const key = this.#context.parts.mode.toWire(error.key);
-    if (this.#lost.unshift(key) > 1) this.#context.lostAgainMs.set(mapKey(key), this.#nowMs());
+    if (this.#conflictKeys.unshift(key) > 1) this.#context.retryConflictsMs.set(mapKey(key), this.#nowMs());
   }
 
-  /** Waits for the next run after `last` has failed. Undefined: that run has no locks. Throws what ends `options`. */
+  /**
+   * Waits until the next attempt can start after `last` has failed. Returns its locks, or undefined if it takes none.
+   * Throws on the timeout or signal of `options`.
+   */
   async next(last: OpenTransaction, options: TransactionOptions): Promise<LockedStart | undefined> {
     const context = this.#context;
     const [op, beganMs] = [context.newOp(options), this.#nowMs()];
-    if (this.runs === 1) this.#firstRunMs = beganMs - this.#beganMs;
+    if (this.runs === 1) this.#firstAttemptMs = beganMs - this.#beganMs;
     if (last.hasGivenWay) this.#timesGivenWay++;
-    this.#stalls ??= new Stalls(context.parts.time);
+    this.#stalls ??= new StallMeter(context.parts.time);
     try {
       this.#keys = await this.#choose(last, op);
       const { exclusive, shared } = this.#keys;
-      // Locks do not help a function that is in its own way. They do not cover a key that changes from run to run
-      // either, and there a pause keeps colliding transactions from colliding again.
+      // Locks do not help a function that conflicts with its own client calls. Nor do they cover a key that differs in
+      // each attempt; there, a random pause keeps the same transactions from conflicting again.
       if (this.hasWrittenItself) return undefined;
-      if (this.runs > 2 || this.#lost.length < this.runs) await this.#pause(op);
+      if (this.runs > 2 || this.#conflictKeys.length < this.runs) await this.#pause(op);
       if (exclusive.length === 0) return undefined;
       const { isPessimistic, firstReads: reads } = last;
       const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
@@ -140,7 +147,7 @@ export class Retries {
         isPessimistic,
         waitMs,
         ttlMinMs: Math.min(this.#stalls.ttlMs, context.options.lifetimeMaxMs),
-        // The stores' detector must see the wait of a transaction that another retry awaits.
+        // If another retry awaits this transaction, it must wait in the store, where the deadlock detector sees it.
         queuesHere: !isPessimistic && awaitersOf(0n, undefined).length === 0,
       };
       return await lockThenBegin(wanted, context, this.#resolver, op);
@@ -150,7 +157,7 @@ export class Retries {
   }
 
   end(isCommitted: boolean): void {
-    const [key] = this.#lost;
+    const [key] = this.#conflictKeys;
     if (key === undefined || (this.runs === 1 && this.waitedMs === 0)) return;
     const totalMs = this.#nowMs() - this.#beganMs;
     if (totalMs < SLOW_MS && isCommitted) return;
@@ -165,7 +172,7 @@ export class Retries {
 
   #tracedRun(txn: OpenTransaction, keys: TracedRun["keys"]): TracedRun {
     const [{ least, most }, timesGivenWay] = [AWAITED_AFTER_MS, this.#timesGivenWay];
-    const awaitedAfterMs = timesGivenWay > 0 ? Math.min(least + 2 * this.#firstRunMs, most) : least;
+    const awaitedAfterMs = timesGivenWay > 0 ? Math.min(least + 2 * this.#firstAttemptMs, most) : least;
     const onWrittenItself = (): void => {
       this.hasWrittenItself = true;
     };
@@ -174,19 +181,19 @@ export class Retries {
 
   async #choose(last: OpenTransaction, op: Backoffer): Promise<KeyChoice> {
     const choice = new KeyChoice();
-    const [latest] = this.#lost;
+    const [latest] = this.#conflictKeys;
     const { reads, written } = last.usedKeys();
     const names = new Set(written.map(mapKey));
-    // A pessimistic function that a conflict has cut short was about to write that key, and may write any that it has
-    // read. A shared lock would have to be given up for that.
-    const isCutShort = last.isPessimistic && !this.#isComplete;
-    const lost = this.#lost.filter((key) => isCutShort || names.has(mapKey(key)));
-    choice.add([...lost, ...this.#starving(written)], "exclusive");
-    // Transactions that each add a key to a range that all have read conflict without a key in common. They meet at the
-    // start of the range.
+    // If a conflict interrupted a pessimistic function, it was about to write that key, and may still write any key
+    // that it has read. A shared lock would have to be released for such a write, so these locks are exclusive.
+    const wasInterrupted = last.isPessimistic && !this.#isComplete;
+    const conflicted = this.#conflictKeys.filter((key) => wasInterrupted || names.has(mapKey(key)));
+    choice.add([...conflicted, ...this.#recentlyContended(written)], "exclusive");
+    // Transactions that each insert a key into a range that all of them have read conflict without a common key.
+    // Locking the start of the range gives them one, and so serializes them.
     const isWrittenInto = ({ end, start }: WireRange): boolean =>
       start.length > 0 &&
-      this.#lost.some((key) => keyInRange(key, start, end) && !names.has(mapKey(key))) &&
+      this.#conflictKeys.some((key) => keyInRange(key, start, end) && !names.has(mapKey(key))) &&
       written.some((key) => keyInRange(key, start, end));
     const ranges = reads?.ranges ?? [];
     choice.add(
@@ -194,26 +201,27 @@ export class Retries {
       "exclusive",
     );
     const isSecond = this.runs === 1;
-    const isLostEnough = isSecond && !last.isPessimistic && latest !== undefined && this.#checksAboveSnapshot(latest);
-    if (!isLostEnough) choice.add(written, "exclusive");
-    if (reads === undefined || !(isCutShort || last.isSerializable)) return choice;
+    const locksConflictOnly =
+      isSecond && !last.isPessimistic && latest !== undefined && this.#checksAboveSnapshot(latest);
+    if (!locksConflictOnly) choice.add(written, "exclusive");
+    if (reads === undefined || !(wasInterrupted || last.isSerializable)) return choice;
     if (isSecond) {
-      const starving = this.#starving(reads.keys);
+      const contended = this.#recentlyContended(reads.keys);
       // A shared lock needs a primary.
-      if (starving.length > 0 && choice.exclusive.length === 0) choice.add(written.slice(0, 1), "exclusive");
-      choice.add(starving, "shared");
+      if (contended.length > 0 && choice.exclusive.length === 0) choice.add(written.slice(0, 1), "exclusive");
+      choice.add(contended, "shared");
       return choice;
     }
-    const how = isCutShort ? "exclusive" : "shared";
-    choice.add(this.#lost, how);
+    const how = wasInterrupted ? "exclusive" : "shared";
+    choice.add(this.#conflictKeys, how);
     choice.add(reads.keys, how);
     for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
     return choice;
   }
 
-  #starving(keys: readonly Uint8Array[]): Uint8Array[] {
-    const [{ lostAgainMs }, sinceMs] = [this.#context, this.#nowMs() - LATELY_MS];
-    return keys.filter((key) => (lostAgainMs.get(mapKey(key)) ?? -Infinity) > sinceMs);
+  #recentlyContended(keys: readonly Uint8Array[]): Uint8Array[] {
+    const [{ retryConflictsMs }, sinceMs] = [this.#context, this.#nowMs() - CONFLICT_MEMORY_MS];
+    return keys.filter((key) => (retryConflictsMs.get(mapKey(key)) ?? -Infinity) > sinceMs);
   }
 
   /**
@@ -248,16 +256,19 @@ export class Retries {
   }
 }
 
-/**
- * Measures how long a transaction's function blocks the event loop. No heartbeat leaves meanwhile, so the locks of its
- * next attempt must live that long by themselves. Time that the function spends awaiting does not count: a longer TTL
- * also makes others wait longer for a client that has died.
- */
 const TICK_MS = 250;
-/** A lock has about half of its TTL left when a heartbeat is due, so this covers a stall of almost twice the length. */
+/**
+ * A lock has about half of its TTL left when a heartbeat is due, so this factor covers a stall of almost twice the
+ * longest one measured.
+ */
 const TTL_PER_STALL = 4;
 
-class Stalls {
+/**
+ * Measures how long a transaction's function blocks the event loop. No heartbeat is sent meanwhile, so the locks of the
+ * next attempt need a TTL that long. Time that the function spends awaiting does not count, because a longer TTL also
+ * makes others wait longer for a client that has died.
+ */
+class StallMeter {
   readonly #time: ClientTime;
   #longestMs = 0;
 

@@ -1,6 +1,6 @@
 /**
- * Sums a range in the stores. Where one returns pairs, the client sums those: TiKV always does, and
- * Rutile after a lock or among the keys of queues.
+ * Counts or checksums a range in the stores. If a store returns pairs instead of a sum, the client adds them up. TiKV
+ * always does, and Rutile does after a lock or among the keys of queues.
  */
 import { crc64 } from "../../../base/kernel/index.js";
 import { toBigInt } from "../../../format/pb/index.js";

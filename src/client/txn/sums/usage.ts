@@ -22,7 +22,7 @@ export interface Usage {
 
 type Group = Pick<Usage, "kind" | "name"> & { readonly end: Uint8Array };
 
-/** A level ends with the next part of an array, or with the next separator of a text. */
+/** A level ends with the next part of an array key, or with the next separator of a string key. */
 function groupOf(key: Uint8Array, prefix: Uint8Array): Group {
   const alone: Group = { kind: "key", name: key, end: nextKey(key) };
   const parts = decodeArrayKey(key);

@@ -16,13 +16,13 @@ import { fromBigInt, kvrpcpb, StrictReader, toBigInt, WireWriter } from "../../.
 import {
   ADDEND_LIMIT,
   DECLINED,
-  type LinkAnswer,
   type LinkCaller,
+  type LinkResponse,
   lockReadOf,
   type Part,
-  packFirstAnswer,
-  packReadAnswer,
-  packWriteAnswer,
+  packFirstPageResponse,
+  packReadResponse,
+  packWriteResponse,
   pageRequestOf,
   prewritePartOf,
   READ_BYTES_MAX,
@@ -65,13 +65,13 @@ export class DirectCalls {
     private readonly timestamps: TimestampSource,
   ) {}
 
-  read(bytes: Uint8Array, admit: ThrottleRead): Answer<LinkAnswer> {
+  read(bytes: Uint8Array, admit: ThrottleRead): Answer<LinkResponse> {
     const request = readOf(bytes);
     const readAt = (ts: bigint) => admit(BATCH_GET, () => this.readAt(request, ts));
     return request.ts === undefined ? this.atPresent(1, readAt) : readAt(request.ts);
   }
 
-  scan(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkAnswer> {
+  scan(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkResponse> {
     const { bytesMax = 0, context: encoded, endKey, keyOnly, limit, needSum, reverse, startKey } = pageRequestOf(bytes);
     const { message: context } = this.commits.contextOf(encoded);
     return this.atPresent(1, (ts) => {
@@ -92,13 +92,13 @@ export class DirectCalls {
       };
       return admit(SCAN, () =>
         answered(SCAN.run(this.context, request, caller), (read) =>
-          isStatus(read) ? read : packFirstAnswer({ ts, read }),
+          isStatus(read) ? read : packFirstPageResponse({ ts, read }),
         ),
       );
     });
   }
 
-  write(bytes: Uint8Array): Answer<LinkAnswer> {
+  write(bytes: Uint8Array): Answer<LinkResponse> {
     const { hasExpiries, isBlind, mustNotWait, prewrite, startTs } = writeOf(bytes);
     // Lifetimes count from `nowTs`, so a wait would shorten them.
     const mayWait = !mustNotWait && !hasExpiries;
@@ -108,11 +108,11 @@ export class DirectCalls {
     });
   }
 
-  update(bytes: Uint8Array, admit: ThrottleRead): Answer<LinkAnswer> {
+  update(bytes: Uint8Array, admit: ThrottleRead): Answer<LinkResponse> {
     const { context, key, kind, life, operand, startTs, value } = updateOf(bytes);
     const { ctx, message } = this.commits.contextOf(context);
     const { txn } = this.context.storage;
-    const updateAt = (times: WriteTimes): Answer<LinkAnswer> => {
+    const updateAt = (times: WriteTimes): Answer<LinkResponse> => {
       const { nowTs, spareTs } = times;
       // It never waits: what it decides at `nowTs` would be outdated by the wait.
       // The spread comes last: after a leading one, V8 gives each such object a shape of its own.
@@ -136,7 +136,7 @@ export class DirectCalls {
     return this.writing(startTs, (times) => admit(GET, () => updateAt(times)));
   }
 
-  stamp(bytes: Uint8Array): Answer<LinkAnswer> {
+  stamp(bytes: Uint8Array): Answer<LinkResponse> {
     const { context, delayMs, pairs, startTs, fenceKey } = stampRequestOf(bytes);
     const { message } = this.commits.contextOf(context);
     return this.writing(startTs, (times) => {
@@ -150,22 +150,22 @@ export class DirectCalls {
     });
   }
 
-  prewrite(bytes: Uint8Array): Answer<LinkAnswer> {
+  prewrite(bytes: Uint8Array): Answer<LinkResponse> {
     const { mustNotWait, prewrite, startTs, takesTimestamp } = prewritePartOf(bytes);
-    const above = async (ts: bigint): Promise<LinkAnswer> =>
+    const above = async (ts: bigint): Promise<LinkResponse> =>
       answerOf(await this.commits.run(stamped(prewrite, startTs, ts), { mayWait: !mustNotWait }));
     return takesTimestamp ? this.atPresent(1, above) : above(0n);
   }
 
-  async commit(bytes: Uint8Array): Promise<LinkAnswer> {
+  async commit(bytes: Uint8Array): Promise<LinkResponse> {
     return answerOf(await this.commits.commit(bytes));
   }
 
-  lock(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkAnswer> {
+  lock(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkResponse> {
     return this.locking(bytes, undefined, admit, caller);
   }
 
-  lockRead(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkAnswer> {
+  lockRead(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkResponse> {
     const { lock, reads } = lockReadOf(bytes);
     return this.locking(lock, reads, admit, caller);
   }
@@ -175,7 +175,7 @@ export class DirectCalls {
     reads: readonly Uint8Array[] | undefined,
     admit: ThrottleRead,
     caller: LinkCaller,
-  ): Answer<LinkAnswer> {
+  ): Answer<LinkResponse> {
     const message = decoded(() => kvrpcpb.PessimisticLockRequest.decode(new StrictReader(bytes)));
     const { clock, storage } = this.context;
     const ctx = this.commits.ctxOf(message.context);
@@ -184,12 +184,15 @@ export class DirectCalls {
   }
 
   /** Calls `use` with the largest of `count` new timestamps. Without them, the call is declined. */
-  private atPresent(count: number, use: (ts: bigint) => Answer<LinkAnswer>): Answer<LinkAnswer> {
+  private atPresent(count: number, use: (ts: bigint) => Answer<LinkResponse>): Answer<LinkResponse> {
     return answered(this.timestamps(count), (ts) => (typeof ts === "bigint" ? use(ts) : DECLINED));
   }
 
   /** The spare is the least that commit_ts can be. So a client seldom meets its own last write above its start_ts. */
-  private writing(startTs: bigint | undefined, write: (times: WriteTimes) => Answer<LinkAnswer>): Answer<LinkAnswer> {
+  private writing(
+    startTs: bigint | undefined,
+    write: (times: WriteTimes) => Answer<LinkResponse>,
+  ): Answer<LinkResponse> {
     if (startTs === undefined) return this.atPresent(1, (nowTs) => write({ nowTs, startTs, spareTs: undefined }));
     return this.atPresent(2, (spareTs) => write({ nowTs: spareTs - 1n, startTs, spareTs }));
   }
@@ -202,7 +205,7 @@ export class DirectCalls {
       return answered(txn.get(ctx, keys[0] as Uint8Array, ts, newExecDetails()), (reply) => {
         if (!reply.ok) return DECLINED;
         const { expiresTs, value } = reply.value;
-        return packReadAnswer({ values: [value], expiries: expiresTs ? [expiresTs] : [] });
+        return packReadResponse({ values: [value], expiries: expiresTs ? [expiresTs] : [] });
       });
     }
     return answered(readPairs(txn, ctx, keys, ts, READ_BYTES_MAX), (pairs) => valuesOf(keys, pairs, READ_BYTES_MAX));
@@ -213,7 +216,7 @@ export class DirectCalls {
     { nowTs, spareTs, startTs }: WriteTimes,
     { mayWait, readTs }: PrewriteTerms,
     seen?: Seen,
-  ): Promise<LinkAnswer> {
+  ): Promise<LinkResponse> {
     const whole = stamped(prewrite, startTs, nowTs);
     const outcome = await this.commits.run(whole, { readTs, mayWait });
     if (outcome.kind !== "written") return answerOf(outcome, spareTs);
@@ -222,8 +225,8 @@ export class DirectCalls {
 }
 
 /** An unknown outcome must not look like an answer, so it ends the call as a lost connection would. */
-function answerOf(outcome: WriteOutcome, spareTs?: bigint): LinkAnswer {
-  return outcome.kind === "unknown" ? unavailable(outcome.why) : packWriteAnswer({ outcome, spareTs });
+function answerOf(outcome: WriteOutcome, spareTs?: bigint): LinkResponse {
+  return outcome.kind === "unknown" ? unavailable(outcome.why) : packWriteResponse({ outcome, spareTs });
 }
 
 /** A `maxCommitTs` of 0n is no bound. */

@@ -6,11 +6,11 @@ import { assert, type Clock, KIB } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import {
   DECLINED,
-  type LinkAnswer,
   type LinkCaller,
+  type LinkResponse,
   LOCKED_KEYS_MAX,
   PREFETCHED_KEYS_MAX,
-  packLockAnswer,
+  packLockResponse,
   READ_BYTES_MAX,
   type TimestampSource,
 } from "../../../rpc/link/index.js";
@@ -58,7 +58,7 @@ export async function lockInOrder(
   call: LockCall,
   message: kvrpcpb.PessimisticLockRequest,
   reads: readonly Uint8Array[] | undefined,
-): Promise<LinkAnswer> {
+): Promise<LinkResponse> {
   const { admit, caller, ctx, timestamps, txn } = call;
   const parsed = pessimisticLockRequest(message);
   const isTooLarge = message.mutations.length > LOCKED_KEYS_MAX || (reads?.length ?? 0) > PREFETCHED_KEYS_MAX;
@@ -78,14 +78,14 @@ export async function lockInOrder(
     ...legacyFields(results),
   }).finish();
   const isReading = reads !== undefined && results.length === request.keys.length;
-  if (!isReading && forUpdateTs === request.forUpdateTs) return packLockAnswer({ response, forUpdateTs: undefined });
+  if (!isReading && forUpdateTs === request.forUpdateTs) return packLockResponse({ response, forUpdateTs: undefined });
   // The client will read at this timestamp, so it must come from PD: a commit_ts may be one that PD has not reached.
   // It is taken while the locks are held. Every commit of these keys so far lies at or below it, and none can follow.
   const nowTs = await timestamps(1);
-  if (typeof nowTs !== "bigint") return packLockAnswer({ response, forUpdateTs: 0n });
+  if (typeof nowTs !== "bigint") return packLockResponse({ response, forUpdateTs: 0n });
   if (!isReading || nowTs < forUpdateTs)
-    return packLockAnswer({ response, forUpdateTs: nowTs > forUpdateTs ? nowTs : forUpdateTs });
-  const answer = (read: Uint8Array) => packLockAnswer({ response, forUpdateTs: nowTs, read });
+    return packLockResponse({ response, forUpdateTs: nowTs > forUpdateTs ? nowTs : forUpdateTs });
+  const answer = (read: Uint8Array) => packLockResponse({ response, forUpdateTs: nowTs, read });
   if (reads.length === 0) return answer(DECLINED);
   const keys = encodedKeys(reads);
   const read = await admit(BATCH_GET, () =>

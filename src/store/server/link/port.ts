@@ -1,6 +1,6 @@
 /** The link on the store's port: the direct calls, within the bounds of BatchCommands. */
 import { http2Stream } from "../../../rpc/grpc/index.js";
-import { type CallRoute, type LinkAnswer, LinkStreams, type PortStream } from "../../../rpc/link/index.js";
+import { type CallRoute, type LinkResponse, LinkStreams, type PortStream } from "../../../rpc/link/index.js";
 import { takenBytes } from "../../../rpc/net/index.js";
 import { resourceExhausted } from "../grpc_status.js";
 import { ReaderWatchdog } from "../guard/reader_watchdog.js";
@@ -19,7 +19,7 @@ export function portLinks(options: ServerOptions, deps: DirectRouteDeps, metrics
     },
   });
   const measured = (type: string, route: CallRoute): CallRoute => {
-    const end = (beganMs: number, answer: LinkAnswer): LinkAnswer => {
+    const end = (beganMs: number, answer: LinkResponse): LinkResponse => {
       metrics.observeCalls(type, (clock.monotonicMs() - beganMs) / 1000);
       if (!(answer instanceof Uint8Array)) metrics.countFailure(type);
       return answer;

@@ -2,7 +2,7 @@
 
 import { assert, equalBytes } from "../../../base/index.js";
 import type { Part } from "../../../rpc/link/index.js";
-import { DECLINED, type LinkAnswer, packReadAnswer, TOO_LARGE } from "../../../rpc/link/index.js";
+import { DECLINED, type LinkResponse, packReadResponse, TOO_LARGE } from "../../../rpc/link/index.js";
 import { newExecDetails, type TxnContext, type TxnPair, type TxnStorage } from "../../storage/index.js";
 import type { Answer, Rpc } from "../rpc.js";
 import { answered } from "../rpc.js";
@@ -17,7 +17,7 @@ export const [GET, BATCH_GET, SCAN, LOCK] = ["KvGet", "KvBatchGet", "KvScan", "K
  * Runs `read` once the budget has room. That comes after the wait for a timestamp: reads that are admitted and wait
  * together would all find their values at once, however large those are.
  */
-export type ThrottleRead = (rpc: Rpc, read: () => Answer<LinkAnswer>) => Answer<LinkAnswer>;
+export type ThrottleRead = (rpc: Rpc, read: () => Answer<LinkResponse>) => Answer<LinkResponse>;
 
 /** Reads encoded keys of any Regions that this store leads. Undefined: the read has failed. */
 export function readPairs(
@@ -51,5 +51,5 @@ export function valuesOf(
     if (pair.expiresTs) expiries[at] = pair.expiresTs;
     values[at++] = pair.value;
   }
-  return packReadAnswer({ values, expiries });
+  return packReadResponse({ values, expiries });
 }

@@ -15,9 +15,9 @@ function both<M>(message: M, hex: string, pack: (it: M) => Uint8Array, parse: (b
 
 test("reads", () => {
   both({ context: C, ts: 5n, keys: [K, V] }, `00 02cc ${u64(5)} 02aa 02bb`, direct.packRead, direct.readOf);
-  const answerOf = (bytes: Uint8Array) => direct.readAnswerOf(bytes, 2);
-  both({ values: [undefined, V], expiries: [] }, "00 00 02bb", direct.packReadAnswer, answerOf);
-  both({ values: [K, V], expiries: [0n, 7n] }, `00 02aa 02bb 00 ${u64(7)}`, direct.packReadAnswer, answerOf);
+  const answerOf = (bytes: Uint8Array) => direct.readResponseOf(bytes, 2);
+  both({ values: [undefined, V], expiries: [] }, "00 00 02bb", direct.packReadResponse, answerOf);
+  both({ values: [K, V], expiries: [0n, 7n] }, `00 02aa 02bb 00 ${u64(7)}`, direct.packReadResponse, answerOf);
 });
 
 test("writes and updates", () => {
@@ -48,7 +48,8 @@ test("writes and updates", () => {
     (it: direct.Started<direct.UpdateRequest>) => direct.packUpdate(it.startTs, it),
     direct.updateOf,
   );
-  const answer = (it: direct.WriteAnswer, hex: string) => both(it, hex, direct.packWriteAnswer, direct.writeAnswerOf);
+  const answer = (it: direct.WriteResponse, hex: string) =>
+    both(it, hex, direct.packWriteResponse, direct.writeResponseOf);
   const seen = { value: V, expiresTs: 0n, ts: 6n };
   answer({ outcome: { kind: "declined" }, spareTs: 4n }, `00 ${u64(0)} ${u64(4)}`);
   answer({ outcome: { kind: "unchanged", seen }, spareTs: undefined }, `00 00 00 02bb ${u64(0)} ${u64(6)}`);
@@ -64,7 +65,7 @@ test("writes and updates", () => {
 });
 
 test("first reads, pages, blind writes and stamped pairs", () => {
-  both({ ts: 5n, read: V }, `00 ${u64(5)} 02bb`, direct.packFirstAnswer, direct.firstAnswerOf);
+  both({ ts: 5n, read: V }, `00 ${u64(5)} 02bb`, direct.packFirstPageResponse, direct.firstPageResponseOf);
   both(
     { context: C, startKey: K, endKey: V, limit: 9, keyOnly: false, needSum: true, reverse: true },
     `00 02cc 02aa 02bb ${u64(9)} 00 01 01`,
@@ -94,8 +95,8 @@ test("first reads, pages, blind writes and stamped pairs", () => {
 });
 
 test("another answer declines a call, and a request without its parts is refused", () => {
-  assert.is(direct.readAnswerOf(new Uint8Array(), 1), undefined);
-  assert.is(direct.writeAnswerOf(one(0x0a)).outcome.kind, "declined");
+  assert.is(direct.readResponseOf(new Uint8Array(), 1), undefined);
+  assert.is(direct.writeResponseOf(one(0x0a)).outcome.kind, "declined");
   for (const parse of [direct.readOf, direct.writeOf, direct.updateOf, direct.pageRequestOf, direct.stampRequestOf])
     assert.throws(() => parse(one(0)), /lacks a part/);
 });

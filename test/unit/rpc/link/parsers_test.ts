@@ -15,9 +15,9 @@ const PARSERS = [
   link.writeOf,
   link.updateOf,
   link.stampRequestOf,
-  link.firstAnswerOf,
-  link.writeAnswerOf,
-  (bytes: Uint8Array) => link.readAnswerOf(bytes, 1),
+  link.firstPageResponseOf,
+  link.writeResponseOf,
+  (bytes: Uint8Array) => link.readResponseOf(bytes, 1),
 ];
 
 const someBytes = (prng: Prng): Uint8Array => new Uint8Array(prng.pick([0, 1, 8, 126, 127, 300])).fill(prng.below(256));

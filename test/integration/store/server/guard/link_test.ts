@@ -64,15 +64,17 @@ const callOf = (served: Served, name: DirectName, keys: readonly [Uint8Array, Ui
 /** Returns whether a call has read or written. */
 function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   if (kind !== link.FRAME.message) return false;
-  if (link.isDirectWrite(DIRECT[name]) || name === "commit") return link.writeAnswerOf(body).outcome.kind === "written";
-  if (name === "lockRead") return link.readAnswerOf(link.lockAnswerOf(body)?.read ?? link.DECLINED, 1) !== undefined;
+  if (link.isDirectWrite(DIRECT[name]) || name === "commit")
+    return link.writeResponseOf(body).outcome.kind === "written";
+  if (name === "lockRead")
+    return link.readResponseOf(link.lockResponseOf(body)?.read ?? link.DECLINED, 1) !== undefined;
   if (name === "lock") {
-    const response = link.lockAnswerOf(body)?.response;
+    const response = link.lockResponseOf(body)?.response;
     return response !== undefined && kvrpcpb.PessimisticLockResponse.decode(response).notFounds.length === 2;
   }
-  const read = name === "read" ? body : link.firstAnswerOf(body)?.read;
+  const read = name === "read" ? body : link.firstPageResponseOf(body)?.read;
   if (read === undefined) return false;
-  if (name !== "scan") return link.readAnswerOf(read, 2) !== undefined;
+  if (name !== "scan") return link.readResponseOf(read, 2) !== undefined;
   const { error, regionError } = kvrpcpb.ScanResponse.decode(read);
   return error === null && regionError === null;
 }
@@ -161,7 +163,7 @@ test("an update does not commit after a read has found its value expired", () =>
         life,
       });
       const [answer] = await calls.call([DIRECT.update, body]);
-      return link.writeAnswerOf(answer?.body as Uint8Array).outcome.kind;
+      return link.writeResponseOf(answer?.body as Uint8Array).outcome.kind;
     };
     const isGone = async () => {
       const answer = await unary(client, "KvGet", {
