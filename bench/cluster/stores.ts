@@ -1,11 +1,11 @@
 /** Runs PD and three stores as processes on this machine, on any core, for benches. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import type { ChildProcess } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PdClient } from "../../src/pd_client/index.js";
 import { eventually } from "../../test/support/eventually.js";
-import { MAIN } from "../../test/support/process/rutile.js";
+import { MAIN, type Ready, Rutile } from "../../test/support/process/rutile.js";
 import { sumOf, type Usage } from "../server/support/etcd.js";
 import { type StoreAddress, usageOf } from "../server/support/processes.js";
 
@@ -80,41 +80,26 @@ function childrenOf({ pid }: ChildProcess): number[] {
   return readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ").map(Number);
 }
 
-async function stopProcess(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null) return;
-  const ended = new Promise((resolve) => child.once("exit", resolve));
-  child.kill("SIGTERM");
-  await ended;
-}
-
 /** Starts PD and three stores and waits until the first region has a replica on each. */
 export async function startCluster(main = MAIN, env = {}): Promise<BenchCluster> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-bench-cluster-"));
-  const readyFile = join(directory, "ready.json");
-  const flags = ["--stores", String(STORES), "--base-port", "0", "--ready-file", readyFile];
-  const args = [main, "up", ...flags, "--data-dir", join(directory, "data")];
-  const child = spawn(process.execPath, args, {
-    stdio: ["ignore", "ignore", "inherit"],
-    env: { ...process.env, ...env },
-  });
+  const flags = ["--stores", String(STORES), "--base-port", "0", "--data-dir", join(directory, "data")];
+  const up = new Rutile(["up", ...flags], { main, env });
   let pd: PdClient | undefined;
   const stop = async (): Promise<void> => {
     pd?.close();
-    await stopProcess(child);
+    await up.stop();
+    process.stderr.write(up.stderr);
     rmSync(directory, { recursive: true, force: true });
   };
   try {
-    await eventually("the cluster to be ready", () => existsSync(readyFile));
-    const info = JSON.parse(readFileSync(readyFile, "utf8")) as {
-      pd: string;
-      stores: ReadyStore[];
-    };
+    const info = (await up.ready()) as Ready & { pd: string; stores: ReadyStore[] };
     const client = new PdClient({ endpoints: [info.pd] });
     pd = client;
     await eventually("three replicas", async () => (await locate(client)) !== undefined);
     return {
       pdAddress: info.pd,
-      pids: childrenOf(child),
+      pids: childrenOf(up.child),
       leader: async () => (await locate(client)) as StoreAddress,
       stats: async () => clusterSum(await Promise.all(info.stores.map(usageOfStore))),
       stop,

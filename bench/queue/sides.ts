@@ -1,12 +1,11 @@
 /** The queues that the bench compares, behind one interface. */
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 import type { Client } from "../../src/open/index.js";
-import { eventually } from "../../test/support/eventually.js";
 import { freePort } from "../../test/support/free_ports.js";
+import { Subprocess } from "../../test/support/process/subprocess.js";
 import { tmpDir } from "../../test/support/tmp.js";
 
 const PEERS = fileURLToPath(new URL("../../../../bench/queue/peers/", import.meta.url));
@@ -65,26 +64,28 @@ export async function bullSides(): Promise<Side[]> {
   const { Queue, Worker } = createRequire(PEERS)("bullmq") as BullMq;
   const connection = { host: "127.0.0.1", port: await freePort() };
   const place = ["--bind", connection.host, "--port", `${connection.port}`, "--dir", tmpDir("redis")];
-  const redis = spawn("redis-server", [...place, "--appendonly", "yes", "--appendfsync", "always", "--save", ""]);
-  process.once("exit", () => redis.kill());
-  let log = "";
-  redis.stdout.on("data", (chunk) => {
-    log += chunk;
-  });
-  await eventually("Redis", () => redis.exitCode !== null || log.includes("Ready to accept"));
-  if (redis.exitCode !== null) throw new Error(`Redis has ended: ${log}`);
+  const redis = new Subprocess([
+    "redis-server",
+    ...place,
+    "--appendonly",
+    "yes",
+    "--appendfsync",
+    "always",
+    "--save",
+    "",
+  ]);
+  await redis.printed("Ready to accept");
   const queue = new Queue("bench", { connection, defaultJobOptions: { removeOnComplete: true } });
   const side: Side = {
     series: "BullMQ",
-    pid: redis.pid,
+    pid: redis.child.pid,
     put: async (key) => (await queue.client).set(key, JSON.stringify(JOB)),
     add: () => queue.add("job", JOB),
     addMany: (length) => queue.addBulk(Array.from({ length }, () => ({ name: "job", data: JOB }))),
     work: (_, concurrency, handler) => new Worker("bench", handler, { connection, concurrency }),
     close: async () => {
       await queue.close();
-      redis.kill();
-      await once(redis, "exit");
+      await redis.stop();
     },
   };
   return [side];

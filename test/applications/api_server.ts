@@ -1,7 +1,5 @@
 /** A kube-apiserver on loopback, and calls to the resources of its namespace "default". */
-import { type ChildProcess, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { Agent, request } from "node:https";
@@ -9,22 +7,19 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { TestAuthority } from "../support/certificates.js";
-import { eventually } from "../support/eventually.js";
+import { Subprocess } from "../support/process/subprocess.js";
 import { folderOf } from "./installed.js";
 
 /** The server reads the first through its watch cache, and the second straight from etcd. */
 export const RESOURCES = ["configmaps", "secrets"] as const;
 
-const LOG_CHARACTERS = 4000;
 /** The server logs each check that fails. */
 const POLL_MS = 200;
 
 export class ApiServer {
   private readonly token = randomUUID();
   private readonly agent: Agent;
-  private readonly child: ChildProcess;
-  private readonly ended: Promise<unknown>;
-  private log = "";
+  private readonly server: Subprocess;
 
   constructor(
     private readonly port: number,
@@ -51,17 +46,12 @@ export class ApiServer {
       `--service-account-signing-key-file=${key}`,
     ];
     const program = join(folderOf("kubernetes"), "bin/kube-apiserver");
-    this.child = spawn(program, flags, { stdio: ["ignore", "ignore", "pipe"] });
-    this.ended = once(this.child, "close");
-    this.child.stderr?.on("data", (chunk: Buffer) => {
-      this.log = (this.log + chunk.toString()).slice(-LOG_CHARACTERS);
-    });
+    this.server = new Subprocess([program, ...flags]);
   }
 
   /** Waits until the server's own checks pass, which include one of etcd. */
   async ready(): Promise<void> {
-    await eventually("kube-apiserver is ready", async () => {
-      if (this.child.exitCode !== null) throw new Error(`kube-apiserver has ended: ${this.log}`);
+    await this.server.until("kube-apiserver is ready", async () => {
       await pause(POLL_MS);
       const response = await this.open("GET", "/readyz").catch(() => undefined);
       return response?.resume().statusCode === 200;
@@ -89,8 +79,7 @@ export class ApiServer {
   }
 
   async kill(): Promise<void> {
-    this.child.kill("SIGKILL");
-    await this.ended;
+    await this.server.kill();
     this.agent.destroy();
   }
 }

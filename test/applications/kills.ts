@@ -2,13 +2,13 @@
  * Runs a program of checks on three stores, and kills each server once. The program prints ROUND whenever writes
  * on both sides of a boundary were acknowledged. When its input closes, it checks what is stored.
  */
-import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import * as assert from "uvu/assert";
 import { keyFromRaw } from "../../src/format/codec/index.js";
 import { Cluster } from "../../src/testing/index.js";
 import { QUICK } from "../support/cluster_load.js";
 import { eventually } from "../support/eventually.js";
 import { type CheckResult, verdictOf } from "../support/interop.js";
+import { Subprocess } from "../support/process/subprocess.js";
 
 /** Rounds before and after each kill. */
 const ROUNDS = 20;
@@ -24,25 +24,23 @@ export interface Program {
 
 export async function underKills({ args, boundary, command, env }: Program): Promise<CheckResult> {
   const cluster = new Cluster({ config: QUICK });
-  let child: ChildProcessWithoutNullStreams | undefined;
+  let checks: Subprocess | undefined;
   try {
     await cluster.start();
     await cluster.ready();
     const region = await cluster.splitAt(keyFromRaw(boundary));
     await cluster.ready();
-    child = spawn(command, [...args, ...cluster.pdEndpoints], { env: { ...process.env, ...env } });
+    const program = new Subprocess([command, ...args, ...cluster.pdEndpoints], { env: { ...process.env, ...env } });
+    checks = program;
     let rounds = 0;
-    let result: CheckResult | undefined;
-    const verdict = verdictOf(child, (line) => {
+    program.onLine = (line) => {
       if (line === "ROUND") rounds++;
-    }).then((ended) => {
-      result = ended;
-      return ended;
-    });
+    };
     const progress = async (when: string): Promise<void> => {
       const aim = rounds + ROUNDS;
-      await eventually(`writes ${when}`, () => rounds >= aim || result !== undefined);
-      assert.not(result, `the program ended ${when}: ${result?.failed.join("\n")}`);
+      await eventually(`writes ${when}`, () => rounds >= aim || program.isOver);
+      if (program.isOver)
+        assert.unreachable(`the program ended ${when}: ${(await verdictOf(program)).failed.join("\n")}`);
     };
     await progress("at the start");
     for (const { index } of cluster.stores) {
@@ -57,10 +55,10 @@ export async function underKills({ args, boundary, command, env }: Program): Pro
     await cluster.startPd();
     await progress("after PD's restart");
     assert.equal(cluster.deaths, []);
-    child.stdin.end();
-    return await verdict;
+    program.child.stdin?.end();
+    return await verdictOf(program);
   } finally {
-    child?.kill("SIGKILL");
+    void checks?.kill();
     await cluster.stop();
   }
 }

@@ -4,8 +4,7 @@
  * @registry
  * @timeout 600
  */
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "uvu";
@@ -13,6 +12,7 @@ import * as assert from "uvu/assert";
 import { sectionOf } from "../support/docs/pages.js";
 import { eventually } from "../support/eventually.js";
 import { ROOT } from "../support/interop.js";
+import { Subprocess } from "../support/process/subprocess.js";
 import { tmpDir } from "../support/tmp.js";
 
 const NITRO = "nitropack@2.14.0";
@@ -55,17 +55,15 @@ async function served<T>(site: string, use: (get: (path: string) => Promise<stri
   const program = `const { listener } = await import("./.output/server/index.mjs");
     const server = (await import("node:http")).createServer(listener);
     server.listen(0, "127.0.0.1", () => console.log(server.address().port));`;
-  const child = spawn(process.execPath, ["--input-type=module", "-e", program], {
+  const server = new Subprocess([process.execPath, "--input-type=module", "-e", program], {
     cwd: site,
     stdio: ["ignore", "pipe", 2],
   });
-  const ended = once(child, "exit");
   try {
-    const [port] = await Promise.race([once(child.stdout as NodeJS.ReadableStream, "data"), ended]);
-    return await use(async (path) => (await fetch(`http://127.0.0.1:${Number(`${port}`)}/${path}`)).text());
+    const port = await server.until("Nitro listens", () => server.lines[0]);
+    return await use(async (path) => (await fetch(`http://127.0.0.1:${port}/${path}`)).text());
   } finally {
-    child.kill("SIGKILL");
-    await ended;
+    await server.kill();
   }
 }
 

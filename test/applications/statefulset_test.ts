@@ -4,17 +4,17 @@
  * @timeout 900
  * @cluster
  */
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { json, text } from "node:stream/consumers";
+import { json } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { freePort } from "../support/free_ports.js";
 import { etcdPresent } from "../support/hosts/machines.js";
 import { Rutile } from "../support/process/rutile.js";
+import { Subprocess } from "../support/process/subprocess.js";
 import { requires } from "../support/requires.js";
 import { tmpDir } from "../support/tmp.js";
 import { textOf } from "../tidy/sources.js";
@@ -58,9 +58,8 @@ check("the StatefulSet is valid, and outlives restarts that change its addresses
   // The pods get a file of names of their own, which stands for the cluster's DNS.
   const script = 'mount --bind hosts /etc/hosts && mount --bind nsswitch.conf /etc/nsswitch.conf && exec "$@"';
   const line = ["-Urm", "sh", "-c", script, "pods", process.execPath, PODS];
-  const child = spawn("unshare", line, { cwd: dir, stdio: ["ignore", "inherit", "pipe"] });
-  const [said, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);
-  assert.is(code, 0, said);
+  const pods = new Subprocess(["unshare", ...line], { cwd: dir, stdio: ["ignore", "inherit", "pipe"] });
+  assert.is(await pods.ended, 0, pods.stderr);
 });
 
 test.run();

@@ -5,10 +5,7 @@
  * @registry
  * @timeout 900
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../src/base/index.js";
@@ -19,6 +16,7 @@ import { eventually } from "../support/eventually.js";
 import { fetchJavaClient, hasJava, ROOT } from "../support/interop.js";
 import { KEY_MODES } from "../support/key_modes.js";
 import { runAsync } from "../support/process/run_async.js";
+import { Subprocess } from "../support/process/subprocess.js";
 import { requires } from "../support/requires.js";
 import { startTxnCluster, Wire, wiredClient } from "../support/txn/cluster.js";
 
@@ -63,17 +61,12 @@ function changesOf(lines: readonly string[]): string[] {
   const checkpointTs = await nowTs();
   await write({ c: "1", n: LONG });
   const args = [cluster.pdEndpoints[0] as string, "c", "t", `${checkpointTs}`];
-  const java = spawn("java", ["-XX:TieredStopAtLevel=1", "-cp", classPath, PROGRAM, ...args]);
-  const closed = once(java, "close");
-  const lines: string[] = [];
-  for (const input of [java.stdout, java.stderr]) {
-    createInterface({ input }).on("line", (line) => lines.push(line));
-  }
+  const java = new Subprocess(["java", "-XX:TieredStopAtLevel=1", "-cp", classPath, PROGRAM, ...args]);
   const catchUp = async (): Promise<void> => {
     const ts = await nowTs();
     await eventually("the client is resolved", () => {
-      assert.is(java.exitCode, null, lines.join("\n"));
-      return lines.some((line) => BigInt(/^RESOLVED (\d+)/.exec(line)?.[1] ?? 0) >= ts);
+      assert.is(java.child.exitCode, null, java.stdout + java.stderr);
+      return java.lines.some((line) => BigInt(/^RESOLVED (\d+)/.exec(line)?.[1] ?? 0) >= ts);
     });
   };
   try {
@@ -83,7 +76,7 @@ function changesOf(lines: readonly string[]): string[] {
     await write({ d: "4", p: "4", u: "outside of the range" });
     await write({ g: "5" }, { pessimistic: true });
     await catchUp();
-    assert.equal(changesOf(lines), [
+    assert.equal(changesOf(java.lines), [
       "PUT c: 0 -> 1",
       `PUT n:  -> ${LONG}`,
       "PUT c: 1 -> 2",
@@ -95,12 +88,12 @@ function changesOf(lines: readonly string[]): string[] {
       "PUT g:  -> 5",
     ]);
     assert.ok(
-      lines.some((line) => line.startsWith("ROW COMMIT,")),
+      java.lines.some((line) => line.startsWith("ROW COMMIT,")),
       "two phases were among them",
     );
   } finally {
-    java.stdin.end();
-    await closed;
+    java.child.stdin?.end();
+    await java.exited;
     await client.close();
     await stop();
   }

@@ -1,7 +1,7 @@
 /** Drives test/interop/go/history: client-go's clients, and porcupine's verdict on what they saw. */
-import { type ChildProcess, spawn } from "node:child_process";
 import { type CheckResult, verdictOf } from "./interop.js";
 import { boundaryAt, type KeyModeName } from "./key_modes.js";
+import { Subprocess } from "./process/subprocess.js";
 
 const RAW_KEYS = ["go-raw0", "go-raw1", "go-raw2", "go-raw3"];
 const TXN_KEYS = ["go-txn0", "go-txn1", "go-txn2", "go-txn3"];
@@ -13,8 +13,7 @@ export class GoHistory {
   knownPds = 0;
   private readonly rawKeys: readonly string[];
   private readonly txnKeys: readonly string[];
-  private child: ChildProcess | undefined;
-  private verdict: Promise<CheckResult> | undefined;
+  private clients: Subprocess | undefined;
 
   /** The keys must be missing at the start: `suffix` tells several runs on one cluster apart. */
   constructor(
@@ -37,25 +36,21 @@ export class GoHistory {
   start(program: string, pdEndpoints: readonly string[], seed: number, tls: object = {}): void {
     const { mode: api, rawKeys: raw, txnKeys: txn } = this;
     const flags = { pd: pdEndpoints, api, raw, txn, seed, ...tls };
-    const child = spawn(
-      program,
-      Object.entries(flags).map(([name, value]) => `-${name}=${value}`),
-    );
-    this.child = child;
-    this.verdict = verdictOf(child, (line) => {
+    this.clients = new Subprocess([program, ...Object.entries(flags).map(([name, value]) => `-${name}=${value}`)]);
+    this.clients.onLine = (line) => {
       if (line.startsWith("DONE ")) this.acknowledged = Number(line.slice("DONE ".length));
       if (line.startsWith("KNOWS ")) this.knownPds = Number(line.slice("KNOWS ".length));
-    });
+    };
   }
 
   /** Stops the clients and checks their history. */
   finish(): Promise<CheckResult> {
-    if (this.verdict === undefined) throw new Error("the clients were not started");
-    this.child?.stdin?.end();
-    return this.verdict;
+    if (this.clients === undefined) throw new Error("the clients were not started");
+    this.clients.child.stdin?.end();
+    return verdictOf(this.clients);
   }
 
   close(): void {
-    this.child?.kill("SIGKILL");
+    void this.clients?.kill();
   }
 }

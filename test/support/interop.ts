@@ -1,11 +1,11 @@
 /** Runs a check program of test/interop, which prints "PASS name" or "FAIL name: reason" lines. */
-import { type ChildProcessWithoutNullStreams, execFile, execFileSync, spawn } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
-import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { CACHE, cached, cacheFolderOf } from "./cache.js";
+import { Subprocess } from "./process/subprocess.js";
 import { hasProgram } from "./requires.js";
 
 export const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
@@ -148,27 +148,15 @@ export interface CheckResult {
 
 /**
  * Resolves with the named checks when the program has ended; one that dies without a FAIL line
- * counts as a failed check. `onLine` sees each line of its output.
+ * counts as a failed check.
  */
-export function verdictOf(child: ChildProcessWithoutNullStreams, onLine: (line: string) => void): Promise<CheckResult> {
-  const passed: string[] = [];
-  const failed: string[] = [];
-  let errors = "";
-  createInterface({ input: child.stdout }).on("line", (line) => {
-    if (line.startsWith("PASS ")) passed.push(line.slice("PASS ".length));
-    if (line.startsWith("FAIL ")) failed.push(line.slice("FAIL ".length));
-    onLine(line);
-  });
-  child.stderr.on("data", (chunk: Buffer) => {
-    errors = (errors + chunk.toString()).slice(-2000);
-  });
-  return new Promise((resolve, reject) => {
-    child.on("error", reject);
-    child.on("close", (code) => {
-      if (code !== 0 && failed.length === 0) failed.push(`exit ${code}: ${errors}`);
-      resolve({ passed, failed });
-    });
-  });
+export async function verdictOf(program: Subprocess): Promise<CheckResult> {
+  const { code } = await program.exited;
+  const lines = program.stdout.split("\n");
+  const after = (word: string) => lines.filter((line) => line.startsWith(word)).map((line) => line.slice(word.length));
+  const [passed, failed] = [after("PASS "), after("FAIL ")];
+  if (code !== 0 && failed.length === 0) failed.push(`exit ${code}: ${program.stderr.slice(-2000)}`);
+  return { passed, failed };
 }
 
 /**
@@ -181,17 +169,17 @@ export function runChecks(
   onWait?: () => Promise<void>,
 ): Promise<CheckResult> {
   return new Promise((resolve, reject) => {
-    const child = spawn(program, args);
-    const onLine = (line: string): void => {
+    const checks = new Subprocess([program, ...args]);
+    checks.onLine = (line) => {
       if (line !== "WAIT") return;
       onWait?.().then(
-        () => child.stdin.write("\n"),
+        () => checks.child.stdin?.write("\n"),
         (error: unknown) => {
           reject(error);
-          child.kill("SIGKILL");
+          void checks.kill();
         },
       );
     };
-    verdictOf(child, onLine).then(resolve, reject);
+    verdictOf(checks).then(resolve, reject);
   });
 }

@@ -1,5 +1,4 @@
 /** The clients that live through a fault. Each has default settings, its own connections and one kind of call. */
-import { spawn } from "node:child_process";
 import { EventEmitter, once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "@grpc/grpc-js";
@@ -9,6 +8,7 @@ import { open } from "../../../src/open/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
 import { buildGo, verdictOf } from "../../../test/support/interop.js";
 import type { TextClient } from "../../../test/support/procedures/load.js";
+import { Subprocess } from "../../../test/support/process/subprocess.js";
 import type { Cluster } from "./cluster.js";
 import type { Ledger } from "./ledger.js";
 
@@ -74,16 +74,17 @@ let goProgram: Promise<string> | undefined;
 function clientGo(kind: "read" | "write"): Connect {
   return async ({ endpoints }, ledger) => {
     goProgram ??= buildGo("current", "calls");
-    const child = spawn(await goProgram, endpoints);
+    const go = new Subprocess([await goProgram, ...endpoints]);
     const answers = new EventEmitter().setMaxListeners(0);
     // The calls report the end of the program.
-    child.stdin.on("error", () => {});
-    const ended = verdictOf(child, (line) => {
+    go.child.stdin?.on("error", () => {});
+    go.onLine = (line) => {
       const [, key, error] = /^END (\S+) ?(.*)/.exec(line) ?? [];
       if (key !== undefined) answers.emit(key, error);
-    }).then(({ failed }) => [`client-go has ended: ${failed}`]);
+    };
+    const ended = verdictOf(go).then(({ failed }) => [`client-go has ended: ${failed}`]);
     const ask = async (key: string): Promise<void> => {
-      child.stdin.write(`${kind} ${key}\n`);
+      go.child.stdin?.write(`${kind} ${key}\n`);
       const [error] = await Promise.race([once(answers, key), ended]);
       if (error !== "") throw new Error(error);
     };
@@ -93,7 +94,7 @@ function clientGo(kind: "read" | "write"): Connect {
         return kind === "write" ? ledger.record([key], ask(key)) : ask(key);
       },
       close() {
-        child.stdin.end();
+        go.child.stdin?.end();
         return ended;
       },
     };

@@ -3,12 +3,12 @@
  * The js blocks of a page are one program each time that one imports a client or a Cluster.
  * @full
  */
-import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { blocksOf, fileNameOf, PAGES, promised, TOUR } from "../../support/docs/pages.js";
+import { Subprocess } from "../../support/process/subprocess.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { ROOT } from "../../tidy/sources.js";
 
@@ -47,33 +47,18 @@ test.after(async () => {
 });
 
 /** Runs a program inside of the package, where "rutile/client" is what users import. */
-async function run(text: string): Promise<{ out: string; err: string; code: number | null }> {
+async function assertPrints(text: string): Promise<void> {
   const folder = mkdtempSync(join(ROOT, "build/example-"));
   try {
     writeFileSync(join(folder, "example.mjs"), text);
-    const child = spawn(process.execPath, [join(folder, "example.mjs")], {
+    const example = new Subprocess([process.execPath, join(folder, "example.mjs")], {
       cwd: folder,
       stdio: ["ignore", "pipe", "pipe"],
     });
-    const chunks = { out: "", err: "" };
-    child.stdout.on("data", (chunk: Buffer) => {
-      chunks.out += chunk.toString();
-    });
-    child.stderr.on("data", (chunk: Buffer) => {
-      chunks.err += chunk.toString();
-    });
-    const code = await new Promise<number | null>((resolve) => child.on("close", resolve));
-    return { ...chunks, code };
+    assert.equal((await example.output()).split("\n"), promised(text));
   } finally {
     rmSync(folder, { recursive: true });
   }
-}
-
-async function assertPrints(text: string): Promise<void> {
-  const { code, err, out } = await run(text);
-  assert.is(err, "");
-  assert.equal(out.trimEnd().split("\n"), promised(text));
-  assert.is(code, 0);
 }
 
 // Those of the tour build on each other: integration/package goes it.

@@ -3,9 +3,7 @@
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  */
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,6 +18,7 @@ import { open } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
 import { eventually } from "../../support/eventually.js";
+import { Subprocess } from "../../support/process/subprocess.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
 
 const binding = bindingOfEnvironment();
@@ -155,18 +154,12 @@ each("a kill during a close loses nothing", async () => {
   await using(path, (engine) => put(engine, 0, values.length));
   const program = fileURLToPath(new URL("../../support/engine/closer.js", import.meta.url));
   for (const delayMs of [0, 2, 5, 10, 20, 40]) {
-    const child = spawn(process.execPath, [program, path], {
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    let lines = "";
-    child.stdout.on("data", (chunk) => {
-      lines += chunk;
-      setTimeout(() => child.kill("SIGKILL"), delayMs);
-    });
-    assert.equal(await once(child, "close"), [null, "SIGKILL"]);
+    const closer = new Subprocess([process.execPath, program, path]);
+    closer.onLine = () => setTimeout(() => closer.kill(), delayMs);
+    assert.is(await closer.ended, "SIGKILL", closer.stderr);
     await using(path, (engine) => {
       const count = Number(utf8Decode(engine.get("default", utf8("count")) ?? utf8("0")));
-      assert.ok(count >= Number(lines.trim().split("\n").at(-1)) && has(engine, 1000));
+      assert.ok(count >= Number(closer.lines.at(-1)) && has(engine, 1000));
     });
   }
 });

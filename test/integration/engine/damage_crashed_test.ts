@@ -31,14 +31,13 @@ let acked = 0;
 
 async function crashWriter(): Promise<void> {
   let acks = 0;
-  const writer = startEngine(binding, ["writer", good], {
-    onLine: (line, child) => {
-      acked = Math.max(acked, Number(line.replace("ack ", "")));
-      if (++acks === ACKS_A_ROUND) child.kill("SIGKILL");
-    },
-  });
-  const { signal } = await writer.ended;
-  assert.is(signal, "SIGKILL", writer.errors());
+  const writer = startEngine(binding, ["writer", good]);
+  writer.onLine = (line) => {
+    acked = Math.max(acked, Number(line.replace("ack ", "")));
+    if (++acks === ACKS_A_ROUND) writer.child.kill("SIGKILL");
+  };
+  const { signal } = await writer.exited;
+  assert.is(signal, "SIGKILL", writer.stderr);
 }
 
 /** "refused …" or "found …" with the message, or the number of whole batches that are there. */

@@ -9,7 +9,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
 import { engineOutcome, startEngine } from "../../support/engine/process.js";
-import { eventually } from "../../support/eventually.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -23,21 +22,20 @@ function directoryTests(): void {
   test("a second process is refused with the directory and the pid; a killed one locks nothing", async () => {
     const path = join(root, "locked");
     const holder = startEngine(binding, ["hold", path]);
-    await eventually("the holder has it open", () => holder.lines.length > 0);
+    await holder.until("the holder has it open", () => holder.lines.length > 0);
     const refused = await open(path);
     assert.is(refused.code, "RUTILE:Engine:Locked");
     assert.match(refused.message ?? "", path);
     assert.match(refused.message ?? "", `process ${holder.child.pid}`);
-    holder.child.kill("SIGKILL");
-    await holder.ended;
+    await holder.kill();
     assert.is((await open(path)).code, undefined);
   });
 
   test("a process that exits without closing ends with its own exit code", async () => {
     const holder = startEngine(binding, ["hold", join(root, "unclosed")]);
-    await eventually("the holder has it open", () => holder.lines.length > 0);
+    await holder.until("the holder has it open", () => holder.lines.length > 0);
     holder.child.stdin?.end();
-    assert.equal(await holder.ended, { code: 0, signal: null }, holder.errors());
+    assert.equal(await holder.exited, { code: 0, signal: null }, holder.stderr);
   });
 
   test("a file in the place of the directory is refused", async () => {

@@ -51,9 +51,9 @@ async function trace(sync: "sync" | "nosync", mode: "acks" | "sightings" = "acks
   // A slow sync gives readers the time to see a batch too early.
   if (mode === "sightings") before.push("-e", "inject=fdatasync:delay_enter=10000");
   const args = [mode, join(directory, "db"), String(COUNT), sync];
-  const run = startEngine(binding, args, { before });
-  const { code } = await run.ended;
-  assert.is(code, 0, run.errors());
+  const run = startEngine(binding, args, before);
+  const { code } = await run.exited;
+  assert.is(code, 0, run.stderr);
   return read(file);
 }
 
@@ -74,8 +74,8 @@ async function orderOnMac(sync: "sync" | "nosync", mode: "acks" | "sightings"): 
     "-e",
     "inject=fsync:delay_enter=10000",
   ];
-  const run = startEngine(binding, [mode, join(directory, "db"), String(MAC_COUNT), sync, "darwin"], { before });
-  assert.is((await run.ended).code, 0, run.errors());
+  const run = startEngine(binding, [mode, join(directory, "db"), String(MAC_COUNT), sync, "darwin"], before);
+  assert.is((await run.exited).code, 0, run.stderr);
   const letters = readFileSync(file, "utf8")
     .split("\n")
     .map((line) => {

@@ -25,15 +25,14 @@ async function killOnce(): Promise<number> {
   const acksBeforeKill = 1 + prng.below(ACKS_BEFORE_KILL_MAX);
   let acks = 0;
   let lastAck = 0;
-  const writer = startEngine(binding, ["writer", path], {
-    onLine: (line, child) => {
-      lastAck = Number(/^ack (\d+)$/.exec(line)?.[1]);
-      acks++;
-      if (acks === acksBeforeKill) child.kill("SIGKILL");
-    },
-  });
-  const { signal } = await writer.ended;
-  assert.is(signal, "SIGKILL", writer.errors());
+  const writer = startEngine(binding, ["writer", path]);
+  writer.onLine = (line) => {
+    lastAck = Number(/^ack (\d+)$/.exec(line)?.[1]);
+    acks++;
+    if (acks === acksBeforeKill) writer.child.kill("SIGKILL");
+  };
+  const { signal } = await writer.exited;
+  assert.is(signal, "SIGKILL", writer.stderr);
   return lastAck;
 }
 

@@ -16,7 +16,6 @@ import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../supp
 import { sequenceBatch } from "../../support/engine/kill_sequence.js";
 import { readImage } from "../../support/engine/power/disk.js";
 import { engineOutcome, startEngine } from "../../support/engine/process.js";
-import { eventually } from "../../support/eventually.js";
 import { hasProgram, requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -44,9 +43,9 @@ const openAndClose = async (path: string): Promise<void> => (await openDiskEngin
 for (const { before, hasFlock, name } of binding === "rocksdb" ? SYSTEMS : SYSTEMS.slice(0, 1)) {
   each(`${name}: the lock outlasts a copy, is not in the copy, and ends with a kill`, async () => {
     const path = newPath();
-    const holder = startEngine(binding, ["copy", path], { before });
+    const holder = startEngine(binding, ["copy", path], before);
     try {
-      await eventually("the holder has made its copy", () => holder.lines.length > 0);
+      await holder.until("the holder has made its copy", () => holder.lines.length > 0);
       const { code, message = "" } = await engineOutcome(binding, ["open", path], before);
       assert.is(code, LOCKED);
       assert.match(message, `${path} is open in process ${holder.child.pid}`);
@@ -54,8 +53,7 @@ for (const { before, hasFlock, name } of binding === "rocksdb" ? SYSTEMS : SYSTE
       assert.is(spawnSync("flock", ["-n", path, "true"]).status, hasFlock ? 1 : 0);
       await openAndClose(`${path}.copy`);
     } finally {
-      holder.child.kill("SIGKILL");
-      await holder.ended;
+      await holder.kill();
     }
     // A program that only reads the directory owns nothing.
     const readers = [openSync(path, "r"), openSync(join(path, "LOCK"), "r")];

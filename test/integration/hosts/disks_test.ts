@@ -4,8 +4,6 @@
  * @timeout 900
  * @cluster
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
@@ -13,6 +11,7 @@ import { eventually } from "../../support/eventually.js";
 import { Application } from "../../support/hosts/application.js";
 import { etcdPresent, type Machine, sameLine } from "../../support/hosts/machines.js";
 import { Story } from "../../support/hosts/story.js";
+import { Subprocess } from "../../support/process/subprocess.js";
 import { hasProgram, requires } from "../../support/requires.js";
 
 const story = new Story("disks", etcdPresent() && requires("strace", () => hasProgram("strace")));
@@ -36,9 +35,8 @@ async function leader(): Promise<Machine> {
 async function withSyncs(host: Machine, fault: string, work: () => Promise<void>): Promise<void> {
   const pids = ["-p", `${host.process.child.pid}`, "-p", `${host.etcdPid}`];
   const flags = ["-f", "-e", "trace=fdatasync", "-e", `inject=fdatasync:${fault}`, ...pids];
-  const tracer = spawn("strace", flags, { stdio: "ignore" });
-  const ended = once(tracer, "close");
-  await work().finally(() => tracer.kill("SIGKILL") && ended);
+  const tracer = new Subprocess(["strace", ...flags], { stdio: "ignore" });
+  await work().finally(() => tracer.kill());
 }
 
 story.step("the cluster begins", async () => {

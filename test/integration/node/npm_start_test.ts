@@ -2,15 +2,14 @@
  * `npm start` as service managers and shells end it: the signal goes to npm, and what serves must end
  * with it.
  */
-import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS, type Ready } from "../../support/process/rutile.js";
+import { Subprocess } from "../../support/process/subprocess.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const ROOT = fileURLToPath(new URL("../../../../../", import.meta.url));
@@ -30,31 +29,17 @@ function answers(address: string): Promise<boolean> {
 test("SIGTERM of npm stops the node: exit code 0, and nobody listens any more", async () => {
   const readyFile = join(tmpDir("npm"), "ready.json");
   const flags = [...ANY_PORTS, "--memory", "--ready-file", readyFile, "--stop-with-stdin"];
-  const npm = spawn("npm", ["start", "--", ...flags], {
-    cwd: ROOT,
-    stdio: ["pipe", "pipe", "pipe"],
-  });
-  let output = "";
-  npm.stdout.on("data", (chunk: Buffer) => {
-    output += chunk.toString();
-  });
-  npm.stderr.on("data", (chunk: Buffer) => {
-    output += chunk.toString();
-  });
-  const exited = new Promise<unknown>((resolve) => npm.once("close", (code, signal) => resolve([code, signal])));
+  const npm = new Subprocess(["npm", "start", "--", ...flags], { cwd: ROOT });
   try {
-    const ready = await eventually("npm start serves", () => {
-      if (npm.exitCode !== null) throw new Error(`npm start ended: ${output}`);
-      return existsSync(readyFile) && (JSON.parse(readFileSync(readyFile, "utf8")) as Ready);
-    });
+    await npm.until("npm start serves", () => existsSync(readyFile));
+    const ready: Ready = JSON.parse(readFileSync(readyFile, "utf8"));
     const addresses = [ready.pd, ready.store, ready.status] as string[];
     for (const address of addresses) assert.ok(await answers(address), address);
-    npm.kill("SIGTERM");
-    assert.equal(await exited, [0, null], output);
+    assert.equal(await npm.stop(), { code: 0, signal: null }, npm.stdout + npm.stderr);
     for (const address of addresses) assert.not(await answers(address), address);
   } finally {
-    npm.stdin.end();
-    npm.kill("SIGKILL");
+    npm.child.stdin?.end();
+    await npm.kill();
   }
 });
 

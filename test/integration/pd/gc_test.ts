@@ -16,7 +16,7 @@ import {
   testRegion,
   testStore,
 } from "../../support/pd/embedded.js";
-import { spawnGcLeader, spawnPd } from "../../support/pd/process.js";
+import { spawnPd } from "../../support/pd/process.js";
 import { JumpingClock } from "../../support/time/clocks.js";
 import { FakeClock } from "../../support/time/fake_clock.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -259,10 +259,9 @@ test("what was answered is there after kill -9: safe points, barriers, who leads
     const request = { barrierId: "keep", barrierTs: 1_000_000, ttlSeconds: NEVER };
     await client.call("SetGCBarrier", request);
     let target = floor[0];
-    const killed = new Promise((resolve) => child.process.once("exit", resolve));
     // Whatever is answered before the kill counts, so no call may fail earlier.
     for (let calls = 0; ; calls++) {
-      if (calls === 20) child.process.kill("SIGKILL");
+      if (calls === 20) child.process.kill();
       target += 3n;
       const step = fromBigInt(target);
       const txn = await client.call("AdvanceTxnSafePoint", { target: step }).catch(() => undefined);
@@ -272,7 +271,7 @@ test("what was answered is there after kill -9: safe points, barriers, who leads
       if (gc === undefined) break;
       floor = [floor[0], toBigInt(gc.newGcSafePoint)];
     }
-    await killed;
+    await child.process.exited;
     client.close();
   }
   assert.ok(floor[1] > 100n, `${floor}`);
@@ -280,23 +279,20 @@ test("what was answered is there after kill -9: safe points, barriers, who leads
 
 test("killed -9 between resolving locks and publishing: nothing is published, the next round does", async () => {
   const dataDir = tmpDir("pd-gc-round");
-  const first = await spawnGcLeader(dataDir, "hang");
+  const first = await spawnPd(dataDir, 0, "hang");
   await bootstrap(first.client);
-  first.process.stdin?.write("x");
-  assert.is(await first.next(), "RESOLVED");
-  const killed = new Promise((resolve) => first.process.once("exit", resolve));
-  first.process.kill("SIGKILL");
-  await killed;
+  first.process.child.stdin?.write("x");
+  await first.process.printed("RESOLVED\n");
+  await first.process.kill();
   first.client.close();
-  const second = await spawnGcLeader(dataDir, "run");
+  const second = await spawnPd(dataDir, 0, "run");
   assert.equal(await stateOf(second.client), [0n, 0n, []]);
-  second.process.stdin?.write("x");
-  assert.equal([await second.next(), await second.next()], ["RESOLVED", "ROUND published"]);
+  second.process.child.stdin?.write("x");
+  await second.process.until("the round ends", () => second.process.lines.length >= 3);
+  assert.equal(second.process.lines.slice(1), ["RESOLVED", "ROUND published"]);
   const [txn, gc] = await stateOf(second.client);
   assert.ok(gc > 0n && gc === txn);
-  const ended = new Promise((resolve) => second.process.once("exit", resolve));
-  second.process.kill("SIGKILL");
-  await ended;
+  await second.process.kill();
   second.client.close();
 });
 

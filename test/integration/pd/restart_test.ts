@@ -30,13 +30,13 @@ async function takeUntilKilled(child: PdProcess, killAfterMs: number): Promise<[
     const last = tsOf(response);
     blocks.push([last - BigInt(response.count - 1), last]);
     if (blocks.length === BLOCKS_LEAST) {
-      setTimeout(() => child.process.kill("SIGKILL"), killAfterMs);
+      setTimeout(() => child.process.kill(), killAfterMs);
     }
     ask();
   });
   const ended = once(stream, "error").catch(() => {});
   for (let i = 0; i < 8; i++) ask();
-  await once(child.process, "exit");
+  await child.process.exited;
   await ended;
   child.client.close();
   return blocks;

@@ -1,8 +1,7 @@
 /** Runs seeds, in this process or in a child, and collects their reports. */
-import { spawn } from "node:child_process";
 import { setPriority } from "node:os";
-import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { Subprocess } from "../../support/process/subprocess.js";
 import type { RunKind } from "../draw/draw.js";
 import type { SimReport } from "../report.js";
 import { jsonOf, parseFlags, runSeed } from "../seed_run.js";
@@ -31,7 +30,7 @@ export async function runRange(
 }
 
 /** Runs seeds `[from, to)` in one child: with a planted bug, on other kernels, or on another core. */
-export function runInChild(
+export async function runInChild(
   from: number,
   to: number,
   options: {
@@ -40,25 +39,17 @@ export function runInChild(
     readonly priority?: number;
   } = {},
 ): Promise<FleetLine[]> {
-  if (from === to) return Promise.resolve([]);
+  if (from === to) return [];
   const args = [MAIN, "--seeds", `${from}..${to}`, "--json"];
-  return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [...args, ...(options.args ?? [])], {
-      env: { ...process.env, ...options.env },
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    if (options.priority !== undefined && child.pid !== undefined) setPriority(child.pid, options.priority);
-    const lines: FleetLine[] = [];
-    createInterface({ input: child.stdout }).on("line", (line) => {
-      lines.push(JSON.parse(line) as FleetLine);
-    });
-    child.on("error", reject);
-    child.on("close", () => {
-      const isWhole = lines.length === to - from || options.args?.includes("--first") === true;
-      if (isWhole) resolve(lines);
-      else reject(new Error(`seeds ${from}..${to}: ${lines.length} reports`));
-    });
+  const sim = new Subprocess([process.execPath, ...args, ...(options.args ?? [])], {
+    env: { ...process.env, ...options.env },
+    stdio: ["ignore", "pipe", "inherit"],
   });
+  if (options.priority !== undefined && sim.child.pid !== undefined) setPriority(sim.child.pid, options.priority);
+  await sim.exited;
+  const lines = sim.lines.map((line) => JSON.parse(line) as FleetLine);
+  if (lines.length === to - from || options.args?.includes("--first") === true) return lines;
+  throw new Error(`seeds ${from}..${to}: ${lines.length} reports`);
 }
 
 /** The part `[from, to)` of a gate's seeds that one run of the test file executes. */

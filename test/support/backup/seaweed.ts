@@ -1,14 +1,12 @@
 /** SeaweedFS as an S3 service on loopback, with one bucket and one pair of keys. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AwsClient } from "aws4fetch";
-import { eventually } from "../eventually.js";
 import { freePorts } from "../free_ports.js";
 import { hasProgram, requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
 import "./s3_environment.js";
+import { Subprocess } from "../process/subprocess.js";
 
 export const BUCKET = "backups";
 /** The secret has the characters that URLs and signatures treat specially. */
@@ -52,21 +50,12 @@ async function startOnFreePorts(): Promise<Seaweed> {
     ...["s3", "filer"].map((name) => `-${name}.localSocket=${join(dir, `${name}.sock`)}`),
     ...listeners.map((name, i) => `-${name}=${ports[i]}`),
   ];
-  const child = spawn("weed", args, { cwd: dir, stdio: ["ignore", "ignore", "pipe"] });
-  let log = "";
-  child.stderr.on("data", (chunk) => {
-    log = (log + chunk).slice(-3000);
-  });
-  const ended = once(child, "close");
-  const end = (): void => void child.kill("SIGKILL");
-  process.once("exit", end);
+  const weed = new Subprocess(["weed", ...args], { cwd: dir });
   const endpoint = `http://127.0.0.1:${ports[0]}`;
   const { accessKey: accessKeyId, secretAccessKey } = KEYS;
   const client = new AwsClient({ accessKeyId, secretAccessKey, service: "s3", retries: 0 });
   const send: Seaweed["fetch"] = (path, init) => client.fetch(`${endpoint}/${BUCKET}${path}`, init);
-  await eventually("SeaweedFS stores an object", async () => {
-    // The end of its log arrives after its exit.
-    if (child.exitCode !== null) throw await ended.then(() => new Error(`SeaweedFS has ended: ${log}`));
+  await weed.until("SeaweedFS stores an object", async () => {
     await send("", { method: "PUT" }).catch(() => undefined);
     const body = "x".repeat(100_000);
     return (await send("/probe", { method: "PUT", body }).catch(() => undefined))?.ok;
@@ -80,10 +69,6 @@ async function startOnFreePorts(): Promise<Seaweed> {
     endpoint,
     url: (prefix) => `s3://${BUCKET}/${prefix}?${query}`,
     fetch: send,
-    stop: async () => {
-      end();
-      await ended;
-      process.off("exit", end);
-    },
+    stop: async () => void (await weed.kill()),
   };
 }

@@ -3,14 +3,13 @@
  * without rights, and starts what the image and the compose files would start. Paths move into that
  * directory, and addresses to free ports of loopback.
  */
-import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, chownSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, delimiter, join } from "node:path";
 import * as assert from "uvu/assert";
 import { textOf } from "../../tidy/sources.js";
-import { eventually } from "../eventually.js";
 import type { Ready } from "../process/rutile.js";
+import { Subprocess } from "../process/subprocess.js";
 import { tmpDir } from "../tmp.js";
 
 const NOBODY = 65_534;
@@ -144,31 +143,17 @@ export class Image {
       env[key] = key === "RUTILE_PD_ENDPOINTS" ? value.replace("pd:2379", pd) : local;
     }
     const readyFile = join(this.ownDirectory(`/run/${this.starts++}`), "ready.json");
-    const [program = "", ...args] = [
+    const line = [
       ...(this.lists.ENTRYPOINT ?? []),
       ...(service.command ?? this.lists.CMD ?? []).map((word) => word.replace(this.volume, volume)),
       ...["--ready-file", readyFile, "--stop-with-stdin"],
     ];
-    const child = spawn(program, args, {
-      cwd: volume,
-      env,
-      stdio: ["pipe", "ignore", "pipe"],
-      ...USER,
-    });
-    const closed = once(child, "close");
-    let log = "";
-    child.stderr.on("data", (chunk: Buffer) => {
-      log += chunk.toString();
-    });
-    await eventually(`${name} is ready`, () => existsSync(readyFile) || child.stderr.closed);
-    assert.ok(existsSync(readyFile), log);
-    assert.not.match(log, "rutile: warning");
+    const container = new Subprocess(line, { cwd: volume, env, ...USER });
+    await container.until(`${name} is ready`, () => existsSync(readyFile));
+    assert.not.match(container.stderr, "rutile: warning");
     const ready: Ready = JSON.parse(readFileSync(readyFile, "utf8"));
     assert.is(ready.data_dir, volume, "the data is in the volume");
-    const stop = async (): Promise<unknown> => {
-      child.kill("SIGTERM");
-      return (await closed)[0];
-    };
+    const stop = async (): Promise<unknown> => (await container.stop()).code;
     return { ready, stop, exec: (command) => this.exec(command, service.environment) };
   }
 }

@@ -1,5 +1,4 @@
 /** Programs that make direct calls on a few keys of a cluster, and porcupine's verdict on what they saw. */
-import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Prng } from "../../../src/base/index.js";
 import { ClientError, CommitUndeterminedError } from "../../../src/client/index.js";
@@ -7,6 +6,7 @@ import { type Client, open } from "../../../src/open/index.js";
 import { PATIENT } from "../client/cluster.js";
 import { eventually } from "../eventually.js";
 import { type CheckResult, verdictOf } from "../interop.js";
+import { Subprocess } from "../process/subprocess.js";
 
 export const RECORDED_KEYS = ["k0", "k1", "k2"];
 const PROGRAMS = 4;
@@ -45,9 +45,9 @@ export class RecordedCalls {
         seen.reads = valuesOf(RECORDED_KEYS, await db.batchGet(RECORDED_KEYS, BRIEF));
       }),
     );
-    const child = spawn(program, ["-recorded"]);
-    child.stdin.end(JSON.stringify(this.records));
-    return verdictOf(child, () => {});
+    const checker = new Subprocess([program, "-recorded"]);
+    checker.child.stdin?.end(JSON.stringify(this.records));
+    return verdictOf(checker);
   }
 
   async close(): Promise<void> {

@@ -1,8 +1,8 @@
 /** A real etcd on a free port of loopback, in a temporary directory, to compare answers with. */
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { dirname } from "node:path";
-import { createInterface } from "node:readline";
 import { freePorts } from "../free_ports.js";
+import { Subprocess } from "../process/subprocess.js";
 import { tmpDirInMemory } from "../tmp.js";
 import { PdTestClient } from "./embedded.js";
 
@@ -26,28 +26,14 @@ export async function spawnEtcd(
     ...["--listen-client-urls", ANY_PORT, "--advertise-client-urls", ANY_PORT],
     ...[...peers, "--logger", "zap", "--log-outputs", "stderr"],
   ];
-  const child = spawn("etcd", args, { cwd: dirname(dataDir), stdio: ["ignore", "ignore", "pipe"] });
-  const ended = new Promise<void>((resolve) => child.once("close", () => resolve()));
-  const end = (): void => void child.kill("SIGKILL");
-  process.once("exit", end);
-  const log: string[] = [];
-  const address = await new Promise<string | undefined>((resolve) => {
-    createInterface({ input: child.stderr }).on("line", (line) => {
-      log.push(line);
-      const found = SERVES.exec(line)?.[1];
-      if (found !== undefined) resolve(found);
-    });
-    ended.then(() => resolve(undefined));
-  });
-  if (address === undefined) throw new Error(`etcd does not serve:\n${log.join("\n")}`);
+  const etcd = new Subprocess(["etcd", ...args], { cwd: dirname(dataDir), stdio: ["ignore", "ignore", "pipe"] });
+  const address = await etcd.until("etcd serves", () => SERVES.exec(etcd.stderr)?.[1]);
   const client = new PdTestClient(address, 0n);
   const stop = async (): Promise<void> => {
     client.close();
-    end();
-    await ended;
-    process.off("exit", end);
+    await etcd.kill();
   };
-  return { address, child, client, stop };
+  return { address, child: etcd.child, client, stop };
 }
 
 /** Starts the members of one etcd. They reach each other by socket files, which need no free ports. */

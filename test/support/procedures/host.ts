@@ -2,7 +2,8 @@
 import { writeFileSync } from "node:fs";
 import * as assert from "uvu/assert";
 import { eventually } from "../eventually.js";
-import { type Exit, MAIN, Rutile } from "../process/rutile.js";
+import { MAIN, Rutile } from "../process/rutile.js";
+import type { Exit } from "../process/subprocess.js";
 
 /** Every wait of a procedure. It only ends a test that has failed, so it is generous. */
 export const LIMIT_MS = 180_000;

@@ -1,12 +1,12 @@
 /** Real `rutile` processes on loopback: started, awaited by their ready file, always ended. */
 
-import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { eventually } from "../eventually.js";
 import { tmpDir } from "../tmp.js";
+import { Subprocess } from "./subprocess.js";
 
 export const MAIN = fileURLToPath(new URL("../../../../app/src/cli/main.js", import.meta.url));
 
@@ -23,11 +23,6 @@ export interface Ready {
   readonly tls?: { readonly ca: string; readonly cert: string; readonly key: string };
 }
 
-export interface Exit {
-  readonly code: number | null;
-  readonly signal: NodeJS.Signals | null;
-}
-
 export interface SpawnOptions {
   /** False for a command that takes no --ready-file; default true. */
   readonly isServer?: boolean;
@@ -41,46 +36,28 @@ export interface SpawnOptions {
 }
 
 /** One process of the command line. */
-export class Rutile {
-  readonly child: ChildProcess;
-  readonly exited: Promise<Exit>;
-  stdout = "";
-  stderr = "";
-  private exit: Exit | undefined;
+export class Rutile extends Subprocess {
   private readonly readyFile: string;
 
   /** `args` without --ready-file, which a server gets beside them. */
   constructor(args: readonly string[], options: SpawnOptions = {}) {
-    this.readyFile = join(tmpDir("ready"), "ready.json");
+    const readyFile = join(tmpDir("ready"), "ready.json");
     // Its input closes with the test's process, however that ends: no server outlives its test.
-    const own = ["--ready-file", this.readyFile, "--stop-with-stdin"];
+    const own = ["--ready-file", readyFile, "--stop-with-stdin"];
     const all = options.isServer === false ? args : [...args, ...own];
-    const [program, ...line] = [
+    const line = [
       ...(options.under ?? []),
       process.execPath,
       ...(options.nodeFlags ?? []),
       options.main ?? MAIN,
       ...all,
     ];
-    this.child = spawn(program as string, line, {
+    super(line, {
       cwd: options.cwd,
       env: { ...process.env, ...options.env },
       stdio: [options.isServer === false ? "ignore" : "pipe", "pipe", "pipe"],
     });
-    running.add(this.child);
-    this.child.stdout?.on("data", (chunk: Buffer) => {
-      this.stdout += chunk.toString();
-    });
-    this.child.stderr?.on("data", (chunk: Buffer) => {
-      this.stderr += chunk.toString();
-    });
-    this.exited = new Promise((resolve) => {
-      this.child.once("close", (code, signal) => {
-        running.delete(this.child);
-        this.exit = { code, signal };
-        resolve(this.exit);
-      });
-    });
+    this.readyFile = readyFile;
   }
 
   /**
@@ -90,7 +67,7 @@ export class Rutile {
     try {
       const ready: Ready = await eventually(`ready file of pid ${this.child.pid}`, () => {
         if (existsSync(this.readyFile)) return JSON.parse(readFileSync(this.readyFile, "utf8"));
-        if (this.exit !== undefined) throw new Error("ended before ready");
+        if (this.isOver) throw new Error("ended before ready");
         return undefined;
       });
       // What it printed ahead of that file may still be in the pipes; two turns include a poll.
@@ -102,34 +79,7 @@ export class Rutile {
       throw new Error(`${(error as Error).message}: ${this.stderr}`);
     }
   }
-
-  /** Waits until the process has printed `text`: what it prints may come after its ready file. */
-  async printed(text: string): Promise<void> {
-    await eventually(`"${text}" in ${this.stdout}`, () => this.stdout.includes(text));
-  }
-
-  /** Sends SIGTERM and waits for the end. */
-  stop(): Promise<Exit> {
-    this.child.kill("SIGTERM");
-    return this.exited;
-  }
-
-  /** Sends SIGKILL and waits for the end. */
-  kill(): Promise<Exit> {
-    this.child.kill("SIGKILL");
-    return this.exited;
-  }
-
-  get stderrLines(): string[] {
-    return this.stderr.split("\n").filter((line) => line !== "");
-  }
 }
-
-const running = new Set<ChildProcess>();
-
-process.on("exit", () => {
-  for (const child of running) child.kill("SIGKILL");
-});
 
 /** Flags that let any number of `rutile store`, and of `rutile start`, run beside each other. */
 export const ANY_STORE_PORTS: readonly string[] = ["--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0"];

@@ -1,12 +1,9 @@
 /** Current releases of TiDB's tools and of TiKV's PD. No script builds them: environment variables give their paths. */
-import { spawn } from "node:child_process";
-import { closeSync, openSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../eventually.js";
 import { type Ran, runAsync } from "../process/run_async.js";
+import { Subprocess } from "../process/subprocess.js";
 import { requires } from "../requires.js";
-import { tmpDir } from "../tmp.js";
 
 /** A store would take RUTILE_PD_SERVER for a misspelt setting of its section `pd`, and warn. */
 const VARIABLES = {
@@ -69,25 +66,21 @@ export async function withServer<T>(
   readyUrl: string,
   work: () => Promise<T>,
 ): Promise<T> {
-  const logFile = join(tmpDir(program), "log");
-  const log = openSync(logFile, "w");
-  const child = spawn(pathOf(program), args, { env: TOOL_ENVIRONMENT, stdio: ["ignore", log, log] });
-  closeSync(log);
-  const ended = new Promise<unknown>((resolve) => child.once("close", resolve).once("error", resolve));
-  const kill = (): void => void child.kill("SIGKILL");
-  process.once("exit", kill);
+  const server = new Subprocess([pathOf(program), ...args], {
+    env: TOOL_ENVIRONMENT,
+    stdio: ["ignore", "pipe", "pipe"],
+  });
   try {
     await slowly(`${program} answers`, async () => {
-      if (child.exitCode !== null) throw new Error(`${program} ended with ${child.exitCode}`);
+      if (server.isOver) throw new Error(`${program} ended with ${await server.ended}`);
       return (await fetch(readyUrl).catch(() => undefined))?.ok === true;
     });
     return await work();
   } catch (error) {
-    console.error(`the log of ${program} ends with:\n${readFileSync(logFile, "utf8").slice(-LOG_SHOWN_BYTES)}`);
+    const ends = [server.stdout, server.stderr].map((log) => log.slice(-LOG_SHOWN_BYTES));
+    console.error(`the log of ${program} ends with:\n${ends.join("")}`);
     throw error;
   } finally {
-    process.off("exit", kill);
-    kill();
-    await ended;
+    await server.kill();
   }
 }

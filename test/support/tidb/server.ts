@@ -1,12 +1,12 @@
 /** A real TiDB on Rutile, or on its own embedded store. It listens on a socket file. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { createWriteStream, readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../eventually.js";
 import { buildTidb } from "../interop.js";
 import { connectionsOf } from "../net/connections.js";
+import { Subprocess } from "../process/subprocess.js";
 import { hasProgram, requires } from "../requires.js";
 import { tmpDir } from "../tmp.js";
 import { SqlClient } from "./client.js";
@@ -59,23 +59,14 @@ function isListening(socket: string): Promise<boolean> {
 }
 
 export class Tidb {
-  private readonly exited: Promise<void>;
-  private isOver = false;
   private readonly clients: SqlClient[] = [];
 
   private constructor(
-    private readonly child: ChildProcess,
+    private readonly server: Subprocess,
     readonly socket: string,
-    private readonly logFile: string,
   ) {
     running.add(this);
-    this.exited = new Promise((resolve) => {
-      child.once("close", () => {
-        this.isOver = true;
-        running.delete(this);
-        resolve();
-      });
-    });
+    void server.exited.then(() => running.delete(this));
   }
 
   /** Resolves once it answers; rejects with the end of its log. */
@@ -84,7 +75,6 @@ export class Tidb {
     const given = options.matchesTools ? undefined : GIVEN;
     const folder = tmpDir("tidb");
     const socket = join(folder, "sql");
-    const logFile = join(folder, "log");
     const store = pd === undefined ? "unistore" : "tikv";
     const statusAddress = `status-host = "127.0.0.1", status-port = ${ports?.status ?? 0}`;
     const lines = [
@@ -107,18 +97,11 @@ export class Tidb {
     const configFile = join(folder, "tidb.toml");
     writeFileSync(configFile, lines.join("\n"));
     if (given === undefined) built ??= buildTidb();
-    const [command, ...args] = [...(options.under ?? []), given ?? ((await built) as string), "-config", configFile];
-    const child = spawn(command as string, args, {
-      env: TOOL_ENVIRONMENT,
-      stdio: ["ignore", "pipe", "pipe"],
-    });
-    const log = createWriteStream(logFile);
-    child.stdout.pipe(log, { end: false });
-    child.stderr.pipe(log, { end: false });
-    const tidb = new Tidb(child, socket, logFile);
+    const line = [...(options.under ?? []), given ?? ((await built) as string), "-config", configFile];
+    const tidb = new Tidb(new Subprocess(line, { env: TOOL_ENVIRONMENT, stdio: ["ignore", "pipe", "pipe"] }), socket);
     try {
       await eventually("TiDB's socket", () => {
-        if (tidb.isOver) throw new Error("TiDB ended");
+        if (tidb.server.isOver) throw new Error("TiDB ended");
         return isListening(socket);
       });
     } catch (error) {
@@ -129,12 +112,16 @@ export class Tidb {
   }
 
   get pid(): number | undefined {
-    return this.child.pid;
+    return this.server.child.pid;
+  }
+
+  private get wholeLog(): string {
+    return this.server.stdout + this.server.stderr;
   }
 
   /** Returns the end of its log. */
   log(): string {
-    return readFileSync(this.logFile, "utf8").slice(-LOG_SHOWN_BYTES);
+    return this.wholeLog.slice(-LOG_SHOWN_BYTES);
   }
 
   /**
@@ -142,10 +129,7 @@ export class Tidb {
    * Its clients of etcd log nothing, but each connects to every member that it knows.
    */
   async learnsOf(pds: readonly string[]): Promise<void> {
-    const lastChange = (): string =>
-      readFileSync(this.logFile, "utf8")
-        .match(/\[pd\] update member urls.*/g)
-        ?.at(-1) ?? "";
+    const lastChange = (): string => this.wholeLog.match(/\[pd\] update member urls.*/g)?.at(-1) ?? "";
     await eventually("TiDB knows all PDs", () => {
       const [, known = ""] = lastChange().split("new-urls");
       const isKnown = (pd: string): boolean =>
@@ -160,7 +144,7 @@ export class Tidb {
    */
   hangUpsAtCommit(): number {
     const causes = /result undetermined, close this connection|\["commit failed"\].*\[error=EOF\]/g;
-    return readFileSync(this.logFile, "utf8").match(causes)?.length ?? 0;
+    return this.wholeLog.match(causes)?.length ?? 0;
   }
 
   async connect(user = "root", password = "", database?: string): Promise<SqlClient> {
@@ -172,8 +156,7 @@ export class Tidb {
   /** Ends it at once, as a crash does: it keeps nothing that is not in its store. */
   async kill(signal?: NodeJS.Signals): Promise<void> {
     for (const client of this.clients) client.close();
-    this.signal(signal);
-    await this.exited;
+    await this.server.kill(signal);
   }
 
   /** Lets it give up its leases; otherwise the next one's changes of the schema wait for their end. */
@@ -182,7 +165,7 @@ export class Tidb {
   }
 
   signal(signal: NodeJS.Signals = "SIGKILL"): void {
-    this.child.kill(signal);
+    this.server.child.kill(signal);
   }
 
   /** Ends all that this process has started. */
@@ -192,7 +175,3 @@ export class Tidb {
 }
 
 const running = new Set<Tidb>();
-
-process.on("exit", () => {
-  for (const tidb of running) tidb.signal();
-});

@@ -3,15 +3,15 @@
  * each thread, and a preload can do so on any version.
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { librocksdbPresent } from "../../../../src/engine/librocksdb/api.js";
 import { open } from "../../../../src/open/index.js";
+import { eventually } from "../../../support/eventually.js";
 import { inlineText } from "../../../support/open/inline.js";
+import { Subprocess } from "../../../support/process/subprocess.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const binding = process.env.RUTILE_ENGINE === "rocksdb" || !librocksdbPresent() ? "rocksdb" : "librocksdb";
@@ -52,17 +52,15 @@ for (const [name, { env, flags }] of Object.entries(WAYS)) {
     mkdirSync(join(cwd, "log"));
     writeFileSync(join(cwd, "talk.cjs"), TALKING_PRELOAD);
     writeFileSync(join(cwd, "app.mjs"), inlineText(PROGRAM, { config, KEYS }));
-    const child = spawn(process.execPath, [...flags, "app.mjs"], { cwd, env: { ...process.env, ...env } });
-    let printed = "";
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on("data", (part) => {
-        printed += part;
-        if (/(Completed|Failed) running/.test(printed)) child.kill();
-      });
-    }
-    await once(child, "close");
+    const app = new Subprocess([process.execPath, ...flags, "app.mjs"], { cwd, env: { ...process.env, ...env } });
+    await eventually(
+      "the program ends",
+      () => app.isOver || /(Completed|Failed) running/.test(app.stdout + app.stderr),
+    );
+    const { code } = await app.stop();
+    const printed = app.stdout + app.stderr;
     assert.equal(printed.match(/began|ended|Failed running/g), ["began", "ended"], printed);
-    if (name !== "--watch") assert.is(child.exitCode, 0, printed);
+    if (name !== "--watch") assert.is(code, 0, printed);
 
     const db = await open(join(cwd, "data"), { config });
     assert.is(await db.count({ prefix: ["k"] }).finally(() => db.close()), KEYS);

@@ -4,7 +4,6 @@
  * @alone
  */
 
-import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -12,6 +11,7 @@ import { utf8 } from "../../../../src/base/index.js";
 import { startTestPd } from "../../../support/pd/embedded.js";
 import { spawnEtcd } from "../../../support/pd/etcd_process.js";
 import { PATIENT_ETCDCTL } from "../../../support/pd/retrying.js";
+import { Subprocess } from "../../../support/process/subprocess.js";
 import { hasProgram, requires } from "../../../support/requires.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -28,30 +28,25 @@ type Ctl = (args: string, run?: Run) => Promise<string>;
 
 /** Returns a function that runs etcdctl and resolves with what it printed; rejects when it fails. */
 function ctlOf(endpoint: string): Ctl {
-  return (args, { input = "", onOutput, until } = {}) =>
-    new Promise((resolve, reject) => {
-      const all = [`--endpoints=${endpoint}`, ...PATIENT_ETCDCTL, ...args.split(" ")];
-      const child = spawn("etcdctl", all, { env: { ...process.env, ETCDCTL_API: "3" } });
-      const timer = setTimeout(() => child.kill("SIGKILL"), 60_000);
-      let [output, errors, isEnough] = ["", "", false];
-      child.stdout.on("data", (chunk: Buffer) => {
-        output += chunk.toString();
-        onOutput?.(output);
-        if (isEnough || until?.test(output) !== true) return;
-        isEnough = true;
-        child.kill("SIGINT");
-      });
-      child.stderr.on("data", (chunk: Buffer) => {
-        errors += chunk.toString();
-      });
-      child.on("error", reject);
-      child.on("close", (code) => {
-        clearTimeout(timer);
-        if (code === 0 || isEnough) resolve(output.trim());
-        else reject(new Error(`etcdctl ${args}: ${code}\n${output}\n${errors}`));
-      });
-      child.stdin.end(input);
+  return async (args, { input = "", onOutput, until } = {}) => {
+    const line = ["etcdctl", `--endpoints=${endpoint}`, ...PATIENT_ETCDCTL, ...args.split(" ")];
+    const ctl = new Subprocess(line, {
+      env: { ...process.env, ETCDCTL_API: "3" },
+      timeout: 60_000,
+      killSignal: "SIGKILL",
     });
+    let isEnough = false;
+    ctl.child.stdout?.on("data", () => {
+      onOutput?.(ctl.stdout);
+      if (isEnough || until?.test(ctl.stdout) !== true) return;
+      isEnough = true;
+      ctl.child.kill("SIGINT");
+    });
+    ctl.child.stdin?.end(input);
+    const end = await ctl.ended;
+    if (end === 0 || isEnough) return ctl.stdout.trim();
+    throw new Error(`etcdctl ${args}: ${end}\n${ctl.stdout}\n${ctl.stderr}`);
+  };
 }
 
 async function withCtl(run: (ctl: Ctl, address: string) => Promise<void>): Promise<void> {

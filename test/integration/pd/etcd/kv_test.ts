@@ -175,15 +175,14 @@ test("what was answered is there after kill -9, revisions go on from there", asy
       assert.ok(value >= last, `round ${round}: ${value} of ${last}`);
       assert.ok(toBigInt(found.header?.revision ?? 0) >= revision, `round ${round}`);
     }
-    const killed = new Promise((resolve) => child.process.once("exit", resolve));
     for (let calls = 0; ; calls++) {
-      if (calls === 30) child.process.kill("SIGKILL");
+      if (calls === 30) child.process.kill();
       const answer = await put(client, "counter", String(last + 1)).catch(() => undefined);
       if (answer === undefined) break;
       last++;
       revision = toBigInt(answer.header?.revision ?? 0);
     }
-    await killed;
+    await child.process.exited;
     client.close();
   }
   assert.ok(last >= 80, `${last}`);

@@ -53,15 +53,14 @@ test("after kill -9 a watch goes on from its revision: nothing is lost, nothing 
       if (toBigInt(header?.revision ?? 0) + 1n < next) faults.push(`the header is behind ${next}`);
     });
     stream.write({ createRequest: { key: utf8("k"), startRevision: String(next) as never } });
-    const killed = new Promise((resolve) => child.process.once("exit", resolve));
     for (let count = 0; ; count++) {
-      if (count === 40) child.process.kill("SIGKILL");
+      if (count === 40) child.process.kill();
       const value = `${round}/${count}`;
       const answer = await put(child.client, "k", value).catch(() => undefined);
       if (answer === undefined) break;
       acknowledged.set(toBigInt(answer.header?.revision ?? 0), value);
     }
-    await killed;
+    await child.process.exited;
     child.client.close();
   }
   const child = await spawnPd(dataDir, 0);
@@ -69,7 +68,7 @@ test("after kill -9 a watch goes on from its revision: nothing is lost, nothing 
   watch.create("k", { startRevision: 2 });
   const { header } = await put(child.client, "k", "last");
   const lines = await watch.take(0, Number(header?.revision));
-  child.process.kill("SIGKILL");
+  child.process.kill();
   watch.close();
   child.client.close();
   assert.equal(faults, []);
@@ -101,9 +100,7 @@ test("leases live on over kill -9 with their keys, and end when nobody renews th
   });
   await put(first.client, "revoked", "1", 9);
   await first.client.callRaw(LEASE, "LeaseRevoke", { ID: 9 });
-  const killed = new Promise((resolve) => first.process.once("exit", resolve));
-  first.process.kill("SIGKILL");
-  await killed;
+  await first.process.kill();
   first.client.close();
   const { client, process: child } = await spawnPd(dataDir, 0);
   const watch = new EtcdWatch(client);

@@ -6,9 +6,6 @@
  * @timeout 900
  * @cluster
  */
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { test } from "uvu";
@@ -34,6 +31,7 @@ import {
 import { type Bucket, refusal, withBucket } from "../../../support/backup/s3_bucket.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
+import { Subprocess } from "../../../support/process/subprocess.js";
 import { hasProgram, requires } from "../../../support/requires.js";
 import { testPrng } from "../../../support/seeds.js";
 import { tmpDir } from "../../../support/tmp.js";
@@ -51,7 +49,7 @@ const GC = {
 /** The programs, and all that they have seen. */
 class Banks {
   readonly seen: SeenSnapshot[] = [];
-  private readonly running: ChildProcess[] = [];
+  private readonly running: Subprocess[] = [];
 
   constructor(
     private readonly args: readonly string[],
@@ -59,20 +57,16 @@ class Banks {
   ) {}
 
   start(): void {
-    const child = spawn(process.execPath, [BANK, ...this.args, `${this.prng.nextU32()}`], {
+    const bank = new Subprocess([process.execPath, BANK, ...this.args, `${this.prng.nextU32()}`], {
       stdio: ["pipe", "pipe", "inherit"],
     });
-    createInterface({ input: child.stdout }).on("line", (line) => {
-      // A kill may cut the last line.
-      if (line.endsWith("]}")) this.seen.push(JSON.parse(line));
-    });
-    this.running.push(child);
+    bank.onLine = (line) => this.seen.push(JSON.parse(line));
+    this.running.push(bank);
   }
 
   /** The oldest one owns a shared directory. */
   async kill(count = 1): Promise<void> {
-    const living = this.running.splice(0, count).filter(({ exitCode }) => exitCode === null);
-    await Promise.all(living.map((child) => child.kill("SIGKILL") && once(child, "close")));
+    await Promise.all(this.running.splice(0, count).map((bank) => bank.kill()));
   }
 
   /** Resolves with a timestamp after so many more snapshots. */

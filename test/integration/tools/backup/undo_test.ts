@@ -2,8 +2,6 @@
  * `rutile ctl undo`, `restore --prefix`, and the recipes of the manual.
  * @full
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -19,6 +17,7 @@ import { KEY_MODES } from "../../../support/key_modes.js";
 import { SMALL } from "../../../support/open/owner.js";
 import { MAIN } from "../../../support/process/rutile.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
+import { Subprocess } from "../../../support/process/subprocess.js";
 import { passHour } from "../../../support/time/cluster_time.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -81,14 +80,10 @@ test("after a kill, the same command goes on with its moment although the age me
     await passHour(pd, db);
     await db.deleteRange({ prefix: ["user"] });
     const args = ["--pd", pd, "undo", ...USERS, "--at", "30m", "--yes"];
-    const child = spawn(process.execPath, [MAIN, "ctl", ...args]);
-    const exited = once(child, "exit");
-    let printed = "";
-    child.stderr.on("data", (text) => (printed += text));
-    const [first] = await eventually("it says where it goes", () => /goes back to .*\n/.exec(printed) ?? false);
+    const undo = new Subprocess([process.execPath, MAIN, "ctl", ...args]);
+    const [first] = await undo.until("it says where it goes", () => /goes back to .*\n/.exec(undo.stderr));
     await eventually("it has begun", async () => (await db.count({ limit: 1 })) > 0);
-    child.kill("SIGKILL");
-    await exited;
+    await undo.kill();
     await passHour(pd, db);
     const said = await done(...args);
     assert.ok(said.includes("the interrupted undo") && said.includes(first.trim()), said);

@@ -1,14 +1,12 @@
 /** Runs processes of sharer.ts on one directory, ends them at random, and checks what they were promised. */
 import { ok } from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { Prng } from "../../../../src/base/index.js";
 import { sleep } from "../../../../src/base/timers/index.js";
 import { type OpenOptions, open } from "../../../../src/open/index.js";
 import { readOwnerFile } from "../../../../src/rpc/ipc/index.js";
 import { eventually } from "../../eventually.js";
+import { Subprocess } from "../../process/subprocess.js";
 import { tmpDirInMemory } from "../../tmp.js";
 import type { SharerTask } from "./sharer.js";
 
@@ -16,30 +14,20 @@ const PROGRAM = fileURLToPath(new URL("./sharer.js", import.meta.url));
 const FACES = ["client", "Level", "client", "Keyv"] as const;
 const AT_ONCE = 3;
 
-class Sharer {
+class Sharer extends Subprocess {
   readonly said = {
     wave: [] as number[],
     own: [] as number[],
     all: [] as number[],
     seen: [] as number[],
   };
-  readonly child;
-  readonly ended: Promise<unknown>;
-  private isOver = false;
-  private stderr = "";
 
   constructor(readonly task: SharerTask) {
-    this.child = spawn(process.execPath, [PROGRAM, JSON.stringify(task)]);
-    this.ended = once(this.child, "close").then(() => {
-      this.isOver = true;
-    });
-    this.child.stderr.on("data", (chunk: Buffer) => {
-      this.stderr += chunk.toString();
-    });
-    createInterface(this.child.stdout).on("line", (line) => {
+    super([process.execPath, PROGRAM, JSON.stringify(task)]);
+    this.onLine = (line) => {
       const [word, number] = line.split(" ");
       this.said[word as keyof Sharer["said"]].push(Number(number));
-    });
+    };
   }
 
   /** Waits until each of its jobs has got further, and its watch has passed what it has counted so far. */
@@ -54,7 +42,7 @@ class Sharer {
 
   async end(how: "kill" | "close"): Promise<void> {
     if (how === "kill") this.child.kill("SIGKILL");
-    else this.child.stdin.end();
+    else this.child.stdin?.end();
     await this.ended;
     ok(this.stderr === "" && !this.child.exitCode, `${this.task.name} has failed: ${this.stderr}`);
   }
@@ -115,7 +103,6 @@ export async function runSharers(rounds: number, given: OpenOptions, prng: Prng)
     await Promise.all(running.map((sharer) => sharer.end("close")));
     await checkCounters(dir, options, all);
   } finally {
-    for (const { child } of all) child.kill("SIGKILL");
-    await Promise.all(all.map(({ ended }) => ended));
+    await Promise.all(all.map((sharer) => sharer.kill()));
   }
 }
