@@ -1,3 +1,4 @@
+/** Three hosts with a store, a PD and a member of etcd each: real processes with default settings. */
 import { join } from "node:path";
 import { EMPTY_BYTES } from "../../../src/base/index.js";
 import { keyFromRaw } from "../../../src/format/codec/index.js";

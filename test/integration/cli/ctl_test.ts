@@ -1,3 +1,4 @@
+/** `rutile ctl` against scripted PD and stores: what it prints, and its exit codes. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { parseBytes } from "../../../src/base/index.js";

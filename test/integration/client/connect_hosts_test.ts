@@ -1,3 +1,8 @@
+/**
+ * Connecting to hosts that are busy, have no leader, or belong to two clusters.
+ *
+ * @alone
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { test } from "uvu";

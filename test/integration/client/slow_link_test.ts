@@ -1,3 +1,9 @@
+/**
+ * RawClient over a slow link: an answer of which parts arrive is waited for, one that does not come is
+ * not; requests and answers are bounded by bytes.
+ * @full
+ * @alone
+ */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";

@@ -1,3 +1,9 @@
+/**
+ * A long link between a client and a server of this process, in virtual time. It holds all bytes until
+ * both ends have nothing more to send, and then passes them on: that is half a round trip. While it is
+ * open, performance.now() moves only with these steps, so the machine's speed changes no count.
+ * A test file that uses it needs a process of its own.
+ */
 import type { Socket } from "node:net";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { Cable, type Direction } from "./cable.js";

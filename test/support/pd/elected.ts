@@ -1,3 +1,4 @@
+/** Several PDs as processes on one etcd. Each reaches it through relays of its own, which can be cut. */
 import { eventually } from "../eventually.js";
 import { Cable } from "../net/cable.js";
 import { Rutile } from "../process/rutile.js";

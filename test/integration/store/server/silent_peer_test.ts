@@ -1,3 +1,4 @@
+/** A store does not wait for a peer that is frozen. */
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
