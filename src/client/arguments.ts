@@ -187,8 +187,9 @@ function isSpelled(key: KeyLike | undefined): key is string | ArrayKey {
 /** Returns a range as requests carry it: the keys of `[start, end)` that begin with `prefix`. */
 export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange {
   const { end, prefix, start, startsWith } = range;
-  checkBound(mode, "start", start, prefix);
-  checkBound(mode, "end", end, prefix);
+  const leading = prefix === undefined || prefix === "" ? startsWith : prefix;
+  checkBound(mode, "start", start, leading);
+  checkBound(mode, "end", end, leading);
   let from = start === undefined ? EMPTY_BYTES : toKeyBytes(mode, "start", start);
   let to = end === undefined ? EMPTY_BYTES : toKeyBytes(mode, "end", end);
   if (prefix !== undefined || isGiven(startsWith)) {

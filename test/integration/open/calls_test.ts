@@ -342,6 +342,8 @@ test("an array bound must begin with the array prefix, and no cursor leaves the 
   for (const client of [db, raw]) await client.batchPut(keys.map((key) => ({ key, value: "1" })));
   const [txn, snapshot] = [await db.begin(), await db.snapshot()];
   for (const reader of [db, raw, txn, snapshot] as Client[]) {
+    for (const stem of [{ startsWith: "in" }, { prefix: "", startsWith: "in" }])
+      assert.match(await rejection(reader.scan({ ...stem, start: ["in", 2] }).toArray()), /the prefix "in"/);
     for (const bound of [["2026"], [1], ["i"], ["in\0"], ["io"], "2026"]) {
       for (const range of [
         { prefix, start: bound },
