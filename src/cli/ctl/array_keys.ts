@@ -3,14 +3,16 @@
  * too. With --array the argument is the array. Without it, it is the text, unless only the array exists.
  */
 import { InvalidArgumentError, type Option } from "commander";
-import { compareBytes, EMPTY_BYTES, keyInRange, utf8, utf8Decode } from "../../base/index.js";
-import { arrayPrefixRange, encodeArrayKey, type KeyPart, parseArrayKey } from "../../format/codec/index.js";
+import { compareBytes, EMPTY_BYTES, keyInRange, prefixNext, utf8, utf8Decode } from "../../base/index.js";
+import { arrayPrefixRange, encodeArrayKey, type KeyPart, parseArrayKey, textOrHex } from "../../format/codec/index.js";
 import { RangeSet } from "../../tools/import_export/index.js";
 import { listOption } from "../repeats.js";
 import { bytesOf, spelledPrefixOf } from "./arguments.js";
 import { bytesText } from "./output.js";
 
 export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' (default: if only array keys exist)`;
+
+const BRACKET = utf8("[");
 
 export interface ArrayFlags {
   readonly array?: boolean;
@@ -73,7 +75,7 @@ export function checkBounds(bounds: readonly string[], prefixes: readonly string
 
 /** Returns the bounds of each prefix. Several prefixes select what each of them would select alone. */
 export function boundsOf({ end = EMPTY_BYTES, prefix = [EMPTY_BYTES], start = EMPTY_BYTES }: RangeArguments): Bounds[] {
-  const texts = (given: readonly Uint8Array[]): string[] => given.map((it) => utf8Decode(it));
+  const texts = (given: readonly Uint8Array[]): string[] => given.map((it) => textOrHex(it));
   checkBounds(texts([start, end]), texts(prefix));
   return prefix.map((each) => ({ start, end, prefix: each }));
 }
@@ -96,22 +98,30 @@ export async function keysNamed(
   return new RangeSet(named);
 }
 
-/** Returns the range that arguments name. Without --array, those that are given must all be arrays. */
+/** Returns the range that arguments name. Those that are spelled as arrays are all arrays, or all texts. */
 export async function rangeNamed(
   given: Bounds,
   { array = false }: ArrayFlags,
   hasKeys: (range: Bounds) => Promise<boolean>,
 ): Promise<Bounds> {
-  const named = [given.start, given.end, given.prefix].filter(({ length }) => length > 0);
-  if (!array && (named.length === 0 || !named.every(isSpelledAsArray))) return given;
-  let [start, end] = [encodeArrayKey(partsOf(given.start)), encodeArrayKey(partsOf(given.end))];
-  if (given.prefix.length > 0) {
-    const within = arrayPrefixRange(partsOf(given.prefix));
+  if (!array && (await meansTexts(given, hasKeys))) return given;
+  const isArray = (argument: Uint8Array): boolean => array || isSpelledAsArray(argument);
+  const keyOf = (argument: Uint8Array) => (isArray(argument) ? encodeArrayKey(partsOf(argument)) : argument);
+  const { prefix } = given;
+  let [start, end] = [keyOf(given.start), keyOf(given.end)];
+  if (prefix.length > 0) {
+    const within = isArray(prefix) ? arrayPrefixRange(partsOf(prefix)) : { start: prefix, end: prefixNext(prefix) };
     if (compareBytes(within.start, start) > 0) start = within.start;
-    if (end.length === 0 || compareBytes(within.end, end) < 0) end = within.end;
+    if (end.length === 0 || (within.end.length > 0 && compareBytes(within.end, end) < 0)) end = within.end;
   }
-  const range = { start, end, prefix: EMPTY_BYTES };
-  // Only texts that are spelled as arrays speak for the texts: an open range holds all kinds of keys.
-  const ofTexts = { ...given, prefix: given.prefix.length > 0 ? given.prefix : utf8("[") };
-  return array || (!(await hasKeys(ofTexts)) && (await hasKeys(range))) ? range : given;
+  return { start, end, prefix: EMPTY_BYTES };
+}
+
+/** Only texts that begin like arrays speak for the texts, as arguments or as keys: a range holds all kinds of keys. */
+async function meansTexts(given: Bounds, hasKeys: (range: Bounds) => Promise<boolean>): Promise<boolean> {
+  const beginsLikeArray = (argument: Uint8Array): boolean => argument[0] === BRACKET[0];
+  const named = [given.start, given.end, given.prefix];
+  if (!named.some(isSpelledAsArray) || named.some((it) => beginsLikeArray(it) && !isSpelledAsArray(it))) return true;
+  const prefix = given.prefix.length > 0 ? given.prefix : BRACKET;
+  return beginsLikeArray(prefix) && hasKeys({ ...given, prefix });
 }

@@ -155,10 +155,8 @@ async function selectedBy(
   const { end, prefix, start } = flags;
   const selected: RangeBounds[] = [];
   for (const given of boundsOf(flags)) {
-    const named = await rangeNamed(given, flags, async (range) => {
-      // The bounds are arrays unless matching string keys exist, of the kind that a scan would show.
-      return range.prefix.length === 0 || kinds.hasKeys(range, await isTxn());
-    });
+    // Only string keys of the kind that a scan would show count.
+    const named = await rangeNamed(given, flags, async (range) => kinds.hasKeys(range, await isTxn()));
     selected.push(
       named === given ? { start, end, prefix: prefix && given.prefix } : { start: named.start, end: named.end },
     );

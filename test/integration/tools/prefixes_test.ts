@@ -3,8 +3,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { toHex } from "../../../src/base/index.js";
 import { keysOfFlags, type RangeFlags } from "../../../src/cli/backup/shared.js";
 import { spelledPrefixOf } from "../../../src/cli/ctl/arguments.js";
+import { encodeArrayKey } from "../../../src/format/codec/index.js";
 import { restoreCommand } from "../../../src/node/restore/internal.js";
 import { type Client, open } from "../../../src/open/index.js";
 import type { RestorePoint } from "../../../src/tools/backup/index.js";
@@ -103,6 +105,14 @@ for (const mode of ["V1", "V2"] as const) {
 
       const arrays = flagsOf('["order"]', '["user"]');
       assert.equal(keysOf(await rows("scan", '["user",2]', ...arrays)), ['["user",2]']);
+      const hexOf = (...parts: (string | number)[]): string => `0x${toHex(encodeArrayKey(parts))}`;
+      for (const [args, keys] of [
+        [[hexOf("user", 2), "--prefix", '["user"]'], ['["user",2]']],
+        [['["user",2]', "--prefix", hexOf("user")], ['["user",2]']],
+        [['["user",2]', "a"], ['["user",2]']],
+        [["", '["a"]'], []],
+      ] as const)
+        assert.equal(keysOf(await rows("scan", ...args)), keys, `${args}`);
       for (const args of [
         ["scan", "[2]"],
         ["scan", "", "2026"],

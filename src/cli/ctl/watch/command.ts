@@ -69,14 +69,14 @@ type Target = KeyRange | { readonly key: Uint8Array };
 /** The keys of a watch need not exist yet, so their spelling alone says whether they are arrays. */
 async function targetsOf(key: Uint8Array | undefined, flags: WatchFlags): Promise<readonly Target[]> {
   const given = (bounds: Bounds): Uint8Array[] => Object.values(bounds).filter(({ length }) => length > 0);
-  const how = (named: Uint8Array[]) => ({ array: flags.array ?? named.every(isSpelledAsArray) });
   const nothingExists = async (): Promise<boolean> => false;
   const all = boundsOf(flags);
   if (key !== undefined) {
-    if (all.flatMap(given).length === 0) return [{ key: await keyNamed(key, how([key]), nothingExists) }];
+    const array = flags.array ?? isSpelledAsArray(key);
+    if (all.flatMap(given).length === 0) return [{ key: await keyNamed(key, { array }, nothingExists) }];
     throw new InvalidArgumentError("specify a key, or a range with --prefix, --start and --end");
   }
-  const named = await Promise.all(all.map((it) => rangeNamed(it, how(given(it)), nothingExists)));
+  const named = await Promise.all(all.map((it) => rangeNamed(it, flags, nothingExists)));
   return unionOfNonEmpty(named.map((it) => new RangeSet([it]))).ranges;
 }
 
