@@ -2,6 +2,7 @@
 import { concatBytes } from "../base/index.js";
 import type { ApiVersionName, KeyLike } from "../client/index.js";
 import {
+  boundaryFor,
   DEFAULT_KEYSPACE_ID,
   isEncodedKey,
   type KeyKind,
@@ -48,6 +49,6 @@ export async function splitKeyOf(
     key.length === 0 ||
     version === "V1TTL" ||
     (kind ?? (await usualKind()) ?? kindInDoubt([key])) === "raw";
-  const boundary = stays ? key : keyFromRaw(key);
+  const boundary = stays ? boundaryFor(key) : keyFromRaw(key);
   return { boundary, sent: boundary };
 }

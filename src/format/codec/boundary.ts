@@ -1,7 +1,7 @@
 /**
  * Where the keys of users lie among the boundaries of Regions. Raw keys of API V1 are boundaries as they
  * are. All others are encoded, and a client of such keys refuses a Region with any other boundary. Ours
- * takes nearly all (txnKeyFrom).
+ * takes all that a store makes (boundaryFor, txnKeyFrom).
  */
 import { memcomparableScan } from "../../base/kernel/index.js";
 import { API_VERSION, keyModeOf } from "./api_version.js";
@@ -15,6 +15,16 @@ export function isEncodedKey(bytes: Uint8Array): boolean {
   return memcomparableScan(bytes, 0, bytes.length, 0) === bytes.length;
 }
 
+/**
+ * Returns the boundary that a split at `key` makes. Whatever follows an encoded key is dropped, also from a raw key:
+ * it could divide the versions of a transactional key, which may be written at any later time.
+ * Source: tikv raftstore/coprocessor/split_observer.rs.
+ */
+export function boundaryFor(key: Uint8Array): Uint8Array {
+  const end = memcomparableScan(key, 0, key.length, 0);
+  return end < 0 ? key : key.subarray(0, end);
+}
+
 /** The encoding leaves so many bytes of a key as they are, and fills a shorter one with zeros. */
 const PLAIN_BYTES = 8;
 
@@ -25,7 +35,7 @@ function suitsBothKinds(boundary: Uint8Array): boolean {
 
 /**
  * Returns the first transactional key of API V1 at or above a boundary, which may be a raw key. Undefined if the
- * boundary may lie among the versions of a key.
+ * boundary may lie among the versions of a key, as one of version 0.7.0 or earlier can.
  */
 export function txnKeyFrom(boundary: Uint8Array): Uint8Array | undefined {
   if (boundary.length === 0) return boundary;

@@ -85,7 +85,7 @@ export interface PeerContext {
   /** The regions whose peers have yet to hear of a change of liveness. */
   readonly notices: { has(regionId: number): boolean };
   readonly grantedLease: GrantedLease;
-  readonly txnGuard: Pick<TxnGuard, "onSend" | "boundaries">;
+  readonly txnGuard: Pick<TxnGuard, "onSend">;
   /** Routes to other peers of this store. */
   readonly router: Pick<RaftEvents, "onRaftMessage"> & {
     readonly notify: Notify;

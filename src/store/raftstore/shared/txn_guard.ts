@@ -8,7 +8,7 @@
  * - data from a version that does not know the record may be anybody's, so it counts unless it is TiDB's. The store
  *   looks for it when such a version has used its directory, or has sent it data.
  */
-import { compareBytes, EMPTY_BYTES, equalBytes, prefixNext, type Timers } from "../../../base/index.js";
+import { EMPTY_BYTES, equalBytes, prefixNext, type Timers } from "../../../base/index.js";
 import type { Engine } from "../../../engine/index.js";
 import {
   dataKey,
@@ -17,11 +17,8 @@ import {
   originKey,
   TXN_GUARD_KEY,
   tidbPrefixOf,
-  txnKeyFrom,
   txnRecordOf,
-  userKeyFrom,
 } from "../../../format/codec/index.js";
-import type { Region } from "../../../format/region/index.js";
 import { type Message, MessageType } from "../../raft/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { StoreMarks } from "./marks.js";
@@ -91,18 +88,6 @@ export class TxnGuard {
   stop(): void {
     this.isStopped = true;
     this.cancelWait?.();
-  }
-
-  /**
-   * Moves up those of the ascending split keys that Rutile's client could not use in transactions. The others stay,
-   * because no encoded key divides raw keys of text whose first eight bytes are the same.
-   */
-  boundaries({ endKey }: Region, splitKeys: readonly Uint8Array[]): readonly Uint8Array[] {
-    const suits = (key: Uint8Array): boolean => txnKeyFrom(key) !== undefined;
-    if (splitKeys.every(suits) || !this.holds) return splitKeys;
-    const moved = splitKeys.map((key) => (suits(key) ? key : keyFromRaw(userKeyFrom(key)))).sort(compareBytes);
-    const isInside = (key: Uint8Array): boolean => endKey.length === 0 || compareBytes(key, endKey) < 0;
-    return moved.filter((key, i) => isInside(key) && !equalBytes(key, moved[i - 1] ?? EMPTY_BYTES));
   }
 
   /** The wait must end, or the later transactions of TiKV's clients would count too. */

@@ -5,10 +5,10 @@
  */
 import { compareBytes, type KeyRange, MIB } from "../../../base/index.js";
 import type { Snapshot } from "../../../engine/index.js";
-import { originKey } from "../../../format/codec/index.js";
+import { boundaryFor, originKey } from "../../../format/codec/index.js";
 import { readPage } from "../../jobs/index.js";
 import { SIZE_CFS } from "./approximate.js";
-import { type SplitOptions, withoutTimestamp } from "./check.js";
+import type { SplitOptions } from "./check.js";
 
 /** A smaller region is scanned, which is exact and takes a few seconds. */
 const STORED_BYTES_MIN = 128 * MIB;
@@ -84,7 +84,7 @@ export class FileSplit {
       SIZE_CFS.flatMap((cf) => readPage(snapshot, cf, { ...this.range, start }, { items: 1, bytes: 1 }, true).keys)
         .sort(compareBytes)
         .slice(0, 1)
-        .map((key) => withoutTimestamp(originKey(key))),
+        .map((key) => boundaryFor(originKey(key))),
     );
     return keys.filter((key, i) => compareBytes(keys[i - 1] ?? key, key) < 0);
   }

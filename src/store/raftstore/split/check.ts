@@ -8,9 +8,8 @@
  * entries in CF write, or in CF default if the region has none there.
  */
 import { compareBytes, type KeyRange } from "../../../base/index.js";
-import { memcomparableScan } from "../../../base/kernel/index.js";
 import type { CfName, Snapshot } from "../../../engine/index.js";
-import { dataRange, originKey, TS_SUFFIX_BYTES } from "../../../format/codec/index.js";
+import { boundaryFor, dataRange, originKey } from "../../../format/codec/index.js";
 import type { Region } from "../../../format/region/index.js";
 import { type Page, type Portion, readPage } from "../../jobs/index.js";
 
@@ -43,12 +42,6 @@ interface Checker {
   splitKeys(): readonly Uint8Array[];
 }
 
-/** Returns a region key without the timestamp that a versioned key ends with. */
-export function withoutTimestamp(key: Uint8Array): Uint8Array {
-  const end = memcomparableScan(key, 0, key.length, 0);
-  return end >= 0 && end + TS_SUFFIX_BYTES === key.length ? key.subarray(0, end) : key;
-}
-
 /** Collects ascending split keys (region keys), with entries between each and the one before. */
 class KeyList {
   readonly keys: Uint8Array[] = [];
@@ -63,7 +56,7 @@ class KeyList {
 
   /** Notes the first entry of the scan; no effect for later ones. */
   begin(dataKey: Uint8Array): void {
-    this.floor ??= withoutTimestamp(originKey(dataKey)).slice();
+    this.floor ??= boundaryFor(originKey(dataKey)).slice();
   }
 
   /**
@@ -71,7 +64,7 @@ class KeyList {
    * another version of the part's first key.
    */
   push(dataKey: Uint8Array): boolean {
-    const key = withoutTimestamp(originKey(dataKey));
+    const key = boundaryFor(originKey(dataKey));
     if (this.floor !== undefined && compareBytes(key, this.floor) <= 0) return false;
     this.floor = new Uint8Array(key);
     this.keys.push(this.floor);

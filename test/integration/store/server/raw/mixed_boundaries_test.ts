@@ -34,9 +34,8 @@ for (const seed of [SEED, SEED + 1, SEED + 2]) {
         { db: await cluster.client({ kind: "txn", ...NO_DEADLINES }), keys },
         { db: await cluster.client({ kind: "raw", ...NO_DEADLINES }), keys: rawKeys },
       ].map((side) => ({ ...side, model: new Set(side.keys.map(toHex)) }));
+      for (const key of boundaries) await cluster.splitAt(key, { kind: "raw" });
       for (const { db, keys } of sides) await db.batchPut(keys.map((key) => ({ key, value: LONG })));
-      // The store moves a boundary that would divide the versions of a key, and then splitAt never sees its own.
-      for (const key of boundaries) await cluster.splitAt(key, { kind: "raw", limitMs: 300 }).catch(() => {});
       assert.ok((await cluster.regions()).length > 1);
       for (let step = 0; step < 40; step++) {
         for (const [at, { db, keys, model }] of sides.entries()) {

@@ -1,4 +1,5 @@
 /** In API V1, raw calls neither show nor damage what Rutile's client has written in transactions. */
+import { setTimeout } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DataDir } from "../../../../../src/cli/directory/data_dir.js";
@@ -156,8 +157,7 @@ test("followers, new stores and restarted ones refuse too, and Regions split whe
     await cluster.removeStore(leader);
     await refusesOn(added.index);
 
-    // It waits in vain for a boundary at this very key.
-    await cluster.splitAt(LOOKALIKE, { kind: "raw", limitMs: 1000 }).catch(() => {});
+    await cluster.splitAt(LOOKALIKE, { kind: "raw" });
     const [, right] = await cluster.regions();
     assert.ok(right && isEncodedKey(right.startKey));
     const belowAll = [1, 2].map((last) => Uint8Array.of(...new Uint8Array(15), last));
@@ -165,6 +165,28 @@ test("followers, new stores and restarted ones refuse too, and Regions split whe
     for (const reverse of [false, true])
       assert.equal(await db.text.scan({ reverse }).toArray(), [{ key: "k", value: LONG }]);
   }));
+
+test("raw pairs from before the first transaction split their Region where open() can follow", () => {
+  const config = {
+    "coprocessor.region-split-size": "16KiB",
+    "raftstore.region-split-check-diff": "1KiB",
+    "raftstore.split-region-check-tick-interval": "50ms",
+  };
+  return withCluster({ config }, async (cluster) => {
+    const names = ["a", "b", "c"];
+    const keysBelow = (name: string) =>
+      Array.from({ length: 100 }, (_, i) => Uint8Array.of(...keyFromRaw(Buffer.from(name)), i));
+    await using raw = await connect(`rutile://${cluster.pdEndpoints}`, NO_DEADLINES);
+    await raw.batchPut(names.flatMap(keysBelow).map((key) => ({ key, value: LONG })));
+    while ((await cluster.regions()).length < 2) await setTimeout(20);
+    await using db = await openOn(cluster);
+    const pairs = names.map((key) => ({ key, value: LONG }));
+    await db.batchPut(pairs);
+    assert.equal(await db.text.scan({}).toArray(), pairs);
+    assert.equal(await db.text.scan({ reverse: true }).toArray(), pairs.toReversed());
+    assert.is(await raw.count({}), 300);
+  });
+});
 
 // The first is from before the guard. The second has its records, so its data is not surveyed.
 for (const fixture of ["open_0_3", "txn_guard"]) {

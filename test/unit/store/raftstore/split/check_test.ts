@@ -5,15 +5,10 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../../src/base/index.js";
 import { type Engine, openMemoryEngine } from "../../../../../src/engine/index.js";
-import { dataKey, dataRange, keyAppendTs, keyFromRaw } from "../../../../../src/format/codec/index.js";
+import { boundaryFor, dataKey, dataRange, keyAppendTs, keyFromRaw } from "../../../../../src/format/codec/index.js";
 import { type Estimate, samplesOf } from "../../../../../src/store/raftstore/split/approximate.js";
 import { FileSplit } from "../../../../../src/store/raftstore/split/by_files.js";
-import {
-  type ScanResult,
-  type SplitOptions,
-  SplitScan,
-  withoutTimestamp,
-} from "../../../../../src/store/raftstore/split/check.js";
+import { type ScanResult, type SplitOptions, SplitScan } from "../../../../../src/store/raftstore/split/check.js";
 import { SplitController } from "../../../../../src/store/raftstore/split/controller.js";
 import type { SplitRequest } from "../../../../../src/store/raftstore/types/commands.js";
 import type { PeerMsg } from "../../../../../src/store/raftstore/types/messages.js";
@@ -232,11 +227,12 @@ test("versions of a key stay together, in both CFs; keys are counted by CF write
   await engine.close();
 });
 
-test("a timestamp is recognised by the shape of the key", () => {
+test("a boundary ends with the encoded key that it begins with", () => {
   const encoded = keyFromRaw(utf8("key"));
-  assert.equal(withoutTimestamp(keyAppendTs(encoded, 5n)), encoded);
-  assert.equal(withoutTimestamp(encoded), encoded);
-  assert.equal(withoutTimestamp(utf8("any raw key of some length")), utf8("any raw key of some length"));
+  assert.equal(boundaryFor(keyAppendTs(encoded, 5n)), encoded);
+  assert.equal(boundaryFor(encoded), encoded);
+  assert.equal(boundaryFor(Uint8Array.of(...encoded, 1)), encoded);
+  assert.equal(boundaryFor(utf8("any raw key of some length")), utf8("any raw key of some length"));
 });
 
 test("approximate: the engine's bytes, keys by a sample", async () => {
