@@ -1,6 +1,6 @@
 /**
- * Bounds the memory of the calls that wait. Each call of a program passes here once, at the public method, wherever it
- * waits afterwards. All clients of a thread share the bound, because they share its heap. Hot path.
+ * Bounds the memory of waiting calls. Each call of a program is admitted once, at the public method, regardless of
+ * where it waits afterwards. All clients of a thread share the bound, because they share its heap. Hot path.
  */
 import { getHeapStatistics } from "node:v8";
 import { usableMemoryBytes } from "../base/config/machine/index.js";
@@ -9,12 +9,15 @@ import { IS_NODE } from "../base/os/index.js";
 import { ClientError } from "./errors.js";
 
 /**
- * The part of the bound up to which a call is admitted. A call that leads to further calls leaves room for those: a
- * crowd of transactions must not refuse their own reads, nor the waiters of a lock the transactions of its holder. The
- * last part is left to the steps of transactions that have begun.
+ * The fraction of the bound up to which each kind of call is admitted. A call that makes further calls must leave room
+ * for them: many transactions must not crowd out their own reads, nor a lock's waiters the transactions of its holder.
+ * The last part is reserved for the steps of transactions that have begun.
  */
 const SHARES = { lock: 0.5, leading: 0.6, single: 0.85, step: 1 } as const;
-/** One call counts for no more of the bound, so that a large batch does not refuse all calls beside it. Two do. */
+/**
+ * One call counts for at most this fraction of the bound, so that one large batch does not get all other calls refused.
+ * Two do.
+ */
 const CALL_SHARE_MAX = 0.45;
 
 /** The heap that a call takes while it waits, as measured on Node 20 and rounded up. */
@@ -26,7 +29,7 @@ const CALLS = {
   counter: { heapBytes: 10 * KIB, share: SHARES.single },
   /** A call that shares the write of an earlier one. */
   joined: { heapBytes: 1.5 * KIB, share: SHARES.single },
-  /** A call of an adapter that has yet to reach its client. */
+  /** An adapter's call that has not reached its client yet. */
   held: { heapBytes: 2 * KIB, share: SHARES.leading },
   step: { heapBytes: 6 * KIB, share: SHARES.step },
   rangeStep: { heapBytes: 10 * KIB, share: SHARES.step },
@@ -35,24 +38,30 @@ const CALLS = {
   lock: { heapBytes: 24 * KIB, share: SHARES.lock },
   /** Adds its keys and values to a transaction that is counted already. */
   commit: { heapBytes: 0, share: Infinity },
-  /** The commit of a transaction from begin(), which does not count while it is idle, because it need never end. */
+  /**
+   * The commit of a transaction from begin(). Such a transaction is not counted while it is idle, because it may never
+   * end.
+   */
   manualCommit: { heapBytes: 12 * KIB, share: Infinity },
 } as const;
 const KEY_HEAP_BYTES = 640;
 
 export type CallKind = keyof typeof CALLS;
 
-/** Calls may take these parts of the heap, and of the memory of the process, which also holds a store. */
+/** Calls may take these fractions of the heap, and of the process's memory, which may also hold a store. */
 const HEAP_SHARE = 1 / 2;
 const MEMORY_SHARE = 1 / 4;
-/** Of a large heap they may take all but this, so that they are not refused while gigabytes are free. */
+/** On a large heap, calls may take all but this much, so that they are not refused while gigabytes are free. */
 const HEAP_RESERVE_BYTES = 1024 * MIB;
-/** Fits anywhere, so most programs never look their limits up. */
+/** This much is always admitted, so most programs never look up their memory limits. */
 const ALWAYS_BYTES = 4 * MIB;
 
 const REMEDY = "Await some calls before making more, or give the process more memory.";
 
-/** A transaction never settles if its function awaits what never comes. It counts until its promise is collected. */
+/**
+ * A transaction never settles if its function awaits a promise that never does. It is counted until its own promise is
+ * garbage-collected.
+ */
 const ABANDONED = new FinalizationRegistry<() => void>((leave) => leave());
 
 export interface MemoryLimits {
@@ -107,7 +116,10 @@ export class Admission {
   #foundBound: Bound | undefined;
   #count = 0;
   #bytes = 0;
-  /** Thrown until a call ends. An error for each of a million refused calls would itself fill the heap. */
+  /**
+   * One error is reused until a call ends. A separate error for each of a million refused calls would itself fill the
+   * heap.
+   */
   #refusal: ClientError | undefined;
 
   constructor(findLimits: () => MemoryLimits) {
@@ -120,7 +132,7 @@ export class Admission {
 
   /**
    * Counts a call until the returned function is called, which is idempotent. `dataBytes` is the size of its keys and
-   * values. Only earlier calls decide, so a single call may have any size. Throws TooManyPending.
+   * values. Admission depends only on earlier calls, so a single call may have any size. Throws TooManyPending.
    */
   enter(kind: CallKind, keysCount = 0, dataBytes = 0): () => void {
     if (!this.hasRoom(kind)) {

@@ -33,12 +33,12 @@ import type { ArrayKey, BytesLike, KeyLike, KeyRange, OperationOptions, OrNull, 
 
 export const BYTES_EXPECTED = "a string or bytes (a Buffer, any view or an ArrayBuffer)";
 
-/** Returns whether `given` is text, a view or a buffer, of any realm. */
+/** Returns whether `given` is a string, a view or a buffer, from any realm. */
 export function isBytes(given: unknown): given is BytesLike {
   return typeof given === "string" || ArrayBuffer.isView(given) || types.isAnyArrayBuffer(given);
 }
 
-/** V8 keeps arrays of up to so many bytes on its heap, where they are quick to create. */
+/** V8 keeps typed arrays up to this size on its heap, where they are quick to create. */
 const ON_HEAP_BYTES = 64;
 
 /** Returns a copy. Larger copies use Buffer's pool: allocating their own memory takes 1 µs more. */
@@ -52,7 +52,7 @@ function plainView({ buffer, byteOffset, length }: Buffer): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
 
-/** Most keys are such texts, for which a loop is quicker than a call into Node. */
+/** Encodes a short ASCII string, as most keys are. For these, a loop is quicker than a call into Node. */
 function shortAscii(text: string): Uint8Array | undefined {
   if (text.length > ON_HEAP_BYTES) return undefined;
   const bytes = new Uint8Array(text.length);
@@ -142,7 +142,10 @@ function toPrefixRange(mode: KeyMode, prefix: KeyLike, startsWith?: BytesLike): 
   return { start, end: prefixNext(start) };
 }
 
-/** Returns whether the keys of a range that are arrays come back as arrays. `after` has no say: all pages are alike. */
+/**
+ * Returns whether a scan of this range returns array keys as arrays. `after` is ignored, so that all pages behave
+ * alike.
+ */
 export function givesArrays(mode: KeyMode, { end, prefix, start, startsWith }: KeyRange<KeyLike>): boolean {
   const bounds = [prefix, startsWith, start, end].filter(isGiven);
   if (bounds.some(isArrayKey)) return true;
@@ -156,7 +159,10 @@ export function toExpirySeconds(seconds: number | null): number {
   throw invalidArgument(invalidValueText("seconds", seconds, expected));
 }
 
-/** Returns a key as requests carry it. Throws InvalidArgument for an empty or far too long one. */
+/**
+ * Returns a key in *request form*, that is, with the prefix that its key mode needs. Throws InvalidArgument if it is
+ * empty or far too long.
+ */
 export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8Array {
   const bytes = toKeyBytes(mode, what, key);
   if (bytes.length === 0) throw invalidArgument(`${what} is empty`);
@@ -184,7 +190,7 @@ function isSpelled(key: KeyLike | undefined): key is string | ArrayKey {
   return (typeof key === "string" || isArrayKey(key)) && key.length > 0;
 }
 
-/** Returns a range as requests carry it: the keys of `[start, end)` that begin with `prefix`. */
+/** Returns a range in request form: the keys of `[start, end)` that begin with `prefix`. */
 export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange {
   const { end, prefix, start, startsWith } = range;
   const leading = prefix === undefined || prefix === "" ? startsWith : prefix;
@@ -215,8 +221,8 @@ export function toReadRange(mode: KeyMode, options: ScanOptions<KeyLike>, revers
 }
 
 /**
- * Throws InvalidArgument if the range or the limit in `options` leaves out one of the keys that a
- * call names. Nobody could tell whether the caller wants that key to be used or not.
+ * Throws InvalidArgument if the range or the limit in `options` excludes one of the keys that a call names, because it
+ * would be ambiguous whether the caller wants that key to be used.
  */
 export function checkCovered(mode: KeyMode, keys: readonly Uint8Array[], options: CallOptions): void {
   const { after, end, limit, prefix, reverse, start, startsWith } = options;
@@ -231,14 +237,14 @@ export function checkCovered(mode: KeyMode, keys: readonly Uint8Array[], options
   );
 }
 
-/** Returns the key of a call as requests carry it; see checkCovered(). */
+/** Returns the key of a call in request form; see checkCovered(). */
 export function toCoveredKey(mode: KeyMode, key: KeyLike, options: CallOptions): Uint8Array {
   const wire = toWireKey(mode, key);
   checkCovered(mode, [wire], options);
   return wire;
 }
 
-/** Returns the keys of a call as requests carry them; see checkCovered(). */
+/** Returns the keys of a call in request form; see checkCovered(). */
 export function toCoveredKeys(mode: KeyMode, keys: readonly KeyLike[], options: CallOptions): Uint8Array[] {
   const wires = readList("keys", keys, (key, i) => toWireKey(mode, key, `keys[${i}]`));
   checkCovered(mode, wires, options);

@@ -21,7 +21,7 @@ export interface LoggedChange extends Pick<FeedChange, "expiresTs" | "value"> {
 }
 
 export interface LogFeed {
-  /** The value of each change that is taken from it is what `pack` has made of a run. */
+  /** The value of each change that is taken from this watch is the result of `pack` for one run of changes. */
   watch(range: KeyRange<Uint8Array>, since: bigint, bufferBytes: number): LogWatch;
   close(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /**
- * What callers see of keys and values: bytes, text, JSON or CBOR. Operations work on bytes; a coding is
- * applied where arguments come in and results go out, the same for raw pairs and transactions.
+ * The form in which callers see keys and values: bytes, text, JSON or CBOR. Operations work on bytes. A coding is
+ * applied where arguments come in and results go out, in the same way for raw pairs and transactions.
  */
 import { isDeepStrictEqual } from "node:util";
 import { EMPTY_BYTES, equalBytes, errorMessage, invalidValueText, rethrowAssertion } from "../base/index.js";
@@ -76,11 +76,14 @@ export interface Coding<F extends Form> {
   readonly noValue: F["value"];
   /** Returns a copy of a value as bytes; `what` names it in an error. Throws InvalidArgument. */
   readonly bytes: (what: string, given: F["given"]) => Uint8Array;
-  /** As bytes(), for the value of a key. What value() has read from a queue or lock gets its stored form back. */
+  /**
+   * Like bytes(), for the value of a key. A queue or lock record that value() has decoded is restored to its stored
+   * form.
+   */
   readonly stored: (what: string, given: F["given"], wireKey: Uint8Array, mode: KeyMode) => Uint8Array;
-  /** Returns whether `stored` reads as the value of which bytes() has made `given`. */
+  /** Returns whether `stored` decodes to the same value that bytes() has encoded as `given`. */
   readonly isSame: (stored: Uint8Array, given: Uint8Array) => boolean;
-  /** In a view that can store undefined: returns whether `stored` reads as a missing key does. */
+  /** Only in a view that can store undefined: returns whether `stored` decodes to undefined, like a missing key. */
   readonly isUndefined?: (stored: Uint8Array) => boolean;
 }
 
@@ -100,7 +103,7 @@ export class UndecodableError extends ClientError {
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Throws if the bytes are no UTF-8. Buffer's decoder is quicker, but puts U+FFFD in place of such bytes. */
+/** Throws if the bytes are not valid UTF-8. Buffer's decoder is quicker, but replaces invalid bytes with U+FFFD. */
 function decodeText(bytes: Uint8Array): string {
   const text = (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)).toString();
   return text.includes("\ufffd") ? UTF8.decode(bytes) : text;
@@ -152,7 +155,7 @@ function ofQueue(key: Uint8Array): UndecodableError {
   return new UndecodableError(`the value of ${quoteKey(key)} belongs to a queue`, key, undefined, remedy);
 }
 
-/** As toBytes(), for a value of a client that has views. It points to them for what only they can store. */
+/** Like toBytes(), for a value. If the value is data that a view could store, the error suggests that view. */
 function valueBytes(what: string, given: BytesLike): Uint8Array {
   const value: unknown = given;
   const isData = typeof value !== "function" && typeof value !== "symbol" && value !== undefined;
@@ -217,15 +220,17 @@ function isSameJson(stored: Uint8Array, given: Uint8Array): boolean {
   }
 }
 
-/** The values of jobs that a view could not read, and has given as bytes. */
+/** The job values that a view could not decode, and has returned as bytes. */
 const UNREAD = new WeakSet<object>();
-/** By a record that a view has given: the bytes of its value, which the view might write in another way. */
+/**
+ * For each record that a view has returned: the original bytes of its value, which the view might encode differently.
+ */
 const READ_FROM = new WeakMap<object, Uint8Array>();
 
 /**
- * Returns how a view reads values with `parse`. Queues and locks lie among a program's keys, so every view reads
- * their records too. A job of another view has its bytes as its value. A client whose ranges pass over a queue's
- * records cannot read them: it would store a changed copy as a record of its own, and so lose the job.
+ * Returns a view's decoder, based on `parse`. Queues and locks are stored among a program's keys, so every view decodes
+ * their records too. A job that was written by another view has its bytes as its value. A client that hides internal
+ * keys cannot read a queue's records: it would store a changed copy as an ordinary record, and so lose the job.
  */
 function readerOf(parse: (bytes: Uint8Array) => unknown, expected: (cause: unknown) => string): Coding<Form>["value"] {
   const inRecord = (bytes: Uint8Array): unknown => {
@@ -254,8 +259,9 @@ function readerOf(parse: (bytes: Uint8Array) => unknown, expected: (cause: unkno
 }
 
 /**
- * The reverse of readerOf(), for the records of queues. A client whose ranges pass over them writes only what it has
- * read as such, because a record of its own that resembles a job would vanish from those ranges.
+ * The inverse of readerOf(), for queue records. A client that hides internal keys writes the queue format only for
+ * records that it has read in that format, because an ordinary record that resembles a job would vanish from its
+ * ranges.
  */
 function writerOf(write: Coding<Form>["bytes"], isSame: Coding<Form>["isSame"]): Coding<Form>["stored"] {
   return (what, given, wireKey, mode) => {
@@ -283,7 +289,7 @@ export const JSON_TEXT: Coding<JsonForm> = {
   isSame: isSameJson,
 };
 
-/** Equal values differ in their bytes by the order of keys, and by the choices of other encoders. */
+/** Equal values can have different bytes, because of the order of keys or the choices of other encoders. */
 function isSameValue(stored: Uint8Array, given: Uint8Array): boolean {
   if (equalBytes(stored, given)) return true;
   try {

@@ -46,7 +46,10 @@ export class ClientError extends TikvError {
 /** A key in the form in which programs write it. */
 export type UserKey = KeyPart[] | string | Uint8Array;
 
-/** Returns the array or else the text that names the same key as these bytes; the bytes if there is neither. */
+/**
+ * Returns the array, or else the string, that names the same key as these bytes. If there is neither, returns the
+ * bytes.
+ */
 export function userKeyOf(key: Uint8Array): UserKey {
   return decodeArrayKey(key) ?? (isUtf8(key) ? Buffer.from(key).toString() : key);
 }
@@ -58,12 +61,12 @@ export function replaceRemedy(error: ClientError, remedy: string): void {
   error.stack = stack.replace(message, () => error.message);
 }
 
-/** The errors that have been given a caller, with their stacks before that. */
+/** The errors that withCaller() has extended, each with its original stack. */
 const FIRST_STACKS = new WeakMap<ClientError, string>();
 
 /**
- * Adds the functions that await the running one to the stack of an error, once. An error is made far below its
- * call, or in work that calls share. Taking the stack when the call begins would slow the calls that succeed.
+ * Appends the awaiting callers to the stack of an error, once. An error is created far below its call, or in work that
+ * several calls share. Capturing the stack when the call begins would slow down the calls that succeed.
  */
 export function withCaller(error: unknown): unknown {
   if (!(error instanceof ClientError) || FIRST_STACKS.has(error)) return error;
@@ -79,7 +82,10 @@ export function withCaller(error: unknown): unknown {
   return error;
 }
 
-/** Throws the error of a single call with its caller. Calls that fail by the same error get copies of it. */
+/**
+ * Throws the error of a single call, with the caller's stack. Further calls that fail with the same error get copies of
+ * it.
+ */
 export function throwToCaller(error: unknown): never {
   if (!(error instanceof ClientError && FIRST_STACKS.has(error))) throw withCaller(error);
   const copy = new Error(error.message, { cause: error.cause });
@@ -108,7 +114,10 @@ const STORE_TEXTS: readonly (readonly [RegExp, ErrorCode])[] = [
   [/undetermined write result/i, "RUTILE:Client:Undetermined"],
 ];
 
-/** A store names only the size of a key that is too large. Returns its error with the longest of the user's `keys`. */
+/**
+ * A store reports only the size of a key that is too large. Returns its error with the longest of the user's `keys`
+ * added.
+ */
 export function withLongKey(error: unknown, keys: () => readonly Uint8Array[]): unknown {
   if (!(error instanceof ClientError) || error.code !== "KV:Storage:KeyTooLarge") return error;
   const longest = keys().reduce((a, b) => (b.length > a.length ? b : a), EMPTY_BYTES);
@@ -118,7 +127,7 @@ export function withLongKey(error: unknown, keys: () => readonly Uint8Array[]): 
 
 const RAW_REFUSED = "RUTILE:Client:RawRefused";
 
-/** Returns whether a store has kept a raw call away from transactional data. */
+/** Returns whether a store has refused a raw call to protect transactional data. */
 export function isRawRefused(error: unknown): boolean {
   return error instanceof ClientError && error.code === RAW_REFUSED;
 }

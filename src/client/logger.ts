@@ -1,4 +1,4 @@
-/** Takes the loggers that applications have: `console`, pino, or an object of their own. */
+/** Adapts an application's logger: `console`, pino, or any object with the same methods. */
 import { FUNCTION, type LogFields, type Logger, type OptionKind } from "../base/index.js";
 
 const LEVELS = ["debug", "info", "warn", "error"] as const;

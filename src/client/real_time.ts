@@ -23,28 +23,28 @@ export const REAL_TIME: ClientTime = {
     }),
 };
 
-/** How often awakeTime() looks at the clock while it sleeps, and the most that one look counts. */
-const LOOK_MS = 25;
+/** How often awakeTime() reads the clock while it sleeps, and the most time that one reading can add. */
+const POLL_MS = 25;
 const STEP_MAX_MS = 100;
 
 /**
- * Returns a time that stands still while this process stalls. It is right only while somebody
- * sleeps on it. It is for connecting, which takes several round trips within a short limit, and at
- * a moment when applications often keep their process busy.
+ * Returns a clock that stands still while this process is stalled. It is accurate only while something sleeps on it. It
+ * is used for connecting, which takes several round trips within a short timeout, at a moment when applications often
+ * keep their process busy.
  */
 export function awakeTime(): ClientTime {
-  let lookedMs = REAL_TIME.nowMs();
+  let polledMs = REAL_TIME.nowMs();
   let awakeMs = 0;
   const nowMs = (): number => {
     const realMs = REAL_TIME.nowMs();
-    awakeMs += Math.min(realMs - lookedMs, STEP_MAX_MS);
-    lookedMs = realMs;
+    awakeMs += Math.min(realMs - polledMs, STEP_MAX_MS);
+    polledMs = realMs;
     return awakeMs;
   };
   const sleep: ClientTime["sleep"] = async (ms, signals) => {
     const untilMs = nowMs() + ms;
     while (nowMs() < untilMs && !signals.some((signal) => signal.aborted)) {
-      await REAL_TIME.sleep(Math.min(LOOK_MS, untilMs - awakeMs), signals);
+      await REAL_TIME.sleep(Math.min(POLL_MS, untilMs - awakeMs), signals);
     }
   };
   return { ...REAL_TIME, nowMs, sleep };

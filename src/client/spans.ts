@@ -32,7 +32,7 @@ export class Spans {
     }
   }
 
-  /** Returns what `run` returns, in a span. That gets the attributes which `counts` returns at the end. */
+  /** Runs `run` in a span, and returns its result. At the end, the span gets the attributes that `counts` returns. */
   async during<T>(operation: string, run: () => Promise<T>, counts?: () => Record<string, number>): Promise<T> {
     const span = this.#start(operation);
     try {

@@ -12,9 +12,9 @@ export interface LockUser {
   readonly role: "holder" | "waiter";
   /** `PID@HOST`; undefined for a client of an older version. */
   readonly process: string | undefined;
-  /** When it has got the lock, or entered the line. */
+  /** When it acquired the lock, or entered the line. */
   readonly sinceMs: number | undefined;
-  /** These three are a holder's. */
+  /** This field and the next two are set only for a holder. */
   readonly token?: string | undefined;
   readonly renewedMs?: number | undefined;
   readonly ttlSeconds?: number | undefined;
@@ -30,7 +30,7 @@ async function tokenOf(txn: Transaction, name: Uint8Array): Promise<string | und
   return typeof token === "string" ? token : undefined;
 }
 
-/** Yields for one lock, or for each, its holder and then its waiters in their order. */
+/** Yields the holder and then the waiters in order, for the lock `only` or for every lock. */
 export async function* lockUsers(txn: Transaction, only?: Uint8Array): AsyncGenerator<LockUser> {
   const range = only ? keysOfLock(only) : keysOfLocks({ start: EMPTY_BYTES, end: EMPTY_BYTES });
   for await (const pair of txn.scan(range)) {

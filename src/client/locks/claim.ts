@@ -1,6 +1,6 @@
 /**
- * The transactions of one call of lock(): it enters the line, takes the lock, renews it and leaves. Each can
- * be repeated after an unknown outcome, because the ticket tells what this call has written.
+ * The transactions of one lock() call: it enters the waiting line, takes the lock, renews it and leaves. Each can be
+ * retried after an unknown outcome, because the call's ticket identifies what it has written.
  */
 
 import { JSON_TEXT, type JsonForm } from "../coding.js";
@@ -22,7 +22,7 @@ type Txn = Transaction<JsonForm>;
 export interface Taken {
   readonly kind: "taken";
   readonly token: bigint;
-  /** Nobody has seen the lease before this lease time. */
+  /** The lease time just before the commit was sent. Nobody can have seen the lease earlier. */
   readonly sentMs: number;
 }
 
@@ -32,9 +32,9 @@ export interface Obstacle {
   /** The keys whose change may end the wait. */
   readonly keys: WatchOptions;
   readonly seenTs: bigint;
-  /** When to look again, though nothing has changed. */
+  /** When to check again even if nothing has changed. */
   readonly endMs: number;
-  /** Whether the own place is there. */
+  /** Whether this call has a place in the line. */
   readonly isPlaced: boolean;
   /** Returns whether the process that stands in the way has ended. */
   readonly isDead: () => boolean;
@@ -46,36 +46,36 @@ export class LockClaim {
   readonly time: ClientTime;
   readonly #transactions: Transactions;
   readonly #presence: Presence;
-  readonly #turns: LocalWaiters<LockClaim>;
+  readonly #localWaiters: LocalWaiters<LockClaim>;
   /** The first timestamp of the call: it is unique, and orders the line. 0 until then. */
   #ticket = 0n;
   /** Whether a place with the ticket may have been written, by this call or by an earlier one of the client. */
   #mayWait = false;
   #mayHold = false;
-  /** Whether the latest attempt has taken the lock, and so has placed the next call. */
+  /** Whether the latest attempt took the lock, and so has put the client's next call in the line. */
   #hasTaken = false;
 
-  /** `turns`: the calls of this client that wait for the same lock. */
+  /** `localWaiters`: the calls of this client that wait for the same lock. */
   constructor(
     transactions: Transactions,
     keys: LockLayout,
     ttlSeconds: number,
     presence: Presence,
-    turns: LocalWaiters<LockClaim>,
+    localWaiters: LocalWaiters<LockClaim>,
   ) {
     this.keys = keys;
     this.ttlSeconds = ttlSeconds;
     this.time = transactions.machinery.context.parts.time;
     this.#transactions = transactions;
     this.#presence = presence;
-    this.#turns = turns;
+    this.#localWaiters = localWaiters;
   }
 
   /** Waits until this is the first call of its client, or the signal fires. Its ticket keeps its position meanwhile. */
   async awaitTurn(signal: AbortSignal): Promise<void> {
-    if (!this.#turns.isBehind(this)) return;
+    if (!this.#localWaiters.isBehind(this)) return;
     this.#ticket ||= await this.#transactions.timestamp({ signal });
-    await this.#turns.reached(this, signal);
+    await this.#localWaiters.reached(this, signal);
   }
 
   /** Enters the line, or stays in it. A place that has expired comes back where it was. */
@@ -89,12 +89,13 @@ export class LockClaim {
     try {
       const found = await this.#run(
         signal,
-        async (txn) => (await this.#obstacle(txn, observedLeases)) ?? this.#seize(txn),
+        async (txn) => (await this.#obstacle(txn, observedLeases)) ?? this.#acquire(txn),
       );
       this.#hasTaken = found.kind === "taken";
       return found;
     } catch (error) {
-      // The loser of a race has written nothing. If all losers fenced the lease when they give up, they would conflict.
+      // After a conflict nothing was written. If every such caller locked the lease key when it gives up, they would
+      // conflict again.
       if (isRetryable(error)) this.#mayHold = mayHaveHeld;
       throw error;
     }
@@ -107,7 +108,9 @@ export class LockClaim {
     );
   }
 
-  /** Removes all that this call may have written. A write that is still on its way will meet a conflict. */
+  /**
+   * Removes everything that this call may have written. An earlier write that is still in flight will then conflict.
+   */
   async leave(signal: AbortSignal): Promise<void> {
     if (!this.#mayWait && !this.#mayHold) return;
     await this.#run(signal, async (txn) => {
@@ -145,7 +148,7 @@ export class LockClaim {
    * deletes the place in a later transaction, which either follows this commit or makes it conflict.
    */
   async #placeNext(txn: Txn): Promise<void> {
-    const next = this.#turns.firstBesides(this);
+    const next = this.#localWaiters.firstBesides(this);
     if (next !== undefined && next.#ticket !== 0n) await next.#putPlace(txn);
   }
 
@@ -158,7 +161,8 @@ export class LockClaim {
     const line = this.#line(txn);
     const [lease, { ahead, isPlaced }] = await Promise.all([readLease(txn, keys.lease), line.neighbours()]);
     if (this.#owns(lease)) return undefined;
-    // The lease is sighted from further back too, so that its time runs while the waiters ahead give up.
+    // Waiters further back also record the lease, so that its TTL already counts while the waiters ahead of them give
+    // up.
     const freeMs = lease ? observedLeases.endMs(lease, time.nowMs()) : -Infinity;
     const isFree = time.nowMs() >= freeMs || isGone(this.#presence, lease?.process);
     const isDead = (): boolean => isGone(this.#presence, (ahead ?? lease)?.process);
@@ -168,14 +172,14 @@ export class LockClaim {
     return { keys: { start: ahead.key, end: keys.place(this.#ticket + 1n) }, endMs: Infinity, ...seen };
   }
 
-  async #seize(txn: Txn): Promise<Taken> {
+  async #acquire(txn: Txn): Promise<Taken> {
     this.#mayHold = true;
     if (this.#mayWait) {
       await txn.delete(this.keys.place(this.#ticket));
       await this.#line(txn).markFront();
     }
     await this.#placeNext(txn);
-    // This write is a conflict unless start_ts is above the commit of the holder before.
+    // This write conflicts unless start_ts is above the previous holder's commit, so tokens always increase.
     const token = txn.startTs;
     await txn.put(this.keys.token, `${token}`);
     return { kind: "taken", token, sentMs: await this.#putLease(txn) };

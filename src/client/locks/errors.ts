@@ -1,4 +1,4 @@
-/** The errors of locks, and which failures a waiter outlasts. */
+/** The errors of locks, and which failures a waiter retries. */
 import type { ErrorCode } from "../../base/index.js";
 import { ClientError } from "../errors.js";
 import { isRetryable } from "../txn/errors.js";
@@ -12,7 +12,7 @@ export class LockLostError extends ClientError {
   }
 }
 
-const PASSING: readonly ErrorCode[] = [
+const TRANSIENT_CODES: readonly ErrorCode[] = [
   "KV:Storage:KeyIsLocked",
   "RUTILE:Client:CommitUndetermined",
   "RUTILE:Client:GcTooEarly",
@@ -25,12 +25,12 @@ const PASSING: readonly ErrorCode[] = [
   "RUTILE:Client:WatchTooOld",
 ];
 
-/** Returns whether a failure may end without anybody's help. */
+/** Returns whether a failure is transient, that is, may end without intervention. */
 export function isPassing(error: unknown): boolean {
-  return isRetryable(error) || (error instanceof ClientError && PASSING.includes(error.code));
+  return isRetryable(error) || (error instanceof ClientError && TRANSIENT_CODES.includes(error.code));
 }
 
-/** Replaces refusals that speak of keys and expiries, of which a caller of lock() knows nothing. */
+/** Rewrites refusals that mention keys and expiries, which mean nothing to a caller of lock(). */
 export function forCaller(cause: unknown, lockName: string): unknown {
   if (cause instanceof ClientError && cause.message.includes("permission denied")) {
     const remedy = 'A lock needs the "write" permission for its name, as a key with that name would.';

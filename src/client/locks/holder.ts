@@ -15,7 +15,7 @@ export class Holder implements Guard {
   readonly #token: bigint;
   readonly #ended = new AbortController();
   #untilMs = 0;
-  /** Of the latest renewal, if that has failed. */
+  /** The error of the latest renewal, if it failed. */
   #failure: unknown;
   #cancelEnd: (() => void) | undefined;
   #cancelRenewal: (() => void) | undefined;
@@ -28,7 +28,7 @@ export class Holder implements Guard {
     this.#trustFrom(sentMs);
   }
 
-  /** After a stall of the process, other code can run before the timer does. */
+  /** Checks the clock, because after a stall of the process other code can run before the timer does. */
   get signal(): AbortSignal {
     if (leaseTimeOf(this.#claim.time) >= this.#untilMs) this.#runOut();
     return this.#ended.signal;
@@ -51,7 +51,7 @@ export class Holder implements Guard {
     this.#ended.abort(new LockLostError(this.#claim.keys.shown, why, cause));
   }
 
-  /** If the time has run out too, that is the cause. */
+  /** If the lease has also run out, reading `signal` reports that as the cause instead. */
   #onGone(): void {
     if (!this.signal.aborted) this.end("was taken by another holder, or its keys were deleted");
   }
@@ -69,7 +69,7 @@ export class Holder implements Guard {
     this.#cancelRenewal = this.#at(sentMs + renewalMs(ttlSeconds), () => void this.#renew(0));
   }
 
-  /** A renewal with an unknown outcome gains no time, like one that has failed. */
+  /** A renewal with an unknown outcome does not extend the lease, just like one that has failed. */
   async #renew(failures: number): Promise<void> {
     const { time, ttlSeconds } = this.#claim;
     try {

@@ -1,10 +1,10 @@
-/** PERSISTED: the keys and values of a lock (docs/reference/formats.md). Timestamps in JSON are decimal texts. */
+/** PERSISTED: the keys and values of a lock (docs/reference/formats.md). Timestamps in JSON are decimal strings. */
 import { arrayPrefixRange, encodeArrayKey, type KeyPart, LOCK_PREFIX, quoteKey } from "../../format/codec/index.js";
 import { type JsonForm, UndecodableError } from "../coding.js";
 import type { Transaction } from "../txn/transaction.js";
 
 export interface Lease {
-  /** Names the call of lock() that holds it. */
+  /** Identifies the lock() call that holds it. */
   readonly ticket: string;
   readonly ttlSeconds: number;
   /** start_ts of the transaction that wrote it, so no two leases are equal. */
@@ -21,7 +21,7 @@ export function placeValue(process: string | undefined): object | true {
   return process === undefined ? true : { process };
 }
 
-/** Returns undefined for a value that is no timestamp. */
+/** Returns undefined if the value is not a timestamp. */
 export function timestampIn(value: unknown): bigint | undefined {
   return /^\d{1,20}$/.test(`${value}`) ? BigInt(`${value}`) : undefined;
 }
@@ -35,14 +35,14 @@ export function processIn(value: unknown): string | undefined {
 export class LockLayout {
   /** The lock's name, for messages. */
   readonly shown: string;
-  /** Guarded transactions read it. Renewals leave it alone, so neither waits for the other. */
+  /** The key that guarded transactions read. Renewals do not write it, so neither waits for the other. */
   readonly token: Uint8Array;
   readonly lease: Uint8Array;
   /** Where the line begins (waiting_line.ts). */
   readonly front: Uint8Array;
   readonly #line: readonly KeyPart[];
 
-  /** The name is one part, so that the keys of no lock lie among those of another. */
+  /** The name is a single key part, so the keys of different locks never interleave. */
   constructor(name: Uint8Array) {
     const prefix = [...LOCK_PREFIX, name];
     this.shown = quoteKey(name);
@@ -63,7 +63,7 @@ export class LockLayout {
   }
 }
 
-/** Returns undefined for a value that is no lease. */
+/** Returns undefined if the value is not a lease. */
 export function leaseIn(value: unknown): Lease | undefined {
   const { renewed, ticket, ttlSeconds } = Object(value) as Partial<Lease>;
   if (typeof renewed !== "string" || typeof ticket !== "string") return undefined;
@@ -71,7 +71,7 @@ export function leaseIn(value: unknown): Lease | undefined {
   return { renewed, ticket, ttlSeconds, process: processIn(value) };
 }
 
-/** Throws Undecodable if the key has a value that is no lease. */
+/** Throws Undecodable if the key's value is not a lease. */
 export async function readLease(txn: Transaction<JsonForm>, key: Uint8Array): Promise<Lease | undefined> {
   const value = await txn.get(key);
   const lease = leaseIn(value);

@@ -1,4 +1,4 @@
-/** The locks of one client: leads each from the wait to the release, and ends them with the client. */
+/** The locks of one client: manages each from the wait to the release, and ends them when the client closes. */
 import { logAssertion, numberFrom, optionsProblem } from "../../base/index.js";
 import { mapKey, toKeyBytes } from "../arguments.js";
 import { ClientError, invalidArgument } from "../errors.js";
@@ -43,13 +43,13 @@ function checkAcquireOptions(options: AcquireOptions): void {
 export class Locks {
   readonly #transactions: Transactions;
   readonly #context: TxnClientContext;
-  /** Not those of the client, which follow raw pairs after connect(). */
+  /** Separate from the client's own watches, which are on raw pairs after connect(). */
   readonly #watches: Watches;
   readonly #presence: Presence;
   readonly #observedLeases = new ObservedLeases();
   /** The claims that wait, by the lock's name and in the order of their calls. */
   readonly #waiting = new Map<string, LocalWaiters<LockClaim>>();
-  /** The claims that wait, hold or leave, each with the way to end it. */
+  /** The claims that are waiting, holding or leaving, each with a function that ends it. */
   readonly #open = new Map<LockClaim, ((reason: ClientError) => void) | undefined>();
   /** Fires when the client is closing and the last claim has left. */
   readonly #drained = new AbortController();
@@ -79,10 +79,10 @@ export class Locks {
       throw new ClientError("RUTILE:Client:TooManyPending", text);
     }
     const { signal, timeoutMs = Infinity, ttlSeconds = TTL_DEFAULT_SECONDS } = options;
-    const turns = this.#waiting.get(mapKey(keys.lease)) ?? new LocalWaiters();
-    const claim = new LockClaim(this.#transactions, keys, ttlSeconds, this.#presence, turns);
+    const localWaiters = this.#waiting.get(mapKey(keys.lease)) ?? new LocalWaiters();
+    const claim = new LockClaim(this.#transactions, keys, ttlSeconds, this.#presence, localWaiters);
     try {
-      const taken = await this.#wait(claim, turns, timeoutMs, signal);
+      const taken = await this.#wait(claim, localWaiters, timeoutMs, signal);
       this.#checkOpen();
       return this.#hold(claim, taken);
     } catch (error) {
@@ -100,7 +100,7 @@ export class Locks {
 
   async #wait(
     claim: LockClaim,
-    turns: LocalWaiters<LockClaim>,
+    localWaiters: LocalWaiters<LockClaim>,
     timeoutMs: number,
     signal?: AbortSignal,
   ): Promise<Taken> {
@@ -108,13 +108,13 @@ export class Locks {
     this.#open.set(claim, (reason) => waiter.end(reason));
     if (timeoutMs === 0) return waiter.wait(0, signal);
     const name = mapKey(claim.keys.lease);
-    turns.add(claim);
-    this.#waiting.set(name, turns);
+    localWaiters.add(claim);
+    this.#waiting.set(name, localWaiters);
     try {
       return await waiter.wait(timeoutMs, signal);
     } finally {
-      turns.delete(claim);
-      if (turns.isEmpty) this.#waiting.delete(name);
+      localWaiters.delete(claim);
+      if (localWaiters.isEmpty) this.#waiting.delete(name);
     }
   }
 
@@ -133,7 +133,8 @@ export class Locks {
     const holder = new Holder(claim, taken, parts.mode);
     let left: Promise<void> | undefined;
     const release = (why: string, cause?: unknown): Promise<void> => {
-      // The order lets a listener close the client. No write is sent before the signal has aborted.
+      // Start leaving first, so that a listener of the signal can close the client. No write is sent before the signal
+      // has aborted.
       left ??= this.#leave(claim, options.closeTimeoutMs);
       holder.end(why, cause);
       return left;
@@ -168,7 +169,7 @@ export class Locks {
     return claim.time.sleep(waitMs, [left.signal]);
   }
 
-  /** Gives up after the lock's time, when waiters no longer need it. Never rejects. */
+  /** Retries until the lock's TTL has passed, after which waiters no longer need the release. Never rejects. */
   async #keepLeaving(claim: LockClaim): Promise<void> {
     const { closing, options } = this.#context;
     const untilMs = claim.time.nowMs() + claim.ttlSeconds * 1000;

@@ -1,12 +1,12 @@
 /** The times of a lock, all derived from its `ttlSeconds`. */
 
-/** Leaves a renewal 71 s. Beside stores without beats, the loss of a host can stall a call for 40 s. */
+/** Leaves 71 s for a renewal. With stores that send no liveness beats, the loss of a host can stall a call for 40 s. */
 export const TTL_DEFAULT_SECONDS = 90;
 export const TTL_MAX_SECONDS = 86_400;
 
 /**
- * A lease expires so long after its time, for callers that never wait long enough to see it stand still.
- * It must exceed each leap of PD's time, which is 30 s after a recovery.
+ * The stored lease expires this long after its TTL, for callers that never wait long enough to observe a whole TTL
+ * without a renewal. It must exceed any jump of PD's time, which is 30 s after a recovery.
  */
 export const LEAP_MAX_SECONDS = 120;
 
@@ -17,19 +17,19 @@ export const LEAP_MAX_SECONDS = 120;
 export const PLACE_MAX_SECONDS = 30;
 
 /**
- * How long the front of a line lasts (waiting_line.ts). The first waiter steps over the places that were deleted within
- * this time, and over all deleted places once the front has expired.
+ * How long the front marker of a line lasts (waiting_line.ts). The first waiter's scan steps over the places that were
+ * deleted within this time, and over all deleted places once the marker has expired.
  */
 export const FRONT_SECONDS = 2;
 
-/** A waiter asks so often whether the process that it waits for has ended. That sends no request. */
+/** How often a waiter checks whether the process that it waits for has ended. The check sends no request. */
 export const LOOK_MS = 1000;
 
-/** The rest allows for clocks that run at different rates, and for timers that fire late. */
+/** A holder trusts this fraction of its TTL. The rest allows for clock drift, and for timers that fire late. */
 const TRUSTED_SHARE = 0.9;
 const RENEWAL_MAX_MS = 10_000;
 
-/** Returns how long a holder trusts a lease, from before it has sent it. */
+/** Returns how long a holder trusts a lease, counted from just before it sent it. */
 export function trustMs(ttlSeconds: number): number {
   return ttlSeconds * 1000 * TRUSTED_SHARE;
 }

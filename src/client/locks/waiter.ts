@@ -20,7 +20,7 @@ export class Waiter {
   readonly #ended = new AbortController();
   /** When the place in the line must be written again. Undefined until the first attempt has ended. */
   #placeDueMs: number | undefined;
-  /** Of the latest attempt, if that has failed. */
+  /** The error of the latest attempt, if it failed. */
   #failure: unknown;
 
   constructor(claim: LockClaim, watches: Watches, observedLeases: ObservedLeases) {
@@ -34,7 +34,7 @@ export class Waiter {
     this.#ended.abort(reason);
   }
 
-  /** Resolves once the lock is taken. After it has thrown, the claim must leave. */
+  /** Resolves once the lock is taken. If it throws, the caller must make the claim leave. */
   async wait(timeoutMs: number, signal: AbortSignal | undefined): Promise<Taken> {
     const { keys, time } = this.#claim;
     const abort = (): void => {
@@ -46,14 +46,14 @@ export class Waiter {
     if (signal?.aborted) abort();
     else if (signal) onAbort(signal, abort);
     try {
-      return await this.#persist(timeoutMs > 0);
+      return await this.#retryUntilTaken(timeoutMs > 0);
     } finally {
       cancel?.();
       if (signal) offAbort(signal, abort);
     }
   }
 
-  async #persist(mayWait: boolean): Promise<Taken> {
+  async #retryUntilTaken(mayWait: boolean): Promise<Taken> {
     const { signal } = this.#ended;
     for (let failures = 0; ; ) {
       try {
@@ -69,7 +69,7 @@ export class Waiter {
         const isOpen = isRetryable(error) || error instanceof CommitUndeterminedError;
         if (!(mayWait ? isPassing(error) : isOpen)) throw forCaller(error, this.#claim.keys.shown);
         this.#failure = error;
-        // One that has lost a race enters the line too, or quicker clients could win each time.
+        // After a conflict the call enters the line too. Otherwise faster clients could win every time.
         this.#placeDueMs ??= -Infinity;
         await this.#claim.pause(failures++, signal);
       }
@@ -91,7 +91,7 @@ export class Waiter {
       // After a late response the lease may be nearly over. The next attempt writes a new one.
       return leaseTimeOf(time) - found.sentMs < trustMs(ttlSeconds) / 2 ? found : undefined;
     }
-    // A place that the first attempt finds was just written by the call before it.
+    // If the first attempt finds its place, this client's previous call has just written it.
     this.#placeDueMs = found.isPlaced ? (this.#placeDueMs ?? nextDueMs()) : -Infinity;
     if (!mayWait) this.#timeOut();
     else if (found.isPlaced) await this.#watch(found, Math.min(found.endMs, this.#placeDueMs));

@@ -1,13 +1,14 @@
 /**
- * The stored line of a lock, as one transaction of one call sees it. Each place expires unless its client renews it,
- * so dead waiters leave by themselves, all at the same time, and nobody has to ask who is alive.
+ * The stored waiting line of a lock, as one transaction of one call sees it. Each waiter has a *place*, a key ordered
+ * by its ticket. A place expires unless its client renews it, so dead waiters drop out by themselves, all at the same
+ * time, and nobody has to check who is alive.
  *
- * Deleted places stay in the store until GC, and a scan steps over each of them. So the key `front` tells where the
- * line begins: at the ticket of a waiter that took the lock, having read the line from its start.
+ * Deleted places stay in the store until GC, and a scan steps over each of them. So the key `front` marks where the
+ * line begins: at the ticket of a waiter that took the lock after reading the line from its start.
  *
- * A call can be ahead of the front: it was slow to enter, or its place had expired. Later waiters do not see it until
- * it has removed the front, or the front has expired; clients of 0.7.0 rely on the expiry. So the front is never
- * moved or prolonged. A write at each hand-over would conflict with every removal by a slower client.
+ * A call can be ahead of the front, if it was slow to enter or its place had expired. Later waiters do not see it until
+ * it has removed the front, or the front has expired; clients of 0.7.0 rely on the expiry. So the front is never moved
+ * or extended. A write at each hand-over would conflict with every removal by a slower client.
  */
 import type { KeyPart } from "../../format/codec/index.js";
 import type { JsonForm } from "../coding.js";
@@ -22,7 +23,7 @@ const PLACES_MAX = 256;
 export interface Neighbours {
   /** The place just ahead, and the mark of its process. */
   readonly ahead: { readonly key: KeyPart[]; readonly process: string | undefined } | undefined;
-  /** Whether the own place is there, as its client wrote it. */
+  /** Whether this call's place exists, as its client wrote it. */
   readonly isPlaced: boolean;
 }
 
@@ -39,14 +40,15 @@ export class WaitingLine {
     this.#presence = presence;
   }
 
-  /** Writes the own place. */
+  /** Writes this call's place. */
   enter(ttlSeconds: number): Promise<void> {
     return this.#txn.put(this.#keys.place(this.#ticket), placeValue(this.#presence.mark()), { ttlSeconds });
   }
 
   /**
-   * Finds the waiter just ahead. It removes those in between whose processes have ended, and a front that hides the own
-   * place. If a holder's commit writes such a front later, the new lease wakes the first hidden call, which removes it.
+   * Finds the waiter just ahead. It removes the places in between whose processes have ended, and a front that hides
+   * this call's place. If a holder's commit writes such a front later, the new lease wakes the first hidden call, which
+   * removes it.
    */
   async neighbours(): Promise<Neighbours> {
     const front = timestampIn(await this.#txn.get(this.#keys.front)) ?? 0n;
@@ -76,7 +78,7 @@ export class WaitingLine {
     }
   }
 
-  /** Notes that nobody waits ahead of this call, unless there is a front. */
+  /** Sets the front to this call's ticket, unless a front exists. Nobody may be waiting ahead of this call. */
   async markFront(): Promise<void> {
     if ((await this.#txn.get(this.#keys.front)) !== undefined) return;
     await this.#txn.put(this.#keys.front, `${this.#ticket}`, { ttlSeconds: FRONT_SECONDS });

@@ -44,7 +44,7 @@ export interface BackupStatus {
 /** The backups of one client. */
 export interface Backups {
   run(target: string | URL, options: BackupOptions): Promise<BackupResult>;
-  /** Interrupts those that run, and waits for their end. */
+  /** Interrupts the running backups, and waits until they have ended. */
   close(): Promise<void>;
 }
 

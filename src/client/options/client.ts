@@ -121,8 +121,8 @@ export interface GivenRawOptions extends GivenOptions {
 }
 
 /**
- * As a key of a client's options, it admits a keyspace that is not enabled and a cluster that is half restored. Stores
- * know of neither. Not a part of the published client.
+ * A key in a client's options that lets it use a keyspace that is not enabled, and a cluster that is half restored.
+ * Stores check neither. It is not part of the published client.
  */
 export const FOR_BACKUPS = Symbol("for backups");
 
@@ -172,16 +172,16 @@ export const KEY_SIZE_MAX_BYTES = 65_536;
  * cannot express it: as the upper end of a reverse scan, and when PD is asked for the last region.
  */
 export const ABOVE_ALL_KEYS: Uint8Array = new Uint8Array(16 * 1024).fill(0xff);
-/** Most keys of one RawBatchGet or RawBatchDelete, and most bytes of them. */
+/** The maximum number and total size of the keys in one RawBatchGet or RawBatchDelete. */
 export const BATCH_KEYS_MAX = 512;
 export const BATCH_KEYS_BYTES_MAX = MIB;
-/** Most bytes of requests in one stream message; a single request may be larger. */
+/** The maximum size of the requests in one stream message. A single request may be larger. */
 export const MESSAGE_BYTES_MAX = MIB;
-/** How often a request after its deadline checks whether its response is still arriving, ms. */
+/** How often a request that is past its deadline checks whether its response is still arriving. */
 export const LATE_CHECK_MS = 500;
 /** Intended size of responses to scans and batch reads, bytes; a single pair may be larger. */
-export const ANSWER_BYTES = 4 * MIB;
-/** Most bytes of pairs in one RawBatchPut; a single pair may be larger. */
+export const RESPONSE_BYTES = 4 * MIB;
+/** The maximum size of the pairs in one RawBatchPut. A single pair may be larger. */
 export const BATCH_PUT_BYTES_MAX = 16 * 1024;
 /** Pairs of one scan page; the server's own limit is higher. */
 export const SCAN_PAGE_DEFAULT = 256;

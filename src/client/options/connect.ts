@@ -25,8 +25,8 @@ export type ConnectTarget = string | URL | readonly string[];
 export const CONNECT_TIMEOUT_MS = 3000;
 const ENDPOINTS_DEFAULT = ["127.0.0.1:2379"];
 
-/** Options that a text may hold, with a value of their type. */
-const IN_TEXT: LogFields = {
+/** The options that a URL may set, each with a sample value of its type. */
+const URL_OPTIONS: LogFields = {
   ...RAW_CLIENT_DEFAULTS,
   ...TXN_CLIENT_DEFAULTS,
   connectTimeoutMs: CONNECT_TIMEOUT_MS,
@@ -35,7 +35,7 @@ const IN_TEXT: LogFields = {
 };
 
 /**
- * Returns the options of a call, those of `options` before those of the target's text. Throws
+ * Returns the options of a call. `options` take precedence over the options in the target's URL. Throws
  * InvalidArgument.
  */
 export function connectOptions(
@@ -57,14 +57,14 @@ export function connectOptions(
   }
   const given = withDefaults({ ...target }, options);
   const { pdEndpoints = ENDPOINTS_DEFAULT } = given;
-  // What is no list is refused later, by its name.
+  // A value that is not an array is refused later, with the option's name.
   return {
     ...given,
     pdEndpoints: Array.isArray(pdEndpoints) ? pdEndpoints.flatMap(ofOption) : pdEndpoints,
   };
 }
 
-/** The option also takes targets of gRPC, and wrong entries beside a right one: see checkEndpoints. */
+/** The option also accepts gRPC targets, and invalid entries alongside a valid one; see checkEndpoints. */
 function ofOption(entry: string): readonly string[] {
   refuseSecret(entry);
   const read = typeof entry === "string" ? parseAddresses(entry) : undefined;
@@ -87,9 +87,11 @@ function listed(entry: unknown): readonly string[] {
   );
 }
 
-/** Returns the text of an option in its type; what does not fit is refused later, by its name. */
+/**
+ * Converts an option from a URL to its type. A string that does not convert is refused later, with the option's name.
+ */
 function typedOption(name: string, text: string): unknown {
-  const type = Object.hasOwn(IN_TEXT, name) ? typeof IN_TEXT[name] : "string";
+  const type = Object.hasOwn(URL_OPTIONS, name) ? typeof URL_OPTIONS[name] : "string";
   if (type === "number" && text.trim() !== "") return Number(text);
   if (type === "boolean" && /^(true|false)$/.test(text)) return text === "true";
   return text;

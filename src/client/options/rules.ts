@@ -15,7 +15,7 @@ export interface OptionRule {
   readonly names?: readonly string[];
 }
 
-/** Returns a rule that refuses nothing, and tells the message about an unknown option what the call takes. */
+/** Returns a rule that refuses nothing. It only lists the call's options, for the message about an unknown option. */
 export function takes(...names: readonly string[]): OptionRule {
   return Object.assign(() => undefined, { names });
 }
@@ -57,7 +57,7 @@ export const FROM_FIRST: OptionRule = ({ limit, reverse }) =>
     ? "reverse: this call counts its limit from the first key; scan for the last keys, and pass them explicitly"
     : undefined;
 
-/** For calls on a range that have no direction in which they could continue behind a key. */
+/** For calls on a range that have no direction, and so cannot continue after a key. */
 export const NO_AFTER: OptionRule = ({ after }) =>
   isGiven(after) ? "after: only scan and reverseScan continue after a key; use start or end" : undefined;
 

@@ -1,4 +1,4 @@
-/** Reads what people give to connect(): "rutile://SECRET@h1,h2/keyspace?timeoutMs=500", or plain addresses. Pure. */
+/** Parses the target of connect(): "rutile://SECRET@h1,h2/keyspace?timeoutMs=500", or plain addresses. Pure. */
 import { parseClusterUrl } from "../../base/index.js";
 import { invalidArgument } from "../errors.js";
 
@@ -7,7 +7,7 @@ export interface Target {
   readonly secret?: string;
   /** From the path; undefined: not given. */
   readonly keyspace?: string;
-  /** From the query, as texts. */
+  /** From the query, as strings. */
   readonly options: Readonly<Record<string, string>>;
 }
 

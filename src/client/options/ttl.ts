@@ -1,6 +1,6 @@
 /**
- * Programs give and get Infinity for a pair that never expires, because seconds that they compute may well be 0.
- * Requests, stored values and files have 0 for it. Pure.
+ * Programs use Infinity for a pair that never expires, because a TTL that they compute may well be 0. Requests, stored
+ * values and files use 0. Pure.
  */
 import type { OptionKind } from "../../base/index.js";
 

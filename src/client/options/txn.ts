@@ -176,13 +176,13 @@ export interface LockKeysOptions extends LockOptions {
 
 /** Default of TransactionOptions.retry. */
 export const RETRIES_DEFAULT = 16;
-/** Most bytes of keys and values in one request that locks, commits or rolls back. */
+/** The maximum size of the keys and values in one request that locks, commits or rolls back. */
 export const TXN_BATCH_BYTES_MAX = 16 * 1024;
-/** Most keys of one BatchGet. */
+/** The maximum number of keys in one BatchGet. */
 export const TXN_BATCH_GET_KEYS_MAX = 1024;
 /**
- * Most keys of an async commit, and most bytes of them: if the client dies, another client must
- * check the lock of each key.
+ * The maximum number and total size of the keys of an async commit. If the client dies, another client must check the
+ * lock of each key.
  */
 export const ASYNC_COMMIT_KEYS_MAX = 256;
 export const ASYNC_COMMIT_KEY_BYTES_MAX = 4096;
@@ -192,11 +192,9 @@ export const SAFE_WINDOW_MS = 2000;
 export const BIG_TXN_KEYS = 16;
 /** How long the locks of a retry live without a heartbeat, ms. */
 export const RETRY_LOCK_TTL_MS = 2000;
-/**
- * The longest that one request waits in a store's queue for a lock, ms. Then its client checks that the holder lives.
- */
+/** The longest that one request waits in a store's lock queue. Its client then checks that the holder is alive. */
 export const STORE_WAIT_MS = 1000;
-/** How long a failed commit waits for its rollback, ms: a repetition should not meet its locks. */
+/** How long a failed commit waits for its rollback, so that a retry does not meet its locks. */
 export const UNDO_WAIT_MS = 500;
 /** TTL of the locks of a small optimistic transaction, ms. */
 export const LOCK_TTL_MS = 3000;

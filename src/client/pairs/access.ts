@@ -1,6 +1,6 @@
 /**
- * What the calls of a client need from the pairs that they work on, raw or transactional. Keys are in the form of
- * requests, arguments are checked already, and results may be parts of responses.
+ * The interface between a client's single calls and its pairs, raw or transactional. Keys are in request form,
+ * arguments are already checked, and results may be views of responses.
  */
 import type { KeyMode, WireRange } from "../key_mode.js";
 import type { OptionRule } from "../options/rules.js";
@@ -10,7 +10,7 @@ import type { IncrementOptions, OperationOptions, PutOptions } from "../types.js
 import type { WirePair } from "./arguments.js";
 import type { CasResult, RawChecksum } from "./types.js";
 
-/** A change that depends on the present value of a key; undefined stands for no value. */
+/** A conditional write that depends on the current value of a key. undefined stands for no value. */
 export interface Swap {
   readonly key: Uint8Array;
   /** Returns whether the change is to be made. If it throws, nothing is changed. */
@@ -29,7 +29,7 @@ export interface PairAccess {
   batchGet(keys: readonly Uint8Array[], options: OperationOptions): Promise<ReadonlyMap<string, Uint8Array>>;
   put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void>;
   delete(key: Uint8Array, options: OperationOptions): Promise<void>;
-  /** No key is among both, and none is put twice. Pairs without a TTL get that of `options`. */
+  /** No key is both put and deleted, and none is put twice. Pairs without a TTL get the TTL in `options`. */
   write(puts: readonly WirePair[], deletes: readonly Keyed[], options: PutOptions): Promise<void>;
   increment(key: Uint8Array, by: number, options: IncrementOptions): Promise<number>;
   swap(swap: Swap, options: PutOptions): Promise<CasResult>;

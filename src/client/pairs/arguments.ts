@@ -20,15 +20,15 @@ import type { Keyed } from "../region/chunks.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";
 
-/** A pair as requests carry it. */
+/** A pair in request form. */
 export interface WirePair extends Keyed {
   readonly value: Uint8Array;
-  /** Seconds; Infinity: never expires; undefined: as the call says. */
+  /** In seconds. Infinity means no expiry, and undefined means the TTL of the call. */
   readonly ttl: number | undefined;
 }
 
 /**
- * Returns a pair as requests carry it. Unknown fields are ignored, because programs often pass
+ * Returns a pair in request form. Unknown fields are ignored, because programs often pass
  * objects of their own; a misspelt ttlSeconds is refused, because the pair would silently live for
  * ever.
  */
@@ -62,7 +62,7 @@ function isMisnamed(name: string): boolean {
   return nearestName(name, ["ttlSeconds"]) !== undefined;
 }
 
-/** Returns the pairs of batchPut as requests carry them, the last of each key. Throws InvalidArgument. */
+/** Returns the pairs of batchPut in request form, keeping the last pair for each key. Throws InvalidArgument. */
 export function toCoveredPairs<F extends Form>(
   mode: KeyMode,
   pairs: readonly RawPair<KeyLike, F["given"]>[],
@@ -86,7 +86,10 @@ function lastOfEachKey(pairs: readonly WirePair[]): readonly WirePair[] {
 const INCREMENT_NAMES = takes("ttlSeconds", "initialTtlSeconds");
 const SAFE_INTEGER = integerFrom(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
 
-/** Throws InvalidArgument unless an increment can add `by` with these options. Other calls refuse its own option. */
+/**
+ * Throws InvalidArgument unless `by` and the options are valid for an increment. `initialTtlSeconds` is checked
+ * separately, because all other calls refuse it.
+ */
 export function checkIncrement(by: number, options: IncrementOptions, ...rules: readonly OptionRule[]): void {
   const hasOwn = typeof options === "object" && options !== null && "initialTtlSeconds" in options;
   const { initialTtlSeconds, ...shared } = hasOwn ? options : {};
@@ -119,7 +122,7 @@ export function rangeCall(
   return call;
 }
 
-/** Throws InvalidArgument for a key in place of a range. A start with its end is one. */
+/** Throws InvalidArgument if a single key is passed in place of a range. A start together with an end is a range. */
 export function checkNoSingleKey(given: readonly unknown[]): void {
   if (given.length === 1 && given[0] !== "") checkNoKey(given[0]);
 }

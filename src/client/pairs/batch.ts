@@ -14,7 +14,7 @@ export class Batch<F extends Form> {
   readonly #pairs: PairAccess;
   readonly #coding: Coding<F>;
   readonly #ttlSeconds: number;
-  /** By map key: the last write of a key counts. */
+  /** By map key. The last write of a key wins. */
   readonly #writes = new Map<string, WirePair | Keyed>();
 
   /** Not for applications: batch() of a client returns batches. */
@@ -64,7 +64,7 @@ export class Batch<F extends Form> {
     const ttlSeconds = options.ttlSeconds ?? this.#ttlSeconds;
     const deletes = writes.filter((write) => !isPut(write));
     await this.#pairs.write(writes.filter(isPut), deletes, { ...options, ttlSeconds }).catch(throwToCaller);
-    // What was added meanwhile stays.
+    // Keep the writes that were added while this call was in flight.
     for (const [i, name] of names.entries()) {
       if (this.#writes.get(name) === writes[i]) this.#writes.delete(name);
     }

@@ -1,6 +1,6 @@
 /**
- * Increments of one key that share their writes, while each keeps its own time-out. A write may take as long
- * as the most patient of them allows, and the others leave when their time is over. One timer serves all.
+ * The waiting increments of one key. They share their writes, but each keeps its own timeout. A write may take as long
+ * as the longest timeout allows, and the other calls fail when theirs expires. One timer serves all.
  */
 import { graceMs } from "../../base/timers/index.js";
 import type { ClientTime } from "../ports.js";
@@ -11,7 +11,9 @@ export interface Increment extends Addend {
   readonly op: Backoffer;
 }
 
-/** The timer is so much late. Calls of one moment then end with their write, whose error tells more. */
+/**
+ * The timer fires this much late, so that calls made together fail with their write's error, which is more informative.
+ */
 const LATE_MS = 50;
 
 export class Increments {
@@ -22,7 +24,7 @@ export class Increments {
   #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
   #writeOp: Backoffer | undefined;
 
-  /** `errorOf` returns what a call throws whose operation has ended with `end`. */
+  /** `errorOf` maps the error that ends a call's operation, such as Timeout, to the error that the call throws. */
   constructor(time: ClientTime, errorOf = (end: unknown): unknown => end) {
     this.#time = time;
     this.#errorOf = errorOf;
@@ -37,7 +39,7 @@ export class Increments {
     this.#wakeAt(call.op.deadlineMs + LATE_MS);
   }
 
-  /** Ends the calls whose operation is over, and returns the others. */
+  /** Rejects the calls that have timed out or were aborted, and returns the others. */
   living(): Increment[] {
     for (const call of this.#calls) {
       try {
@@ -51,12 +53,12 @@ export class Increments {
     return [...this.#calls];
   }
 
-  /** Notes the operation of the write that begins. */
+  /** Records the operation of the write that is starting. */
   onWrite(op: Backoffer): void {
     this.#writeOp = op;
   }
 
-  /** Forgets calls that get their response. */
+  /** Removes calls that are being resolved or rejected. */
   remove(calls: Iterable<Increment> = this.#calls): void {
     for (const call of calls) this.#calls.delete(call);
     if (this.#calls.size > 0) return;
@@ -83,7 +85,7 @@ export class Increments {
 
   #wake(): void {
     this.#timer = undefined;
-    // A write whose time is over is about to tell what has become of it.
+    // If the write itself has timed out, it is about to report its outcome, so leave the calls to it.
     const calls = this.#writeOp?.leftMs() === 0 ? [...this.#calls] : this.living();
     this.#wakeAt(calls.reduce((ms, { op }) => Math.min(ms, op.deadlineMs), Infinity) + LATE_MS);
   }

@@ -1,10 +1,10 @@
 /**
- * The calls of a client that need no transaction around them. They check and copy their arguments, and
- * give their results the form of the view. Whether the pairs are raw or transactional is the matter of
- * the PairAccess behind them.
+ * The single calls of a client, which need no surrounding transaction. They check and copy their arguments, and convert
+ * their results to the form of the view. The PairAccess behind them determines whether the pairs are raw or
+ * transactional.
  *
- * Every call retries temporary failures (see region/backoff.ts), then throws a ClientError. Results are
- * copies: the caller may keep and change them.
+ * Every call retries temporary failures (see region/backoff.ts), then throws a ClientError. Results are copies: the
+ * caller may keep and change them.
  */
 
 import { utf8 } from "../../base/index.js";
@@ -184,7 +184,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     checkOptions(options, WITH_VALUES);
     const wire = this.#key(key, options);
     const matches: Swap["matches"] = (present) => {
-      // This throws at a value that the view cannot read.
+      // Throws if the view cannot decode the value, which prevents the deletion.
       this.#value(present, wire);
       return present !== undefined;
     };
@@ -271,10 +271,12 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 }
 
-/** The pairs of a client behind the bound of waiting calls (../admission.ts). Hot path. */
-/** Returns `pairs` with calls that may throw TooManyPending, before they return a promise. */
+/**
+ * Wraps `pairs` in the limit on waiting calls (../admission.ts). Its calls may throw TooManyPending synchronously. Hot
+ * path.
+ */
 function admittedPairs(pairs: PairAccess): PairAccess {
-  /** By map key: the keys whose first increment is waiting. Further increments share its write, or the next. */
+  /** The map keys with an increment in flight. Further increments of such a key share its write, or the next one. */
   const incremented = new Set<string>();
   return {
     mode: pairs.mode,
@@ -314,7 +316,10 @@ function admittedPairs(pairs: PairAccess): PairAccess {
   };
 }
 
-/** A scan counts until its first page, which its caller asks for at once. After that, its reader sets the pace. */
+/**
+ * A scan counts as a waiting call until its first page, which is requested at once. After that, its reader sets the
+ * pace.
+ */
 async function* admittedPages(leave: () => void, begin: () => ScanPages): ScanPages {
   try {
     for await (const page of begin()) {

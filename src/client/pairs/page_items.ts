@@ -1,16 +1,16 @@
 /** Turns pages into single items. Hot path. */
 
-interface Begun<P, T> {
+interface PageSource<P, T> {
   readonly pages: AsyncIterable<readonly P[]>;
   readonly convert: (item: P) => T;
 }
 
-/** Where a generator rests. */
-class PagePlace<P, T> {
+/** The position of a suspended generator within its current page. */
+class PageCursor<P, T> {
   page: readonly P[] = [];
   at = 0;
   convert!: (item: P) => T;
-  /** Calls that the generator has not answered. No later call may overtake them. */
+  /** The generator calls that have not settled yet. No later call may overtake them. */
   pending = 0;
 
   get hasItem(): boolean {
@@ -22,43 +22,45 @@ class PagePlace<P, T> {
   }
 }
 
-/** At the top level, because each closure of a generator function makes a prototype of its own. */
-async function* allItems<P, T>(place: PagePlace<P, T>, begin: () => Begun<P, T>): AsyncGenerator<T, void> {
+/** Declared at the top level, because each closure of a generator function creates its own prototype. */
+async function* allItems<P, T>(cursor: PageCursor<P, T>, begin: () => PageSource<P, T>): AsyncGenerator<T, void> {
   const { convert, pages } = begin();
-  place.convert = convert;
+  cursor.convert = convert;
   try {
-    for await (place.page of pages) {
-      for (place.at = 0; place.at < place.page.length; ) yield place.take();
+    for await (cursor.page of pages) {
+      for (cursor.at = 0; cursor.at < cursor.page.length; ) yield cursor.take();
     }
   } finally {
-    place.page = [];
+    cursor.page = [];
   }
 }
 
 /**
- * Yields `convert` of each item of each page. A step of a generator costs more than reading a pair, so `next` and
- * `toArray` pass the generator by while that rests within a page.
+ * Yields `convert` of each item of each page. A generator step costs more than reading a pair, so `next` and `toArray`
+ * bypass the generator while items remain in the current page.
  */
-export function itemsOfPages<P, T>(begin: () => Begun<P, T>): AsyncGenerator<T, void> & { toArray(): Promise<T[]> } {
-  const place = new PagePlace<P, T>();
-  const items = allItems(place, begin);
+export function itemsOfPages<P, T>(
+  begin: () => PageSource<P, T>,
+): AsyncGenerator<T, void> & { toArray(): Promise<T[]> } {
+  const cursor = new PageCursor<P, T>();
+  const items = allItems(cursor, begin);
   const counted =
     <A extends unknown[], R>(step: (...given: A) => Promise<R>) =>
     async (...given: A): Promise<R> => {
-      place.pending++;
+      cursor.pending++;
       try {
         return await step.apply(items, given);
       } finally {
-        place.pending--;
+        cursor.pending--;
       }
     };
   const step = counted(items.next);
   items.return = counted(items.return);
   items.throw = counted(items.throw);
   items.next = () => {
-    if (!place.hasItem) return step();
+    if (!cursor.hasItem) return step();
     try {
-      return Promise.resolve({ value: place.take(), done: false });
+      return Promise.resolve({ value: cursor.take(), done: false });
     } catch (error) {
       return items.throw(error);
     }
@@ -68,7 +70,7 @@ export function itemsOfPages<P, T>(begin: () => Begun<P, T>): AsyncGenerator<T, 
     for (let next = await items.next(); next.done !== true; next = await items.next()) {
       all.push(next.value);
       try {
-        while (place.hasItem) all.push(place.take());
+        while (cursor.hasItem) all.push(cursor.take());
       } catch (error) {
         await items.throw(error);
       }

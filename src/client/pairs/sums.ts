@@ -1,4 +1,4 @@
-/** The arithmetic of increments that are written together, on numbers in decimal text. Pure. */
+/** The arithmetic of increments that are written together, on numbers stored as decimal strings. Pure. */
 import { ClientError } from "../errors.js";
 import { isGiven } from "../options/rules.js";
 import { toWireTtl } from "../options/ttl.js";
@@ -9,7 +9,7 @@ const TOO_LARGE = "the sum is too large for a number";
 
 /** What an increment does to the expiry of its key. */
 export interface Lifetimes {
-  /** Seconds; 0: for ever; undefined: the key keeps its expiry. */
+  /** Seconds; 0: forever; undefined: the key keeps its expiry. */
   readonly ttl: number | undefined;
   /** The same for a key that this increment creates. */
   readonly initialTtl: number | undefined;
@@ -22,13 +22,13 @@ export interface Addend extends Lifetimes {
   readonly reject: (error: unknown) => void;
 }
 
-/** What a round of increments comes to, as if they ran one after the other. */
+/** The result of a round of increments, as if they had run one after the other. */
 export interface Sums {
   /** The key's new value. */
   readonly total: number;
   /** The TTL of the last increment that gives one. */
   readonly ttl: number | undefined;
-  /** Gives each increment its sum; to be called when the total is written. */
+  /** Resolves each increment with its sum. Call it once the total is written. */
   readonly answer: () => void;
 }
 

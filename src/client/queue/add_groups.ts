@@ -29,7 +29,7 @@ export class AddGroups {
     this.#jobs = jobs;
   }
 
-  /** Adds a job together with others. `add` does that in a transaction. */
+  /** Adds a job in a group with concurrent adds. `add` writes the job if the group uses a transaction. */
   async run(add: Add, value: Uint8Array, isDueAtOnce: boolean): Promise<string> {
     const { context, layout } = this.#jobs;
     const bytes = layout.bytesToStore({ id: "", attempts: 0, bytes: value });
@@ -43,7 +43,10 @@ export class AddGroups {
     return (await ids)[count - 1] as string;
   }
 
-  /** Adds a job by itself: with `transact`, which must ask for its timestamp at once, or else by a direct call. */
+  /**
+   * Adds a job outside any group: by a direct call if `stampable` allows it, otherwise with `transact`, which must
+   * request its timestamp synchronously.
+   */
   async alone(transact: () => Promise<string>, operation: OperationOptions, stampable?: Stampable): Promise<string> {
     this.#open = undefined;
     const [id] = await this.#inOrder(
@@ -66,7 +69,7 @@ export class AddGroups {
     };
     const addAll = (txn: Transaction): Promise<string[]> => {
       seal();
-      // A further add may have been called after the timestamp was taken.
+      // Only a single add can commit on start_ts alone, because a further add may have been called after it was taken.
       if (adds.length === 1) innerOf(txn).followOnlyStart();
       return Promise.all(adds.map((add) => add(txn)));
     };

@@ -1,8 +1,9 @@
 /**
- * Gives the adds of a client their timestamps, and so their places in a queue, in the order of their calls.
+ * Gives the adds of a client their timestamps, and so their positions in a queue, in call order.
  *
- * PD keeps the order of the transactions that ask it, but a store's timestamp could be out of order with theirs. So a
- * direct add runs only while no other add to its queue does, and later ones wait for its response.
+ * PD issues timestamps to transactions in the order of their requests, but a timestamp that a store takes could be out
+ * of order with those. So a direct add runs only while no other add to its queue is in flight, and later adds wait for
+ * its response.
  */
 import { mapKey } from "../arguments.js";
 import type { Backoffer } from "../region/backoff.js";
@@ -18,8 +19,8 @@ export class AddOrder {
   }
 
   /**
-   * `queue` is any key that stands for it. `direct` gives undefined if it has added nothing. `transact` must ask for
-   * its timestamp at once.
+   * `queue` is any key that identifies the queue. `direct` returns undefined if it has added nothing. `transact` must
+   * request its timestamp synchronously.
    */
   async run<T>(
     queue: Uint8Array,

@@ -43,11 +43,11 @@ class KeyWalk {
 
   async run({ end, start }: KeyRange): Promise<void> {
     for (let from: Uint8Array | undefined = start; from && compareBytes(from, end) < 0; )
-      from = await this.#readOn({ start: from, end });
+      from = await this.#scanUntilSkip({ start: from, end });
   }
 
   /** Scans until a range can be skipped. Returns the key at which to resume. */
-  async #readOn(range: KeyRange): Promise<Uint8Array | undefined> {
+  async #scanUntilSkip(range: KeyRange): Promise<Uint8Array | undefined> {
     const { keysMax, queuesMax } = this.#limits;
     for await (const { key } of this.#txn.scan(withJobs(range), { keyOnly: true, pageSize: PAGE_KEYS })) {
       const parts = decodeArrayKey(key) ?? [];

@@ -1,4 +1,4 @@
-/** What a program does to single jobs: it adds, cancels, retries and discards them. And it clears a queue. */
+/** A program's changes to a queue: add, cancel, retry and discard a job, and clear the queue. */
 
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { KvPair, OperationOptions } from "../types.js";
@@ -54,7 +54,7 @@ export class JobChanges {
     }
     const addOnce = async (txn: Transaction): Promise<string> => {
       const finder = new LockingFinder(this.#jobs, txn, scope);
-      // A job that runs continues, and only loses its key.
+      // A running job that is replaced continues, and only loses its key.
       const holder = await (job.replaces ? finder.take({ key }) : finder.find({ key }));
       return holder === undefined || job.replaces ? add(txn) : holder.job.id;
     };
@@ -78,7 +78,7 @@ export class JobChanges {
     });
   }
 
-  /** The job gets its key back, unless another has that meanwhile. */
+  /** Requeues a failed job. It gets its key back, unless another job has taken that key meanwhile. */
   retry(id: string, operation: OperationOptions): Promise<boolean> {
     return this.#takeFailed(id, operation, async (txn, { job }) => {
       const { bytes, key, schedule, scheduledMs } = job;
@@ -158,7 +158,10 @@ export class JobChanges {
     return job.id;
   }
 
-  /** A caller's transaction may last long, and the delay counts from its end. The job waits under `key` till then. */
+  /**
+   * A caller's transaction may last long, and the delay counts from its commit. Until then the job is buffered under
+   * `key`.
+   */
   #delayFromCommit(txn: Transaction, job: StoredJob, delayMs: number, key: Uint8Array): void {
     const { context, layout } = this.#jobs;
     innerOf(txn).atCommit((nowTs) => {

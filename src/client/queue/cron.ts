@@ -10,20 +10,22 @@ export interface Times {
 
 const EXPECTED = 'expected five fields such as "0 3 * * *", or six with the seconds first';
 
-/** Lets "0/15" mean every 15 from 0 on. */
+/** Lets "0/15" mean every 15, starting at 0. */
 const SYNTAX = { sloppyRanges: true };
 
-/** Returns the first local time of a pattern after another. */
+/** Returns the first local time after `localMs` that matches the pattern. */
 type NextLocal = (localMs: number) => number | undefined;
 
-/** Each time of day counts once, when the clocks first reach it. */
+/** For a pattern with specific hours: each local time fires once, when the clocks first reach it. */
 function nextTimeOfDay(next: NextLocal, zone: CronZone, afterMs: number): number | undefined {
   let localMs = next(afterMs + zone.offsetAt(afterMs));
   while (localMs !== undefined && zone.reaches(localMs) <= afterMs) localMs = next(localMs);
   return localMs && zone.reaches(localMs);
 }
 
-/** Each instant counts at which the clocks show a time of the pattern. */
+/**
+ * For a pattern that matches every hour: it fires whenever the clocks show a matching time, even in a repeated hour.
+ */
 function nextInstant(next: NextLocal, zone: CronZone, afterMs: number): number | undefined {
   const offset = zone.offsetAt(afterMs + 1);
   const localMs = next(afterMs + offset);
@@ -35,7 +37,7 @@ function nextInstant(next: NextLocal, zone: CronZone, afterMs: number): number |
 /** Returns the first time after `afterMs`; undefined if none is left. Throws InvalidArgument. */
 export function nextTime({ cron, timeZone }: Times, afterMs: number): number | undefined {
   const zone = new CronZone(timeZone);
-  // The library would take such a text for a date.
+  // The library would parse such a string as a date.
   if (cron.includes(":")) throw invalidArgument(`cron: ${JSON.stringify(cron)} has a colon, ${EXPECTED}`);
   try {
     const pattern = new Cron(cron, { utcOffset: 0, ...SYNTAX });
@@ -49,7 +51,10 @@ export function nextTime({ cron, timeZone }: Times, afterMs: number): number | u
   }
 }
 
-/** Instants and the local times of a zone. A local time is given as the instant that reads the same in UTC. */
+/**
+ * Converts between instants and the local times of a zone. A local time is represented by the instant that reads the
+ * same in UTC.
+ */
 class CronZone {
   readonly #format: Intl.DateTimeFormat;
 
@@ -82,7 +87,7 @@ class CronZone {
 
   /** Returns the first instant at which the clocks have reached a local time. */
   reaches(localMs: number): number {
-    // A day is above every offset, and below the time between two changes of one.
+    // A day is longer than any offset, and shorter than the time between two offset changes.
     const byOld = localMs - this.offsetAt(localMs - DAY_MS);
     const byNew = localMs - this.offsetAt(localMs + DAY_MS);
     return [byOld, byNew].find((ms) => ms + this.offsetAt(ms) === localMs) ?? this.changeBetween(byNew, byOld);

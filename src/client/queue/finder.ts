@@ -21,8 +21,8 @@ export interface Located {
   readonly job: StoredJob;
 }
 
-export function located(section: Located["section"], key: Uint8Array, stored: Uint8Array, spareId = ""): Located {
-  return { section, key, job: decodeJob(stored, () => spareId) };
+export function located(section: Located["section"], key: Uint8Array, stored: Uint8Array, fallbackId = ""): Located {
+  return { section, key, job: decodeJob(stored, () => fallbackId) };
 }
 
 export class JobFinder {
@@ -51,7 +51,10 @@ export class JobFinder {
     return stored && located("failed", key, stored, id);
   }
 
-  /** Returns a job that waits or runs. It reads the jobs that are due before it, and all if there is none. */
+  /**
+   * Returns a waiting or running job by id. It reads all jobs that are due before that one, or all jobs if it does not
+   * exist.
+   */
   async living(id: string): Promise<Located | undefined> {
     const running = (await this.active()).find(({ job }) => job.id === id);
     if (running !== undefined) return running;
@@ -80,12 +83,7 @@ export class JobFinder {
   }
 }
 
-/**
- * Finds a job such that the result is still valid at commit time. A call's own transaction has a fresh snapshot, which
- * is enough. A caller's may be old, so it locks the pointer and reads the latest version.
- *
- * Invariant: while its pointer is locked, a job can only go from waiting to running.
- */
+/** Reads the latest committed state through a caller's transaction, for LockingFinder. */
 class LatestReads extends KeyReads {
   readonly #view: ReadView;
 
@@ -99,6 +97,12 @@ class LatestReads extends KeyReads {
   }
 }
 
+/**
+ * Finds a job such that the result is still valid at commit time. A call's own transaction has a fresh snapshot, which
+ * is enough. A caller's snapshot may be old, so there it locks the pointer and reads the latest version.
+ *
+ * Invariant: while its pointer is locked, a job can only go from waiting to running.
+ */
 export class LockingFinder {
   readonly #jobs: Jobs;
   readonly #txn: Transaction;
@@ -125,7 +129,7 @@ export class LockingFinder {
     return "key" in name ? finder.holderOf(name.key) : finder.living(name.id);
   }
 
-  /** As find(), and deletes the job if it waits. */
+  /** Like find(), and also deletes the job if it is waiting. */
   async take(name: JobName): Promise<Located | undefined> {
     const [txn, { operation }] = [this.#txn, this.#scope];
     for (;;) {
@@ -133,7 +137,7 @@ export class LockingFinder {
       if (found?.section !== "waiting") return found;
       // An optimistic delete conflicts with a worker's claim. A pessimistic one would miss that conflict.
       if (txn.isPessimistic) {
-        // The pointer first, as in a call by key.
+        // Lock the pointer first, in the same order as a call by key.
         if ("id" in name && found.job.key !== undefined) await this.pointerOf(found.job.key);
         if ((await txn.getForUpdate(found.key, operation)) === undefined) continue;
       }

@@ -1,4 +1,4 @@
-/** The stored jobs of one queue: the steps from which its calls and its workers make their transactions. */
+/** The stored jobs of one queue: the building blocks of the transactions of its calls and its workers. */
 
 import { invalidValueText, type RecentMap } from "../../base/index.js";
 import { EXEMPT } from "../admission.js";
@@ -49,7 +49,7 @@ export interface Common {
   readonly nextSerial: () => number;
 }
 
-/** The transaction of a call: the caller's, or else one of its own. */
+/** Where a call runs: in the caller's transaction, or in its own if `txn` is undefined. */
 export interface CallScope {
   readonly txn: Transaction | undefined;
   readonly operation: OperationOptions;
@@ -76,7 +76,7 @@ export function jobLost(id: string): ClientError {
   return new ClientError("RUTILE:Client:JobLost", `this attempt no longer holds the job ${id}`);
 }
 
-/** Takes a job before and after withOwnKeys(). A replaced one must not run again after its successor. */
+/** Compares a job before and after withOwnKeys(). A replaced job must not run again after its successor. */
 export function isReplaced(claimed: StoredJob, checked: StoredJob): boolean {
   return claimed.key !== checked.key;
 }
@@ -166,7 +166,7 @@ export class Jobs {
     return this.enqueue(writes, job, Math.min(addedMsOf(job.id), msOf(writes.startTs)));
   }
 
-  /** Returns the jobs, without those of their keys that other jobs have taken over. */
+  /** Returns the jobs, with `key` removed from each job whose key another job has taken over. */
   async withOwnKeys(txn: Transaction, jobs: readonly StoredJob[]): Promise<readonly StoredJob[]> {
     const keyed = jobs.filter(({ key }) => key !== undefined);
     if (keyed.length === 0) return jobs;
@@ -179,7 +179,7 @@ export class Jobs {
     return key === undefined ? undefined : this.layout.key("job-key", key);
   }
 
-  /** For a job that ends, as withOwnKeys() has returned it. */
+  /** Deletes the pointer of a job that ends. The job must come from withOwnKeys(). */
   freeKey(txn: Writer, { key }: Pick<StoredJob, "key">): void | Promise<void> {
     if (key !== undefined) return txn.delete(this.layout.key("job-key", key));
   }
@@ -234,7 +234,7 @@ export class Jobs {
         txn.delete(claim),
       ]);
       if (held === undefined) throw jobLost(job.id);
-      // The commit may have begun, and then takes no further calls.
+      // Write to the buffer directly, because the commit may have begun, and then accepts no further calls.
       if (pointerKey && decodePointer(pointer)?.job === job.id)
         new RoundWrites(txn, this.layout, this.context).delete(pointerKey);
     });

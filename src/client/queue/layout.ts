@@ -12,7 +12,7 @@ import { MARK_LENGTH_MAX } from "../records/presence.js";
 import { fieldsOf, JOB_ID, joinHeaded, type Section, splitHeaded } from "../records/recognize.js";
 import { withJobs } from "../txn/internal_keys.js";
 
-/** Why a run has failed. */
+/** Why an attempt has failed. */
 export interface Failure {
   readonly error: string;
   readonly errorName: string | undefined;
@@ -22,9 +22,9 @@ export interface Failure {
 /** Workers of older versions keep only `id`, `attempts`, `error` and the bytes when they move a job. */
 export interface StoredJob {
   readonly id: string;
-  /** The runs that have begun. */
+  /** The number of attempts that have begun. */
   readonly attempts: number;
-  /** These three are the Failure of the last run. */
+  /** This field and the next two are the Failure of the last attempt. */
   readonly error?: string | undefined;
   readonly errorName?: string | undefined;
   readonly stack?: string | undefined;
@@ -67,18 +67,18 @@ export function plainFailure(error: string): Failure {
   return { error, errorName: undefined, stack: undefined };
 }
 
-/** The error of a run whose lease has ended. */
+/** The error of an attempt whose lease has expired. */
 export const ABANDONED = "its worker died or stalled";
-/** The error of a value among the jobs that no queue has written. */
+/** The error for a value among the jobs that was not written by a queue. */
 export const NO_JOB = "the stored value is not a job";
 
 export const LEASE_BYTES_MAX = 80 + MARK_LENGTH_MAX;
-/** The first line of a job that has only its id and attempts, and the value of a pointer. */
+/** An upper bound for the head of a job with only its id and attempts, together with the value of a pointer. */
 const PLAIN_BYTES_MAX = 100;
-/** A place, and the prefix of a keyspace. */
+/** An upper bound for a place together with a keyspace prefix. */
 const KEY_REST_BYTES_MAX = 32;
 export const STAMP_DIGITS = 16;
-/** In a key: the bytes of a number, and the first byte of a text. */
+/** In an encoded array key: the size of a number part, and the first byte of a string part. */
 const [NUMBER_BYTES, TEXT_CODE] = [9, 0x02];
 
 /** Returns the cluster's time at a timestamp. No clock of a client is ever stored. */
@@ -86,7 +86,7 @@ export function msOf(ts: bigint): number {
   return Number(tsPhysical(ts));
 }
 
-/** Returns a text that sorts as the timestamp does. */
+/** Returns the *stamp* of a timestamp: a hex string that sorts as the timestamp does. */
 export function stampOf(ts: bigint): string {
   return ts.toString(16).padStart(STAMP_DIGITS, "0");
 }
@@ -112,12 +112,14 @@ export function encodeJob(job: StoredJob): Uint8Array {
   return joinHeaded(headOf(job), job.bytes);
 }
 
-/** Takes any bytes: what is no job becomes one with the error NO_JOB, so that it cannot block the queue. */
-export function decodeJob(stored: Uint8Array, spareId: () => string): StoredJob {
+/**
+ * Accepts any bytes. A value that is not a job becomes a job with the error NO_JOB, so that it cannot block the queue.
+ */
+export function decodeJob(stored: Uint8Array, fallbackId: () => string): StoredJob {
   const { bytes, head } = splitHeaded(stored);
   const { attempts, id } = head;
   if (typeof id !== "string" || !JOB_ID.test(id) || typeof attempts !== "number") {
-    return { id: spareId(), attempts: 0, error: NO_JOB, bytes: stored };
+    return { id: fallbackId(), attempts: 0, error: NO_JOB, bytes: stored };
   }
   return {
     id,
@@ -176,9 +178,12 @@ export function lastPartOf(key: Uint8Array): string {
   return String(decodeArrayKey(key)?.at(-1));
 }
 
-/** The keys of a section. Records, and the keys of a nested queue such as ["mails", "failed"], lie among them. */
+/**
+ * The key range of a section. A program's records, and the keys of a nested queue such as ["mails", "failed"], may be
+ * in it too.
+ */
 export interface SectionRange extends KeyRange {
-  /** Where the last part of an own key begins, which is a text. */
+  /** The offset at which the last part of the section's own keys begins. That part is a string. */
   readonly lastPartAt: number;
   /** Set if that part is a name. Otherwise it begins with a stamp. */
   readonly isNamed?: true;

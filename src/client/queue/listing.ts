@@ -34,7 +34,10 @@ export class Listing {
     return { waiting, delayed, active: Math.min(active, limit), failed };
   }
 
-  /** Returns the jobs behind the one with the id `after`: waiting and delayed ones as they are due, others by id. */
+  /**
+   * Returns the jobs after the one with the id `after`. Waiting and delayed jobs are ordered by due time, and others by
+   * id.
+   */
   async page(state: JobState, after: string | undefined, limit: number): Promise<Located[]> {
     const [{ bookmarks, layout }, txn] = [this.#jobs, this.#txn];
     if (state === "active") {

@@ -44,7 +44,7 @@ const TIME: OptionKind = {
   expected: "a valid Date, or milliseconds since 1970",
   accepts: (given) => (isDate(given) || typeof given === "number") && Math.abs(+given) <= TIME_MAX_MS,
 };
-/** Of a job's key and of a schedule. A zero would end the part of a stored key. */
+/** The format of a job's key and of a schedule's name. A zero byte would end that part of the stored key. */
 export const NAME: OptionKind = {
   expected: `a string of 1 to ${NAME_BYTES_MAX} bytes without \\0`,
   accepts: (given) =>
@@ -86,7 +86,7 @@ export function check(what: string, given: unknown, kind: OptionKind): void {
   refuse(problemOf(what, given, kind));
 }
 
-/** Returns those of a call's options that each operation takes. */
+/** Checks a call's options, and returns `signal` and `timeoutMs`, which every operation takes. */
 export function checkedOperation(options: OperationOptions, kinds: OptionKinds): OperationOptions {
   refuse(optionsProblem("options", options, kinds));
   const { signal, timeoutMs } = options;

@@ -24,7 +24,7 @@ export class Queues {
   readonly #transactions: Transactions;
   readonly #common: Common;
   readonly #workers = new Set<OpenWorker>();
-  /** Not those of the client, which after connect() are on raw pairs. */
+  /** Separate from the client's own watches, which are on raw pairs after connect(). */
   #watches: Watches | undefined;
   #isClosed = false;
 
@@ -84,7 +84,10 @@ export class Queues {
     this.#watches?.abort(reason);
   }
 
-  /** Gives the workers closeTimeoutMs, aborts their handlers, and calls `closeRest`; without workers, at once. */
+  /**
+   * Gives the workers closeTimeoutMs to finish, then aborts their handlers, then calls `closeRest`. Without workers, it
+   * calls `closeRest` at once.
+   */
   async closeBefore(closeRest: () => Promise<void>): Promise<void> {
     this.#isClosed = true;
     if (this.#workers.size > 0) {

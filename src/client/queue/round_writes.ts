@@ -1,6 +1,6 @@
 /**
- * The writes of one round, which it keeps within `txnBytesMax`. Its first job is admitted whatever its size:
- * a job that no round could move would block the queue. Hot path.
+ * The writes of one worker round (worker/rounds.ts), kept within `txnBytesMax`. The first job is admitted whatever its
+ * size, because a job that no round could move would block the queue. Hot path.
  */
 import type { TxnClientContext } from "../txn/context.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
@@ -22,7 +22,7 @@ export class RoundWrites {
     this.#context = context;
   }
 
-  /** Returns whether there is room to move `job`, or without one to delete a key, and then for the leases. */
+  /** Returns whether there is room to move `job`, or without a job to delete a key, and still to write the leases. */
   admits(job?: StoredJob): boolean {
     const { keyBytesMax } = this.#layout;
     const { sizeBytes } = this.#own;

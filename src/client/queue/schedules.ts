@@ -11,7 +11,7 @@ import type { Jobs } from "./jobs.js";
 import { decodeSchedule, encodeSchedule, lastPartOf, msOf, type StoredSchedule } from "./layout.js";
 import { countIn, firstIn, namedValue, valueIn } from "./sections.js";
 
-/** Of one queue. Each of its workers keeps their times in memory. */
+/** The limit for one queue. Each of its workers keeps the times of all schedules in memory. */
 const SCHEDULES_MAX = 1000;
 
 export class Schedules {
@@ -25,7 +25,10 @@ export class Schedules {
     this.#nowMs = msOf(txn.startTs);
   }
 
-  /** A time that is due and has no job yet still gets one. Throws InvalidArgument. */
+  /**
+   * Creates or updates a schedule. An occurrence that is already due and has no job yet still gets one. Throws
+   * InvalidArgument.
+   */
   async declare(name: string, times: Times & Pick<StoredSchedule, "key">, bytes: Uint8Array): Promise<void> {
     const comingMs = nextTime(times, this.#nowMs);
     const key = this.#keyOf(name);
@@ -48,7 +51,7 @@ export class Schedules {
     return pairs.map(({ key, value }) => ({ name: lastPartOf(key), ...decodeSchedule(value) }));
   }
 
-  /** Adds one job if any times are due, however many. Returns the next time. Throws InvalidArgument. */
+  /** Adds one job if any occurrences are due, however many. Returns the next occurrence. Throws InvalidArgument. */
   async fire(name: string): Promise<number | undefined> {
     const stored = await valueIn(this.#txn, this.#jobs.layout.schedules, this.#keyOf(name));
     const schedule = stored && decodeSchedule(stored);

@@ -25,9 +25,9 @@ export async function* pairsIn(txn: KeyReads, section: SectionRange, read: Secti
 }
 
 /**
- * The value decides. Without one, a name or a stamp that begins with 0 is taken on trust, so a caller that changes
- * the key must read its value first. Returns undefined for another stamp: it is an id of the program, such as an
- * ObjectId, unless a test clock has passed the year 2109.
+ * Returns whether a pair belongs to the queue, which its value decides. Without a value, a name or a stamp that begins
+ * with 0 is accepted unchecked, so a caller that changes the key must read its value first. Returns undefined for any
+ * other stamp: it is one of the program's ids, such as an ObjectId, unless a test clock has passed the year 2109.
  */
 function isOwn(section: SectionRange, { key, value }: KvPair, { keyOnly }: SectionRead): boolean | undefined {
   if (!isOwnKey(section, key)) return false;
@@ -41,7 +41,10 @@ export async function valueIn(txn: KeyReads, section: SectionRange, key: Uint8Ar
   return value && isQueuePair(key, value) ? value : undefined;
 }
 
-/** Reads a key whose last part the program has named. Throws InvalidArgument rather than overwrite a record. */
+/**
+ * Reads a key whose last part the program has chosen. Throws InvalidArgument if it holds one of the program's own
+ * records.
+ */
 export async function namedValue(txn: KeyReads, key: Uint8Array): Promise<Uint8Array | undefined> {
   const value = await txn.get(key);
   if (value === undefined || isQueuePair(key, value)) return value;
@@ -50,7 +53,7 @@ export async function namedValue(txn: KeyReads, key: Uint8Array): Promise<Uint8A
   );
 }
 
-/** Returns the first `limit` pairs. It asks for no more than that while it meets only its own. */
+/** Returns the first `limit` pairs of a section. It requests no more than that unless it meets foreign keys. */
 export async function firstIn(
   txn: KeyReads,
   section: SectionRange,

@@ -17,7 +17,10 @@ import { encodeJob, lastPartOf, msOf, STAMP_DIGITS, stampOf } from "./layout.js"
 const ID_AT = utf8('{"id":"').length;
 const SEARCH_PAGE_KEYS = 1024;
 
-/** Returns the ids of the jobs; undefined if it has added none, and a transaction must. Throws CommitUndetermined. */
+/**
+ * Returns the ids of the jobs, or undefined if it has added none and a transaction must add them. Throws
+ * CommitUndetermined.
+ */
 export async function addStamped(
   jobs: Jobs,
   values: readonly Uint8Array[],
@@ -70,7 +73,7 @@ export async function addStamped(
   }
 }
 
-/** An add that is committed, and whose response is lost. */
+/** An add that was committed, but whose response was lost. */
 interface LostAdd {
   readonly startTs: bigint;
   readonly commitTs: bigint;
@@ -79,7 +82,10 @@ interface LostAdd {
   readonly serial: string;
 }
 
-/** Finds the first job among those that waited at the commit. Its stamp is a little older than that. */
+/**
+ * Recovers the stamp of a lost add, by finding its first job in the snapshot at its commit_ts. The stamp is slightly
+ * older than that.
+ */
 async function stampOfLost(
   { context, layout, resolver }: Jobs,
   { commitTs, laterMs, serial, startTs }: LostAdd,
@@ -98,9 +104,9 @@ async function stampOfLost(
     for (const { key } of page) {
       const place = lastPartOf(mode.fromWire(key));
       if (!place.endsWith(serial)) continue;
-      // Other clients use the same serial numbers.
-      const fate = await fence({ startTs, keys: [key], minCommitTs: 0n }, context, op);
-      if (fate.kind === "committed" && fate.commitTs === commitTs) return place.slice(0, STAMP_DIGITS);
+      // Other clients use the same serial numbers, so check that this transaction wrote the key.
+      const fenced = await fence({ startTs, keys: [key], minCommitTs: 0n }, context, op);
+      if (fenced.kind === "committed" && fenced.commitTs === commitTs) return place.slice(0, STAMP_DIGITS);
     }
   }
   return undefined;

@@ -1,6 +1,6 @@
 /**
- * Increments of numbers that are stored as decimal text. The increments of one key that wait at the
- * same time share a compare-and-swap, so a hot key costs one request a round trip.
+ * Increments raw counters, which are stored as decimal strings. Concurrent increments of one key share a
+ * compare-and-swap, called a round, so a hot key costs one request per round trip.
  */
 import { assert, EMPTY_BYTES, RecentMap } from "../../base/index.js";
 import { encodeCounter } from "../../format/codec/index.js";
@@ -16,19 +16,19 @@ import { type RawRequests, rawTtl } from "./requests.js";
 
 interface Counter {
   readonly key: Uint8Array;
-  /** Those of the swap in flight too. */
+  /** The increments that wait for their sums, including those whose swap is in flight. */
   readonly waiting: Increments;
   /** The value that the key most likely has; undefined: none. */
   value: Uint8Array | undefined;
 }
 
-/** Counters whose value is remembered, so that the next increment needs one request only. */
+/** How many counters have their last value cached, so that the next increment needs only one request. */
 const REMEMBERED_MAX = 1024;
 
 export class Counters {
   readonly #requests: RawRequests;
-  /** By map key: the counters whose rounds run, and the last values of others. */
-  readonly #served = new Map<string, Counter>();
+  /** By map key: the counters with a round in flight, and the last known values of the others. */
+  readonly #active = new Map<string, Counter>();
   readonly #remembered = new RecentMap<string, Uint8Array | undefined>(REMEMBERED_MAX);
   readonly #expiry: KeptExpiry;
 
@@ -52,8 +52,8 @@ export class Counters {
 
   #enqueue(key: Uint8Array, waiter: Increment): void {
     const name = mapKey(key);
-    const served = this.#served.get(name);
-    const counter = served ?? {
+    const active = this.#active.get(name);
+    const counter = active ?? {
       key,
       waiting: new Increments(this.#requests.parts.time),
       value: this.#remembered.get(name),
@@ -64,38 +64,38 @@ export class Counters {
       throw new ClientError("RUTILE:Client:TooManyPending", text);
     }
     counter.waiting.add(waiter);
-    if (served !== undefined) return;
-    this.#served.set(name, counter);
-    void this.#serve(name, counter);
+    if (active !== undefined) return;
+    this.#active.set(name, counter);
+    void this.#runRounds(name, counter);
   }
 
   /** Runs rounds until nobody waits. */
-  async #serve(name: string, counter: Counter): Promise<void> {
+  async #runRounds(name: string, counter: Counter): Promise<void> {
     // Increments of the same turn join the first round.
     await Promise.resolve();
     const { closing, parts } = this.#requests;
     const { waiting } = counter;
-    let lost = 0;
+    let failedSwaps = 0;
     for (let round = waiting.living(); round.length > 0; round = waiting.living()) {
       try {
         const sums = await this.#swap(counter, round);
         if (sums !== undefined) {
-          lost = 0;
+          failedSwaps = 0;
           waiting.remove(round);
           sums.answer();
-        } else if (lost++ > 0) {
+        } else if (failedSwaps++ > 0) {
           // The first failed swap only reads the value; later ones mean contention, so back off.
-          const pauseMs = backoffMs(BACKOFFS.txnLockFast, Math.min(lost - 1, 5), parts.time.random());
+          const pauseMs = backoffMs(BACKOFFS.txnLockFast, Math.min(failedSwaps - 1, 5), parts.time.random());
           await parts.time.sleep(pauseMs, [closing]);
         }
       } catch (error) {
-        lost = 0;
+        failedSwaps = 0;
         counter.value = undefined;
         waiting.fail(error, round);
       }
     }
     assert(waiting.size === 0, "increments wait only while a round of their key runs");
-    this.#served.delete(name);
+    this.#active.delete(name);
     this.#remembered.set(name, counter.value);
   }
 
@@ -104,7 +104,8 @@ export class Counters {
     const { options, parts } = this.#requests;
     const { key } = counter;
     const lastMs = round.reduce((ms, { op }) => Math.max(ms, op.deadlineMs), 0);
-    // An impatient call leaves by itself. The next swap must still wait for the outcome of this one.
+    // A call with a short timeout fails on its own. The swap must not, because the next swap has to wait for its
+    // outcome.
     const timeoutMs = Math.max(options.timeoutMs, lastMs - parts.time.nowMs());
     const op = this.#requests.op({ timeoutMs });
     counter.waiting.onWrite(op);
@@ -126,12 +127,12 @@ export class Counters {
       ttl,
     };
     const attempts = isKept ? keepingAttempts() : undefined;
-    const answer = await parts.sender.sendTo(key, "RawCompareAndSwap", body, op, attempts);
-    if (answer.succeed) {
+    const response = await parts.sender.sendTo(key, "RawCompareAndSwap", body, op, attempts);
+    if (response.succeed) {
       counter.value = value;
       return sums;
     }
-    counter.value = answer.previousNotExist ? undefined : new Uint8Array(answer.previousValue);
+    counter.value = response.previousNotExist ? undefined : new Uint8Array(response.previousValue);
     return undefined;
   }
 }

@@ -13,21 +13,21 @@ import { RawRequests } from "./requests.js";
 export interface PairWithTtl {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Seconds until the pair expires; 0: never; undefined: the store has not told. */
+  /** Seconds until the pair expires. 0 means never, and undefined that the store did not report it. */
   readonly ttlSeconds: number | undefined;
 }
 
 /** Yields the pairs of a range in key order, in pages. Their values are views of the responses. */
 export interface ExportScanner {
   withTtls(range: KeyRange<Uint8Array>, pageSize: number): AsyncGenerator<PairWithTtl[], void>;
-  /** For API V1. The store may leave out what transactions have stored, so a page can be empty. */
+  /** For API V1. The store may omit transactional data, so a page can be empty. */
   withoutTxnData(range: KeyRange<Uint8Array>, pageSize: number): AsyncGenerator<Page, void>;
   close(): void;
 }
 
 function ttlOf({ commitTs }: PagePair): number | undefined {
-  const told = commitTs === undefined ? 0 : toNumberSaturating(commitTs);
-  return told === 0 ? undefined : told - 1;
+  const reported = commitTs === undefined ? 0 : toNumberSaturating(commitTs);
+  return reported === 0 ? undefined : reported - 1;
 }
 
 /** Connects as RawClient.connect does. */

@@ -1,7 +1,7 @@
 /**
- * Lets a compare-and-swap keep the expiry of its key. Rutile's stores keep it exactly when the
- * request asks for that. Other stores take only a TTL from now on, so the request also carries the
- * seconds that were left just before; there the expiry may move by a second with each swap.
+ * Lets a compare-and-swap keep the expiry of its key. A Rutile store keeps it exactly if the request asks. Other stores
+ * accept only a TTL relative to now, so the request also carries the seconds that remained just before. There, each
+ * swap may shift the expiry by a second.
  */
 
 import { rethrowAssertion } from "../../base/index.js";
@@ -13,14 +13,14 @@ import type { Attempts } from "../region/request.js";
 import { storeVersionIn } from "../region/store_version.js";
 import type { RawRequests } from "./requests.js";
 
-/** Returns the attempts of a swap that asks the store to keep the expiry. */
+/** Returns the attempt state for a swap that asks the store to keep the expiry. */
 export function keepingAttempts(): Attempts {
   return { context: { requestSource: KEEP_TTL_SOURCE }, sent: 0, isOpen: false };
 }
 
 export class KeptExpiry {
   readonly #requests: RawRequests;
-  /** Whether the stores keep TTLs; undefined until one has said so. */
+  /** Whether the stores support TTLs; undefined until one has been asked. */
   #hasTtl: boolean | undefined;
 
   constructor(requests: RawRequests) {
@@ -30,7 +30,7 @@ export class KeptExpiry {
 
   /** Returns the seconds until a key expires; 0: never; undefined: the key is known to be missing. */
   async secondsLeft(key: Uint8Array, op: Backoffer): Promise<number | undefined> {
-    // TiKV ends its process if it is asked for a TTL and keeps none.
+    // TiKV crashes if it is asked for a TTL while TTLs are disabled.
     this.#hasTtl ??= await this.#askStore(key, op);
     if (!this.#hasTtl) return 0;
     const { options, parts } = this.#requests;
@@ -38,7 +38,7 @@ export class KeptExpiry {
     return response.notFound ? undefined : toNumberSaturating(response.ttl);
   }
 
-  /** Clients of V1 serve both kinds of stores. A store names its kind when it refuses API V2. */
+  /** A V1 client works with both V1 and V1TTL stores. A store reveals which it is when it refuses an API V2 request. */
   async #askStore(key: Uint8Array, op: Backoffer): Promise<boolean> {
     const attempts = { context: { apiVersion: API_VERSION.V2 }, sent: 0, isOpen: false };
     try {

@@ -1,6 +1,6 @@
 /**
- * The calls of a client on raw pairs, over any number of regions, against any server that speaks TiKV's protocol. What
- * follows when a write gets no response is decided in region/request.ts.
+ * The calls of a client on raw pairs, over any number of regions, against any server that speaks TiKV's protocol.
+ * region/request.ts handles writes that get no response.
  */
 import { EMPTY_BYTES, equalBytes } from "../../base/index.js";
 import { toNumberSaturating } from "../../format/pb/index.js";
@@ -28,11 +28,11 @@ export class RawPairs implements PairAccess {
   readonly readRule = NO_SNAPSHOT;
   readonly #requests: RawRequests;
   readonly #counters: Counters;
-  readonly #gate: WatchBarrier;
+  readonly #barrier: WatchBarrier;
 
-  /** Writes wait at `gate` while a watch of their keys begins. */
-  constructor(requests: RawRequests, gate = new WatchBarrier()) {
-    this.#gate = gate;
+  /** Writes wait at `barrier` while a watch of their keys is starting. */
+  constructor(requests: RawRequests, barrier = new WatchBarrier()) {
+    this.#barrier = barrier;
     this.mode = requests.parts.mode;
     this.#requests = requests;
     this.#counters = new Counters(requests);
@@ -83,9 +83,9 @@ export class RawPairs implements PairAccess {
     return this.#write(keys, options, (rest) => this.#writeAll(puts, deletes, rest));
   }
 
-  /** Runs a write once it has passed the gate, with the time that is left then. */
+  /** Runs a write once it has passed the watch barrier, with the remaining timeout. */
   #write<T>(keys: readonly Uint8Array[], options: PutOptions, write: (options: PutOptions) => Promise<T>): Promise<T> {
-    const opening = this.#gate.opening(keys);
+    const opening = this.#barrier.opening(keys);
     if (opening === undefined) return write(options);
     const op = this.#requests.op(options);
     return beforeEnd(op, this.#requests.parts.time, opening).then(() => write({ ...options, timeoutMs: op.leftMs() }));
@@ -106,7 +106,7 @@ export class RawPairs implements PairAccess {
     return this.#write([key], options, (rest) => this.#counters.add(key, by, rest));
   }
 
-  /** Stores compare bytes, so a value that matches in another spelling takes another request. */
+  /** Stores compare bytes, so a value that is equal but encoded differently needs a second request. */
   async swap(swap: Swap, given: PutOptions): Promise<CasResult> {
     // A copy: the caller may change its object between two requests.
     const options = { ...given };

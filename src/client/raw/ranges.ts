@@ -1,6 +1,6 @@
 /**
- * Deletes, counts and sums ranges of raw pairs. The stores' commands for this know no limit, so a
- * call with one scans the keys first.
+ * Deletes, counts and checksums ranges of raw pairs. The stores' range commands take no limit, so a call with a limit
+ * scans the keys first.
  */
 import { nextKey } from "../../base/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
@@ -15,10 +15,10 @@ import type { OperationOptions } from "../types.js";
 import type { RawRequests } from "./requests.js";
 import { deleteAll } from "./writes.js";
 
-/** Keys that are asked for, and then held, at once. */
+/** How many keys are scanned and held in memory at a time. */
 const KEYS_AT_ONCE = 1024;
 
-/** Returns the options for the next step of a call: all steps share the call's time. */
+/** Returns the options for the next step of a call. All steps share the call's timeout. */
 type Steps = () => OperationOptions;
 
 function stepsOf(requests: RawRequests, options: OperationOptions): Steps {
@@ -55,7 +55,7 @@ export async function deleteRange(
   options: OperationOptions,
 ): Promise<void> {
   const step = stepsOf(requests, options);
-  // With a limit, a range up to the last key would also delete what others put there meanwhile.
+  // With a limit, deleting the range up to the last scanned key would also delete keys that others put there meanwhile.
   if (!Number.isFinite(limit) && (await unlessRawRefused(deleteWhole(requests, range, options)))) return;
   for await (const keys of firstKeys(requests, range, limit, step)) await deleteAll(requests, keys, step());
 }
@@ -68,7 +68,7 @@ async function deleteWhole(requests: RawRequests, range: WireRange, options: Ope
   return true;
 }
 
-/** Resolves with undefined if the stores guard transactional data from the call. */
+/** Resolves to undefined if a store refuses the call to protect transactional data. */
 export function unlessRawRefused<T>(call: Promise<T>): Promise<T | undefined> {
   return call.catch((error: unknown) => {
     if (isRawRefused(error)) return undefined;

@@ -1,12 +1,12 @@
 /**
  * Requests of raw commands: to one key, to many, and to ranges, each with the retries and the span
- * of its operation. Keys are in the form of requests.
+ * of its operation. Keys are in request form.
  */
 import { compareBytes } from "../../base/index.js";
 import { type ClientParts, newBackoffer } from "../connect.js";
 import { refusal } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
-import { ANSWER_BYTES, type RawClientOptions } from "../options/client.js";
+import { type RawClientOptions, RESPONSE_BYTES } from "../options/client.js";
 import { toWireTtl } from "../options/ttl.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
@@ -26,10 +26,10 @@ import type { CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { traced } from "../spans.js";
 import type { OperationOptions } from "../types.js";
 
-type Answered = Promise<object | typeof RELOAD>;
+type SendResult = Promise<object | typeof RELOAD>;
 
 interface ScanExtras {
-  /** Replaces that of the client. */
+  /** Overrides the client's request source. */
   readonly requestSource?: string;
   /** As in RawScanRequest. */
   readonly skipsTxnData?: true;
@@ -57,7 +57,7 @@ export class RawRequests {
     this.#admit = admit;
   }
 
-  /** Returns the retries of one operation; throws if it is over already. */
+  /** Returns the Backoffer of a new operation. Throws if the operation is already over. */
   op(options: OperationOptions): Backoffer {
     this.#admit();
     const op = newBackoffer(this.options, this.parts.time, options, this.closing);
@@ -96,7 +96,7 @@ export class RawRequests {
     command: CommandName,
     whole: WireRange,
     options: OperationOptions,
-    send: (region: CachedRegion, range: WireRange, op: Backoffer) => Answered,
+    send: (region: CachedRegion, range: WireRange, op: Backoffer) => SendResult,
   ): Promise<void> {
     const all = this.op(options);
     return traced(this.parts.spans, command, async () => {
@@ -135,7 +135,7 @@ export class RawRequests {
           keyOnly,
           reverse,
           cf,
-          bytesMax: ANSWER_BYTES,
+          bytesMax: RESPONSE_BYTES,
           ...(skipsTxnData && { skipsTxnData }),
         };
         const attempts =

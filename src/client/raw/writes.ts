@@ -1,4 +1,4 @@
-/** Writes of many raw pairs and deletions; keys are in the form of requests. */
+/** Writes of many raw pairs and deletions; keys are in request form. */
 import { BATCH_KEYS_BYTES_MAX, BATCH_KEYS_MAX, BATCH_PUT_BYTES_MAX } from "../options/client.js";
 import type { WirePair } from "../pairs/arguments.js";
 import type { ChunkLimit, Keyed } from "../region/chunks.js";
@@ -16,7 +16,7 @@ const PAIR_LIMIT: ChunkLimit<WirePair> = {
   sizeOf: ({ key, value }) => key.length + value.length,
 };
 
-/** Writes pairs with distinct keys; those without a TTL of their own get that of `options`. */
+/** Writes pairs with distinct keys. Pairs without their own TTL get the TTL in `options`. */
 export function putAll(requests: RawRequests, pairs: readonly WirePair[], options: PutOptions): Promise<void> {
   const { cf } = requests.options;
   const ttlOf = ({ ttl }: WirePair): number => rawTtl(ttl ?? options.ttlSeconds);

@@ -1,14 +1,19 @@
-/** Names this process in what it holds, and tells whether the process of another holder has ended. */
+/**
+ * Identifies this process in its leases by a string, its *mark*, and tells whether the process behind another mark has
+ * ended.
+ */
 import { hostname } from "node:os";
 
-/** The most letters of a mark, all of which are ASCII and need no escape in JSON. */
+/** The maximum length of a mark. Its characters are ASCII, and need no escaping in JSON. */
 export const MARK_LENGTH_MAX = 200;
 const HOST_LENGTH_MAX = 64;
 
 export interface Presence {
-  /** PERSISTED in leases: `PID@HOST`, and behind a space whatever `hasEnded` needs. */
+  /** PERSISTED in leases: `PID@HOST`, followed by a space and whatever `hasEnded` needs. */
   mark(): string | undefined;
-  /** Returns true only if the process of a mark can never act on this store again. Absent where nobody can tell. */
+  /**
+   * Returns true only if the process of a mark can never act on this store again. Absent if that cannot be determined.
+   */
   readonly hasEnded?: (mark: string) => boolean;
 }
 
@@ -28,12 +33,14 @@ function hostName(): string {
       .replace(/[^\w.-]/g, "_")
       .slice(0, HOST_LENGTH_MAX);
   } catch {
-    // A sandbox may keep it secret.
+    // A sandbox may deny access to the host name.
     return "";
   }
 }
 
-/** On a cluster the name only serves people: machines that were cloned have the same processes. */
+/**
+ * On a cluster the mark is only for display. It proves nothing, because cloned machines have the same names and PIDs.
+ */
 export const BY_NAME: Presence = { mark: processName };
 
 export function isGone(presence: Presence, mark: string | undefined): boolean {

@@ -1,7 +1,7 @@
 /**
  * Recognizes the pairs of queues and locks among a program's own, so that views and tools can read them. A program's
- * keys may have the same shape, so the value must agree. Pure. The layouts are in
- * src/client/queue/README.md and docs/reference/formats.md.
+ * keys may have the same shape, so the value must match too. Pure. The layouts are in src/client/queue/README.md and
+ * docs/reference/formats.md.
  */
 import { keyInRange, latin1, rethrowAssertion, utf8, utf8Decode } from "../../base/index.js";
 import {
@@ -15,7 +15,7 @@ import { jsonText } from "../json_text.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** A line of JSON, and behind it the bytes of a program's value. */
+/** A line of JSON, called the head, followed by the bytes of a program's value. */
 export interface Headed {
   readonly head: Fields;
   readonly bytes: Uint8Array;
@@ -30,7 +30,7 @@ const JOB = {
   start: /^\{"id":"[0-9a-f]{24}","attempts":/,
   isHeaded: true,
 } as const;
-/** Enough for the patterns of values. */
+/** How many leading bytes of a value the `start` patterns need. */
 const START_BYTES = 80;
 const OPENING_BRACE = 0x7b;
 
@@ -76,7 +76,7 @@ export interface QueuePlace {
   readonly rest: KeyPart[];
 }
 
-/** Returns where an array would lie in a queue, by its shape alone. */
+/** Returns the queue and section to which an array key would belong, judging only by its shape. */
 export function queuePlaceOf(parts: readonly KeyPart[]): QueuePlace | undefined {
   for (const section of SECTION_NAMES) {
     const { rest: shape } = SECTIONS[section];
@@ -88,29 +88,36 @@ export function queuePlaceOf(parts: readonly KeyPart[]): QueuePlace | undefined 
   return undefined;
 }
 
-/** A program's JSON never has a line end, which closes the head of a job or schedule. */
+/** JSON that a program stores never contains a newline, whereas a newline ends the head of a job or schedule. */
 function fitsSection(section: Section, value: Uint8Array): boolean {
   const { isHeaded, start } = SECTIONS[section];
   return start.test(latin1(value.subarray(0, START_BYTES))) && (!isHeaded || value.includes(LINE_END));
 }
 
-/** Returns the place of a pair that a queue has written. The first bytes of a value rule out nearly all others. */
+/**
+ * Returns the queue and section of a pair that a queue has written. The first bytes of the value rule out nearly all
+ * other pairs.
+ */
 export function queueRecordOf(key: Uint8Array, value: Uint8Array): QueuePlace | undefined {
   if (value[0] !== OPENING_BRACE || !SECTION_NAMES.some((section) => fitsSection(section, value))) return undefined;
   const place = queuePlaceOf(decodeArrayKey(key) ?? []);
   return place && fitsSection(place.section, value) ? place : undefined;
 }
 
-/** Returns whether a queue that finds this pair among its keys takes it as its own. It decodes no key. Hot path. */
+/**
+ * Returns whether a queue that finds this pair among its keys treats it as its own. It does not decode the key. Hot
+ * path.
+ */
 export function isQueuePair(key: Uint8Array, value: Uint8Array): boolean {
   const section = queueSectionOf(key);
   return section !== undefined && section !== "bell" && fitsSection(section, value);
 }
 
 /**
- * Returns whether a program's ranges pass over a pair. No queue need exist there, and the views of 0.7.0 gave a head
- * to records that merely resemble jobs. So the pair must be exactly what a queue writes: it has no other field, and
- * its id begins with 0, as stamps do until the year 2109. A key without a value is judged by its shape.
+ * Returns whether a program's range operations skip a pair. The test is strict, because there may be no queue here, and
+ * the views of 0.7.0 added a head to records that merely resemble jobs. So the pair must be exactly what a queue
+ * writes: it has no other field, and its id begins with 0, as stamps do until the year 2109. A key without a value is
+ * judged by its shape.
  */
 export function isSurelyOfQueue(key: Uint8Array, value: Uint8Array | undefined): boolean {
   const section = queueSectionOf(key);
@@ -138,7 +145,7 @@ export function isLockKey(key: Uint8Array): boolean {
   return lockNameOf(key) !== undefined;
 }
 
-/** Returns undefined for bytes that are no JSON. */
+/** Returns undefined if the bytes are not valid JSON. */
 export function parsed(json: Uint8Array): unknown {
   try {
     return JSON.parse(utf8Decode(json));
@@ -156,15 +163,15 @@ export function joinHeaded(head: object, bytes: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.from(`${JSON.stringify(head)}\n`), bytes]);
 }
 
-/** Takes any bytes. */
+/** Splits a stored value into its head and the rest. It accepts any bytes. */
 export function splitHeaded(stored: Uint8Array): Headed {
   const from = stored.indexOf(LINE_END) + 1;
   return { head: fieldsOf(stored.subarray(0, from)), bytes: stored.subarray(from) };
 }
 
 /**
- * Returns the value of a pair that a queue or a lock has written; undefined for any other pair. A job or schedule is
- * the fields of its head, with `read` of its bytes as `value`.
+ * Decodes a pair that a queue or a lock has written; returns undefined for any other pair. For a job or schedule, the
+ * result has the fields of its head, and `read` of its bytes as `value`.
  */
 export function readRecord(key: Uint8Array, stored: Uint8Array, read: (bytes: Uint8Array) => unknown): unknown {
   const section = queueRecordOf(key, stored)?.section;
@@ -180,7 +187,10 @@ export function mayBeRecord(given: unknown): given is Fields {
   return "attempts" in given || "cron" in given || "firstClaim" in given || "place" in given;
 }
 
-/** The reverse of readRecord() for a queue's pair; undefined if `given` is no record that belongs under `key`. */
+/**
+ * The inverse of readRecord() for a queue's pair. Returns undefined if `given` is not a record that belongs under
+ * `key`.
+ */
 export function writeRecord(
   key: Uint8Array,
   given: Fields,
@@ -195,7 +205,7 @@ export function writeRecord(
   const leading = Object.fromEntries(first.map((name) => [name, fields[name]]));
   if (!start.test(JSON.stringify(leading))) return undefined;
   const head = jsonText("the record of a queue", { ...leading, ...fields });
-  // A job with an empty value is valid JSON as a whole, so a view gives its head alone.
+  // A job with an empty value is valid JSON as a whole, so a view returns its head without a `value`.
   const tail = "value" in given ? [write(value)] : [];
   return isHeaded ? Buffer.concat([utf8(`${head}\n`), ...tail]) : utf8(head);
 }

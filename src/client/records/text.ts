@@ -16,7 +16,7 @@ export function recordText(
   if (queueRecordOf(key, stored) === undefined) return undefined;
   const { bytes, head } = splitHeaded(stored);
   if (bytes.length === stored.length) return utf8Decode(stored);
-  // It would fill the line. `ctl queue show` prints it.
+  // The stack would fill the line. `ctl queue show` prints it.
   const { stack: _, ...shown } = head;
   return `${JSON.stringify(shown)} ${valueText(bytes, layout) ?? textOrHex(bytes)}`;
 }

@@ -17,7 +17,7 @@ export interface BackoffKind {
   readonly earlyMs?: number;
   /** "equal": between half of the wait and all of it. */
   readonly jitter: "none" | "equal";
-  /** Thrown when most of an exhausted budget was spent on this kind of wait. */
+  /** The error code to throw if this kind of wait has used most of an exhausted budget. */
   readonly code: ErrorCode;
   /** Whether waits do not count against the budget. */
   readonly excluded?: boolean;
@@ -57,7 +57,7 @@ export const BACKOFFS = {
 
 export type BackoffName = keyof typeof BACKOFFS;
 
-/** Most reasons that an error lists; beyond that, those in the middle are dropped. */
+/** The maximum number of reasons that an error lists. Beyond that, the middle ones are dropped. */
 const ATTEMPTS_MAX = 6;
 
 /** A reason for a retry, and how often it occurred in a row. */
@@ -95,14 +95,16 @@ export async function beforeEnd<T>(op: Backoffer, time: BackoffDeps, work: Promi
   try {
     return await Promise.race([work, end]);
   } finally {
-    // With a reason, no error with its stack is made.
+    // Passing a reason avoids creating an AbortError and its stack.
     settled.abort(null);
   }
 }
 
 /**
- * The retries of one operation, or of one of its parts. Invariant: the waits of kinds that are not
- * excluded add up to at most budgetMs, and no wait ends after the deadline.
+ * The deadline, signals and retry budget of one operation, or of one of its parts. Variables of this type are named
+ * `op`.
+ *
+ * Invariant: the waits of kinds that are not excluded add up to at most budgetMs, and no wait ends after the deadline.
  */
 export class Backoffer {
   readonly signal: AbortSignal | undefined;
@@ -119,7 +121,7 @@ export class Backoffer {
     options: {
       readonly budgetMs: number;
       readonly timeoutMs: number;
-      /** The caller's. */
+      /** The caller's signal. */
       readonly signal?: AbortSignal | undefined;
       /** Fires when the client is closed. */
       readonly closing?: AbortSignal | undefined;
@@ -154,9 +156,9 @@ export class Backoffer {
   }
 
   /**
-   * Returns the retries of one part of the operation, such as one chunk of a batch. The part has the
-   * same deadline and begins with the waits so far, but its further waits count for itself only.
-   * Otherwise an operation of many parts would use its budget up on waits that are short for each.
+   * Returns a Backoffer for one part of the operation, such as one chunk of a batch. The part has the same deadline and
+   * begins with the waits so far, but its further waits count only for itself. Otherwise an operation with many parts
+   * would use up its budget although each part waits only briefly.
    */
   fork(): Backoffer {
     const options = {
@@ -233,7 +235,7 @@ export class Backoffer {
     await this.wait(name, reason);
     if (end.aborted) return;
     const beganMs = this.#deps.nowMs();
-    // Half of the rest stays for attempts that do not depend on `end`.
+    // Half of the remaining budget and time is kept for attempts that do not depend on `end`.
     const waitMs = Math.min(mostMs, (this.#budgetMs - this.#spentMs) / 2, this.leftMs() / 2);
     const signals = [end, this.signal, this.#closing].filter((signal) => signal !== undefined);
     await this.#deps.sleep(waitMs, signals);
@@ -250,9 +252,7 @@ export class Backoffer {
     return waits;
   }
 
-  /**
-   * Returns the code of the kind with the longest total wait; that of `name` if there was no wait.
-   */
+  /** Returns the error code of the kind with the longest total wait, or the code of `name` if there was no wait. */
   #longestWait(name: BackoffName): ErrorCode {
     let longest: BackoffName = name;
     let longestMs = 0;

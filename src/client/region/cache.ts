@@ -1,6 +1,6 @@
 /**
  * The regions that a client knows, by key. Pure: locator.ts fills it from PD and stores. Keys are
- * in the form that requests use.
+ * in request form.
  *
  * Invariant: cached regions do not overlap. Of two that would, the one with the higher version
  * (then confVer) stays: a newer region evicts all older ones that it overlaps.
@@ -16,10 +16,10 @@ export interface CachedRegion {
   readonly confVer: number;
   readonly version: number;
   readonly peers: readonly PeerInfo[];
-  /** The peer to ask first; updated from what stores answer. */
+  /** The peer to try first. It is updated from the stores' responses. */
   leader: PeerInfo | undefined;
   readonly loadedMs: number;
-  /** Since when calls have failed on it, while none was served and PD was not asked. */
+  /** When calls on this region began to fail. Reset when a call succeeds, and when PD is asked. */
   failingSinceMs?: number | undefined;
 }
 

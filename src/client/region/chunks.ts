@@ -10,13 +10,13 @@ import { RELOAD } from "./request.js";
 
 /** An item of a batch operation. */
 export interface Keyed {
-  /** In the form that requests use. */
+  /** In request form. */
   readonly key: Uint8Array;
 }
 
 export type SendKeys = (region: CachedRegion, keys: Uint8Array[], op: Backoffer) => Promise<object | typeof RELOAD>;
 
-/** Most items and bytes of one request; a single item may be larger. */
+/** The maximum items and bytes of one request. A single item may exceed `bytesMax`. */
 export interface ChunkLimit<T> {
   readonly itemsMax: number;
   readonly bytesMax: number;
@@ -77,7 +77,7 @@ export interface ChunkDeps {
   readonly settle?: boolean;
 }
 
-/** Sends a chunk with the retries `op`; returns RELOAD when its items must be grouped again. */
+/** Sends one chunk. Returns RELOAD if its items must be grouped again. */
 export type SendChunk<T> = (
   region: CachedRegion,
   items: readonly T[],
@@ -85,9 +85,8 @@ export type SendChunk<T> = (
 ) => Promise<object | typeof RELOAD>;
 
 /**
- * Sends all items, and rejects with the first error. Each chunk has a budget of waiting of its own.
- * Waits add up only over passes in which no chunk gets through, so an operation that makes progress
- * is limited by its time-out alone.
+ * Sends all items, and rejects with the first error. Each chunk has its own retry budget. Waits add up only across
+ * passes in which no chunk succeeds, so an operation that makes progress is limited only by its timeout.
  */
 export async function sendChunks<T extends Keyed>(
   items: readonly T[],
@@ -106,8 +105,8 @@ export async function sendChunks<T extends Keyed>(
 }
 
 /**
- * Sends each chunk once. Returns the items that must be grouped again, and the retries of the chunk
- * among them that has waited longest.
+ * Sends each chunk once. Returns the items that must be grouped again, and the Backoffer that has waited longest among
+ * their chunks.
  */
 async function sendPass<T>(
   chunks: readonly Chunk<T>[],

@@ -1,4 +1,4 @@
-/** What a client does if its addresses belong to several clusters. */
+/** Checks that all addresses of a client belong to one cluster. */
 import type { PdClient } from "../../pd_client/index.js";
 import { ClientError, WARNING_NAME } from "../errors.js";
 
@@ -11,8 +11,9 @@ function warnProcess(text: string): void {
 }
 
 /**
- * Throws ClusterMismatch if the addresses of `pd` belong to several clusters. If that shows only later, it warns and
- * continues: a host that bootstraps a cluster by mistake must not stop the running clients of the right one.
+ * Throws ClusterMismatch if the addresses of `pd` belong to several clusters. If that is discovered only later, it
+ * warns and continues: a host that bootstraps a new cluster by mistake must not stop the running clients of the right
+ * one.
  */
 export async function checkOneCluster(pd: PdClient, warn = warnProcess): Promise<void> {
   const conflict = await pd.compareClusters((later, ownId) => {

@@ -1,4 +1,4 @@
-/** The pairs of a page that stay as the store has encoded them: `ScanResponse.encoded_pairs`. */
+/** A page of pairs that is kept undecoded, as the store sent it in `ScanResponse.encoded_pairs`. */
 import { kvrpcpb, MalformedWire, WireReader } from "../../format/pb/index.js";
 import { ClientError } from "../errors.js";
 

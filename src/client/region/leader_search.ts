@@ -1,6 +1,6 @@
 /**
- * Looks for the leaders of regions whose requests fail or meet silence. All calls and watches of a region
- * share one search. It asks each peer for a scan of no pairs, so only a peer that serves counts, and no
+ * Searches for the leaders of regions whose requests fail or get no response. All calls and watches of a region share
+ * one search. It sends each peer a scan with limit 0, so only a peer that actually serves counts, and never a
  * follower's hint. It needs PD only if the peers have changed.
  */
 
@@ -14,17 +14,23 @@ import type { RegionLocator } from "./locator.js";
 import type { Probe } from "./probe.js";
 import type { StoreCache } from "./store_cache.js";
 
-/** How long a request waits for a search before it tries by itself. A search that nobody joins ends then. */
+/**
+ * How long a request waits for a search before it tries on its own. A search also ends if no request joins it for this
+ * long.
+ */
 export const SEARCH_WAIT_MS = 1000;
-/** The pauses between rounds double. The first ones are for a handover, the last for an election. */
+/** The pause between rounds doubles. The short pauses suit a leader transfer, and the longest an election. */
 const ROUND_FIRST_MS = 10;
 const ROUND_MS = 100;
-/** Regions of a round; they rotate. The regions of a store elect together, so a success is followed by all. */
+/**
+ * How many regions one round probes, in rotation. The regions of a lost store hold their elections together, so after
+ * one success the next round probes them all.
+ */
 const ROUND_REGIONS_MAX = 64;
-/** The pause between questions to PD about a region; the longer one while its peers know the region. */
+/** The interval between PD queries for a region. The longer one applies while the peers confirm the cached region. */
 const PD_PAUSE_MS = 500;
-const PD_PATIENCE_MS = 3000;
-const PD_QUESTIONS_MAX = 64;
+const PD_PAUSE_CONFIRMED_MS = 3000;
+const PD_QUERIES_MAX = 64;
 
 export interface SearchDeps {
   readonly locator: RegionLocator;
@@ -37,44 +43,44 @@ export interface SearchDeps {
 export interface Search {
   /** The region that was asked for, or a newer one from PD. */
   region: CachedRegion;
-  /** Of the store that serves it, once that is found. */
+  /** The address of the leader's store, once it is found. */
   address: string | undefined;
-  /** Fires when it is found. */
+  /** Fires when the leader is found. */
   readonly end: AbortController;
 }
 
 interface OpenSearch extends Search {
   readonly origin: CachedRegion;
   readonly probe: Probe;
-  /** Addresses that have yet to answer. */
+  /** The addresses with a probe in flight. */
   readonly asked: Set<string>;
   joinedMs: number;
-  /** When PD last answered, or the search began; Infinity while PD is being asked. */
+  /** When PD last responded, or the search began. Infinity while a PD query is in flight. */
   checkedMs: number;
-  /** Whether the last response came from a follower that knows no other peers than the client. */
+  /** Whether the last response came from a follower that named no leader outside the cached peers. */
   isConfirmed: boolean;
 }
 
 export class LeaderSearches {
   readonly #deps: SearchDeps;
-  /** In the order in which they are asked for. Bounded by the calls and subscriptions that wait. */
+  /** In the order of their next probes. The waiting calls and subscriptions bound their number. */
   readonly #open = new Map<CachedRegion, OpenSearch>();
   #isRunning = false;
   #hasProgress = false;
-  #pdQuestions = 0;
+  #pdQueries = 0;
 
   constructor(deps: SearchDeps) {
     this.#deps = deps;
   }
 
-  /** Returns the search for a region's leader, and keeps it going for a while. */
+  /** Returns the search for a region's leader. Starts it if necessary, and extends it by SEARCH_WAIT_MS. */
   join(region: CachedRegion, probe: () => Probe): Search {
     const search = this.#open.get(region) ?? this.#begin(region, probe());
     search.joinedMs = this.#deps.time.nowMs();
     return search;
   }
 
-  /** Returns the question whether another store than that at `address` serves the region. */
+  /** Returns a function that tells whether a store other than the one at `address` now serves the region. */
   hasMoved(region: CachedRegion, address: string, probe: () => Probe): HasMoved {
     let search: Search | undefined;
     return () => {
@@ -98,7 +104,7 @@ export class LeaderSearches {
       isConfirmed: false,
     };
     this.#open.set(region, search);
-    this.#askPeers(search);
+    this.#probePeers(search);
     if (!this.#isRunning) this.#schedule(ROUND_FIRST_MS);
     return search;
   }
@@ -120,14 +126,14 @@ export class LeaderSearches {
       this.#open.delete(search.origin);
       if (nowMs - search.joinedMs > SEARCH_WAIT_MS + ROUND_MS) continue;
       this.#open.set(search.origin, search);
-      this.#askPeers(search);
-      const pauseMs = search.isConfirmed ? PD_PATIENCE_MS : PD_PAUSE_MS;
+      this.#probePeers(search);
+      const pauseMs = search.isConfirmed ? PD_PAUSE_CONFIRMED_MS : PD_PAUSE_MS;
       if (nowMs - search.checkedMs >= pauseMs) void this.#askPd(search);
       if (--left === 0) return;
     }
   }
 
-  #askPeers(search: OpenSearch): void {
+  #probePeers(search: OpenSearch): void {
     const { ask, stores } = this.#deps;
     const { asked, probe, region } = search;
     for (const peer of region.peers) {
@@ -161,19 +167,19 @@ export class LeaderSearches {
   }
 
   async #askPd(search: OpenSearch): Promise<void> {
-    if (this.#pdQuestions >= PD_QUESTIONS_MAX) return;
+    if (this.#pdQueries >= PD_QUERIES_MAX) return;
     const { checkedMs, probe, region } = search;
     search.checkedMs = Infinity;
-    this.#pdQuestions++;
-    // A response that makes no sense is reported to the call that next locates the key.
+    this.#pdQueries++;
+    // An invalid response from PD is reported to the next call that locates the key.
     const newest = await this.#deps.locator.renew(region, probe.body.startKey).catch((error: unknown) => {
       logAssertion(this.#deps.log, error);
       return region;
     });
-    this.#pdQuestions--;
+    this.#pdQueries--;
     search.checkedMs = newest === undefined ? checkedMs : this.#deps.time.nowMs();
     if (newest === undefined || newest === region) return;
     search.region = newest;
-    this.#askPeers(search);
+    this.#probePeers(search);
   }
 }

@@ -12,7 +12,7 @@ import type { PdPort } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
 import { type CachedRegion, isOlder, RegionCache } from "./cache.js";
 
-/** Most concurrent region queries to PD. */
+/** The maximum number of concurrent region queries to PD. */
 const LOADS_MAX = 8;
 
 export interface LocatorOptions {
@@ -80,7 +80,7 @@ export class RegionLocator {
   }
 
   /**
-   * Returns PD's region of `key` if that is newer than `old`, else `old`; undefined if PD does not answer. Calls
+   * Returns PD's region of `key` if that is newer than `old`, else `old`; undefined if PD does not respond. Calls
    * continue using `old` meanwhile.
    */
   async renew(old: CachedRegion, key: Uint8Array): Promise<CachedRegion | undefined> {

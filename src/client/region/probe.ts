@@ -1,4 +1,4 @@
-/** The request that asks a peer whether it serves a region: a scan for no pairs. Pure. */
+/** Builds the probe that tests whether a peer serves a region: a scan with limit 0. Pure. */
 import { compareBytes, EMPTY_BYTES, nextKey } from "../../base/index.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import type { CommandName } from "../rpc/commands.js";
@@ -27,7 +27,7 @@ export function rangeProbe(isRaw: boolean, { end, start }: WireRange): Probe {
   return { command: isRaw ? "RawScan" : "Scan", body: { startKey: start, endKey: end, limit: 0 } };
 }
 
-/** Returns the probe for a key of a request, because access rules may forbid all other keys. */
+/** Returns a probe on one of the request's own keys, because access rules may forbid all other keys. */
 export function requestProbe(command: CommandName, body: object, region: CachedRegion, mode: KeyMode): Probe {
   const key = keyOf(body) ?? mode.range(EMPTY_BYTES, EMPTY_BYTES).start;
   const start = compareBytes(key, region.startKey) < 0 ? region.startKey : key;

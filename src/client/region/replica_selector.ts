@@ -6,7 +6,7 @@
 import type { PeerInfo } from "../../format/region/index.js";
 import type { CachedRegion } from "./cache.js";
 
-/** Most leader hints that one request follows: stores may name each other in a circle. */
+/** The maximum number of leader hints that one request follows, because stores may name each other in a cycle. */
 const HINTS_MAX = 8;
 
 export class ReplicaSelector {
@@ -27,7 +27,7 @@ export class ReplicaSelector {
 
   /**
    * Records that `peer` cannot serve the request. The next request asks the following peer first:
-   * requests that time out at their first attempt would otherwise ask a dead peer for ever.
+   * requests that time out at their first attempt would otherwise ask a dead peer forever.
    */
   giveUp(peer: PeerInfo): void {
     this.#tried.add(peer.id);

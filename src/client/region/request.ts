@@ -1,7 +1,7 @@
 /**
- * Sends one request to one region until a store answers it: chooses the peer, fills the context,
- * and recovers from region errors and broken connections. When the region itself has changed, it
- * returns RELOAD, and the caller locates its keys again.
+ * Sends one request to one region until a store serves it: chooses the peer, fills in the context, and recovers from
+ * region errors and broken connections. If the region itself has changed, it returns RELOAD, and the caller locates its
+ * keys again.
  */
 
 import { type Logger, logAssertion } from "../../base/index.js";
@@ -24,12 +24,12 @@ import type { RegionLocator } from "./locator.js";
 import { type Probe, requestProbe } from "./probe.js";
 import { ReplicaSelector } from "./replica_selector.js";
 import type { StoreCache } from "./store_cache.js";
-import { appliedAnswer, isKnownLost, WriteIds } from "./write_ids.js";
+import { appliedResponse, isKnownLost, WriteIds } from "./write_ids.js";
 
 /** The request was not executed; its keys must be located again. */
 export const RELOAD = Symbol("reload");
 
-/** PD is asked about a region whose calls have failed for so long. An election is over sooner. */
+/** A region whose calls have failed for this long is looked up at PD again. An election takes less time. */
 const FAILING_MAX_MS = 3000;
 
 export interface SenderDeps {
@@ -45,7 +45,7 @@ export interface SenderDeps {
   readonly isForBackups?: boolean;
 }
 
-/** The attempts at one request: an input, and state that the caller reads afterwards. */
+/** The state of the attempts at one request. The caller supplies `context`, and reads the other fields afterwards. */
 export interface Attempts {
   /** Fields to add to the context, beside those for routing. */
   readonly context?: kvrpcpb.IContext;
@@ -55,7 +55,7 @@ export interface Attempts {
   isOpen: boolean;
 }
 
-/** The same object for all direct calls on a region, while its leader stays. */
+/** Where a direct call goes. All calls on a region share one object as long as its leader stays the same. */
 export interface DirectRoute {
   readonly region: CachedRegion;
   readonly storeId: number;
@@ -64,27 +64,27 @@ export interface DirectRoute {
   readonly context: Uint8Array;
 }
 
-interface MadeContext {
+interface CachedContext {
   readonly peer: PeerInfo;
   readonly context: kvrpcpb.IContext;
   route?: DirectRoute;
 }
 
-/** Makes the body of each attempt just before it leaves; RELOAD ends the attempts. */
+/** Builds the body of each attempt just before it is sent. Returning RELOAD ends the attempts. */
 export type MakeBody<C extends CommandName> = () => Promise<RequestOf<C>> | RequestOf<C> | typeof RELOAD;
 
 type Step = "again" | typeof RELOAD;
 
-/** An attempt that was not served. */
-interface Miss {
+/** An attempt that has failed. */
+interface FailedAttempt {
   readonly region: CachedRegion;
   readonly peer: PeerInfo;
   readonly address: string;
   readonly selector: ReplicaSelector;
   readonly probe: () => Probe;
   readonly op: Backoffer;
-  /** Whether the call may continue although the outcome of this attempt is unknown. */
-  readonly mayGoOn: boolean;
+  /** Whether the call may retry although the outcome of this attempt is unknown. */
+  readonly mayRetry: boolean;
 }
 
 /** An attempt at a raw write whose outcome is unknown. */
@@ -103,7 +103,7 @@ function longOf(id: number): ReturnType<typeof fromBigInt> {
 
 export class RegionSender {
   readonly #deps: SenderDeps;
-  readonly #contexts = new WeakMap<CachedRegion, MadeContext>();
+  readonly #contexts = new WeakMap<CachedRegion, CachedContext>();
   readonly #searches: LeaderSearches;
   readonly #writeIds: WriteIds;
 
@@ -167,13 +167,13 @@ export class RegionSender {
       }
       const isOpen = reply.ok ? reply.value.regionError?.undeterminedResult : reply.error.sent;
       if (isOpen && attempts !== undefined) attempts.isOpen = true;
-      const mayGoOn = writeId !== undefined || isRepeatable(command);
-      const miss = { region, peer, address, selector, probe, op, mayGoOn };
+      const mayRetry = writeId !== undefined || isRepeatable(command);
+      const failed = { region, peer, address, selector, probe, op, mayRetry };
       if (isOpen && writeId !== undefined) {
-        const isApplied = await this.#close(command, { writeId, sentMs, reply }, miss);
-        return isApplied ? (appliedAnswer(command, body) as ResponseOf<C>) : RELOAD;
+        const isApplied = await this.#closeAttempt(command, { writeId, sentMs, reply }, failed);
+        return isApplied ? (appliedResponse(command, body) as ResponseOf<C>) : RELOAD;
       }
-      if ((await this.#onMiss(reply, miss)) === RELOAD) return RELOAD;
+      if ((await this.#onFailedAttempt(reply, failed)) === RELOAD) return RELOAD;
     }
   }
 
@@ -192,7 +192,10 @@ export class RegionSender {
     }
   }
 
-  /** Returns where a direct call on a region would go; undefined if its known leader takes none. Hot path. */
+  /**
+   * Returns the route for a direct call on a region, or undefined if its cached leader accepts no direct calls. Hot
+   * path.
+   */
   directRoute(region: CachedRegion): DirectRoute | undefined {
     const { leader } = region;
     const { rpc, stores } = this.#deps;
@@ -216,8 +219,7 @@ export class RegionSender {
   }
 
   /**
-   * Makes a direct call once. `key` is one of its keys.
-   * Throws if `op` is over, and never rejects. Hot path.
+   * Sends a direct call once. `key` is any of its keys. Throws if `op` is already over, and never rejects. Hot path.
    */
   sendDirect(
     route: DirectRoute,
@@ -230,7 +232,9 @@ export class RegionSender {
     return this.sendDirectNow(route, path, request, key, op);
   }
 
-  /** The same for a caller that has checked `op`. It never throws: if `op` is over, the reply says so. */
+  /**
+   * Like sendDirect(), for a caller that has checked `op`. It never throws; if `op` is over, the reply is a failure.
+   */
   sendDirectNow(
     { address, region }: DirectRoute,
     path: string,
@@ -242,8 +246,8 @@ export class RegionSender {
     const mostMs = op.leftMs();
     const timeoutMs = Math.min(requestTimeoutMs, mostMs);
     const hasMoved = this.hasMoved(region, address, () => requestProbe("Get", { key }, region, mode));
-    const patience = { timeoutMs, mostMs, signal: op.signal, hasMoved };
-    return (rpc.direct as DirectPort).call(path, request, patience, address);
+    const limits = { timeoutMs, mostMs, signal: op.signal, hasMoved };
+    return (rpc.direct as DirectPort).call(path, request, limits, address);
   }
 
   /** Returns the address of the store that has last served a region; undefined if that is gone. */
@@ -256,28 +260,29 @@ export class RegionSender {
     return this.#searches.hasMoved(region, address, probe);
   }
 
-  async #onMiss(reply: SendReply, miss: Miss): Promise<Step> {
+  async #onFailedAttempt(reply: SendReply, failed: FailedAttempt): Promise<Step> {
     try {
-      return await (reply.ok ? this.#onRegionError(reply.value, miss) : this.#onSendFailure(reply.error, miss));
+      return await (reply.ok ? this.#onRegionError(reply.value, failed) : this.#onSendFailure(reply.error, failed));
     } catch (error) {
-      this.#onCallFailed(miss);
+      this.#onCallFailed(failed);
       throw error;
     }
   }
 
   /**
-   * Has the leader close an attempt at a raw write, and returns whether that was applied. If not, the
-   * write is to be sent again. Throws Undetermined if the leader's memory does not reach back to the attempt.
+   * Asks the leader to close an attempt at a raw write, so that it can no longer be applied, and returns whether it was
+   * applied. If not, the write must be sent again. Throws Undetermined if the leader's record of write ids does not
+   * reach back to the attempt.
    */
-  async #close(command: CommandName, attempt: OpenAttempt, miss: Miss): Promise<boolean> {
-    const { op, probe } = miss;
+  async #closeAttempt(command: CommandName, attempt: OpenAttempt, failed: FailedAttempt): Promise<boolean> {
+    const { op, probe } = failed;
     try {
-      await this.#onMiss(attempt.reply, miss);
+      await this.#onFailedAttempt(attempt.reply, failed);
       const body = { closesWrite: attempt.writeId, ...probe().body };
-      const answer = await this.sendTo(body.startKey, "RawScan", body, op);
-      if (answer.writeApplied) return true;
+      const response = await this.sendTo(body.startKey, "RawScan", body, op);
+      if (response.writeApplied) return true;
       const ageMs = leaseTimeOf(this.#deps.time) - attempt.sentMs;
-      if (isKnownLost(answer, ageMs, miss.region)) return false;
+      if (isKnownLost(response, ageMs, failed.region)) return false;
     } catch (error) {
       if (isRepeatable(command) || !(error instanceof ClientError)) throw error;
       if (ENDED_BY_CALLER.has(error.code)) throw error;
@@ -317,11 +322,11 @@ export class RegionSender {
   }
 
   /** Caches the context of each region: most requests go to the same peer as the one before. */
-  #context(region: CachedRegion, peer: PeerInfo): MadeContext {
+  #context(region: CachedRegion, peer: PeerInfo): CachedContext {
     const made = this.#contexts.get(region);
     if (made !== undefined && made.peer === peer) return made;
     const { clusterId, mode, stores } = this.#deps;
-    // When the addresses of the followers are needed, PD may have been lost with the leader.
+    // Fetch the followers' addresses now. By the time they are needed, PD may have been lost together with the leader.
     if (made === undefined && this.#sharesSearch(region)) {
       for (const { storeId } of region.peers) stores.peek(storeId);
     }
@@ -341,46 +346,46 @@ export class RegionSender {
   }
 
   /**
-   * A call with little time or budget ends before it has tried all peers, so it never reloads the region.
-   * The old route stays until PD names a newer one, because PD may have failed too.
+   * A call with a short timeout or budget ends before it has tried all peers, so it never reloads the region. This
+   * reloads it in the background. The old route stays until PD returns a newer one, because PD may have failed too.
    */
-  #onCallFailed({ probe, region }: Miss): void {
+  #onCallFailed({ probe, region }: FailedAttempt): void {
     const { locator, stores, time } = this.#deps;
     const nowMs = time.nowMs();
     region.failingSinceMs ??= nowMs;
     if (nowMs - region.failingSinceMs < FAILING_MAX_MS) return;
     region.failingSinceMs = nowMs;
     for (const { storeId } of region.peers) stores.refresh(storeId);
-    // A response that makes no sense is reported to the call that next locates the key.
+    // An invalid response from PD is reported to the next call that locates the key.
     locator.renew(region, probe().body.startKey).catch((error: unknown) => logAssertion(this.#deps.log, error));
   }
 
-  async #onSendFailure(failure: SendFailure, miss: Miss): Promise<Step> {
-    const { address, op, peer, region, selector } = miss;
+  async #onSendFailure(failure: SendFailure, failed: FailedAttempt): Promise<Step> {
+    const { address, op, peer, region, selector } = failed;
     if (failure.kind === "tooLarge") throw op.error(FAILURES.entryTooLarge, failure.message);
     // Before check() throws Timeout: the time may have passed while waiting for this very peer.
     if (op.signal?.aborted !== true) selector.giveUp(peer);
     const text = `store ${peer.storeId} at ${address}: ${failure.message}`;
     // Also before check(): Timeout would hide that the request may have been executed.
-    const isUnknown = failure.sent && !miss.mayGoOn;
+    const isUnknown = failure.sent && !failed.mayRetry;
     if (isUnknown && failure.kind === "timeout") throw op.error("RUTILE:Client:Undetermined", text);
     op.check();
     if (failure.kind === "tooMany") throw op.error("RUTILE:Client:TooManyPending", text);
     if (failure.kind === "protocol") throw op.error(failure.code ?? "RUTILE:Client:Protocol", text);
     if (isUnknown) throw op.error("RUTILE:Client:Undetermined", text);
     if (failure.isMoved === true) {
-      // A request that has left may have been executed, so its repeat needs budget like any other.
+      // A request that was sent may have been executed, so its retry uses the budget like any other.
       if (failure.sent) await op.wait("regionMiss", text);
       else op.note(text);
       return RELOAD;
     }
     if (region.peers.length > 1) this.#deps.stores.refresh(peer.storeId);
     else this.#deps.stores.forget(peer.storeId);
-    return this.#awaitLeader("tikvRpc", text, miss);
+    return this.#awaitLeader("tikvRpc", text, failed);
   }
 
-  async #awaitLeader(backoff: BackoffName, reason: string, miss: Miss): Promise<Step> {
-    const { op, probe, region, selector } = miss;
+  async #awaitLeader(backoff: BackoffName, reason: string, failed: FailedAttempt): Promise<Step> {
+    const { op, probe, region, selector } = failed;
     if (!this.#sharesSearch(region)) {
       await op.wait(backoff, reason);
       return "again";
@@ -391,20 +396,20 @@ export class RegionSender {
     return search.region === region ? "again" : RELOAD;
   }
 
-  async #onRegionError(response: AnyResponse, miss: Miss): Promise<Step> {
-    const { address, op, peer, region, selector } = miss;
+  async #onRegionError(response: AnyResponse, failed: FailedAttempt): Promise<Step> {
+    const { address, op, peer, region, selector } = failed;
     const error = response.regionError as NonNullable<AnyResponse["regionError"]>;
     const words = regionErrorText(error);
     const text = `store ${peer.storeId}: ${words}`;
-    // It is as if the response were lost.
-    if (error.undeterminedResult !== null && miss.mayGoOn) {
+    // Treat it like a lost response.
+    if (error.undeterminedResult !== null && failed.mayRetry) {
       selector.giveUp(peer);
-      return this.#awaitLeader("regionScheduling", text, miss);
+      return this.#awaitLeader("regionScheduling", text, failed);
     }
     const action = onRegionError(error);
     switch (action.do) {
       case "switchLeader":
-        return this.#switchLeader(action.leader, miss);
+        return this.#switchLeader(action.leader, failed);
       case "retry":
         await op.wait(action.backoff, text, action.leastMs);
         return "again";
@@ -417,7 +422,7 @@ export class RegionSender {
         if (action.backoff !== undefined) await op.wait(action.backoff, text);
         return this.#reload(region, op, text);
       case "replace":
-        // Only a store that lags needs time.
+        // Wait only if the store's epoch is not newer than ours, which means that the store lags.
         if (this.#deps.locator.replace(region, action.error)) op.note(text);
         else await op.wait("regionMiss", text);
         return RELOAD;
@@ -430,8 +435,8 @@ export class RegionSender {
     }
   }
 
-  async #switchLeader(leader: metapb.Peer | null, miss: Miss): Promise<Step> {
-    const { op, peer, region, selector } = miss;
+  async #switchLeader(leader: metapb.Peer | null, failed: FailedAttempt): Promise<Step> {
+    const { op, peer, region, selector } = failed;
     if (leader !== null) {
       op.note("not leader");
       if (selector.follow(peer, toSafeNumber(leader.id))) return "again";
@@ -439,7 +444,7 @@ export class RegionSender {
     }
     selector.giveUp(peer);
     const reason = `store ${peer.storeId} does not know the leader`;
-    return this.#awaitLeader("regionScheduling", reason, miss);
+    return this.#awaitLeader("regionScheduling", reason, failed);
   }
 
   async #reload(region: CachedRegion, op: Backoffer, reason: string): Promise<typeof RELOAD> {

@@ -1,13 +1,11 @@
 /**
- * How many keys a batch read may name so that its response stays within a few MiB: a store answers for all of them.
- * Estimated from the sizes of recent responses. Pure.
+ * Estimates how many keys a batch read can request so that its response stays within a few MiB. A store returns all
+ * requested keys, however large. The estimate comes from recent responses. Pure.
  */
-import { ANSWER_BYTES } from "../options/client.js";
+import { RESPONSE_BYTES } from "../options/client.js";
 
 export class ResponseSizes {
-  /**
-   * Estimated bytes per pair, on the high side: rises at once, falls by at most half per answer.
-   */
+  /** The estimated bytes per pair, erring high: it rises at once, and falls by at most half per response. */
   #pairBytes = 0;
 
   /** Records that the response to a request for `asked` pairs (at least 1) held `bytes`. */
@@ -17,6 +15,6 @@ export class ResponseSizes {
 
   /** Returns how many pairs to request, from 1 to `most`. */
   fit(most: number): number {
-    return Math.max(1, Math.min(most, Math.floor(ANSWER_BYTES / this.#pairBytes)));
+    return Math.max(1, Math.min(most, Math.floor(RESPONSE_BYTES / this.#pairBytes)));
   }
 }

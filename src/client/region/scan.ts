@@ -4,7 +4,7 @@ import { compareBytes, keyInRange, nextKey } from "../../base/index.js";
 import type { kvrpcpb } from "../../format/pb/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import type { WireRange } from "../key_mode.js";
-import { ABOVE_ALL_KEYS, ANSWER_BYTES } from "../options/client.js";
+import { ABOVE_ALL_KEYS, RESPONSE_BYTES } from "../options/client.js";
 import type { Backoffer } from "./backoff.js";
 import type { CachedRegion } from "./cache.js";
 import { type EncodedPairs, encodedPairsOf } from "./encoded_pairs.js";
@@ -30,17 +30,17 @@ export interface Page {
   readonly pairs: readonly PagePair[];
   /** The last key that was read, if the range may hold more; undefined: it was read to its end. */
   readonly lastKey: Uint8Array | undefined;
-  /** Whether the store has ended it for its bytes. */
+  /** Whether the store ended the page because of its size in bytes. */
   readonly isCut?: boolean;
-  /** Stands for pairs that the store has summed instead of sending them. */
+  /** Replaces `pairs` if the store has summed the pairs instead of sending them. */
   readonly sum?: kvrpcpb.ScanSum;
-  /** Stands for the pairs, if the scan has asked for that and the store has agreed. */
+  /** Replaces `pairs` if the scan asked for undecoded pairs and the store supports that. */
   readonly encoded?: EncodedPairs;
 }
 
 export type PagePair = Pick<kvrpcpb.KvPair, "key" | "value"> & Partial<Pick<kvrpcpb.KvPair, "commitTs" | "expiresTs">>;
 
-/** Reads a page from one region, which contains the range. It asks the store to end the page at ANSWER_BYTES. */
+/** Reads a page from one region, which contains the range. It asks the store to end the page at RESPONSE_BYTES. */
 export type ReadPage = (
   region: CachedRegion,
   range: WireRange,
@@ -71,7 +71,7 @@ export function scanForward(plan: ScanPlan, deps: ScanDeps): AsyncGenerator<Page
   return pairsOf(pagesForward(plan, deps, pairsIn));
 }
 
-/** Yields the same in pages; with `reverse` from the end of the range. */
+/** Yields the pairs of a range in pages. With `reverse`, it starts at the end of the range. */
 export function scanPages(plan: ScanPlan, deps: ScanDeps, reverse: boolean): ScanPages {
   return reverse ? pagesBackward(plan, deps) : pagesForward(plan, deps, pairsIn);
 }
@@ -126,7 +126,7 @@ async function* pagesBackward(plan: ScanPlan, deps: ScanDeps): ScanPages {
     yield page.pairs;
     left -= page.pairs.length;
     size = Math.min(2 * size, plan.pageSizeMax ?? size);
-    // No key is below the empty one, which as an end would mean the end of all keys.
+    // No key sorts before the empty key, and as an end it would mean no upper bound.
     if (page.lastKey?.length === 0) return;
     if (page.lastKey !== undefined) end = Uint8Array.from(page.lastKey);
     else if (!after || part.start.length === 0) return;
@@ -139,15 +139,15 @@ function countOf({ encoded, pairs, sum }: Page): number {
 }
 
 /**
- * Returns how many pairs like those of `page` fit in a page. A store that cuts its pages reads a few values ahead,
- * which a greater limit would waste. TiKV cuts none, nor does a store of 0.7.0 in reverse; without this limit, each of
- * their pages would be as large as the first.
+ * Returns how many pairs of the size seen in `page` fit in a page. A store that cuts pages by size reads a few values
+ * ahead, which a higher limit would waste. TiKV cuts no pages, nor does a 0.7.0 store in reverse; without this limit,
+ * each of their pages would be as large as the first.
  */
 function pairsThatFit(page: Page): number {
   if (page.isCut === true) return Math.max(1, countOf(page));
   let bytes = page.sum ? Number(toBigInt(page.sum.totalBytes)) : (page.encoded?.bytes.length ?? 0);
   for (const { key, value } of page.pairs) bytes += key.length + value.length;
-  return bytes === 0 ? Infinity : Math.max(1, Math.floor((countOf(page) * ANSWER_BYTES) / bytes));
+  return bytes === 0 ? Infinity : Math.max(1, Math.floor((countOf(page) * RESPONSE_BYTES) / bytes));
 }
 
 /**

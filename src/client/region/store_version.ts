@@ -1,6 +1,6 @@
 /**
- * Finds out how the stores keep keys: V1, V1TTL or V2. A store checks the API version of a raw
- * request before everything else, and names its own when it refuses one; TiKV does the same.
+ * Detects the API version of the stores: V1, V1TTL or V2. A store checks the API version of a raw request before
+ * anything else, and names its own version in the refusal. TiKV does the same.
  */
 import { rethrowAssertion, utf8 } from "../../base/index.js";
 import { firstFulfilled } from "../../base/timers/index.js";
@@ -13,13 +13,13 @@ import type { StoreRpc } from "../ports.js";
 import type { Backoffer } from "./backoff.js";
 import { onPdFailure } from "./locator.js";
 
-/** Stores that are asked at once; the first response counts. */
+/** How many stores are asked concurrently. The first response counts. */
 const ASKED_MAX = 3;
-const ANSWER_MS = 1000;
+const RESPONSE_TIMEOUT_MS = 1000;
 
 const NAMES: Readonly<Record<string, ApiVersionName>> = { v1: "V1", v1ttl: "V1TTL", v2: "V2" };
 
-/** Returns the API version that the text of a refusal gives to the store. */
+/** Returns the store's API version, as named in the text of a refusal. */
 export function storeVersionIn(refusal: string): ApiVersionName | undefined {
   return NAMES[/storage: (\w+)/.exec(refusal)?.[1]?.toLowerCase() ?? ""];
 }
@@ -34,7 +34,7 @@ export async function findApiVersion(
   const context = { clusterId: fromBigInt(clusterId), apiVersion: API_VERSION.V2, keyspaceId: 0 };
   const key = Buffer.concat([keyspacePrefix("raw", 0), utf8("version?")]);
   const ask = async ({ address, id }: StoreRecord): Promise<ApiVersionName> => {
-    const timeoutMs = Math.min(ANSWER_MS, Math.max(1, op.leftMs()));
+    const timeoutMs = Math.min(RESPONSE_TIMEOUT_MS, Math.max(1, op.leftMs()));
     const reply = await rpc.send(address, "RawGet", { context, key }, timeoutMs, op.signal);
     if (!reply.ok) throw new Error(`store ${id} at ${address}: ${reply.error.message}`);
     const { error, regionError } = reply.value as kvrpcpb.RawGetResponse;
@@ -66,7 +66,7 @@ export async function findApiVersion(
   }
 }
 
-/** Returns the stores that were heard of last. */
+/** Returns the stores with the most recent heartbeats. */
 function latest(stores: readonly StoreRecord[]): readonly StoreRecord[] {
   return stores
     .filter(({ address, removed }) => !removed && address !== "")

@@ -1,55 +1,55 @@
 /**
- * Lets operations wait for watches that are beginning, so that a write which follows the call of
- * watch() gets a later timestamp than the watch. The open watches of a client bound it.
+ * Makes operations wait for watches that are starting, so that a write that is called after watch() gets a later
+ * timestamp than the watch. Its size is bounded by the client's open watches.
  */
 import { latin1, SpanIndex, type TextSpan, textSpanOf } from "../../base/index.js";
 import type { WireRange } from "../key_mode.js";
 
-/** All watches of one range share a bar, so an operation costs the same however many they are. */
-interface Bar {
+/** All watches of one range share one entry, so their number does not affect the cost of an operation. */
+interface Block {
   readonly span: TextSpan;
-  /** Resolves when all that have shut the gate on this range so far have ended. */
+  /** Resolves when all current blocks on this range have ended. */
   lifted: Promise<unknown> | undefined;
 }
 
 export class WatchBarrier {
-  /** Holds back every operation, and is not in the index. */
-  readonly #whole: Bar = { span: { start: "", end: "" }, lifted: undefined };
+  /** The entry that blocks every operation. It is not in the index. */
+  readonly #whole: Block = { span: { start: "", end: "" }, lifted: undefined };
   /** By range. */
-  readonly #bars = new Map<string, Bar>();
-  readonly #index = new SpanIndex<Bar>();
+  readonly #blocks = new Map<string, Block>();
+  readonly #index = new SpanIndex<Block>();
 
-  /** Holds back operations on a range, or all of them, until `until` has resolved or failed. */
+  /** Blocks the operations on a range, or all operations, until `until` has settled. */
   shut(until: Promise<unknown>, range?: WireRange): void {
-    const bar = range === undefined ? this.#whole : this.#barOf(textSpanOf(range));
-    // Assertions: whoever has shut the gate awaits `until`.
-    const lifted = Promise.allSettled([bar.lifted, until]).then(() => {
-      if (bar.lifted !== lifted) return;
-      bar.lifted = undefined;
-      if (bar === this.#whole) return;
-      this.#bars.delete(nameOf(bar.span));
-      this.#index.delete(bar);
+    const block = range === undefined ? this.#whole : this.#blockOf(textSpanOf(range));
+    // Assertions: the caller awaits `until` itself.
+    const lifted = Promise.allSettled([block.lifted, until]).then(() => {
+      if (block.lifted !== lifted) return;
+      block.lifted = undefined;
+      if (block === this.#whole) return;
+      this.#blocks.delete(nameOf(block.span));
+      this.#index.delete(block);
     });
-    bar.lifted = lifted;
+    block.lifted = lifted;
   }
 
   /** Returns what an operation on `keys` must wait for; undefined if nothing. It never rejects. */
   opening(keys: readonly Uint8Array[] = []): Promise<unknown> | undefined {
     const { lifted } = this.#whole;
-    if (this.#bars.size === 0) return lifted;
-    const bars = new Set(keys.flatMap((key) => this.#index.holding(latin1(key))));
-    return bars.size === 0 ? lifted : Promise.all([lifted, ...Array.from(bars, (bar) => bar.lifted)]);
+    if (this.#blocks.size === 0) return lifted;
+    const blocks = new Set(keys.flatMap((key) => this.#index.holding(latin1(key))));
+    return blocks.size === 0 ? lifted : Promise.all([lifted, ...Array.from(blocks, (block) => block.lifted)]);
   }
 
-  #barOf(span: TextSpan): Bar {
+  #blockOf(span: TextSpan): Block {
     const name = nameOf(span);
-    let bar = this.#bars.get(name);
-    if (bar === undefined) {
-      bar = { span, lifted: undefined };
-      this.#bars.set(name, bar);
-      this.#index.add(bar);
+    let block = this.#blocks.get(name);
+    if (block === undefined) {
+      block = { span, lifted: undefined };
+      this.#blocks.set(name, block);
+      this.#index.add(block);
     }
-    return bar;
+    return block;
   }
 }
 

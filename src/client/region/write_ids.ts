@@ -1,4 +1,4 @@
-/** Ids for the attempts at raw writes, and what a store's word on such an attempt means. */
+/** Generates the ids of raw write attempts, and interprets a store's response about such an attempt. */
 import { type kvrpcpb, toNumberSaturating } from "../../format/pb/index.js";
 import {
   epochFromPb,
@@ -10,7 +10,7 @@ import {
 import type { ClientTime } from "../ports.js";
 import type { CommandName } from "../rpc/commands.js";
 
-/** The share of a store's memory that a client relies on. The rest is for clocks that run at different speeds. */
+/** The client trusts only this fraction of the time for which a store remembers write ids, to allow for clock drift. */
 const TRUSTED_SHARE = 0.9;
 
 export class WriteIds {
@@ -22,7 +22,7 @@ export class WriteIds {
     this.#time = time;
   }
 
-  /** Returns a new id; undefined if the time has no source for them. */
+  /** Returns a new id, or undefined if ClientTime has no `randomBytes`. */
   next(): Uint8Array | undefined {
     if (this.#number === WRITE_SERIES_IDS) {
       const series = this.#time.randomBytes?.(WRITE_SERIES_BYTES);
@@ -35,17 +35,24 @@ export class WriteIds {
   }
 }
 
-/** Returns whether a store that has not applied an attempt of this age and epoch would remember if it had. */
-export function isKnownLost(answer: kvrpcpb.RawScanResponse, ageMs: number, epoch: RegionEpoch): boolean {
-  if (ageMs < TRUSTED_SHARE * toNumberSaturating(answer.writesKnownMs)) return true;
-  if (!answer.writesKnownAfter) return false;
-  // The version of a key's Region only grows. conf_ver compares only within one version: a merge brings another's.
-  const { confVer, version } = epochFromPb(answer.writesKnownAfter);
+/**
+ * For an attempt that the store does not report as applied: returns whether the store would still remember it if it had
+ * been. In that case the attempt certainly had no effect.
+ */
+export function isKnownLost(response: kvrpcpb.RawScanResponse, ageMs: number, epoch: RegionEpoch): boolean {
+  if (ageMs < TRUSTED_SHARE * toNumberSaturating(response.writesKnownMs)) return true;
+  if (!response.writesKnownAfter) return false;
+  // The version of a key's Region only grows. conf_ver is comparable only within one version, because a merge moves the
+  // key to a Region with its own conf_ver.
+  const { confVer, version } = epochFromPb(response.writesKnownAfter);
   return epoch.version === version ? epoch.confVer > confVer : epoch.version > version;
 }
 
-/** Returns the response to a request that was applied. A swap writes only if it finds what it expects. */
-export function appliedAnswer(command: CommandName, body: object): object {
+/**
+ * Reconstructs the response to a request that is known to be applied. A swap is applied only if it found the expected
+ * value.
+ */
+export function appliedResponse(command: CommandName, body: object): object {
   const done = { regionError: null, error: "" };
   if (command !== "RawCompareAndSwap") return done;
   const { previousNotExist, previousValue } = body as kvrpcpb.IRawCASRequest;

@@ -1,8 +1,8 @@
 /**
- * Sends requests to one store over one stream, of BatchCommands or of the link. Requests that are made together
- * share a message (or several: messages are bounded in requests and bytes). Answers arrive in any
- * order and are matched by id. When the stream ends, all pending requests fail; the next request
- * opens a new stream. Nothing is sent to a silent store, or before there is a connection. Hot path.
+ * Sends requests to one store over one stream, either BatchCommands or the link. Concurrent requests share a message,
+ * up to a limit on its requests and bytes. Responses arrive in any order and are matched by id. When the stream ends,
+ * all pending requests fail, and the next request opens a new stream. Nothing is sent before there is a connection, or
+ * while the store is silent (unresponsive). Hot path.
  */
 import { type Client, Metadata, status } from "@grpc/grpc-js";
 import { assert, type ErrorCode, err, errorMessage, type Logger, logAssertion, type Result } from "../../base/index.js";
@@ -16,17 +16,20 @@ import type { ReceiveProgress } from "./receive_progress.js";
 /** The second is grpc-js's text for REFUSED_STREAM, which ends a stream that was opened while its connection closed. */
 const REFUSALS: readonly string[] = [PORT_FULL_TEXT, "Stream refused by server"];
 
-/** While so many messages have not left the process, further requests wait here, where their outcome is known. */
+/**
+ * While this many messages are still buffered in the process, further requests wait here, where they are known to be
+ * unsent.
+ */
 const UNSENT_MESSAGES_MAX = 16;
 
-/** A request that got no response. `sent` false: the store cannot have seen it. */
+/** A request that got no response. If `sent` is false, the store cannot have seen it. */
 export interface SendFailure {
   readonly kind: "unreachable" | "timeout" | "aborted" | "tooMany" | "tooLarge" | "protocol";
   readonly message: string;
   readonly sent: boolean;
-  /** With "unreachable": the request was given up because another store serves its region. */
+  /** With "unreachable": the request was abandoned because another store now serves its region. */
   readonly isMoved?: boolean;
-  /** With "protocol": the code of the error in the store, if that has named one. */
+  /** With "protocol": the store's error code, if it has named one. */
   readonly code?: ErrorCode;
 }
 
@@ -35,7 +38,7 @@ export const NOT_ADMITTED = { kind: "protocol", code: "RUTILE:Client:Refused", s
 
 export type SendReply = Result<AnyResponse, SendFailure>;
 
-/** Is asked again and again while a store is silent; returns whether another serves the region. */
+/** Polled while a store is silent. Returns whether another store now serves the region. */
 export type HasMoved = () => boolean;
 
 export const MOVED_TEXT = "the store does not respond, and another store serves the region";
@@ -44,8 +47,8 @@ export const MOVED_TEXT = "the store does not respond, and another store serves 
 export interface BatchTarget {
   channel(): Client;
   isSilent(): boolean;
-  /** Is told the status with which the store, or the loss of its connection, has ended a stream. */
-  onEnd?(code: status, hasAnswered: boolean): void;
+  /** Called with the status when the store, or the loss of its connection, has ended a stream. */
+  onEnd?(code: status, hasResponded: boolean): void;
 }
 
 /** How long a request may take, and what else ends it; see StoreRpc.send(). */
@@ -62,15 +65,18 @@ interface Named<Q> {
   readonly request: Q;
 }
 
-/** The messages of one kind of stream, with requests `Q` and answers `A`. */
+/** The wire format of one kind of stream, with requests `Q` and responses `A`. */
 export interface StreamFormat<Q, A> {
   readonly path: string;
   readonly requestsMax: number;
-  /** Returns the function that has `flush` called, once the requests that belong together are made. */
+  /** Returns a function that schedules `flush` for when the current group of concurrent requests is complete. */
   scheduler(flush: () => void): () => void;
   encode(calls: readonly Named<Q>[]): Uint8Array;
-  /** Gives `answer` each id, or its low 32 bits, and the reply to a request by its name. Throws at damage. */
-  decode(message: Buffer, answer: (id: number, replyTo: (name: string) => Result<A, SendFailure>) => void): void;
+  /**
+   * Calls `onResponse` for each response, with its id (or the id's low 32 bits) and a function that decodes the
+   * response, given the name of the request. Throws if the message is damaged.
+   */
+  decode(message: Buffer, onResponse: (id: number, replyTo: (name: string) => Result<A, SendFailure>) => void): void;
 }
 
 interface Pending<Q, A> extends Named<Q> {
@@ -115,11 +121,11 @@ export interface Waiting {
 }
 
 export class BatchConn<Q, A> {
-  /** Sends what is queued, once the requests that belong together are made. */
+  /** Schedules the sending of the queue, for when the current group of concurrent requests is complete. */
   readonly scheduleFlush: () => void;
   readonly #format: StreamFormat<Q, A>;
   readonly #target: BatchTarget;
-  readonly #arrivals: ReceiveProgress;
+  readonly #progress: ReceiveProgress;
   readonly #options: BatchConnOptions;
   /** Counts #pending, together with the requests of other streams to the same store. */
   readonly #waiting: Waiting;
@@ -128,18 +134,18 @@ export class BatchConn<Q, A> {
   /** Ids of requests that are not sent yet. */
   #queue: number[] = [];
   #stream: DirectCall | undefined;
-  /** Whether the newest stream has brought a response. */
-  #hasAnswered = false;
+  /** Whether any response has arrived on the current stream. */
+  #hasResponded = false;
   #unsentMessages = 0;
   #nextId = 1;
   #timer: Timer | undefined;
   #timerAtMs = 0;
 
-  /** `arrivals` watches the channel's connections; this class reports each response to it. */
+  /** `progress` watches the channel's connections; this class reports each complete response to it. */
   constructor(
     format: StreamFormat<Q, A>,
     target: BatchTarget,
-    arrivals: ReceiveProgress,
+    progress: ReceiveProgress,
     options: BatchConnOptions,
     waiting: Waiting,
   ) {
@@ -147,7 +153,7 @@ export class BatchConn<Q, A> {
     this.scheduleFlush = format.scheduler(() => this.#flush());
     this.#waiting = waiting;
     this.#target = target;
-    this.#arrivals = arrivals;
+    this.#progress = progress;
     this.#options = options;
   }
 
@@ -189,21 +195,21 @@ export class BatchConn<Q, A> {
     this.#failAll(message);
   }
 
-  /** Ends the requests whose regions have moved. */
-  leaveMoved(): void {
+  /** Fails the requests whose regions are now served by another store. */
+  failMoved(): void {
     for (const [id, { hasMoved }] of this.#pending) {
       if (hasMoved?.() === true) this.#fail(id, "unreachable", MOVED_TEXT, { isMoved: true });
     }
     this.#queue = this.#queue.filter((id) => this.#pending.has(id));
   }
 
-  /** Whether a request that has left waits for its response. */
+  /** Whether any request has been sent and awaits its response. */
   get hasSent(): boolean {
     const [oldest] = this.#pending.keys();
     return oldest !== undefined && this.#isSent(oldest);
   }
 
-  /** Ends the stream, and keeps the requests that have not left. */
+  /** Ends the stream, and keeps the requests that have not been sent. */
   dropStream(): void {
     const stream = this.#stream;
     this.#stream = undefined;
@@ -211,9 +217,9 @@ export class BatchConn<Q, A> {
     this.#disarmIfIdle();
   }
 
-  /** Writes the queue to the stream; continues when that has a connection, or room again. */
+  /** Writes the queue to the stream. It is called again when the stream connects, or has room again. */
   #flush(): void {
-    // What has ended meanwhile must not open a stream.
+    // Requests that have ended in the meantime must not open a stream.
     if (this.#target.isSilent() || this.#pending.size === 0) return;
     while (this.#queue.length > 0) {
       const stream = this.#stream ?? this.#open();
@@ -246,7 +252,7 @@ export class BatchConn<Q, A> {
   }
 
   #open(): DirectCall | undefined {
-    this.#hasAnswered = false;
+    this.#hasResponded = false;
     this.#unsentMessages = 0;
     try {
       this.#stream = new DirectCall(this.#target.channel(), this.#format.path, new Metadata(), {
@@ -263,19 +269,19 @@ export class BatchConn<Q, A> {
 
   #onEnd(code: status, details: string): void {
     this.#stream = undefined;
-    this.#target.onEnd?.(code, this.#hasAnswered);
+    this.#target.onEnd?.(code, this.#hasResponded);
     // A server that lacks the method, or refuses the connection or the stream, has read none of its messages.
     const isRefused = code === status.UNIMPLEMENTED || REFUSALS.includes(details);
-    const mayHaveRun = this.#hasAnswered || !isRefused;
+    const mayHaveRun = this.#hasResponded || !isRefused;
     const known = isNotAdmitted(details) ? NOT_ADMITTED : mayHaveRun ? {} : { sent: false };
     this.#failAll(code === status.OK ? "the store ended the stream" : details, known);
   }
 
   #onMessage(message: Buffer): void {
-    this.#arrivals.onAnswer();
+    this.#progress.onResponse();
     try {
-      this.#format.decode(message, this.#answer);
-      this.#hasAnswered = true;
+      this.#format.decode(message, this.#onResponse);
+      this.#hasResponded = true;
     } catch (error) {
       logAssertion(this.#options.log, error);
       this.dropStream();
@@ -283,14 +289,17 @@ export class BatchConn<Q, A> {
     }
   }
 
-  readonly #answer: Parameters<StreamFormat<Q, A>["decode"]>[1] = (wireId, replyTo) => {
+  readonly #onResponse: Parameters<StreamFormat<Q, A>["decode"]>[1] = (wireId, replyTo) => {
     const pending = this.#pending.get(this.#nextId - ((this.#nextId - wireId) >>> 0));
     if (pending === undefined) return;
     this.#forget(pending);
     pending.settle(replyTo(pending.name));
   };
 
-  /** Beside an open stream, which holds the process anyway, the timer runs on: one for each call costs more. */
+  /**
+   * While a stream is open, it keeps the process alive anyway, so the timer stays armed. Restarting it for each call
+   * costs more.
+   */
   #disarmIfIdle(): void {
     if (this.#pending.size > 0 || this.#stream !== undefined) return;
     this.#timer?.stop();
@@ -337,10 +346,10 @@ export class BatchConn<Q, A> {
   #onTimer(): void {
     this.#timer = undefined;
     const nowMs = monotonicMs();
-    const isUnderWay = this.#arrivals.isUnderWay(nowMs);
+    const isReceiving = this.#progress.isReceiving(nowMs);
     let earliest = Number.POSITIVE_INFINITY;
     for (const [id, pending] of this.#pending) {
-      if (pending.deadlineMs <= nowMs && isUnderWay) {
+      if (pending.deadlineMs <= nowMs && isReceiving) {
         pending.deadlineMs = Math.min(nowMs + LATE_CHECK_MS, pending.lastMs);
       }
       if (pending.deadlineMs <= nowMs) this.#fail(id, "timeout", "no answer in time");

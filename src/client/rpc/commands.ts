@@ -34,7 +34,7 @@ export type CommandName = keyof CommandTypes;
 export type RequestOf<C extends CommandName> = CommandTypes[C][0];
 export type ResponseOf<C extends CommandName> = CommandTypes[C][1];
 
-/** The fields that all responses share. `error` is a text in raw responses. */
+/** The fields that all responses share. `error` is a string in raw responses. */
 export interface AnyResponse {
   readonly regionError: errorpb.Error | null;
   readonly error?: string | kvrpcpb.KeyError | null;
@@ -55,7 +55,7 @@ export function isBatched(command: CommandName): boolean {
 const WITH_FOR_CAS: ReadonlySet<CommandName> = new Set(["RawPut", "RawBatchPut", "RawDelete", "RawBatchDelete"]);
 const RAW_WRITES: ReadonlySet<CommandName> = new Set([...WITH_FOR_CAS, "RawDeleteRange", "RawCompareAndSwap"]);
 
-/** Returns whether the command's request has the field without which a concurrent swap on TiKV may undo it. */
+/** Returns whether the request has the field `for_cas`. Without it, a concurrent swap on TiKV may undo the write. */
 export function hasForCas(command: CommandName): boolean {
   return WITH_FOR_CAS.has(command);
 }

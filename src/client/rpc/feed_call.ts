@@ -12,11 +12,11 @@ export interface FeedBreak {
   readonly message: string;
 }
 
-/** It is called in later turns only, and not after close(). */
+/** A listener is only called asynchronously, and never after close(). */
 export interface FeedListener {
   onMessage(bytes: Uint8Array): void;
   onBroken(why: FeedBreak): void;
-  /** Called again and again while the store is silent. */
+  /** Called repeatedly while the store is silent. */
   onSilent?(): void;
 }
 

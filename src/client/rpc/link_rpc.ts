@@ -1,4 +1,4 @@
-/** Requests to the one store that a link leads to, whatever address PD names for it. */
+/** Sends requests over a link to the store of a directory, regardless of the address that PD has for it. */
 import { status } from "@grpc/grpc-js";
 import { ERROR_CODES, type ErrorCode, err, ok } from "../../base/index.js";
 import type { Link } from "../../rpc/link/index.js";
@@ -13,7 +13,10 @@ interface LinkRpcOptions extends RpcPoolOptions {
   readonly stampsWrites?: boolean;
 }
 
-/** No connection has broken: the store's handler has thrown, as at a damaged table, and would do so again. */
+/**
+ * Converts an exception of the store's handler, as for a damaged table. The connection is fine, and a retry would fail
+ * again.
+ */
 function thrownInStore(text: string): SendFailure {
   const [code = ""] = text.split(" ", 1);
   if (!Object.hasOwn(ERROR_CODES, code)) return { kind: "protocol", message: text, sent: true };

@@ -17,12 +17,12 @@ export class RpcPool {
     call: (path, request, limits, address) =>
       this.#isClosed ? Promise.resolve(CLOSED) : this.#store(address).call(path, request, limits),
   };
-  /** Called when a store begins to look silent. Its host may have had other servers. */
+  /** Called when a store first appears unresponsive. Other servers on the same host may be affected too. */
   onQuiet = (): void => {};
   readonly #options: RpcPoolOptions;
   readonly #tls: ClientTls | undefined;
   readonly #stores = new Map<string, StoreConn>();
-  /** Those that were replaced, until their requests have ended. */
+  /** Connections that were replaced by redial(). They stay until their requests have ended. */
   readonly #retired = new Set<StoreConn>();
   #isClosed = false;
 

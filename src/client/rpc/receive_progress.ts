@@ -12,7 +12,7 @@ export interface ByteCounter {
 
 /** Fewer bytes are not counted as a part of a response: pings, window updates, headers. */
 const PART_MIN_BYTES = 1024;
-/** A response has stopped when nothing has arrived for so long, ms. */
+/** A response counts as stalled when nothing has arrived for this long. */
 const STALL_MS = 5000;
 
 export class ReceiveProgress {
@@ -30,12 +30,12 @@ export class ReceiveProgress {
   }
 
   /** Records that a response is complete. */
-  onAnswer(): void {
+  onResponse(): void {
     this.#wholeBytes = this.#socket?.bytesRead ?? 0;
   }
 
   /** Returns whether a response has arrived in part and more of it is still coming. */
-  isUnderWay(nowMs: number): boolean {
+  isReceiving(nowMs: number): boolean {
     const bytes = this.#socket?.bytesRead ?? 0;
     if (bytes > this.#seenBytes) {
       this.#seenBytes = bytes;
@@ -45,17 +45,17 @@ export class ReceiveProgress {
   }
 }
 
-/** Ends a unary call after its time-out, unless parts of its response are still arriving. */
+/** Ends a unary call after its timeout, unless parts of its response are still arriving. */
 export class UnaryDeadline {
-  readonly #arrivals: ReceiveProgress;
+  readonly #progress: ReceiveProgress;
   readonly #ending = new AbortController();
   readonly #caller: AbortSignal | undefined;
   #timer: Timer;
   #hasExpired = false;
 
   /** `caller`, when it fires, ends the call too. */
-  constructor(arrivals: ReceiveProgress, timeoutMs: number, caller: AbortSignal | undefined) {
-    this.#arrivals = arrivals;
+  constructor(progress: ReceiveProgress, timeoutMs: number, caller: AbortSignal | undefined) {
+    this.#progress = progress;
     this.#caller = caller;
     this.#timer = startDeadline(this.#onTimer, timeoutMs);
     if (caller?.aborted === true) this.#ending.abort();
@@ -82,7 +82,7 @@ export class UnaryDeadline {
   readonly abort = (): void => this.#ending.abort();
 
   readonly #onTimer = (): void => {
-    if (this.#arrivals.isUnderWay(monotonicMs())) {
+    if (this.#progress.isReceiving(monotonicMs())) {
       this.#timer = startDeadline(this.#onTimer, LATE_CHECK_MS);
       return;
     }

@@ -1,9 +1,10 @@
 /**
- * The connections to one store. The main one has a large window only for responses (grpc/flow/one_way.ts), so raw
- * writes and large prewrites take a second one. Each has a stream of BatchCommands, and one of the link.
+ * The connections to one store. The main one has a large flow-control window only for responses (grpc/flow/one_way.ts),
+ * so raw writes and large prewrites use a second one. Each has a BatchCommands stream and a link stream.
  *
- * While the store is silent, new requests stay here, so that their outcome is known. A request is given up only when
- * another store serves its region: a store that wakes up then can no longer execute it.
+ * While the store is silent (unresponsive), new requests are held here, so that they are known to be unsent. A request
+ * is abandoned only when another store serves its region, because then the old store can no longer execute it if it
+ * recovers.
  */
 import { type Client, status } from "@grpc/grpc-js";
 import { err, KIB, MIB } from "../../base/index.js";
@@ -53,16 +54,16 @@ const BATCHED_BYTES_MAX = 16 * MIB;
 /** What the main connection can always send at once: a window is renewed when half of it is used. */
 const MAIN_BYTES_MAX = HTTP2_WINDOW_BYTES / 2;
 
-/** Leaves room for the head of its frame. */
+/** The largest direct call. It leaves room for the frame header. */
 const LINKED_BYTES_MAX = LINK_MESSAGE.bytesMax - KIB;
-/** So long a store, or a proxy before it, gets no direct calls after it has refused their stream. */
+/** How long a store gets no direct calls after it, or a proxy in front of it, has refused the link stream. */
 const LINK_PAUSE_MS = 60_000;
-/** With these, a stream ends because its store or its connection does. */
+/** These statuses mean that the store or the connection went away, and not that the stream was refused. */
 const INTERRUPTIONS: ReadonlySet<status> = new Set([status.OK, status.CANCELLED, status.UNAVAILABLE]);
 
 interface Connection {
   readonly line: Line;
-  readonly arrivals: ReceiveProgress;
+  readonly progress: ReceiveProgress;
   readonly batch: BatchConn<object, AnyResponse>;
   readonly link: BatchConn<Uint8Array, Uint8Array>;
 }
@@ -70,7 +71,7 @@ interface Connection {
 interface UnaryCall {
   readonly hasMoved: HasMoved | undefined;
   readonly deadline: UnaryDeadline;
-  /** Set while the call waits for the end of a silence. */
+  /** Set while the call is held back because the store is silent. */
   release: (() => void) | undefined;
   isMoved: boolean;
 }
@@ -104,30 +105,30 @@ export class StoreConn {
   readonly #main: Connection;
   readonly #upload: Connection;
   readonly #silence: Silence;
-  /** Of both connections together. */
+  /** The pending requests of both connections together. */
   readonly #batched: Waiting = { count: 0, bytes: 0 };
   readonly #unary: Waiting = { count: 0, bytes: 0 };
   readonly #calls = new Set<UnaryCall>();
   readonly #feeds = new Map<FeedListener, FeedCall>();
-  /** Whether the connections may hold requests, because they were not reset in this silence. */
+  /** Whether the connections may still buffer requests, that is, they were used since their last reset. */
   #isUsed = false;
   #onRetired: (() => void) | undefined;
   #linkRefusedMs: number | undefined;
 
   /** Each connection is opened at its first request. `onQuiet`: see SilenceOwner. */
   constructor(address: string, options: RpcPoolOptions, tls: ClientTls | undefined, onQuiet: () => void) {
-    const onEnd = (code: status, hasAnswered: boolean): void => {
+    const onEnd = (code: status, hasResponded: boolean): void => {
       // A proxy may end an idle stream with any status.
-      if (!hasAnswered && !INTERRUPTIONS.has(code)) this.#linkRefusedMs = monotonicMs();
+      if (!hasResponded && !INTERRUPTIONS.has(code)) this.#linkRefusedMs = monotonicMs();
     };
     const connect = (open: typeof openChannel): Connection => {
-      const arrivals = new ReceiveProgress();
-      const line = new Line(address, () => open(address, tls, (socket) => arrivals.watch(socket)));
+      const progress = new ReceiveProgress();
+      const line = new Line(address, () => open(address, tls, (socket) => progress.watch(socket)));
       const target = { channel: () => this.#use(line), isSilent: () => this.#silence.isSilent };
-      const shared = [arrivals, options, this.#batched] as const;
+      const shared = [progress, options, this.#batched] as const;
       const batch = new BatchConn(COMMANDS_FORMAT, target, ...shared);
       const link = new BatchConn(LINK_FORMAT, { ...target, onEnd }, ...shared);
-      return { line, arrivals, batch, link };
+      return { line, progress, batch, link };
     };
     this.#options = options;
     this.#main = connect(openChannel);
@@ -139,16 +140,16 @@ export class StoreConn {
       onOver: () => this.#release(),
       onIdle: () => this.#onRetired?.(),
     });
-    // Nobody else could serve a directory.
+    // A directory has no other store to move to, so there is no point in detecting silence.
     if (isPortless(address)) this.#silence.stop();
   }
 
-  /** Whether it has just been dialled. */
+  /** Whether a connection was opened only moments ago. */
   get isFresh(): boolean {
     return this.#main.line.isFresh || this.#upload.line.isFresh;
   }
 
-  /** Whether direct calls are worth a try. */
+  /** Whether to try direct calls: the store has not refused the link stream recently. */
   get takesDirect(): boolean {
     return this.#linkRefusedMs === undefined || monotonicMs() - this.#linkRefusedMs > LINK_PAUSE_MS;
   }
@@ -179,7 +180,7 @@ export class StoreConn {
     }
     const full = pendingLimitText(this.#unary, bytes, this.#options);
     if (full !== undefined) return err({ kind: "tooMany", message: full, sent: false });
-    const deadline = new UnaryDeadline(connection.arrivals, timeoutMs, signal);
+    const deadline = new UnaryDeadline(connection.progress, timeoutMs, signal);
     const call: UnaryCall = { hasMoved, deadline, release: undefined, isMoved: false };
     this.#calls.add(call);
     this.#unary.count++;
@@ -233,7 +234,7 @@ export class StoreConn {
     }
   }
 
-  /** Pending requests fail. */
+  /** Closes the connections, and fails the pending requests. */
   close(): void {
     const { isSilent } = this.#silence;
     this.#silence.stop();
@@ -247,7 +248,7 @@ export class StoreConn {
 
   async #call(
     call: UnaryCall,
-    { arrivals, line }: Connection,
+    { progress, line }: Connection,
     command: CommandName,
     request: object,
     mostMs: number,
@@ -269,7 +270,7 @@ export class StoreConn {
       const mayHaveLeft = line.trackConnection();
       const reply = await callUnary(channel, unaryMethod(command), request, leftMs, signal);
       if (reply.ok) {
-        arrivals.onAnswer();
+        progress.onResponse();
         return reply;
       }
       failure = { ...sendFailure(reply.error), ...(!mayHaveLeft() && { sent: false }) };
@@ -309,20 +310,20 @@ export class StoreConn {
   }
 
   #onSilent(): void {
-    for (const stream of this.#streams()) stream.leaveMoved();
+    for (const stream of this.#streams()) stream.failMoved();
     for (const call of this.#calls) {
       call.isMoved ||= call.hasMoved?.() === true;
       if (call.isMoved) call.deadline.abort();
     }
     for (const listener of this.#feeds.keys()) listener.onSilent?.();
     if (!this.#isUsed || this.#hasSent()) return;
-    // What was given up must not arrive after the store has come back and leads again.
+    // Reset the connections, so that an abandoned request cannot arrive after the store has recovered and leads again.
     this.#isUsed = false;
     for (const stream of this.#streams()) stream.dropStream();
     for (const { line } of this.#connections()) line.cut();
   }
 
-  /** Returns whether somebody still depends on the present connections. */
+  /** Returns whether a request in flight or a feed still depends on the current connections. */
   #hasSent(): boolean {
     if (this.#feeds.size > 0 || this.#streams().some(({ hasSent }) => hasSent)) return true;
     return [...this.#calls].some(({ isMoved, release }) => !isMoved && release === undefined);

@@ -1,4 +1,4 @@
-/** What the messages of a store's two streams look like: BatchCommands, and the link. Hot path. */
+/** The wire formats of a store's two streams: BatchCommands and the link. Hot path. */
 import { status } from "@grpc/grpc-js";
 import { err, ok, utf8Decode } from "../../base/index.js";
 import { setImmediate } from "../../base/timers/index.js";
@@ -9,7 +9,7 @@ import type { AnyResponse } from "./commands.js";
 
 const BATCH_COMMANDS = methodInfo("tikvpb.Tikv", "BatchCommands");
 
-/** Requests are named by their command. Those of a turn of the event loop leave together. */
+/** Requests are named by their command. All requests of one event loop turn are sent together. */
 export const COMMANDS_FORMAT: StreamFormat<object, AnyResponse> = {
   path: BATCH_COMMANDS.path,
   requestsMax: Infinity,
@@ -31,10 +31,10 @@ export const COMMANDS_FORMAT: StreamFormat<object, AnyResponse> = {
         requestIds: calls.map(({ id }) => id),
       })
       .finish(),
-  decode(message, answer) {
+  decode(message, onResponse) {
     const { requestIds, responses } = BATCH_COMMANDS.response.decode(message);
     for (const [i, id] of requestIds.entries()) {
-      answer(toSafeNumber(id) ?? 0, (name) => {
+      onResponse(toSafeNumber(id) ?? 0, (name) => {
         const { cmd = "nothing" } = responses[i] ?? {};
         const value = responses[i]?.[name as keyof tikvpb.BatchCommandsResponse.Response];
         if (cmd === name && value) return ok(value as unknown as AnyResponse);
@@ -44,7 +44,7 @@ export const COMMANDS_FORMAT: StreamFormat<object, AnyResponse> = {
   },
 };
 
-/** With these, a store ends a call that it has not begun. */
+/** These statuses mean that the store rejected a call before executing any of it. */
 const NOT_BEGUN: ReadonlySet<status> = new Set([
   status.PERMISSION_DENIED,
   status.INVALID_ARGUMENT,
@@ -68,14 +68,14 @@ export const LINK_FORMAT: StreamFormat<Uint8Array, Uint8Array> = {
         body: request,
       })),
     ),
-  decode(message, answer) {
+  decode(message, onResponse) {
     const frames = framesOf(message);
     if (frames === undefined) throw new Error("a batch is truncated");
     for (const { body, id, kind, label } of frames) {
-      if (kind === FRAME.message) answer(id, () => ok(body));
+      if (kind === FRAME.message) onResponse(id, () => ok(body));
       if (kind !== FRAME.end) continue;
       const sent = !NOT_BEGUN.has(Number(label));
-      answer(id, () => err({ kind: "protocol", message: utf8Decode(body), sent }));
+      onResponse(id, () => err({ kind: "protocol", message: utf8Decode(body), sent }));
     }
   },
 };

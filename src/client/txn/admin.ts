@@ -36,7 +36,7 @@ export interface TxnAdmin {
   close(): void;
 }
 
-/** Connects to a cluster. Throws when PD does not answer, or `signal` ends the attempt. */
+/** Connects to a cluster. Throws when PD does not respond, or `signal` ends the attempt. */
 export async function connectTxnAdmin(
   config: Pick<TxnClientOptions, "pdEndpoints"> &
     Partial<TxnClientOptions> &

@@ -1,5 +1,5 @@
 /**
- * Reads that merge a transaction's own writes with a snapshot; keys are in the form of requests.
+ * Reads that merge a transaction's own writes with a snapshot; keys are in request form.
  */
 
 import type { Admission } from "../admission.js";

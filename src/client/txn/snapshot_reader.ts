@@ -10,7 +10,7 @@ import type { Part, ReadResponse } from "../../rpc/link/index.js";
 import { PREFETCHED_KEYS_MAX } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
-import { ANSWER_BYTES, BATCH_KEYS_BYTES_MAX } from "../options/client.js";
+import { BATCH_KEYS_BYTES_MAX, RESPONSE_BYTES } from "../options/client.js";
 import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
@@ -246,7 +246,12 @@ export class SnapshotReader {
   ): Promise<Page | typeof RELOAD> {
     const { sender } = this.#context.parts;
     for (;;) {
-      const body = { ...scanBounds(range, how.reverse), ...how, bytesMax: ANSWER_BYTES, version: fromBigInt(this.ts) };
+      const body = {
+        ...scanBounds(range, how.reverse),
+        ...how,
+        bytesMax: RESPONSE_BYTES,
+        version: fromBigInt(this.ts),
+      };
       const response = await sender.send(region, "Scan", body, op, this.#nextAttempts());
       if (response === RELOAD) return RELOAD;
       if (response.error !== null) {
@@ -292,7 +297,7 @@ export class SnapshotReader {
         expiresTs: read.expiresTs,
       });
       bytes += keyOnly ? 0 : read.value.length;
-      if (bytes >= ANSWER_BYTES) return { pairs: found, lastKey: lockedKey };
+      if (bytes >= RESPONSE_BYTES) return { pairs: found, lastKey: lockedKey };
     }
     return { pairs: found, lastKey };
   }

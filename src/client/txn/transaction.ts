@@ -54,15 +54,15 @@ const LOCK_KEYS_NAMES = takes("lockWaitMs", "returnValues");
 const COMMIT_NAMES = takes("asyncCommit", "onePc", "assertions");
 
 /**
- * As UnionStore.adopt, for a load of many pairs in an optimistic transaction; not for applications. A value expires at
- * `atTs`, unless that is 0n. Only the stores limit its size.
+ * Internal: like UnionStore.adopt, for a bulk load in an optimistic transaction. A value expires at `atTs`, unless that
+ * is 0n. Only the stores limit its size.
  */
 export let adoptWrite: (txn: Transaction, key: Uint8Array, value: Uint8Array | undefined, atTs: bigint) => void;
 
-/** Returns the view of bytes, if `given` is a transaction of the client with these parts; not for applications. */
+/** Internal: returns the bytes view of `given`, if it is a transaction of the client with these parts. */
 export let bytesViewOf: (given: unknown, parts: TxnClientContext["parts"]) => Transaction | undefined;
 
-/** Returns what is behind a transaction; not for applications. */
+/** Internal: returns the OpenTransaction behind a transaction. */
 export let innerOf: (txn: Transaction) => OpenTransaction;
 
 export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
@@ -260,7 +260,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     try {
       return await traced(this.#parts.spans, "Commit", () => this.#open.commit(options));
     } catch (error) {
-      // A stack costs as much as a round trip, and nobody reads that of a conflict which is retried.
+      // Capturing a stack costs as much as a round trip, and nobody reads the stack of a conflict that is retried.
       throw this.#open.mayRetry && isRetryable(error) ? error : withCaller(error);
     } finally {
       leave();
@@ -294,7 +294,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#open.admission.run("step", () => traced(this.#parts.spans, operation, run));
   }
 
-  /** An optimistic transaction only remembers its writes until the commit: no span. */
+  /** An optimistic transaction only buffers its writes until the commit, so they get no span. */
   #write(operation: string, run: () => Promise<void>): Promise<void> {
     return this.isPessimistic ? this.#step(operation, run) : run();
   }

@@ -1,4 +1,4 @@
-/** Begins, runs and repeats transactions; behind every client that has them. */
+/** Begins, runs and retries the transactions of a client. */
 
 import { setMaxListeners } from "node:events";
 import { isDate } from "node:util/types";
@@ -47,7 +47,7 @@ export class Transactions {
     return { context: this.#context, resolver: this.#resolver };
   }
 
-  /** For what would write later, and in the background. Throws ReadOnly. */
+  /** Throws ReadOnly now, for a caller whose writes would otherwise fail later, in the background. */
   checkWritable(): void {
     if (this.#context.options.isReadOnly) throw readOnlyError();
   }
@@ -69,13 +69,13 @@ export class Transactions {
       throw invalidArgument(invalidValueText("the timestamp", time, "a bigint, as returned by timestamp(), or a Date"));
     }
     checkOptions(options, OF_SNAPSHOT, NO_RANGE, WITH_VALUES);
-    // The largest timestamp stands for the present, and leaves no trace in a store.
+    // TS_MAX means the latest state. A read at it does not raise a store's max_ts.
     if (ts === undefined || ts === TS_MAX)
       return Snapshot.at(ts ?? (await this.timestamp(options)), this.#context, this.#resolver, coding);
     const op = this.#context.newOp(options);
     await this.#context.reach(ts, op);
     const at = isDate(time) ? await this.#lastOfMillisecond(ts, op) : ts;
-    // GC goes first: where it has passed the start of history, its error names the earliest point in time.
+    // Check GC first: if it has passed the start of history, its error names the earliest readable time.
     const snapshot = await Snapshot.at(at, this.#context, this.#resolver, coding);
     try {
       // At 0 every store is empty.
@@ -190,7 +190,7 @@ export class Transactions {
     }
   }
 
-  /** Returns what makes the single calls of a client transactions of their own. */
+  /** Returns the PairAccess that runs each single call of a client as its own transaction. */
   newPairs(): TxnPairs {
     return new TxnPairs(this.#context, this.#resolver);
   }
@@ -201,8 +201,8 @@ export class Transactions {
   }
 
   /**
-   * Waits for running commits and their background work, at most closeTimeoutMs; then pending
-   * operations throw. Connections stay open.
+   * Waits at most closeTimeoutMs for the commits in flight and their background work. Then pending operations throw.
+   * Connections stay open.
    */
   close(): Promise<void> {
     this.#closed ??= this.#finish();

@@ -1,6 +1,6 @@
 /**
- * The writes of a transaction so far, by key. The transaction reads its own writes here, and commit
- * turns them into mutations. Pure. Keys are in the form of requests.
+ * The write buffer of a transaction, by key. The transaction reads its own writes here, and the commit turns them into
+ * mutations. Pure. Keys are in request form.
  *
  * Invariant: an entry whose key must be absent (`mustBeAbsent`) is checked by the store at commit.
  */
@@ -18,7 +18,7 @@ export interface OwnWrite {
   readonly kind: WriteKind;
   /** Empty unless `kind` is "put". */
   readonly value: Uint8Array;
-  /** Of a put. The transaction itself sees its value whatever the time. */
+  /** Only for a put. The transaction itself sees the value even after this expiry. */
   readonly expiry?: Expiry;
   /** Whether commit must find the key absent, as for an insert. */
   readonly mustBeAbsent: boolean;
@@ -128,8 +128,8 @@ export class UnionStore {
   }
 
   /**
-   * Turns the locked keys that were inserted and deleted again into plain locks, and returns them. The
-   * caller must check that they are absent: no mutation both does that and locks without writing.
+   * Turns the locked keys that were inserted and deleted again into plain locks, and returns them. The caller must
+   * check that they are absent, because no mutation both checks absence and locks without writing.
    */
   keepLocksOfUndoneInserts(): Uint8Array[] {
     const keys: Uint8Array[] = [];

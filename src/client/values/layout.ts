@@ -1,4 +1,4 @@
-/** The stored format of the view `values`: one item of CBOR (RFC 8949) behind a mark. */
+/** The stored format of the view `values`: one CBOR item (RFC 8949), preceded by a marker tag. */
 import { MIB } from "../../base/index.js";
 
 /** Numbers of IANA's registry of CBOR tags. */
@@ -12,12 +12,12 @@ export const TAG = {
   selfDescribed: 55799,
 } as const;
 
-/** Reading has the bounds of writing, so lowering one would make stored values unreadable. */
+/** Reading enforces the same limits as writing, so lowering one would make stored values unreadable. */
 export const DEPTH_MAX = 100;
 /** One stored byte can become an object of 200 bytes, so the length of a value is no bound. */
 export const ITEMS_MAX = 1_000_000;
 export const BIGINT_BYTES_MAX = 4096;
-/** Of all texts and bytes in a value, which may refer to one long text many times. */
+/** The limit for all strings and bytes in a value together. A value may refer to one long string many times. */
 export const CONTENT_MAX = 256 * MIB;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Reads stored values, which anybody may have written. The library parses the tokens, and they are put
- * together here, because its own decoder bounds neither depth nor count.
+ * Decodes stored values, which anybody may have written. The library parses the tokens, and this file assembles them,
+ * because the library's own decoder limits neither depth nor count.
  */
 import { type Token, Tokenizer } from "cborg";
 import { rethrowAssertion, toHex } from "../../base/index.js";
@@ -125,7 +125,7 @@ class CborReader {
     throw new Error(`the tag ${tag} is not supported on the type ${kind}`);
   }
 
-  /** The length is only a claim, so nothing is allocated for it. Infinity reads up to a break code. */
+  /** The length is untrusted, so nothing is allocated for it in advance. Infinity reads up to a break code. */
   #list(length: number): unknown[] {
     if (++this.#depth > DEPTH_MAX) throw new Error(`it is nested more than ${DEPTH_MAX} levels deep`);
     const items: unknown[] = [];

@@ -1,6 +1,6 @@
 /**
- * Turns a value into CBOR, and refuses what would come back as something else. The library gets
- * tokens: left to itself it sorts keys, and writes 10n as 10, -0 as 0 and any instance as an object.
+ * Encodes a value as CBOR, and refuses anything that would decode as something else. The library is given tokens,
+ * because on its own it sorts keys, and writes 10n as 10, -0 as 0 and any instance as an object.
  */
 import { types } from "node:util";
 import { encode, Token, Type } from "cborg";
@@ -11,7 +11,7 @@ import { BIGINT_BYTES_MAX, CONTENT_MAX, DEPTH_MAX, ITEMS_MAX, TAG } from "./layo
 
 const AS_TOKENS = { typeEncoders: { Array: (tokens: Token[]) => tokens } };
 const KEPT = "a plain object, array, Map, Set, Date, Uint8Array or primitive other than a symbol";
-/** An error shows so many steps of the way to its place. */
+/** How many steps of the path to an invalid item an error shows. */
 const STEPS_SHOWN = 12;
 
 /** The name of a property, the index in an array, or a position in a Map or Set. */
@@ -123,7 +123,7 @@ class CborWriter {
     else this.#holder(value);
   }
 
-  /** Text is exact in every language, as a fraction of seconds is not; but its years have four digits. */
+  /** A date string is exact in every language, unlike fractional seconds, but it only has room for four-digit years. */
   #date(date: Date): void {
     if (Number.isNaN(date.getTime())) throw this.#refusal("is an invalid Date; use null");
     this.#checkNoProperty(date, 0);

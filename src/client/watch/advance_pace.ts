@@ -6,18 +6,25 @@ import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import { DUE_LOOK_MS } from "../lease_time.js";
 
 export const TICK_MS = 1000;
-/** A position that has moved more recently is left to the stores. Just below a tick, so that each tick can ask. */
+/**
+ * A watch does not ask if its position has moved within this time. It is just below a tick, so that every tick can ask.
+ */
 const STILL_MIN_MS = 0.9 * TICK_MS;
-/** For so long after the program has shown interest, the checkpoint advances at each tick. */
+/**
+ * For this long after the program has received a change or read the checkpoint, the checkpoint advances at each tick.
+ */
 const EAGER_MS = 10_000;
-/** Each advance makes an idle PD write. Well below the default life time of versions. */
+/**
+ * The longest that an unused checkpoint stands still. It is long, because each advance makes an idle PD write, but well
+ * below the default GC life time.
+ */
 const CHECKPOINT_AGE_MAX_MS = 60_000;
 
 export class AdvancePace {
   readonly #keepsCheckpoint: boolean;
   #movedMs: number;
   #usedMs: number;
-  /** At most how far PD's time was ahead of lease time, when the watch last took a timestamp. */
+  /** An upper bound for how far PD's time was ahead of lease time when the watch last took a timestamp. */
   #pdLeadMs = Number.NEGATIVE_INFINITY;
 
   constructor(nowMs: number, keepsCheckpoint: boolean) {
@@ -30,17 +37,17 @@ export class AdvancePace {
     this.#movedMs = nowMs;
   }
 
-  /** Notes a timestamp of PD's that was requested at `askedMs`. */
+  /** Records a timestamp from PD that was requested at `askedMs`. */
   onTimestamp(ts: bigint, askedMs: number): void {
     this.#pdLeadMs = Number(tsPhysical(ts)) - askedMs;
   }
 
-  /** Notes that the program has got a change, or has read the checkpoint. */
+  /** Records that the program has received a change, or has read the checkpoint. */
   onUsed(nowMs: number): void {
     this.#usedMs = nowMs;
   }
 
-  /** Returns the time until the next look; 0 if the watch should ask now. For `dueTs` see Timeline. */
+  /** Returns the time until the next check, or 0 if the watch should ask now. For `dueTs` see Timeline. */
   waitMs(nowMs: number, position: bigint, dueTs: bigint): number {
     const ageMaxMs = nowMs - this.#usedMs < EAGER_MS ? 0 : CHECKPOINT_AGE_MAX_MS;
     // The position alone would underestimate PD's time if it has arrived late, as in a program that blocks its thread.

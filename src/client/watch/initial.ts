@@ -14,7 +14,7 @@ export interface InitialRead {
   readonly range: WireRange;
   readonly isHidden: IsHidden | undefined;
   readonly ts: bigint;
-  /** The most that one page of raw pairs may take. */
+  /** The maximum size of one page of raw pairs. */
   readonly bytesMax: number;
   readonly signal: AbortSignal;
 }
@@ -29,7 +29,7 @@ type RawPage = { readonly pairs: readonly InitialPair[] } | { readonly end: Uint
 
 type Pairs = AsyncGenerator<InitialPair, void>;
 
-/** After an outage or a lock that has outlasted one read, the next read continues behind the last pair. */
+/** If an outage or a lock makes one read fail, the next read continues after the last pair. */
 export async function* initialPairs(read: InitialRead, deps: FeedDeps): Pairs {
   const { end } = read.range;
   let { start } = read.range;
@@ -61,7 +61,7 @@ function txnPairs(read: InitialRead, deps: FeedDeps): Pairs {
   );
 }
 
-/** Raw requests read only the present. The change feed is the one way to raw pairs at a timestamp. */
+/** Raw requests read only the current state. The change feed is the only way to read raw pairs at a timestamp. */
 async function* rawPairs(read: InitialRead, deps: FeedDeps): Pairs {
   const { range, signal } = read;
   for (let { start } = range; ; ) {
@@ -82,7 +82,7 @@ function byKey(found: ReadonlyMap<string, FeedChange>): FeedChange[] {
   return [...found.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** Subscribes to the standing values of a range until it is resolved, or has sent too much. */
+/** Subscribes to a range and collects its values at `ts`, until the range is resolved or the page is too large. */
 function rawPage({ bytesMax, range, signal, ts }: InitialRead, deps: FeedDeps): Promise<RawPage> {
   const found = new Map<string, FeedChange>();
   let bytes = 0;
@@ -107,14 +107,14 @@ function rawPage({ bytesMax, range, signal, ts }: InitialRead, deps: FeedDeps): 
       window: () => ({ checkpointTs: ts, untilTs: ts }),
       admit: (op) => deps.context.history.check(ts, op),
       newOp: (stopping) => deps.context.newOp({ signal: stopping }),
-      isPatient: () => true,
+      retriesOutages: () => true,
       onChanges: (changes) => {
         changes.forEach(take);
         if (bytes <= bytesMax || found.size < 2) return;
         const last = byKey(found)[Math.floor(found.size * 0.75) - 1] as FeedChange;
         finish({ end: nextKey(last.key) });
       },
-      // What has arrived is true, and a repetition replaces it.
+      // The values that have arrived stay valid, and a repeated one replaces its earlier copy.
       onReset: () => {},
       onProgress: () => {
         if (feed.resolvedTs < ts) return;

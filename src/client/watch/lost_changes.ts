@@ -1,9 +1,10 @@
 /**
- * Notices that a store has lost changes that it has sent, as when its disk is put back to an earlier state.
+ * Detects that a store has lost changes that it had already sent, as when its disk is reverted to an earlier state.
  *
- * Nothing on such a server remembers the lost time, and its timestamps follow the clock, so the position of a watch
- * looks valid there. But a Region loses the end of its history, and never a part in between. So a watch remembers the
- * newest version that it has had from each Region, the *witness*, and asks for it before it subscribes again.
+ * Such a server has no record of the lost period, and its timestamps follow the clock, so the position of a watch looks
+ * valid there. But a Region can only lose the end of its history, never a part in the middle. So a watch remembers the
+ * newest version that it has received from each Region, the *witness*, and checks that it still exists before it
+ * subscribes again.
  */
 import { fallbackTo, keyInRange, nextKey } from "../../base/index.js";
 import type { WireRange } from "../key_mode.js";
@@ -13,9 +14,9 @@ import type { Witness } from "./types.js";
 
 export class LostChangeCheck {
   readonly #deps: FeedDeps;
-  /** By region. Those of regions that have merged go at the next check. */
+  /** By region id. The entries of regions that have merged are removed at the next check. */
   readonly #newest = new Map<number, Witness>();
-  readonly #asking = new Set<RangeFeed>();
+  readonly #checkFeeds = new Set<RangeFeed>();
 
   constructor(deps: FeedDeps) {
     this.#deps = deps;
@@ -25,9 +26,9 @@ export class LostChangeCheck {
     if (commitTs > (this.#newest.get(regionId)?.commitTs ?? 0n)) this.#newest.set(regionId, { commitTs, key });
   }
 
-  /** Ends dead writers that keep a store from answering. */
+  /** Resolves the locks of dead writers, which would keep a check from finishing. */
   tick(): void {
-    for (const feed of this.#asking) feed.tick();
+    for (const feed of this.#checkFeeds) feed.tick();
   }
 
   /** Throws WatchTooOld, for a watch at `position`, if the cluster lacks a witness within `range`. */
@@ -38,7 +39,8 @@ export class LostChangeCheck {
     for (const [at, [regionId, witness]] of within.entries()) {
       if (await this.#isLost(witness, signal)) {
         const { context } = this.#deps;
-        // A PD that was put back with the store may give timestamps that this client has had, and so refuses.
+        // A PD that was reverted with the store may issue timestamps that this client has already seen. The client
+        // refuses those, hence the fallback.
         const nowTs = await context.timestamp(context.newOp({ signal })).catch(fallbackTo(position));
         throw new WatchTooOldError(position, nowTs, "rollback");
       }
@@ -46,13 +48,16 @@ export class LostChangeCheck {
     }
   }
 
-  /** Subscribes to the witness's key from just before it. If GC has passed that, nothing can be told. */
+  /**
+   * Subscribes to the witness's key from just before its commit. If GC has passed that point, the witness counts as
+   * present.
+   */
   #isLost({ commitTs, key }: Witness, signal: AbortSignal): Promise<boolean> {
     const { context } = this.#deps;
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {
         signal.removeEventListener("abort", onAbort);
-        this.#asking.delete(feed);
+        this.#checkFeeds.delete(feed);
         feed.stop();
         settle();
       };
@@ -62,7 +67,7 @@ export class LostChangeCheck {
         window: () => ({ checkpointTs: commitTs - 1n, untilTs: commitTs }),
         admit: async () => {},
         newOp: (stopping) => context.newOp({ signal: stopping }),
-        isPatient: () => true,
+        retriesOutages: () => true,
         onChanges: (changes) => {
           if (changes.some((it) => it.commitTs === commitTs)) end(() => resolve(false));
         },
@@ -72,7 +77,7 @@ export class LostChangeCheck {
         },
         onFailed: (error) => end(() => (error instanceof WatchTooOldError ? resolve(false) : reject(error))),
       });
-      this.#asking.add(feed);
+      this.#checkFeeds.add(feed);
       if (signal.aborted) onAbort();
       else signal.addEventListener("abort", onAbort);
     });

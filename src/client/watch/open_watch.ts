@@ -1,10 +1,10 @@
 /**
- * One running watch: its beginning, the way from the feed through the timeline to the reader, and its
- * end. It receives from the moment of its creation, whether the reader has asked yet or not.
+ * One running watch: its start, the flow of changes from the feed through the timeline to the reader, and its end. It
+ * receives changes from the moment of its creation, whether or not the reader has asked for any.
  *
- * Memory: the timeline may take one share of `bufferBytes`. While the queue holds a share or more,
- * nothing further is released into it, so it holds less than two. The watch then unsubscribes, and
- * subscribes again at its position when the reader has caught up.
+ * Memory: `bufferBytes` is divided into three shares, and the timeline may take one. While the queue holds a share or
+ * more, nothing further is released into it, so it holds less than two. The watch then unsubscribes, and subscribes
+ * again at its position when the reader has caught up.
  */
 import { setMaxListeners } from "node:events";
 import {
@@ -37,7 +37,7 @@ const RAW_NEEDS_OWN_PD = "Use a current version of Rutile's PD, or open(), whose
 
 const SHARES = 3;
 
-/** The hold on GC follows the position of a watch at most so often. */
+/** The minimum interval at which the GC hold is moved up to the watch's position. */
 const HOLD_FOLLOW_MS = 10_000;
 
 export interface WatchHooks {
@@ -46,7 +46,7 @@ export interface WatchHooks {
   onEnded(): void;
 }
 
-/** Gives a change the form of a view. Throws Undecodable. */
+/** Converts a change to the form of a view. Throws Undecodable. */
 export type ChangeReader<T> = (change: WireChange) => T;
 
 /**
@@ -71,14 +71,14 @@ export class OpenWatch {
   readonly #hooks: WatchHooks;
   readonly #pace: AdvancePace;
   readonly #shareBytes: number;
-  readonly #witnesses: LostChangeCheck;
+  readonly #lostChanges: LostChangeCheck;
   readonly #ended = new AbortController();
   #settleReady = { resolve: (_: bigint): void => {}, reject: (_: unknown): void => {} };
   #isReady = false;
   /** Both are known once PD has given the first timestamp. */
   #timeline: Timeline | undefined;
   #began = { fromTs: 0n, nowTs: 0n };
-  /** Undefined while the watch waits for its reader. */
+  /** Undefined while the watch is paused because its reader is behind. */
   #feed: RangeFeed | undefined;
   /** Released changes. The reader has taken those before #head. */
   #queue: (WireChange | undefined)[] = [];
@@ -100,7 +100,7 @@ export class OpenWatch {
     this.#hooks = hooks;
     this.#holdFollowedMs = this.#nowMs();
     this.#pace = new AdvancePace(this.#nowMs(), plan.packForLog === undefined && plan.keepsNoCheckpoint !== true);
-    this.#witnesses = new LostChangeCheck(deps);
+    this.#lostChanges = new LostChangeCheck(deps);
     this.#shareBytes = plan.bufferBytes / SHARES;
     this.#hasInitialLeft = plan.initial;
     setMaxListeners(0, this.#ended.signal);
@@ -150,7 +150,10 @@ export class OpenWatch {
     }
   }
 
-  /** Stays the same number while all changes come as they are made; undefined while stores look for past ones. */
+  /**
+   * A number that stays the same while changes arrive live and without interruption. Undefined while stores scan for
+   * past changes.
+   */
   get liveRun(): number | undefined {
     return this.#feed?.isInitialized === true ? this.#interruptions : undefined;
   }
@@ -160,7 +163,10 @@ export class OpenWatch {
     return this.#timeline?.position ?? 0n;
   }
 
-  /** Returns the queued changes up to a timestamp, in place of `changes`. Throws if the watch has failed. */
+  /**
+   * An alternative to changes(): removes and returns the queued changes up to a timestamp. Throws if the watch has
+   * failed.
+   */
   take(ts: bigint): WireChange[] {
     if (this.#failure !== undefined) throw this.#failure.error;
     const taken: WireChange[] = [];
@@ -185,12 +191,12 @@ export class OpenWatch {
   tick(): number {
     const [feed, timeline] = [this.#feed, this.#timeline];
     feed?.tick();
-    this.#witnesses.tick();
+    this.#lostChanges.tick();
     if (timeline === undefined) return TICK_MS;
-    const holdMs = this.#followWithHold(timeline);
+    const holdMs = this.#advanceGcHold(timeline);
     const waitMs = this.#pace.waitMs(this.#nowMs(), timeline.position, timeline.dueTs);
-    // Also while a span is not settled, because the stores of the other spans may rest.
-    if (waitMs === 0 && feed !== undefined) this.#askForPresent();
+    // Ask even while a span is not settled, because the stores of the other spans may be idle.
+    if (waitMs === 0 && feed !== undefined) this.#requestAdvance();
     return feed?.isSettled === true ? Math.min(holdMs, waitMs) : TICK_MS;
   }
 
@@ -199,7 +205,7 @@ export class OpenWatch {
   }
 
   /** A failure does no harm, because the next tick tries again. */
-  #askForPresent(): void {
+  #requestAdvance(): void {
     if (this.#isAsking) return;
     const { context } = this.#deps;
     const askedMs = this.#nowMs();
@@ -214,8 +220,8 @@ export class OpenWatch {
       .finally(() => (this.#isAsking = false));
   }
 
-  /** Returns the time until the hold on GC has to follow again. */
-  #followWithHold({ position }: Timeline): number {
+  /** Moves the GC hold up to the position if that is due. Returns the time until it may be due again. */
+  #advanceGcHold({ position }: Timeline): number {
     if (this.#plan.packForLog !== undefined) return Infinity;
     if (this.#plan.keepsNoCheckpoint === true) {
       if (this.#hasInitialLeft) return TICK_MS;
@@ -228,7 +234,7 @@ export class OpenWatch {
     const leftMs = this.#holdFollowedMs + HOLD_FOLLOW_MS - this.#nowMs();
     if (leftMs > 0) return leftMs;
     this.#holdFollowedMs = this.#nowMs();
-    // If GC has passed, the stores say so when the watch needs what is gone.
+    // If GC has already passed, the stores report it when the watch needs the deleted versions.
     this.#holdGc(ts).catch((error: unknown) => logAssertion(this.#deps.context.options.log, error));
     return Infinity;
   }
@@ -269,7 +275,7 @@ export class OpenWatch {
     return this.#deps.context.newOp(isLimited ? { signal, timeoutMs } : { signal });
   }
 
-  /** Lines up for its timestamp before it returns, so that later writes of this client get greater ones. */
+  /** Queues its timestamp request synchronously, so that later writes of this client get greater timestamps. */
   async #begin(): Promise<void> {
     const { context, isRaw } = this.#deps;
     const { since } = this.#plan;
@@ -319,17 +325,17 @@ export class OpenWatch {
     const feed: RangeFeed = new RangeFeed(this.#plan.range, this.#began.nowTs, this.#deps, {
       standing: packForLog ? "none" : "expiring",
       window: () => ({ checkpointTs: timeline.position, untilTs: timeline.horizon }),
-      // A log goes by its own rules, as with GC.
+      // A watch for a backup log makes its own checks of history, as it does for GC.
       admit: async (op, range, signal) => {
         if (packForLog) return;
         await history.check(timeline.position, op);
-        await this.#witnesses.check(range, timeline.position, signal);
+        await this.#lostChanges.check(range, timeline.position, signal);
       },
       onWitness: (regionId, witness) => {
-        if (!packForLog) this.#witnesses.note(regionId, witness);
+        if (!packForLog) this.#lostChanges.note(regionId, witness);
       },
       newOp: (signal) => this.#newOp(signal),
-      isPatient: () => this.#isReady,
+      retriesOutages: () => this.#isReady,
       onChanges: (changes) => {
         for (const change of packForLog ? runsOf(changes, packForLog) : changes)
           if (!isHidden?.(change.key, change.value ?? change.previous)) timeline.add(change);

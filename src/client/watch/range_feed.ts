@@ -1,9 +1,9 @@
 /**
- * Keeps a range of keys subscribed, whatever happens to its regions, leaders and writers. It divides
- * the range into spans, one for each region, and subscribes a span again when its subscription ends.
+ * Keeps a range of keys subscribed through splits, merges, leader changes and dead writers. It divides the range into
+ * spans, one for each region, and subscribes a span again when its subscription ends.
  *
- * Invariants: the spans cover the range without overlapping. A span that is not subscribed has resolved
- * nothing, so the owner's checkpoint stands still until the span has caught up.
+ * Invariants: the spans cover the range without overlapping. A span that is not subscribed has resolved nothing, so the
+ * owner's checkpoint stands still until the span has caught up.
  */
 import { setMaxListeners } from "node:events";
 import { compareBytes, logAssertion } from "../../base/index.js";
@@ -36,16 +36,18 @@ export interface FeedDeps {
 
 export interface FeedOwner {
   readonly standing: SubscribeRequest["standing"];
-  /** Returns the stretch of time for a new subscription. */
+  /** Returns the range of timestamps for a new subscription. */
   window(): Pick<SubscribeRequest, "checkpointTs" | "untilTs">;
-  /** Throws if the cluster that has just answered lacks that stretch. After an outage it may be a restored one. */
+  /**
+   * Throws if the cluster that has just responded lacks that history. After an outage, it may be a restored cluster.
+   */
   admit(op: Backoffer, range: WireRange, signal: AbortSignal): Promise<void>;
-  /** Takes a version that a region has had. */
+  /** Reports a version that a region has sent; see lost_changes.ts. */
   onWitness?(regionId: number, witness: Witness): void;
   /** Returns the limits of one attempt to find a leader. */
   newOp(signal: AbortSignal): Backoffer;
-  /** Returns whether the feed continues trying when such an attempt finds the cluster unavailable. */
-  isPatient(): boolean;
+  /** Returns whether the feed keeps retrying when such an attempt finds the cluster unavailable. */
+  retriesOutages(): boolean;
   onChanges(changes: readonly FeedChange[]): void;
   /** What has arrived for a range may be incomplete, and will be sent again. */
   onReset(range: WireRange): void;
@@ -63,11 +65,11 @@ interface Span {
   /** The resolved timestamp at the last tick, and whether a lock keeps it from rising. */
   tickedTs: bigint;
   isHeldByLock: boolean;
-  /** Subscriptions in a row that have ended before they were initialized. */
+  /** How many consecutive subscriptions have ended before they were initialized. */
   failures: number;
 }
 
-/** A store refuses a whole stream for one of its watches. The others get through at a later try. */
+/** A store refuses a whole stream because of one of its watches. The other watches succeed on a later attempt. */
 const REFUSALS_MAX = 5;
 
 function spanOf(range: WireRange, failures = 0): Span {
@@ -75,7 +77,7 @@ function spanOf(range: WireRange, failures = 0): Span {
   return { range, subscription: undefined, failures, ...progress };
 }
 
-/** Returns the watch whose resolved timestamps hold for a span. */
+/** Returns the StoreWatch whose resolved timestamp applies to a span. */
 function watchOf({ isInitialized, subscription }: Span): StoreWatch | undefined {
   return isInitialized ? subscription?.watch : undefined;
 }
@@ -98,10 +100,10 @@ export class RangeFeed {
   /** The owner waits for all spans to be resolved this far. */
   #wantedTs: bigint;
   #isResolvingLocks = false;
-  /** What #leastByStore has found. Invariant: it is dropped when a span changes. */
+  /** The cached result of #leastByStore(). Invariant: it is dropped when a span changes. */
   #summary: Map<StoreWatch | undefined, bigint> | undefined;
 
-  /** Subscribes. The owner is called in later turns only. */
+  /** Subscribes to the range. The owner is only called asynchronously. */
   constructor(range: WireRange, wantedTs: bigint, deps: FeedDeps, owner: FeedOwner) {
     this.#deps = deps;
     this.#owner = owner;
@@ -121,18 +123,18 @@ export class RangeFeed {
     return least;
   }
 
-  /** Whether every span is subscribed and has sent what was there before. */
+  /** Whether every span is subscribed and has finished its initial scan. */
   get isInitialized(): boolean {
     return !this.#leastByStore().has(undefined);
   }
 
-  /** Whether `tick` has nothing to look for until the next message or reset. */
+  /** Whether tick() has nothing to do until the next message or reset. */
   get isSettled(): boolean {
     for (const span of this.#spans) if (!span.isInitialized || isHeld(span)) return false;
     return true;
   }
 
-  /** Looks for a span that a lock has held back since the last tick. */
+  /** Resolves the locks in each span that a lock has held back since the last tick. */
   tick(): void {
     const stuck: Span[] = [];
     for (const span of this.#spans) {
@@ -163,8 +165,8 @@ export class RangeFeed {
   }
 
   /**
-   * Returns the least timestamp that the spans of each store have got by themselves. Those that are not
-   * initialized stand under undefined. So a timestamp for a whole store needs no look at its spans.
+   * Returns, for each store, the lowest resolved timestamp that its spans have received individually. Spans that are
+   * not initialized are listed under undefined. With this, a timestamp for a whole store needs no pass over its spans.
    */
   #leastByStore(): ReadonlyMap<StoreWatch | undefined, bigint> {
     if (this.#summary !== undefined) return this.#summary;
@@ -196,7 +198,7 @@ export class RangeFeed {
       try {
         return await this.#subscribe(span, this.#owner.newOp(signal));
       } catch (error) {
-        if (!this.#owner.isPatient()) throw error;
+        if (!this.#owner.retriesOutages()) throw error;
         tolerate(error, context);
         span.failures++;
       }
@@ -244,16 +246,16 @@ export class RangeFeed {
   }
 
   /**
-   * Returns the address of the region's leader; undefined if the region has changed. A scan for no
-   * pairs finds it with the time-outs and retries of any request. It also meets the access rules and
-   * the check of the key mode, so that a watch that breaks them fails alone and not with its stream.
+   * Returns the address of the region's leader, or undefined if the region has changed. A scan with limit 0 finds the
+   * leader with the usual timeouts and retries. It also goes through the access rules and the key mode check, so a
+   * watch that violates them fails alone, without ending the shared stream.
    */
   async #findLeader(region: CachedRegion, range: WireRange, op: Backoffer): Promise<string | undefined> {
     const { isRaw, parts } = this.#deps;
     const { body, command } = rangeProbe(isRaw, range);
-    const answer = await parts.sender.send(region, command, body, op);
-    if (answer === RELOAD) return undefined;
-    const error = "kvs" in answer ? answer.kvs[0]?.error : answer.error;
+    const response = await parts.sender.send(region, command, body, op);
+    if (response === RELOAD) return undefined;
+    const error = "kvs" in response ? response.kvs[0]?.error : response.error;
     if (error?.abort) throw refusal("watch", error.abort);
     return parts.sender.leaderAddress(region, op);
   }
@@ -265,7 +267,9 @@ export class RangeFeed {
     this.#owner.onChanges(changes);
   }
 
-  /** A store resolves its own changes at once. The other stores have to be told of them. */
+  /**
+   * A store advances its resolved timestamp past its own changes at once. The other stores must be asked to advance.
+   */
   readonly #afterMessage = (): void => {
     if (this.#stopping.signal.aborted) return;
     for (const [watch, own] of this.#leastByStore()) {
@@ -287,14 +291,14 @@ export class RangeFeed {
     }
   }
 
-  /** Finishes the transactions of dead writers in a span, as a writer would that met their locks. */
+  /** Resolves the locks of dead writers in a span, as a writer would on meeting them. */
   async #resolveLocks({ range, tickedTs: resolvedTs }: Span): Promise<void> {
     const { context, resolver } = this.#deps;
     const newOp = (): Backoffer => context.newOp({ signal: this.#stopping.signal });
     for await (const page of lockPages(context, range, await context.timestamp(newOp()))) {
       const locks = page.locks.filter(({ isPessimistic }) => !isPessimistic);
       const holding = locks.filter(({ startTs }) => startTs <= resolvedTs);
-      // While the oldest writer lives, the others make no difference, and it may have many locks.
+      // While the oldest writer is alive, resolving the others would not help, and it may have many locks.
       if ((await resolver.forWrite(holding, newOp())) > 0) return;
       const younger = locks.filter(({ startTs }) => startTs > resolvedTs);
       await resolver.forWrite(younger, newOp());

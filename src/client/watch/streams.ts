@@ -1,9 +1,9 @@
 /**
- * The streams of rutilepb.ChangeFeed: one to each store, shared by all watches of a client, and open
- * while it has a subscription. This file knows the messages; rutilepb.proto explains them.
+ * The streams of rutilepb.ChangeFeed: one to each store, shared by all watches of a client, and open while it has a
+ * subscription. This file knows the messages; rutilepb.proto explains them.
  *
- * A stream is always read at full speed. A watch that has too much unsubscribes, so a slow reader
- * holds up neither the store nor other watches.
+ * A stream is always read at full speed. A watch whose buffer is full unsubscribes, so a slow reader delays neither the
+ * store nor other watches.
  */
 import { errorMessage } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
@@ -24,9 +24,12 @@ export interface SubscribeRequest {
   readonly range: WireRange;
   readonly isRaw: boolean;
   readonly checkpointTs: bigint;
-  /** The store may leave out what happens later. */
+  /** The store may omit changes after this timestamp. */
   readonly untilTs: bigint;
-  /** Which of the values at the checkpoint are wanted. A watch for a log wants none. */
+  /**
+   * Which *standing* values to send, that is, values that already exist at the checkpoint. A watch for a backup log
+   * wants none.
+   */
   readonly standing: "none" | "expiring" | "all";
 }
 
@@ -37,7 +40,7 @@ export interface SubscriptionListener {
   /** `standing` is the newest version at the checkpoint, if the store names one. */
   onInitialized(standing: Witness | undefined): void;
   onResolved(ts: bigint, isHeldByLock: boolean): void;
-  /** Nothing follows. It is not called after cancel(). */
+  /** The last event of a subscription. It is not called after cancel(). */
   onEnd(end: SubscriptionEnd): void;
   readonly hasMoved: HasMoved;
   /** Called after all events of a message, and once if several subscriptions share the function. */
@@ -46,7 +49,7 @@ export interface SubscriptionListener {
 
 /** The subscriptions of a watch at one store. */
 export interface StoreWatch {
-  /** All of them that are initialized are resolved at least this far. */
+  /** All of these subscriptions that are initialized are resolved at least this far. */
   readonly resolvedTs: bigint;
   /** Asks the store to resolve them up to `ts` soon, unless the store knows that already. */
   advance(ts: bigint): void;
@@ -60,13 +63,13 @@ export interface StoreSubscription {
 /** The subscriptions of one watch id on one stream. */
 interface Group extends StoreWatch {
   resolvedTs: bigint;
-  /** That of its listeners, which all belong to one watch. */
+  /** The callback that its listeners share, since they all belong to one watch. */
   readonly afterMessage: () => void;
-  /** By region. One that is cancelled has no listener, and stays until the store has ended it. */
+  /** By region id. A cancelled subscription has no listener, and stays until the store has ended it. */
   readonly listeners: Map<number, SubscriptionListener | undefined>;
   /** The store will resolve the group this far without being asked. */
   askedTs: bigint;
-  /** The store resolves the changes of a log only when it is asked. */
+  /** For a backup log, the store advances the resolved timestamp only on request. */
   isForLog: boolean;
 }
 
@@ -112,7 +115,10 @@ function changeOf(change: rutilepb.WatchChange): FeedChange {
   };
 }
 
-/** A log packs the changes of a message at once, and needs no order within a transaction. Hot path. */
+/**
+ * Does not copy: a backup log packs the changes of a message at once, and needs no order within a transaction. Hot
+ * path.
+ */
 function loggedChangeOf({ commitTs, current, key }: rutilepb.WatchChange): FeedChange {
   return {
     key,
@@ -153,7 +159,7 @@ export class FeedStreams {
     return ++this.#lastWatchId;
   }
 
-  /** Subscribes at the store with this address. The listener is called in later turns only. */
+  /** Subscribes at the store with this address. The listener is only called asynchronously. */
   subscribe(address: string, request: SubscribeRequest, listener: SubscriptionListener): StoreSubscription {
     const stream = this.#streams.get(address) ?? this.#open(address);
     const regionId = request.region.id;
@@ -235,7 +241,7 @@ export class FeedStreams {
     for (const afterMessage of touched) afterMessage();
   }
 
-  /** Passes an event to its listener, and returns that. */
+  /** Passes an event to its listener, and returns the listener. */
   #dispatch(stream: Stream, event: rutilepb.WatchEvent): Pick<SubscriptionListener, "afterMessage"> | undefined {
     const [watchId, regionId] = [toNearestNumber(event.watchId), toNearestNumber(event.regionId)];
     const group = stream.groups.get(watchId);
@@ -244,7 +250,7 @@ export class FeedStreams {
       group.resolvedTs = toBigInt(event.resolvedTs);
       return group;
     }
-    // What the store has said of all subscriptions does not hold for a new one.
+    // The store's earlier resolved timestamp for the whole group does not apply to a new subscription.
     if (event.isInitialized) group.resolvedTs = 0n;
     const listener = group.listeners.get(regionId);
     if (event.end) {

@@ -1,14 +1,13 @@
 /**
- * Puts the changes of a watch into the order of their timestamps, and adds a deletion for each value
- * that expires. Pure.
+ * Orders the changes of a watch by timestamp, and adds a deletion for each value that expires. Pure.
  *
- * Stores send changes in any order. The timeline keeps them until all stores have resolved their
- * timestamps, and keeps each value that will expire until a change replaces it or its time has come.
- * When that takes too much memory, it forgets what lies furthest ahead and lowers its horizon. At the
- * horizon the watch subscribes again, and the stores send the forgotten part once more.
+ * Stores send changes in any order. The timeline keeps them until all stores have resolved their timestamps, and keeps
+ * each value that will expire until a change replaces it or it expires. When that takes too much memory, it drops the
+ * entries with the latest timestamps, and lowers its *horizon* to the last one that it keeps. At the horizon the watch
+ * subscribes again, and the stores send the dropped part once more.
  *
- * Invariants: everything up to `position` has been released, once. Nothing that has arrived with a
- * timestamp up to `horizon` has been forgotten. The timeline never releases beyond its horizon.
+ * Invariants: everything up to `position` has been released exactly once. Nothing that has arrived with a timestamp up
+ * to `horizon` has been dropped. The timeline never releases beyond its horizon.
  */
 import { assert, keyInRange, MinHeap } from "../../base/index.js";
 import { composeTs, TS_MAX } from "../../format/codec/index.js";
@@ -23,7 +22,7 @@ interface Entry {
   readonly change: FeedChange;
 }
 
-/** The shortest stretch of time that the stores are asked for, as a difference of timestamps. */
+/** The shortest range of timestamps that a subscription asks for. */
 const WINDOW_MIN = composeTs(1n, 0n);
 
 /**
@@ -48,7 +47,7 @@ function wireChangeOf({ change, isExpiry, ts }: Entry): WireChange {
 export class Timeline {
   readonly #bytesMax: number;
   #entries = new MinHeap(compareEntries);
-  /** The expiry that counts for each key. Other expiries among the entries are obsolete. */
+  /** The current expiry of each key. Any other expiry entry of that key is obsolete. */
   readonly #expiries = new Map<string, Entry>();
   #bytes = 0;
   /** Above #bytesMax only while the changes of a single timestamp need that much. */
@@ -75,7 +74,7 @@ export class Timeline {
     return this.#horizon;
   }
 
-  /** The watch has something to do when its position gets here; TS_MAX if nothing is foreseen. */
+  /** The next timestamp at which there is something to release, or the horizon. TS_MAX if there is neither. */
   get dueTs(): bigint {
     const nextTs = this.#entries.peek()?.ts ?? TS_MAX;
     return nextTs < this.#horizon ? nextTs : this.#horizon;
@@ -86,8 +85,8 @@ export class Timeline {
   }
 
   /**
-   * Takes what a subscription at the present position has sent. A commit at or below the position was
-   * still a lock when the store looked for standing values. It is never released, but corrects those.
+   * Adds a change that a subscription at the current position has sent. A commit at or below the position was still a
+   * lock when the store scanned for standing values. It is never released, but it corrects those values.
    */
   add(change: FeedChange): void {
     if (change.isStanding) this.#trackExpiry(change);
@@ -122,8 +121,8 @@ export class Timeline {
   }
 
   /**
-   * Forgets everything, before all subscriptions begin anew. If the last ones had to leave something
-   * out, the new horizon asks the stores for about as much as will fit.
+   * Forgets everything, before all subscriptions start again. If the previous ones did not fit in memory, the new
+   * horizon asks the stores for about as much as will fit.
    */
   restart(): void {
     this.#retain(() => false);
@@ -169,7 +168,9 @@ export class Timeline {
     });
   }
 
-  /** When memory is full, keeps the earliest entries that fill half of it, and whole timestamps. */
+  /**
+   * When memory is full, keeps the earliest entries that fill half of it. It never splits the entries of one timestamp.
+   */
   #keepBound(): void {
     if (this.#bytes <= this.#shedAtBytes) return;
     const kept = new MinHeap(compareEntries);
@@ -196,10 +197,10 @@ export class Timeline {
   }
 }
 
-/** Joins the changes of a log into runs, so that ordering them costs nothing for each key. Pure. Hot path. */
 /**
- * Returns one change for each stretch with the same commit_ts. `changes` come from one subscription, and a timeline
- * forgets only whole subscriptions, so the first key of a run stands for all.
+ * For a backup log: packs each run of consecutive changes with the same commit_ts into one change, so that ordering
+ * them has no cost per key. `changes` come from one subscription, and a timeline forgets only whole subscriptions, so
+ * the first key of a run can represent all of them. Hot path.
  */
 export function runsOf(changes: readonly FeedChange[], pack: PackRun): FeedChange[] {
   const runs: FeedChange[] = [];

@@ -1,4 +1,4 @@
-/** What the parts of a watch pass to each other. Keys are in the form of requests. */
+/** What the parts of a watch pass to each other. Keys are in request form. */
 import type { WireRange } from "../key_mode.js";
 import type { IsHidden } from "../txn/internal_keys.js";
 
@@ -14,14 +14,14 @@ export interface FeedChange {
   /** The value is gone for reads from this timestamp on; 0n means never. */
   readonly expiresTs: bigint;
   readonly previous: Uint8Array | undefined;
-  /** Whether this is no change, but a value that the key had at the checkpoint. */
+  /** Whether this is not a change, but a value that the key already had at the checkpoint. */
   readonly isStanding: boolean;
 }
 
 /** A version by which a watch can tell whether a store still has what it has sent; see lost_changes.ts. */
 export type Witness = Pick<FeedChange, "key" | "commitTs">;
 
-/** A change as the reader gets it, before a view has given it its form. */
+/** A change as the reader gets it, before a view has decoded it. */
 export interface WireChange {
   readonly key: Uint8Array;
   readonly timestamp: bigint;
@@ -39,11 +39,14 @@ export interface WatchPlan {
   readonly initial: boolean;
   readonly isHidden?: IsHidden | undefined;
   /**
-   * A log gets values with their expiries, and neither previous values nor a change when one expires.
-   * Its writer holds GC back by itself. Each of its changes stands for a run of them, which is its value.
+   * Set for a backup log. It gets values with their expiries, but neither previous values nor a change when a value
+   * expires. Its writer holds GC back itself. Each change that it takes has a packed run of changes as its value.
    */
   readonly packForLog?: PackRun;
-  /** Its owner begins anew after WatchTooOld. So it need not hold GC back, nor advance while nothing changes. */
+  /**
+   * Set if the owner starts over after WatchTooOld. The watch then need not hold GC back, nor advance while nothing
+   * changes.
+   */
   readonly keepsNoCheckpoint?: boolean;
   readonly since: bigint | undefined;
   readonly bufferBytes: number;

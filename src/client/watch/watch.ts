@@ -1,4 +1,4 @@
-/** The published face of a watch: the changes in the form of a view, for `for await`. */
+/** The public interface of a watch: an async iterator of changes, decoded by a view. */
 
 import { reportedElsewhere } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
@@ -47,8 +47,11 @@ export interface Watch<K = Uint8Array, V = Uint8Array> extends AsyncIterableIter
   return(): Promise<IteratorResult<Change<K, V>, undefined>>;
 }
 
-interface Manner extends Pick<WatchPlan, "keepsNoCheckpoint"> {
-  /** Whether it counts as a waiting call until it is ready, and passes over the keys of locks and queues. */
+interface WatchMode extends Pick<WatchPlan, "keepsNoCheckpoint"> {
+  /**
+   * Whether a program has called watch(). It then counts as a waiting call until it is ready, and skips the keys of
+   * locks and queues.
+   */
   readonly isOfProgram?: boolean;
 }
 
@@ -63,7 +66,7 @@ function sourceOf<F extends Form>(
   watches: Watches,
   coding: Coding<F>,
   given: WatchArguments,
-  { isOfProgram, ...manner }: Manner,
+  { isOfProgram, ...watchMode }: WatchMode,
 ): Source<Change<unknown, unknown>> {
   const { mode } = watches;
   const { givesArrays, plan } = toWatchCall(mode, given);
@@ -71,14 +74,14 @@ function sourceOf<F extends Form>(
   const isHidden = isOfProgram === true ? hiddenIn(plan.range, mode, {}) : undefined;
   let watch: OpenWatch;
   try {
-    watch = watches.begin({ isHidden, ...plan, ...manner });
+    watch = watches.begin({ isHidden, ...plan, ...watchMode });
   } catch (error) {
     leave?.();
     throw error;
   }
   // Assertions: the reader of the watch gets the same error.
   if (leave !== undefined) watch.ready.then(leave, leave);
-  // The reader may never have met the old value, so that must not keep it from the new one.
+  // An undecodable previous value must not fail the change, because the reader may never have needed that value.
   const readPrevious = (bytes: Uint8Array | undefined, key: Uint8Array) => {
     try {
       return { previous: bytes && coding.value(bytes, key, mode) };
@@ -103,7 +106,7 @@ function sourceOf<F extends Form>(
   };
 }
 
-/** As with a scan, the error of a call that is refused reaches the code that reads. */
+/** A source for a refused call. As with a scan, the error is thrown to the code that iterates. */
 function refusedSource<T>(error: unknown): Source<T> {
   const ready = Promise.reject<bigint>(error);
   ready.catch(reportedElsewhere);
@@ -118,12 +121,12 @@ export function beginWatch<F extends Form>(
   watches: Watches,
   coding: Coding<F>,
   given: WatchArguments,
-  manner: Manner = {},
+  watchMode: WatchMode = {},
 ): Watch<unknown, unknown> {
   type Step = Promise<IteratorResult<Change<unknown, unknown>, undefined>>;
   let source: Source<Change<unknown, unknown>>;
   try {
-    source = sourceOf(watches, coding, given, manner);
+    source = sourceOf(watches, coding, given, watchMode);
   } catch (error) {
     // Assertions: the reader of the watch gets it.
     source = refusedSource(error);

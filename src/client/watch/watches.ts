@@ -1,4 +1,4 @@
-/** The watches of one client: begins them, gives them their ticks, and ends them with the client. */
+/** The watches of one client: starts them, drives them from one timer, and ends them when the client closes. */
 import { setMaxListeners } from "node:events";
 import { HOUR_MS } from "../../base/index.js";
 import type { ClientParts } from "../connect.js";
@@ -19,7 +19,7 @@ const REST_MAX_MS = HOUR_MS;
 /** For a client that watches raw pairs. */
 export interface RawWatching {
   readonly parts: ClientParts;
-  /** Its raw writes pass this gate. */
+  /** The client's raw writes wait at this barrier. */
   readonly gate: WatchBarrier;
   /** Throws if its raw pairs have no change feed. */
   readonly admit: () => void;
@@ -61,8 +61,8 @@ export class Watches {
     const watch = new OpenWatch(plan, this.#deps, { needsTick: this.#needsTick, onEnded });
     this.#open.add(watch);
     this.#needsTick();
-    // A store stamps raw writes from a supply of timestamps that may be older than the watch. It takes
-    // a new supply before it initializes a subscription.
+    // A store stamps raw writes from a cached batch of timestamps that may be older than the watch. It fetches a new
+    // batch before it initializes a subscription, so raw writes wait until the watch is ready.
     this.#raw?.gate.shut(watch.ready, range);
     if (signal instanceof EventTarget) setMaxListeners(0, signal);
     if (signal?.aborted === true) onAbort();

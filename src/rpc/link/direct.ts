@@ -159,10 +159,7 @@ export type WriteOutcome =
   /** A newer version, or a lock, is in the way. `error` is an encoded kvrpcpb.KeyError. */
   | { readonly kind: "conflict"; readonly error: Uint8Array }
   | { readonly kind: "locked"; readonly error: Uint8Array }
-  /**
-   * Not written for any other reason. The client repeats the write as an ordinary transaction, which reports the
-   * reason.
-   */
+  /** Not written for any other reason. The client falls back to requests by Region, which report the reason. */
   | { readonly kind: "declined" }
   /** No response has arrived, or the store itself does not know the outcome. */
   | { readonly kind: "unknown"; readonly why: string };

@@ -18,7 +18,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
     name: "applied_write_repeated",
     what: "a raw write is sent again although the store says that it has applied it",
     file: "src/client/region/request.ts",
-    edits: [{ find: "if (answer.writeApplied)", replace: "if (false)" }],
+    edits: [{ find: "if (response.writeApplied)", replace: "if (false)" }],
     workload: "once",
   },
   {

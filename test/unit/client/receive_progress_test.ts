@@ -7,21 +7,21 @@ import { ReceiveProgress } from "../../../src/client/rpc/receive_progress.js";
 
 test("an answer is under way while parts of it come", () => {
   const arrivals = new ReceiveProgress();
-  assert.is(arrivals.isUnderWay(0), false, "no connection");
+  assert.is(arrivals.isReceiving(0), false, "no connection");
   const socket = { bytesRead: 0 };
   arrivals.watch(socket);
   socket.bytesRead = 100;
-  assert.is(arrivals.isUnderWay(0), false, "pings are no answer");
+  assert.is(arrivals.isReceiving(0), false, "pings are no answer");
   socket.bytesRead = 5000;
-  assert.is(arrivals.isUnderWay(1000), true);
-  assert.is(arrivals.isUnderWay(5900), true, "a pause");
-  assert.is(arrivals.isUnderWay(6000), false, "it has stopped");
+  assert.is(arrivals.isReceiving(1000), true);
+  assert.is(arrivals.isReceiving(5900), true, "a pause");
+  assert.is(arrivals.isReceiving(6000), false, "it has stopped");
   socket.bytesRead = 5001;
-  assert.is(arrivals.isUnderWay(7000), true, "and goes on");
-  arrivals.onAnswer();
-  assert.is(arrivals.isUnderWay(7001), false, "it is complete");
+  assert.is(arrivals.isReceiving(7000), true, "and goes on");
+  arrivals.onResponse();
+  assert.is(arrivals.isReceiving(7001), false, "it is complete");
   arrivals.watch({ bytesRead: 2000 });
-  assert.is(arrivals.isUnderWay(7002), true, "another connection counts anew");
+  assert.is(arrivals.isReceiving(7002), true, "another connection counts anew");
 });
 
 test("large pairs count at once, small ones by and by", () => {

@@ -1,4 +1,4 @@
-/** The runs of a worker's handler: their contexts, their signals and their time limit. */
+/** Runs a worker's handler, once for each attempt at a job, with its async context, its signal and its time limit. */
 import { AsyncResource } from "node:async_hooks";
 import { types } from "node:util";
 import { logAssertion } from "../../../base/index.js";
@@ -17,7 +17,7 @@ export interface WorkerSetup {
   readonly handler: JobHandler<unknown>;
 }
 
-interface Run {
+interface RunningAttempt {
   readonly controller: AbortController;
   readonly cancelLimit: (() => void) | undefined;
 }
@@ -36,7 +36,7 @@ export class HandlerAttempts {
   readonly #onEnd: () => void;
   /** The stores of AsyncLocalStorage at the call of work(). */
   readonly #origin = new AsyncResource(RESOURCE_TYPE);
-  readonly #open = new Map<Claim, Run>();
+  readonly #open = new Map<Claim, RunningAttempt>();
   #isRecalled = false;
 
   /** `onEnd` is called when a claim has got its outcome. */
@@ -59,24 +59,26 @@ export class HandlerAttempts {
       ? jobs.context.parts.time.after(earlyMs + plan.jobTimeoutMs, onLimit, true)
       : undefined;
     this.#open.set(claim, { controller, cancelLimit });
-    // enterWith() changes the resource in which it is called, so each run needs its own.
+    // enterWith() changes the resource in which it is called, so each attempt needs its own.
     this.#origin.runInAsyncScope(() =>
       new AsyncResource(RESOURCE_TYPE).runInAsyncScope(() => void this.#run(claim, controller, earlyMs)),
     );
   }
 
-  /** Tells the handlers that others may run their jobs. */
+  /** Aborts the handlers' signals, because other workers may now run their jobs. */
   abort(): void {
     for (const [{ job }, { controller }] of this.#open) controller.abort(jobLost(job.id));
   }
 
-  /** As abort(). However a handler ends then, its job is handed back: it may have returned half-way. */
+  /**
+   * Like abort(), and each job is requeued however its handler ends, because the handler may have returned half-way.
+   */
   recall(): void {
     this.#isRecalled = true;
     this.abort();
   }
 
-  /** Returns how long the wall clock needs to reach the time of a job that PD's time has reached. */
+  /** PD's time says that the job is due. Returns how long to wait until the wall clock agrees. */
   #earlyMs({ delayMs, dueMs, job: { scheduledMs, atMs = scheduledMs } }: Claim): number {
     if (atMs === undefined && delayMs === 0) return 0;
     const wallMs = this.#setup.jobs.context.parts.time.wallMs?.() ?? Infinity;
@@ -100,7 +102,7 @@ export class HandlerAttempts {
         id,
         value: decode(bytes, mode.toWire(claim.key), mode),
         attempt,
-        // Node makes a signal only when it is asked for, and most handlers never ask.
+        // Node creates the signal lazily, and most handlers never use it.
         get signal() {
           return controller.signal;
         },
@@ -147,7 +149,7 @@ export class HandlerAttempts {
   }
 }
 
-/** `instanceof` throws at a revoked proxy. */
+/** `instanceof` throws on a revoked proxy. */
 function isUnrecoverable(thrown: unknown): boolean {
   return types.isNativeError(thrown) && thrown instanceof UnrecoverableError;
 }

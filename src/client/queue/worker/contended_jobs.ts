@@ -27,8 +27,8 @@ export class ContendedJobs {
   readonly #signal: AbortSignal;
   readonly #wake: () => void;
   readonly #tasks: SideTasks;
-  /** By map key: whether a claim has lost on a gate since the last side task for that gate. */
-  readonly #hasLost = new RecentMap<string, boolean>(SIDE_TASKS_MAX);
+  /** By map key: whether a claim has conflicted on a gate since the last side task for that gate. */
+  readonly #hasConflicted = new RecentMap<string, boolean>(SIDE_TASKS_MAX);
   /** By map key: the pointers that side tasks have locked. An abort releases the lock. */
   readonly #turns = new Map<string, AbortController>();
   #lastHolderTs = 0n;
@@ -41,7 +41,7 @@ export class ContendedJobs {
     this.#tasks = new SideTasks(jobs.context, signal, (gate) => this.#resume(gate));
   }
 
-  /** The locks that wait for a round. The round that begins next aborts them at its end. */
+  /** The pointer locks that are being held for the next round. That round aborts them when it ends. */
   get turns(): readonly AbortController[] {
     return this.#turns.size === 0 ? [] : [...this.#turns.values()].filter(({ signal }) => !signal.aborted);
   }
@@ -56,18 +56,19 @@ export class ContendedJobs {
   }
 
   /**
-   * Returns whether rounds skip the job `lost` from now on. That takes a second loss on its gate, or to the same lock
-   * holder (0n: none), since a single loss is the usual race among workers.
+   * Returns whether rounds skip the job `lost`, whose claim has conflicted, from now on. That requires a second
+   * conflict on its gate, or with the same lock holder (0n if none), because a single conflict is the usual race among
+   * workers.
    *
-   * A conflict names one key, but each job with a key that the round has `taken` may be contended. They are set aside
-   * together. One by one, the first would be back before the last is found, and no round would ever commit.
+   * A conflict names only one key, but every job with a key that the round has `taken` may be contended. They are set
+   * aside together. One by one, the first would be back before the last was found, and no round would ever commit.
    */
   onLostClaim(lost: WaitingJob, taken: readonly WaitingJob[], holderTs: bigint): boolean {
     const isRepeated =
-      this.#hasLost.get(mapKey(this.#gateOf(lost))) || (holderTs !== 0n && holderTs === this.#lastHolderTs);
+      this.#hasConflicted.get(mapKey(this.#gateOf(lost))) || (holderTs !== 0n && holderTs === this.#lastHolderTs);
     this.#lastHolderTs = holderTs;
     const suspects = lost.job.key === undefined ? [lost] : taken.filter(({ job }) => job.key !== undefined);
-    for (const suspect of suspects) this.#hasLost.set(mapKey(this.#gateOf(suspect)), !isRepeated);
+    for (const suspect of suspects) this.#hasConflicted.set(mapKey(this.#gateOf(suspect)), !isRepeated);
     return isRepeated && suspects.map((suspect) => this.#setAside(suspect)).includes(true);
   }
 
@@ -87,7 +88,9 @@ export class ContendedJobs {
     return this.skips(suspect);
   }
 
-  /** It is the short-lived lock of a retry: a handler may block the event loop, or exit, before it is released. */
+  /**
+   * Takes the short-lived lock of a retry, because a handler may block the event loop, or exit, before it is released.
+   */
   async #lock(key: Uint8Array, options: OperationOptions): Promise<PessimisticLocks> {
     const { context, resolver } = this.#jobs;
     const exclusive = [context.parts.mode.toWire(key)];

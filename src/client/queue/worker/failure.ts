@@ -1,4 +1,4 @@
-/** What is stored of anything that a handler has thrown. */
+/** Converts whatever a handler has thrown into the Failure that is stored with its job. */
 import { inspect, types } from "node:util";
 import { rethrowAssertion } from "../../../base/index.js";
 import { type Failure, plainFailure } from "../layout.js";
@@ -13,12 +13,12 @@ const [NAME_MAX, MESSAGE_MAX, STACK_MAX] = [100, 2000, 8000];
 const ERRORS_MAX = 8;
 const BRIEFLY = { depth: 2, maxArrayLength: 10, maxStringLength: 500, breakLength: Infinity };
 
-/** Those of other realms too, as under Jest. */
+/** Also recognizes errors from other realms, as under Jest. */
 function isError(thrown: unknown): thrown is Error {
   return thrown instanceof Error || types.isNativeError(thrown);
 }
 
-/** Returns what was thrown, then its causes and the errors that it joins. */
+/** Returns what was thrown, followed by its causes and the members of any AggregateError. */
 function chainOf(thrown: unknown): unknown[] {
   const chain = new Set([thrown]);
   for (const link of chain) {
@@ -35,7 +35,7 @@ function messageOf(link: unknown): string {
   return typeof link === "string" && link !== "" ? link : inspect(link, BRIEFLY);
 }
 
-/** Other properties stay out: those of a failed request hold its headers. */
+/** Other properties are omitted, because the error of a failed HTTP request may hold its headers. */
 function stackOf(link: unknown): string {
   if (!isError(link)) return messageOf(link);
   const lines = `${link.stack ?? ""}`.split("\n");

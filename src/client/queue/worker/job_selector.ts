@@ -13,11 +13,13 @@ import { firstIn } from "../sections.js";
 
 /** Busy workers rotate their shares at this interval, so that the share of a slow or dead one does not starve. */
 const SHIFT_MS = 1000;
-/** The keys that one scan reads for each busy worker, and at most. */
-const LOOK_KEYS = 256;
-const LOOK_KEYS_MAX = 4096;
-/** Beside other workers, scans start small and double: most keys are theirs, and a conflict discards the rest. */
-const LOOK_KEYS_FIRST = 32;
+/** How many keys one scan reads for each busy worker, and the most that it reads in total. */
+const SCAN_KEYS = 256;
+const SCAN_KEYS_MAX = 4096;
+/**
+ * With other busy workers, scans start small and double, because most keys are theirs and a conflict discards the rest.
+ */
+const SCAN_KEYS_FIRST = 32;
 /** The length of the hashed suffix, in which adjacent keys differ. */
 const HASHED_BYTES = 16;
 /** Between rotations, each read of values is AHEAD_GROWTH times as large as the last, up to about AHEAD_BYTES. */
@@ -45,16 +47,16 @@ function shareOf(key: Uint8Array, shares: number): number {
 export class JobSelector {
   readonly #layout: QueueLayout;
   #floor: Uint8Array;
-  /** The lowest place that notifications have announced since lowerFloor(). */
+  /** The lowest position that notifications have announced since lowerFloor(). */
   #notified: Uint8Array | undefined;
   /** The keys to try next, in order. */
   #chosen: Uint8Array[] = [];
   /** Where the scan for this worker's share resumes, until the next rotation. */
-  #onward: Uint8Array | undefined;
+  #resumeKey: Uint8Array | undefined;
   #shift = 0;
   #busy = 1;
-  #lookKeys = LOOK_KEYS_FIRST;
-  /** Those of the first chosen keys. The value under a waiting key never changes, but the key may be gone by now. */
+  #scanKeys = SCAN_KEYS_FIRST;
+  /** The values of the first chosen keys. The value of a waiting key never changes, but the key may be gone by now. */
   #values: (Uint8Array | undefined)[] = [];
   #ahead = 0;
   /** Set if the scan of this round has chosen all jobs below this key. */
@@ -88,7 +90,10 @@ export class JobSelector {
     this.hide(key, key);
   }
 
-  /** The floor may have passed the hidden jobs, and a rollback sends no notification. */
+  /**
+   * Makes the jobs of `gate` visible again. It notifies for each, because the floor may have passed them, and a
+   * rollback sends no notification.
+   */
   reveal(gate: Uint8Array): void {
     for (const [name, hidden] of this.#hidden) {
       if (!equalBytes(hidden.gate, gate)) continue;
@@ -122,7 +127,7 @@ export class JobSelector {
     this.#values.shift();
   }
 
-  /** The keys that the round has passed are gone. */
+  /** Raises the floor past the keys that the round has consumed, which are now deleted. */
   onCommit(): void {
     if (this.#chosen.length === 0) this.#floor = this.#chosenUpTo ?? this.#floor;
     this.#chosenUpTo = undefined;
@@ -133,9 +138,9 @@ export class JobSelector {
     this.#chosen = [];
     this.#values = [];
     this.#ahead = 0;
-    this.#lookKeys = LOOK_KEYS_FIRST;
+    this.#scanKeys = SCAN_KEYS_FIRST;
     this.#chosenUpTo = undefined;
-    this.#onward = undefined;
+    this.#resumeKey = undefined;
   }
 
   advanceTo(nowMs: number): void {
@@ -144,13 +149,13 @@ export class JobSelector {
     this.#shift = shift;
   }
 
-  /** Chooses keys. Returns when to look again if this round takes all of them. */
+  /** Scans for jobs and chooses keys. Returns when to scan again if this round takes all of them. */
   async look(txn: Transaction, nowMs: number, share: Promise<Share>, room: number): Promise<number> {
-    const each = this.#busy === 1 ? LOOK_KEYS : Math.min(LOOK_KEYS, this.#lookKeys * room);
-    const limit = Math.min(each * this.#busy, LOOK_KEYS_MAX);
-    this.#lookKeys = Math.min(2 * this.#lookKeys, LOOK_KEYS);
-    const isAtHead = this.#onward === undefined;
-    const start = this.#onward ?? this.#floor;
+    const each = this.#busy === 1 ? SCAN_KEYS : Math.min(SCAN_KEYS, this.#scanKeys * room);
+    const limit = Math.min(each * this.#busy, SCAN_KEYS_MAX);
+    this.#scanKeys = Math.min(2 * this.#scanKeys, SCAN_KEYS);
+    const isAtHead = this.#resumeKey === undefined;
+    const start = this.#resumeKey ?? this.#floor;
     const range = { ...this.#layout.waiting, start };
     const withHidden = limit + this.#hidden.size;
     const scan = firstIn(txn, range, withHidden, { pageSize: limit, keyOnly: true });
@@ -163,11 +168,11 @@ export class JobSelector {
     const future = this.#layout.key("waiting", nowMs + 1);
     const due = keys.filter((key) => compareBytes(key, future) < 0);
     const own = due.filter((key) => shareOf(key, busy) === (rank + this.#shift) % busy);
-    if (own.length === 0 && due.length === limit && each < LOOK_KEYS) return this.look(txn, nowMs, share, room);
+    if (own.length === 0 && due.length === limit && each < SCAN_KEYS) return this.look(txn, nowMs, share, room);
     if (isAtHead) this.#floor = lower(future, first);
     // A worker whose share is empty helps the others.
     this.#chosen = isAtHead && own.length === 0 ? due : own;
-    this.#onward = busy > 1 && due.length === limit ? nextKey(due.at(-1) as Uint8Array) : undefined;
+    this.#resumeKey = busy > 1 && due.length === limit ? nextKey(due.at(-1) as Uint8Array) : undefined;
     if (!isAtHead || due.length === limit || this.#chosen.length < due.length) return nowMs;
     this.#chosenUpTo = future;
     const next = keys[due.length];

@@ -1,6 +1,7 @@
 /**
- * The transactions of one worker. A round stores the outcomes of runs, claims further jobs and renews the lease, all in
- * one commit. One round runs at a time. It never queues for a key: the job on which it conflicts goes to a side task.
+ * The transactions of one worker, called *rounds*. A round stores the outcomes of attempts, claims further jobs and
+ * renews the lease, all in one commit. One round runs at a time. A round never waits for a lock: the job on which it
+ * conflicts goes to a side task.
  *
  * Invariant: a round that claims, or resolves an unknown commit outcome, writes the lease. So it conflicts with whoever
  * ends that lease, and once it has committed, no earlier round with an unknown outcome can still commit.
@@ -50,7 +51,7 @@ export interface Claim {
   /** When it was due, and the delay or backoff that led up to that. */
   readonly dueMs: number;
   readonly delayMs: number;
-  /** Undefined until its run has ended. */
+  /** Undefined until its attempt has ended. */
   outcome: Outcome | undefined;
 }
 
@@ -60,12 +61,12 @@ type State =
   /** Its lease is stored. A round renews it, or deletes it once no job is held. */
   | { readonly kind: "leased" }
   /**
-   * A round has failed. The next claims nothing, so that lost races cannot hold up outcomes and the lease. It finds
-   * out whether the `doubtful` claims, of a commit with an unknown outcome, are stored.
+   * A round has failed. The next one claims nothing, so that conflicts cannot delay the outcomes and the lease. It also
+   * finds out whether the `doubtful` claims, whose commit had an unknown outcome, were stored.
    */
   | { readonly kind: "settling"; readonly doubtful: readonly Claim[] };
 
-/** A round claims no further job once it has so many bytes. */
+/** A round claims no further job once its jobs have this many bytes. */
 const CLAIM_BYTES_MAX = 4 * MIB;
 const RENEWALS_PER_LEASE = 3;
 
@@ -80,10 +81,10 @@ export class Rounds {
   readonly #jobs: Jobs;
   readonly #plan: WorkPlan;
   readonly #signal: AbortSignal;
-  /** By the key of a claim: they store its outcome, or recover it from another worker. */
+  /** The side tasks that store the outcome of a claim, or recover it from another worker, by the claim's key. */
   readonly #sideTasks: SideTasks;
   readonly #contended: ContendedJobs;
-  /** What the current round recovers. */
+  /** The claims of a dead worker that the current round recovers. */
   #abandoned: { readonly worker: string; readonly claims: readonly KvPair[] } | undefined;
   #lookAtMs = 0;
   #worker = "";
@@ -91,7 +92,10 @@ export class Rounds {
   #others: readonly Lease[] = [];
   #nextClaim = 0;
   #state: State = { kind: "idle" };
-  /** Grows while rounds fail: one that needs longer than the program allows its own calls must still end. */
+  /**
+   * The timeout of a round. It grows while rounds fail, so that a round that needs longer than the client's timeoutMs
+   * can still finish.
+   */
   #timeoutMs = 0;
 
   /** `wake` is called when nextAtMs may have changed. */
@@ -129,7 +133,7 @@ export class Rounds {
     if (this.#lookAtMs > 0 && this.#others.some((lease) => this.#isDead(lease))) this.#lookAtMs = 0;
   }
 
-  /** Runs a round, and returns the new claims. After an error, the next round makes up for it. */
+  /** Runs a round, and returns the new claims. After an error, the next round redoes its work. */
   async run(): Promise<readonly Claim[]> {
     const beganMs = this.#nowMs();
     const state = this.#state;
@@ -145,7 +149,8 @@ export class Rounds {
       this.#worker ||= stampOf(txn.startTs);
       const writes = new RoundWrites(txn, this.#jobs.layout, this.#jobs.context);
       const ended = this.#ended();
-      // No snapshot may lack both a job and what its handler has written after this round's timestamp.
+      // Committing on start_ts alone is safe only if no handler has ended since the round began. Otherwise a snapshot
+      // could lack both the job and what its handler wrote after start_ts.
       if (ended.length === endedEarly) innerOf(txn).followOnlyStart();
       const kept = await this.#storeOutcomes(txn, writes, ended.slice(0, BATCH_MAX));
       taken = await (state.kind === "settling"
@@ -231,7 +236,10 @@ export class Rounds {
     return this.held.filter(({ key, outcome }) => outcome !== undefined && !this.#sideTasks.has(key));
   }
 
-  /** A possible poison job: it killed its worker, or ran beside one that did. Its last attempt tells which. */
+  /**
+   * A possible poison job: it killed its worker, or ran alongside a job that did. Its last attempt runs alone, to find
+   * out which.
+   */
   #isSuspect({ attempts, error }: StoredJob): boolean {
     return error === ABANDONED && attempts >= this.#plan.attempts;
   }
@@ -250,7 +258,8 @@ export class Rounds {
 
   /** Returns the claims that remain. */
   async #storeOutcomes(txn: Transaction, writes: RoundWrites, ended: readonly Claim[]): Promise<Claim[]> {
-    // A handler may end after it has finished its job, or lost it. That matters unless only its claim is deleted.
+    // A handler may end after it has called finish(), or has lost its job. That must be checked, unless the only write
+    // is the deletion of its claim.
     const open = ended.filter(({ job, outcome }) => outcome !== "done" || job.key !== undefined);
     const unfinished = await this.#stillHeld(txn, open);
     const jobs = await this.#jobs.withOwnKeys(
@@ -323,8 +332,8 @@ export class Rounds {
   }
 
   /**
-   * Returns when to look again, by the local clock, if this round takes all that is chosen. Leases and waiting jobs
-   * come from one snapshot, so a worker that goes to sleep has a timer for every job.
+   * Scans for work. Returns when to scan again, by the local clock, if this round takes all chosen jobs. Leases and
+   * waiting jobs come from one snapshot, so a worker that goes to sleep has a timer for every job.
    */
   async #look(txn: Transaction, writes: RoundWrites, room: number): Promise<number> {
     const nowMs = msOf(txn.startTs);
@@ -356,14 +365,17 @@ export class Rounds {
     return true;
   }
 
-  /** While a side task has queued, the worker may have renewed its lease or ended the job. */
+  /** While the side task waited for its key, the other worker may have renewed its lease or ended the job. */
   async #recoverOne(txn: Transaction, writes: RoundWrites, worker: string, key: Uint8Array): Promise<void> {
     const [leases, value] = await Promise.all([this.#jobs.leases(txn), txn.get(key)]);
     if (value !== undefined && leases.some((lease) => lease.worker === worker && this.#isOver(lease, txn)))
       await this.#jobs.recover(txn, writes, [{ key, value }], this.#plan.attempts);
   }
 
-  /** Returns whether it has renewed the lease. A worker that has lost a race writes one to be given a share. */
+  /**
+   * Returns whether it has renewed the lease. After a conflict, a worker writes a lease even without jobs, so that it
+   * is given a share.
+   */
   #writeLease(writes: RoundWrites, held: readonly Claim[], hasTaken: boolean): boolean {
     const { leaseMs } = this.#plan;
     const worker = this.#worker;

@@ -19,23 +19,26 @@ const SLEEP_MAX_MS = 600_000;
 
 export class ScheduleRunner {
   readonly #jobs: Jobs;
-  readonly #alarm: WakeableSleep;
+  readonly #sleeper: WakeableSleep;
   readonly #signal: AbortSignal;
   readonly #sideTasks: SideTasks;
   /** By name. These are only hints for when to check: a transaction decides. */
   readonly #nextMs = new Map<string, { readonly atMs: number }>();
-  /** A leap of the clock while the loop is awake makes its timestamp too old to sleep by. */
+  /**
+   * Counts the jumps of a test clock. A jump while the loop is awake makes its timestamp too old to compute a sleep
+   * from.
+   */
   #leaps = 0;
 
   constructor(jobs: Jobs, signal: AbortSignal) {
     this.#jobs = jobs;
-    this.#alarm = new WakeableSleep(jobs.context.parts.time);
+    this.#sleeper = new WakeableSleep(jobs.context.parts.time);
     this.#signal = signal;
-    this.#sideTasks = new SideTasks(jobs.context, signal, this.#alarm.ring);
-    signal.addEventListener("abort", this.#alarm.ring);
+    this.#sideTasks = new SideTasks(jobs.context, signal, this.#sleeper.wake);
+    signal.addEventListener("abort", this.#sleeper.wake);
     const stopFollowing = jobs.context.parts.time.onLeap?.(() => {
       this.#leaps++;
-      this.#alarm.ring();
+      this.#sleeper.wake();
     });
     if (stopFollowing) signal.addEventListener("abort", stopFollowing);
   }
@@ -49,13 +52,13 @@ export class ScheduleRunner {
       onBegin: () => this.#nextMs.clear(),
       onChange: (change: Change) => this.#onChange(change),
     };
-    return Promise.all([listen(listener, watches, context, this.#signal), this.#keepTimes()]);
+    return Promise.all([listen(listener, watches, context, this.#signal), this.#loop()]);
   }
 
   #onChange({ key, value }: Change): void {
     if (!isOwnKey(this.#jobs.layout.schedules, key)) return;
     this.#note(lastPartOf(key), value && decodeSchedule(value).nextMs);
-    this.#alarm.ring();
+    this.#sleeper.wake();
   }
 
   #note(name: string, atMs: number | undefined): void {
@@ -63,12 +66,12 @@ export class ScheduleRunner {
     else this.#nextMs.set(name, { atMs });
   }
 
-  async #keepTimes(): Promise<void> {
+  async #loop(): Promise<void> {
     const { context } = this.#jobs;
     const signal = this.#signal;
     for (let failures = 0; !signal.aborted; ) {
       try {
-        await (this.#nextMs.size === 0 ? this.#alarm.sleep(Infinity) : this.#look());
+        await (this.#nextMs.size === 0 ? this.#sleeper.sleep(Infinity) : this.#fireDue());
         failures = 0;
       } catch (error) {
         rethrowAssertion(error);
@@ -80,7 +83,7 @@ export class ScheduleRunner {
     }
   }
 
-  async #look(): Promise<void> {
+  async #fireDue(): Promise<void> {
     const { context, layout } = this.#jobs;
     const leaps = this.#leaps;
     const nowMs = msOf(await context.timestamp(context.newOp({ signal: this.#signal })));
@@ -97,7 +100,7 @@ export class ScheduleRunner {
       });
     }
     if (waitMs > 0 && leaps === this.#leaps && !this.#signal.aborted)
-      await this.#alarm.sleep(Math.max(waitMs, LOOK_PAUSE_MIN_MS));
+      await this.#sleeper.sleep(Math.max(waitMs, LOOK_PAUSE_MIN_MS));
   }
 
   async #fire(name: string, options: OperationOptions & { readonly retry?: number }): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * The transactions of a worker that queue for a key. A program may hold a job's keys for long, or without a break, so
- * these transactions run beside the worker's loops, which never wait for such a key.
+ * The transactions of a worker that wait for a lock. A program may hold a job's keys for a long time, or continuously,
+ * so these transactions run alongside the worker's loops, which never wait for such a key.
  */
 import { setMaxListeners } from "node:events";
 import { logAssertion } from "../../../base/index.js";
@@ -20,7 +20,9 @@ export class SideTasks {
   /** By map key. */
   readonly #running = new Set<string>();
 
-  /** `onEnd` is called however a task ends. The loop then reads what is left to do, and reports a lasting error. */
+  /**
+   * `onEnd` is called however a task ends. The loop then reads what is left to do, and reports any persistent error.
+   */
   constructor(context: TxnClientContext, signal: AbortSignal, onEnd: (key: Uint8Array) => void) {
     this.#context = context;
     this.#signal = signal;

@@ -4,26 +4,26 @@ import type { ClientTime } from "../../ports.js";
 
 export class WakeableSleep {
   readonly #time: ClientTime;
-  #wake: (() => void) | undefined;
+  #resolve: (() => void) | undefined;
 
   constructor(time: ClientTime) {
     this.#time = time;
   }
 
   /** Has no effect while the loop is awake, so the loop must check its state just before it sleeps. */
-  readonly ring = (): void => this.#wake?.();
+  readonly wake = (): void => this.#resolve?.();
 
   /** The time for which the machine is suspended counts too. */
   async sleep(ms: number): Promise<void> {
     const time = this.#time;
     const endMs = leaseTimeOf(time) + ms;
     const wait = (leftMs: number): (() => void) => {
-      if (leftMs <= DUE_LOOK_MS) return time.after(Math.max(0, leftMs), this.ring);
+      if (leftMs <= DUE_LOOK_MS) return time.after(Math.max(0, leftMs), this.wake);
       return time.after(DUE_LOOK_MS, () => (cancel = wait(endMs - leaseTimeOf(time))));
     };
     let cancel = ms < Infinity ? wait(ms) : undefined;
-    await new Promise<void>((resolve) => (this.#wake = resolve));
-    this.#wake = undefined;
+    await new Promise<void>((resolve) => (this.#resolve = resolve));
+    this.#resolve = undefined;
     cancel?.();
   }
 }

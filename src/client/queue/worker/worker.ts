@@ -13,10 +13,10 @@ import { type Claim, Rounds } from "./rounds.js";
 import { ScheduleRunner } from "./schedule_runner.js";
 import { WakeableSleep } from "./wakeable_sleep.js";
 
-/** A longer wait is cut into parts, since the local clock drifts from that of the cluster. */
+/** A longer wait is cut into parts, since the local clock drifts from PD's clock. */
 const SLEEP_MAX_MS = 3_600_000;
-/** The longest backoff of a worker without jobs that has lost a race. */
-const GIVE_WAY_MS = 50;
+/** The longest backoff after a conflict, for a worker without jobs. */
+const CONFLICT_BACKOFF_MS = 50;
 /** The jobs that a worker takes between two sweeps. */
 const SWEEP_JOBS = 1024;
 /** The grace period in which aborted handlers can end, and their jobs are requeued. */
@@ -26,8 +26,8 @@ export class OpenWorker {
   readonly closed: Promise<void>;
   readonly #setup: WorkerSetup;
   readonly #rounds: Rounds;
-  readonly #runs: HandlerAttempts;
-  readonly #alarm: WakeableSleep;
+  readonly #attempts: HandlerAttempts;
+  readonly #sleeper: WakeableSleep;
   readonly #closing = new AbortController();
   readonly #stopped = new AbortController();
   #isListening = false;
@@ -38,32 +38,32 @@ export class OpenWorker {
 
   constructor(setup: WorkerSetup, watches: Watches) {
     this.#setup = setup;
-    this.#runs = new HandlerAttempts(setup, () => this.#onChange());
-    this.#alarm = new WakeableSleep(setup.jobs.context.parts.time);
-    this.#rounds = new Rounds(setup.jobs, setup.plan, this.#stopped.signal, this.#alarm.ring);
+    this.#attempts = new HandlerAttempts(setup, () => this.#onChange());
+    this.#sleeper = new WakeableSleep(setup.jobs.context.parts.time);
+    this.#rounds = new Rounds(setup.jobs, setup.plan, this.#stopped.signal, this.#sleeper.wake);
     const working = Promise.race([this.#listen(watches), this.#work()]);
     const scheduleRunner = new ScheduleRunner(setup.jobs, this.#closing.signal).run(watches);
     this.closed = Promise.race([working, scheduleRunner.then(() => working)]).finally(() => this.#stop());
   }
 
-  /** Lets the jobs that run end, and then gives the store closeTimeoutMs to take their outcomes. */
+  /** Lets the running jobs end, and then waits at most closeTimeoutMs for their outcomes to be stored. */
   close(): void {
     this.#rounds.isClosing = true;
     this.#closing.abort();
     this.#onChange();
   }
 
-  /** Waits no longer for its handlers. The jobs of those that do not end soon come back when its lease ends. */
+  /** Stops waiting for the handlers. The job of a handler that does not end soon is requeued when the lease expires. */
   recall(): void {
-    this.#stopIn(this.#runs.size > 0 ? HAND_BACK_MS : 0);
-    this.#runs.recall();
+    this.#stopIn(this.#attempts.size > 0 ? HAND_BACK_MS : 0);
+    this.#attempts.recall();
   }
 
   #onChange(): void {
-    const awaitsOnlyStore = this.#rounds.isClosing && this.#runs.size === 0;
+    const awaitsOnlyStore = this.#rounds.isClosing && this.#attempts.size === 0;
     if (awaitsOnlyStore && this.#cancelStop === undefined)
       this.#stopIn(this.#setup.jobs.context.options.closeTimeoutMs);
-    this.#alarm.ring();
+    this.#sleeper.wake();
   }
 
   #stopIn(ms: number): void {
@@ -83,15 +83,15 @@ export class OpenWorker {
     this.#stopped.abort();
     this.#cancelLeaseEnd?.();
     this.#cancelStop?.();
-    this.#runs.abort();
-    this.#alarm.ring();
+    this.#attempts.abort();
+    this.#sleeper.wake();
   }
 
   #listen(watches: Watches): Promise<void> {
     const { context, layout } = this.#setup.jobs;
     const notify = (place: Uint8Array): void => {
       this.#rounds.selector.notify(place);
-      this.#alarm.ring();
+      this.#sleeper.wake();
     };
     const onBegin = (): void => {
       this.#isListening = true;
@@ -122,7 +122,7 @@ export class OpenWorker {
         failures = 0;
       } catch (error) {
         rethrowAssertion(error);
-        if (!signal.aborted) await this.#waitOut(error, failures++);
+        if (!signal.aborted) await this.#backOff(error, failures++);
       }
     }
   }
@@ -130,17 +130,17 @@ export class OpenWorker {
   async #sleep(ms: number): Promise<void> {
     const rounds = this.#rounds;
     const mostMs = rounds.held.length > 0 || rounds.hasNeighbours ? LEASE_LOOK_MS : SLEEP_MAX_MS;
-    await this.#alarm.sleep(ms < Infinity ? Math.min(ms, mostMs) : ms);
+    await this.#sleeper.sleep(ms < Infinity ? Math.min(ms, mostMs) : ms);
     if (ms > mostMs) rounds.lookAtNeighbours();
   }
 
-  async #waitOut(error: unknown, failures: number): Promise<void> {
+  async #backOff(error: unknown, failures: number): Promise<void> {
     const { context } = this.#setup.jobs;
     const { time } = context.parts;
     const { signal } = this.#stopped;
     if (!(error instanceof ClientError) || context.closing.aborted) throw error;
     if (isRetryable(error) || error instanceof AssertionFailedError) {
-      if (this.#rounds.held.length === 0) await time.sleep(time.random() * GIVE_WAY_MS, [signal]);
+      if (this.#rounds.held.length === 0) await time.sleep(time.random() * CONFLICT_BACKOFF_MS, [signal]);
       return;
     }
     context.options.log.warn("a worker cannot update its queue", { message: error.message });
@@ -153,11 +153,11 @@ export class OpenWorker {
     this.#cancelLeaseEnd?.();
     if (this.#rounds.held.length === 0) return;
     const endMs = this.#rounds.renewedAtMs + plan.leaseMs;
-    this.#cancelLeaseEnd = atLeaseTime(time, endMs, () => this.#runs.abort());
+    this.#cancelLeaseEnd = atLeaseTime(time, endMs, () => this.#attempts.abort());
     // A handler may close its own worker, and then the remaining jobs must not start.
     for (const claim of taken) {
       if (this.#rounds.isClosing) claim.outcome = "handedBack";
-      else this.#runs.begin(claim);
+      else this.#attempts.begin(claim);
     }
     this.#unswept += taken.length;
     if (this.#unswept >= SWEEP_JOBS && !this.#isSweeping) void this.#sweep();

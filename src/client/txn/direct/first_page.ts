@@ -8,7 +8,7 @@
 import { assert } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { DIRECT, firstPageResponseOf, packPage } from "../../../rpc/link/index.js";
-import { ANSWER_BYTES } from "../../options/client.js";
+import { RESPONSE_BYTES } from "../../options/client.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { lastOfFull, type Page, type ReadPage, type ScanDeps, scanBounds, summedPage } from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
@@ -55,7 +55,7 @@ export class FirstPage {
           keyOnly,
           reverse,
           needSum,
-          bytesMax: ANSWER_BYTES,
+          bytesMax: RESPONSE_BYTES,
         });
         const reply = await sender.sendDirect(route, DIRECT.scan, request, range.start, op);
         const page = reply.ok ? this.#onAnswer(reply.value, limit) : noteFailure(op, route, reply.error);

@@ -97,13 +97,13 @@ export async function fenceOwn(
 export async function fenceStamped({ parts }: FenceDeps, op: Backoffer): Promise<void> {
   const { direct } = parts.rpc;
   while (direct?.stampsWrites) {
-    const patience = {
+    const limits = {
       timeoutMs: op.leftMs(),
       mostMs: op.leftMs(),
       signal: op.signal,
       hasMoved: undefined,
     };
-    const reply = await direct.call(FENCE_PATH, EMPTY_BYTES, patience, "");
+    const reply = await direct.call(FENCE_PATH, EMPTY_BYTES, limits, "");
     if (reply.ok) return;
     await op.wait("tikvRpc", reply.error.message);
   }

@@ -13,7 +13,7 @@ import { type LockView, lockView } from "./view.js";
 const SCAN_LIMIT = 256;
 
 export interface LockPage {
-  /** Keys are in the form of requests. */
+  /** Keys are in request form. */
   readonly locks: readonly LockView[];
   /** Whether this is the last page of the region's part of the range. */
   readonly endsRegion: boolean;

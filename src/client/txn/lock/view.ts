@@ -2,7 +2,7 @@
 import { tsPhysical } from "../../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 
-/** A kvrpcpb.LockInfo with plain values; keys are copies, in the form of requests. */
+/** A kvrpcpb.LockInfo with plain values; keys are copies, in request form. */
 export interface LockView {
   readonly key: Uint8Array;
   readonly primary: Uint8Array;
