@@ -20,7 +20,8 @@ import {
 import { type Kernels, loadKernels } from "../../../src/base/kernel/index.js";
 import { type Engine, MemoryDisk, openMemoryEngine, WriteBatchBuilder } from "../../../src/engine/index.js";
 import { applyStateKey, dataKey, raftStateKey, regionStateKey } from "../../../src/format/codec/index.js";
-import type { Region } from "../../../src/format/region/index.js";
+import type { PeerInfo, Region } from "../../../src/format/region/index.js";
+import { MessageType } from "../../../src/store/raft/index.js";
 import {
   type AdminCommand,
   type AdminResult,
@@ -37,7 +38,6 @@ import {
   type ReplicationOptions,
   type RequestHeader,
   Store,
-  type TransportHooks,
 } from "../../../src/store/raftstore/index.js";
 import {
   encodeRaftApplyState,
@@ -47,13 +47,17 @@ import {
   initialApplyState,
   initialRaftState,
   PEER_STATE,
+  readRegionLocalState,
 } from "../../../src/store/raftstore/types/local_state.js";
 import { FakePd } from "../pd/fake_pd.js";
 import { FakeClock } from "../time/fake_clock.js";
+import { type StreamVerdict, type StreamView, streamSnapshot } from "./snapshot_stream.js";
 
 export const CLUSTER_ID = 7n;
+/** The id of the first region. */
+export const REGION_ID = 2;
 const SETTLE_ROUNDS_MAX = 10_000;
-const SNAPSHOT = 7;
+const DISK_BYTES = 1e12;
 
 /** Timers on a FakeClock; `run` fires what is due. */
 class VirtualTimers implements Timers {
@@ -66,6 +70,19 @@ class VirtualTimers implements Timers {
     const id = this.next++;
     this.waiting.set(id, { atMs: this.clock.monotonicMs() + delayMs, callback });
     return () => this.waiting.delete(id);
+  }
+
+  /** When the next timer is due. */
+  get nextMs(): number {
+    return Math.min(...Array.from(this.waiting.values(), ({ atMs }) => atMs));
+  }
+
+  /** Fires the timer that is due first. */
+  runNext(): void {
+    const { nextMs } = this;
+    for (const [id, { atMs, callback }] of this.waiting) {
+      if (atMs === nextMs && this.waiting.delete(id)) return void callback();
+    }
   }
 
   /** Fires what is due, earliest first; returns whether anything was. */
@@ -89,7 +106,6 @@ export class TestStore {
   readonly fatal: TikvError[] = [];
   engine!: Engine;
   store: Store | undefined;
-  hooks!: TransportHooks;
   timers!: VirtualTimers;
   deferred: (() => void)[] = [];
   writesInFlight = 0;
@@ -118,13 +134,18 @@ export class TestStore {
     return this.store as Store;
   }
 
-  peer(regionId: number): Peer | undefined {
+  peer(regionId = REGION_ID): Peer | undefined {
     return this.store?.delegate(regionId);
   }
 
   get(key: string): string | undefined {
     const value = this.engine.get("default", dataKey(utf8(key)));
     return value === undefined ? undefined : utf8Decode(value);
+  }
+
+  /** The first region's PEER_STATE on disk. */
+  stateOnDisk(): number | undefined {
+    return readRegionLocalState(this.engine, REGION_ID)?.state;
   }
 
   /** Goes on with an empty disk. */
@@ -164,19 +185,16 @@ export class TestStore {
         kernels,
         prng: new Prng(BigInt(this.cluster.seed * 100 + this.id)),
         snapFiles: new MemorySnapFiles(this.snapDisk, this.timers),
-        transport: (hooks) => {
-          this.hooks = hooks;
-          return {
-            send: (message) => {
-              this.cluster.onSent(this, message);
-              return "queued";
-            },
-            flush: () => {},
-          };
-        },
+        transport: () => ({
+          send: (message) => {
+            this.cluster.onSent(this, message);
+            return "queued";
+          },
+          flush: () => {},
+        }),
         logger: this.cluster.logger,
         metrics: NULL_METRICS,
-        statFs: () => ({ capacity: MIB, available: this.isDiskFull ? 0 : MIB }),
+        statFs: () => ({ capacity: DISK_BYTES, available: this.isDiskFull ? 0 : DISK_BYTES }),
         onFatal: (error) => this.fatal.push(error),
       },
       ident,
@@ -185,12 +203,12 @@ export class TestStore {
     this.store.start();
   }
 
-  /** Ends the process: of the unsynced writes the first `kept` survive. */
-  crash(kept: number = this.disk.unsyncedCount): void {
+  /** Ends the process: of the unsynced writes the first `kept` survive. `resurrect` undeletes snapshot files. */
+  crash(kept: number = this.disk.unsyncedCount, resurrect = false): void {
     this.store = undefined;
     this.deferred = [];
     this.disk.crash(Math.min(kept, this.disk.unsyncedCount));
-    this.snapDisk.crash(false);
+    this.snapDisk.crash(resurrect);
   }
 
   private pd(): FakePd {
@@ -204,13 +222,13 @@ export class TestStore {
     const { engine } = this;
     return {
       engine,
-      write: (representation, sync, onDone) => {
+      write: (representation, sync, onDone, index) => {
         this.writesInFlight++;
         this.writes++;
         if (sync) this.syncs++;
         this.journal.push(representation.slice());
         const number = this.journal.length;
-        void engine.writeBytes(representation, { sync }).then(() => {
+        void engine.writeBytes(representation, { sync, index }).then(() => {
           const done = (): void => {
             this.writesInFlight--;
             this.cluster.onWritten(this, number, sync);
@@ -234,20 +252,26 @@ export interface ClusterOptions {
   /** The stores that say nothing of their ailments. */
   readonly older?: readonly number[];
   readonly logger?: Logger;
+  /** The time that a message or a chunk of a snapshot takes; default: none. */
+  readonly linkMs?: number;
 }
 
 const KERNELS = loadKernels({ memoryBytes: MIB });
 
-/** The first region: id 2, peer 10 + s on store s. */
+/** The first region's peer on a store: 11 on store 1 and so on. */
+export function peerOn(storeId: number, role: PeerInfo["role"] = 0): PeerInfo {
+  return { id: 10 + storeId, storeId, role };
+}
+
 export function firstRegion(voters: number): Region {
-  const peers = Array.from({ length: voters }, (_, i) => {
-    return { id: 11 + i, storeId: 1 + i, role: 0 as const };
-  });
-  return { id: 2, startKey: EMPTY_BYTES, endKey: EMPTY_BYTES, confVer: 1, version: 1, peers };
+  const peers = Array.from({ length: voters }, (_, i) => peerOn(i + 1));
+  return { id: REGION_ID, startKey: EMPTY_BYTES, endKey: EMPTY_BYTES, confVer: 1, version: 1, peers };
 }
 
 export class RaftCluster {
   readonly clock = new FakeClock();
+  /** The network's timers, which outlive every store. */
+  readonly timers = new VirtualTimers(this.clock);
   readonly pd = new FakePd(CLUSTER_ID);
   readonly kernels: Kernels;
   readonly options: ReplicationOptions;
@@ -255,16 +279,24 @@ export class RaftCluster {
   readonly seed: number;
   readonly older: readonly number[];
   readonly logger: Logger;
-  /** False: the message is lost. */
+  /** False: the message is lost, and its sender learns that the peer is unreachable. */
   filter: (from: number, to: number, message: RaftMessage) => boolean = () => true;
+  /** True: the message is lost, and its sender learns nothing unless it is a snapshot. */
+  isLost: (message: RaftMessage) => boolean = () => false;
+  /** Asked before each chunk of each snapshot, and again while it holds. */
+  onChunk: (stream: StreamView) => StreamVerdict = () => "go";
+  /** How the snapshots have ended: "2>3 good", "1>3 the stream is cut". */
+  readonly streams: string[] = [];
   /** Sees the end of each engine write; `number` counts its batches from 1. */
   onWritten: (store: TestStore, number: number, sync: boolean) => void = () => {};
   /** Messages on their way; while `holdMessages` they stay there. */
-  readonly inTransit: { from: TestStore; bytes: Uint8Array; snapshot: boolean }[] = [];
+  private readonly inTransit: (() => void)[] = [];
+  private readonly linkMs: number;
   holdMessages = false;
   messagesSent = 0;
 
-  private constructor(given: ClusterOptions) {
+  protected constructor(given: ClusterOptions) {
+    this.linkMs = given.linkMs ?? 0;
     this.kernels = given.kernels ?? KERNELS;
     this.seed = given.seed ?? 1;
     this.older = given.older ?? [];
@@ -286,8 +318,14 @@ export class RaftCluster {
   /** Starts the stores with the first region on them. */
   static async open(given: ClusterOptions = {}): Promise<RaftCluster> {
     const cluster = new RaftCluster(given);
-    const region = firstRegion(given.voters ?? cluster.stores.length);
-    for (const store of cluster.stores) {
+    await cluster.boot(given.voters ?? cluster.stores.length);
+    await cluster.settle();
+    return cluster;
+  }
+
+  protected async boot(voters: number): Promise<void> {
+    const region = firstRegion(voters);
+    for (const store of this.stores) {
       store.open();
       const batch = new WriteBatchBuilder();
       const ident = { clusterId: CLUSTER_ID, storeId: store.id, apiVersion: 0 };
@@ -302,8 +340,6 @@ export class RaftCluster {
       await store.engine.write(batch, { sync: true });
       store.start();
     }
-    await cluster.settle();
-    return cluster;
   }
 
   store(id: number): TestStore {
@@ -316,6 +352,7 @@ export class RaftCluster {
   async settle(): Promise<void> {
     for (let round = 0; round < SETTLE_ROUNDS_MAX; round++) {
       let worked = this.deliver();
+      worked = this.timers.run() || worked;
       for (const store of this.stores) {
         if (store.store === undefined || store.isPaused) continue;
         worked = store.timers.run() || worked;
@@ -346,7 +383,7 @@ export class RaftCluster {
     if (!condition()) throw new Error(`${what}: not within ${ticksMax} ticks\n${this.show()}`);
   }
 
-  /** The peers' state lines. */
+  /** The peers' state lines, and the ends of snapshots. */
   show(): string {
     return this.stores
       .flatMap((store) =>
@@ -354,6 +391,7 @@ export class RaftCluster {
           (peer) => `store ${store.id} region ${peer.regionId}: ${peer.rawNode.debugState()}`,
         ),
       )
+      .concat(this.streams.map((line) => `stream ${line}`))
       .join("\n");
   }
 
@@ -364,7 +402,7 @@ export class RaftCluster {
     return leading[0];
   }
 
-  async mustLead(regionId = 2): Promise<TestStore> {
+  async mustLead(regionId = REGION_ID): Promise<TestStore> {
     await this.until(`a leader of ${regionId}`, () => this.leaderOf(regionId) !== undefined);
     return this.leaderOf(regionId) as TestStore;
   }
@@ -389,12 +427,17 @@ export class RaftCluster {
   }
 
   /** Proposes a put on a store; the answers arrive in the returned list. */
-  put(store: TestStore, key: string, value: string, regionId = 2): CommandResult<unknown>[] {
+  put(store: TestStore, key: string, value: string, regionId = REGION_ID): CommandResult<unknown>[] {
+    return this.putAll(store, { [key]: value }, regionId);
+  }
+
+  /** As `put`, with several keys in one entry of the log. */
+  putAll(store: TestStore, entries: Readonly<Record<string, string>>, regionId: number): CommandResult<unknown>[] {
     const answers: CommandResult<unknown>[] = [];
     const peer = store.peer(regionId);
     if (peer === undefined) return answers;
     const batch = new WriteBatchBuilder();
-    batch.put("default", dataKey(utf8(key)), utf8(value));
+    for (const [key, value] of Object.entries(entries)) batch.put("default", dataKey(utf8(key)), utf8(value));
     const command = {
       header: this.header(peer),
       data: batch.bytes().slice(),
@@ -430,7 +473,7 @@ export class RaftCluster {
   }
 
   /** Asks a replica to confirm a read; the answers arrive in the returned list. */
-  read(store: TestStore, regionId = 2, replicaRead = true): CommandResult<{ readIndex: number }>[] {
+  read(store: TestStore, regionId = REGION_ID, replicaRead = true): CommandResult<{ readIndex: number }>[] {
     const answers: CommandResult<{ readIndex: number }>[] = [];
     const header = this.header(store.peer(regionId) as Peer);
     const done = (result: CommandResult<{ readIndex: number }>): void => {
@@ -487,6 +530,7 @@ export class RaftCluster {
   }
 
   heal(): void {
+    this.isLost = () => false;
     this.filter = () => true;
   }
 
@@ -504,71 +548,46 @@ export class RaftCluster {
     for (const { store } of this.stores) store?.shutdown();
   }
 
+  /** Runs `action` when the link's time has passed. */
+  afterLink(action: () => void): void {
+    if (this.linkMs === 0) action();
+    else this.timers.after(this.linkMs, action);
+  }
+
   onSent(from: TestStore, message: RaftMessage): void {
     this.messagesSent++;
-    const snapshot = message.message?.type === SNAPSHOT;
-    this.inTransit.push({ from, bytes: encodeRaftMessage(message).slice(), snapshot });
+    const [sender, bytes, isLost] = [from.store, encodeRaftMessage(message).slice(), this.isLost(message)];
+    const arrive = (): void => this.arrive(from, sender, bytes, isLost);
+    if (this.linkMs === 0) this.inTransit.push(arrive);
+    else this.afterLink(arrive);
   }
 
   private deliver(): boolean {
     if (this.holdMessages || this.inTransit.length === 0) return false;
-    for (const { from, bytes, snapshot } of this.inTransit.splice(0)) {
-      const message = decodeRaftMessage(bytes);
-      assert.ok(message, "own messages decode");
-      if (snapshot) this.deliverSnapshot(from, message as RaftMessage);
-      else this.deliverOne(from, message as RaftMessage);
-    }
+    for (const arrive of this.inTransit.splice(0)) arrive();
     return true;
   }
 
-  private deliverOne(from: TestStore, message: RaftMessage): void {
-    const to = this.stores[message.toPeer.storeId - 1];
-    if (to?.store === undefined || !this.filter(from.id, to.id, message)) {
-      if (from.store !== undefined) {
-        from.hooks.events.onUnreachable(message.regionId, message.toPeer.id);
-      }
+  /** `sender` ran on `from` when the message was sent. */
+  private arrive(from: TestStore, sender: Store | undefined, bytes: Uint8Array, isLost: boolean): void {
+    const message = decodeRaftMessage(bytes);
+    assert.ok(typeof message !== "string", "own messages decode");
+    const { regionId, toPeer } = message;
+    const to = this.stores[toPeer.storeId - 1];
+    const isReached = !isLost && to?.store !== undefined && this.filter(from.id, to.id, message);
+    if (message.message?.type !== MessageType.Snapshot) {
+      if (isReached) to.live.router.onRaftMessage(message);
+      else if (!isLost) from.store?.router.onUnreachable(regionId, toPeer.id);
       return;
     }
-    to.hooks.events.onRaftMessage(message);
-  }
-
-  private deliverSnapshot(from: TestStore, message: RaftMessage): void {
-    const to = this.stores[message.toPeer.storeId - 1];
-    const end = (failed: boolean): void => {
-      if (from.store === undefined) return;
-      from.hooks.events.onSnapshotSent(message.regionId, message.toPeer.id, failed);
+    const end = (problem?: string): void => {
+      this.streams.push(`${from.id}>${toPeer.storeId} ${problem ?? "good"}`);
+      this.afterLink(() => {
+        if (from.store === sender) sender?.router.onSnapshotSent(regionId, toPeer.id, problem !== undefined);
+      });
     };
-    const snapshot = message.message?.snapshot;
-    if (to?.store === undefined || !snapshot || !this.filter(from.id, to.id, message)) {
-      end(true);
-      return;
-    }
-    const { regionId } = message;
-    const key = { regionId, term: snapshot.metadata.term, index: snapshot.metadata.index };
-    const source = from.hooks.snapshots.open(key, message.toPeer.id);
-    const sink = to.hooks.snapshots.receive(message);
-    if (source === undefined || typeof sink === "string") {
-      source?.close();
-      if (typeof sink !== "string") sink.abort();
-      end(true);
-      return;
-    }
-    const { hooks } = to;
-    const pump = (): void => {
-      const chunk = source.next();
-      if (chunk === undefined) {
-        source.close();
-        sink.finish((problem) => {
-          if (problem === undefined && to.store !== undefined) hooks.events.onRaftMessage(message);
-          end(problem !== undefined);
-        });
-        return;
-      }
-      const problem = sink.write(chunk);
-      assert.is(problem, undefined);
-      source.ready(() => sink.ready(pump));
-    };
-    source.ready(() => sink.ready(pump));
+    if (isReached && from.store === sender) streamSnapshot(from, to, message, end);
+    else end("lost");
   }
 }
 

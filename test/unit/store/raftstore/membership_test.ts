@@ -275,7 +275,7 @@ const GO = toNewPeer({ isTombstone: true, epoch: { confVer: 9, version: 9 } });
 async function withNewPeer(): Promise<{ cluster: RaftCluster; store: TestStore }> {
   const cluster = await RaftCluster.open({ voters: 2 });
   const store = cluster.store(3);
-  store.hooks.events.onRaftMessage(vote());
+  store.live.router.onRaftMessage(vote());
   await cluster.settle();
   assert.is(store.peer(100)?.peerId, 103);
   assert.is(store.peer(100)?.dataReady, false);
@@ -284,11 +284,11 @@ async function withNewPeer(): Promise<{ cluster: RaftCluster; store: TestStore }
 
 test("a peer that a message made goes when it is told, and leaves a tombstone", async () => {
   const { cluster, store } = await withNewPeer();
-  store.hooks.events.onRaftMessage(GO);
+  store.live.router.onRaftMessage(GO);
   await cluster.settle();
   assert.is(store.peer(100), undefined);
   assert.is(readRegionLocalState(store.engine, 100)?.state, PEER_STATE.Tombstone);
-  store.hooks.events.onRaftMessage(vote());
+  store.live.router.onRaftMessage(vote());
   await cluster.settle();
   assert.is(store.peer(100), undefined);
   cluster.shutdown();
@@ -297,7 +297,7 @@ test("a peer that a message made goes when it is told, and leaves a tombstone", 
 test("a peer whose region a split has claimed does not go", async () => {
   const { cluster, store } = await withNewPeer();
   assert.is(store.live.meta.creates.claimForSplit(100, 103), "replaces");
-  store.hooks.events.onRaftMessage(GO);
+  store.live.router.onRaftMessage(GO);
   await cluster.settle();
   assert.is(store.peer(100)?.peerId, 103);
   assert.is(readRegionLocalState(store.engine, 100), undefined);
@@ -307,7 +307,7 @@ test("a peer whose region a split has claimed does not go", async () => {
 test("a split that is applied while a tombstone is written keeps its states", async () => {
   const { cluster, store } = await withNewPeer();
   store.holdWrites = true;
-  store.hooks.events.onRaftMessage(GO);
+  store.live.router.onRaftMessage(GO);
   await cluster.settle();
   assert.is(store.live.meta.creates.claimForSplit(100, 103), "replaces");
   const batch = store.engine.newWriteBatch();

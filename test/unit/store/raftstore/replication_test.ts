@@ -107,7 +107,7 @@ test("a store that lost power after its vote gives no second one in that term", 
   const { lastIndex: index, term } = (cluster.store(2).peer(2) as Peer).rawNode;
   const request = requests.find(({ toPeer }) => toPeer.storeId === 3) as RaftMessage;
   const message = { ...(request.message as Message), index, term, logTerm: term };
-  cluster.store(3).hooks.events.onRaftMessage({ ...request, message });
+  cluster.store(3).live.router.onRaftMessage({ ...request, message });
   await cluster.settle();
   assert.equal(answers, [false]);
   cluster.shutdown();

@@ -1,7 +1,8 @@
 /** A leader does not wait for a follower that cannot take over yet. Virtual time. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { peerOn, SnapshotCluster } from "../../../../support/raft/snapshot_cluster.js";
+import { peerOn } from "../../../../support/raft/cluster.js";
+import { SnapshotCluster } from "../../../../support/raft/snapshot_cluster.js";
 
 const ADD_LEARNER = { type: 2, peer: peerOn(2, 1) } as const;
 const PROMOTE = { type: 0, peer: peerOn(2) } as const;
@@ -19,8 +20,7 @@ function hold<K extends string>(object: Record<K, (...args: never[]) => unknown>
 }
 
 async function oneVoter(): Promise<SnapshotCluster> {
-  const cluster = new SnapshotCluster(2, 1);
-  await cluster.boot();
+  const cluster = await SnapshotCluster.start(2, 1);
   await cluster.fill("a", 100, "value");
   return cluster;
 }
@@ -32,10 +32,10 @@ function pendingOf(cluster: SnapshotCluster): number[] | undefined {
 
 /** Adds store 2 as a learner, which acknowledges its snapshot and does not get to apply it. */
 async function stuckLearner(cluster: SnapshotCluster): Promise<() => void> {
-  const release = hold(cluster.node(2).up.snapshots, "apply");
-  assert.is(await cluster.admin({ kind: "changePeer", changes: [ADD_LEARNER] }), undefined);
-  await cluster.until("the learner has acknowledged the whole log", () => {
-    const status = cluster.node(1).peer()?.rawNode.status();
+  const release = hold(cluster.store(2).live.snapshots, "apply");
+  assert.is(await cluster.propose({ kind: "changePeer", changes: [ADD_LEARNER] }), undefined);
+  await cluster.stepUntil("the learner has acknowledged the whole log", () => {
+    const status = cluster.store(1).peer()?.rawNode.status();
     if (status?.progress.length !== 2) return false;
     return status.progress.every(({ match }) => match === status.lastIndex);
   });
@@ -50,34 +50,34 @@ test("a follower is pending until its snapshot is applied", async () => {
   // Without heartbeats: the follower says by itself that it is done.
   cluster.isLost = ({ toPeer }) => toPeer.storeId === 2;
   release();
-  await cluster.until("it is not pending", () => pendingOf(cluster)?.length === 0);
+  await cluster.stepUntil("it is not pending", () => pendingOf(cluster)?.length === 0);
 });
 
 test("a leader does not hand over to a voter that applies a snapshot, and takes writes", async () => {
   const cluster = await oneVoter();
   const release = await stuckLearner(cluster);
-  assert.is(await cluster.admin({ kind: "changePeer", changes: [PROMOTE] }), undefined);
-  await cluster.put({ b: "committed by both" });
-  assert.match((await cluster.admin(HAND_OVER))?.message ?? "accepted", /snapshot/);
-  assert.is(cluster.node(1).peer()?.rawNode.status().leadTransferee, 0);
-  await cluster.put({ c: "not held up" });
+  assert.is(await cluster.propose({ kind: "changePeer", changes: [PROMOTE] }), undefined);
+  await cluster.write({ b: "committed by both" });
+  assert.match((await cluster.propose(HAND_OVER))?.message ?? "accepted", /snapshot/);
+  assert.is(cluster.store(1).peer()?.rawNode.status().leadTransferee, 0);
+  await cluster.write({ c: "not held up" });
   release();
   await cluster.lead(2);
-  assert.is(cluster.node(2).get("c"), "not held up");
+  assert.is(cluster.store(2).get("c"), "not held up");
 });
 
 test("a follower that has not applied its promotion takes over as soon as it has", async () => {
   const cluster = await oneVoter();
-  assert.is(await cluster.admin({ kind: "changePeer", changes: [ADD_LEARNER] }), undefined);
-  await cluster.caughtUp(cluster.node(2));
-  const release = hold(cluster.node(2).up["apply"], "send");
-  assert.is(await cluster.admin({ kind: "changePeer", changes: [PROMOTE] }), undefined);
-  await cluster.put({ b: "committed by both" });
-  assert.is(await cluster.admin(HAND_OVER), undefined);
+  assert.is(await cluster.propose({ kind: "changePeer", changes: [ADD_LEARNER] }), undefined);
+  await cluster.caughtUp(cluster.store(2));
+  const release = hold(cluster.store(2).live["apply"], "send");
+  assert.is(await cluster.propose({ kind: "changePeer", changes: [PROMOTE] }), undefined);
+  await cluster.write({ b: "committed by both" });
+  assert.is(await cluster.propose(HAND_OVER), undefined);
   await cluster.pass(100);
   assert.is(cluster.leader()?.id, 1);
   release();
-  await cluster.until("store 2 leads", () => cluster.leader()?.id === 2);
+  await cluster.stepUntil("store 2 leads", () => cluster.leader()?.id === 2);
 });
 
 test.run();
