@@ -2,8 +2,9 @@
  * Puts and gets in one region alone, in one beside 10,000 idle ones, and spread over 1,000 of these.
  * Two nodes take turns.
  */
+
 import { setTimeout as delay } from "node:timers/promises";
-import { RawClient } from "../../src/client/index.js";
+import { type Client, connect } from "../../src/client/index.js";
 import type { Rutile } from "../../test/support/process/rutile.js";
 import { repeat } from "../client/repeat.js";
 import type { BenchContext, Report } from "../harness.js";
@@ -18,12 +19,12 @@ const KEYS = 10_000;
 interface Side {
   readonly series: string;
   readonly node: Rutile;
-  readonly client: RawClient;
+  readonly client: Client;
   readonly keys: readonly Uint8Array[];
 }
 
 async function sideOf(series: string, node: Rutile, regions: number): Promise<Side> {
-  const client = await RawClient.connect({ pdEndpoints: [(await node.ready()).pd as string] });
+  const client = await connect({ pdEndpoints: [(await node.ready()).pd as string] });
   return {
     series,
     node,

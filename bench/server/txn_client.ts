@@ -4,8 +4,9 @@
  * increments of two counters with a zipf distribution, alternately optimistic and pessimistic, with
  * abort rates. Afterwards the sums are checked: a lost or repeated transaction fails the bench.
  */
+
 import { utf8Decode } from "../../src/base/index.js";
-import { type Transaction, TxnClient } from "../../src/client/index.js";
+import { type Client, connect, type Transaction } from "../../src/client/index.js";
 import { encodeBytes } from "../../src/format/codec/index.js";
 import { Cluster } from "../../src/testing/index.js";
 import { type BenchContext, hashOf, type Report, seededU32 } from "../harness.js";
@@ -22,14 +23,14 @@ const SETUP_KEYS = 500;
 
 interface Bench {
   readonly context: BenchContext;
-  readonly client: TxnClient;
+  readonly client: Client;
   readonly next: () => number;
 }
 
 const keyOf = (prefix: string, index: number): string => `${prefix}/${String(index).padStart(6, "0")}`;
 const numberOf = (value: Uint8Array | undefined): number => Number(value === undefined ? "0" : utf8Decode(value));
 
-async function fill(client: TxnClient, prefix: string, keys: number, value: number): Promise<void> {
+async function fill(client: Client, prefix: string, keys: number, value: number): Promise<void> {
   for (let from = 0; from < keys; from += SETUP_KEYS) {
     await client.transaction(async (txn) => {
       for (let i = from; i < Math.min(keys, from + SETUP_KEYS); i++) {
@@ -39,7 +40,7 @@ async function fill(client: TxnClient, prefix: string, keys: number, value: numb
   }
 }
 
-async function sumOf(client: TxnClient, prefix: string): Promise<number> {
+async function sumOf(client: Client, prefix: string): Promise<number> {
   let sum = 0;
   const snapshot = await client.snapshot();
   for await (const { value } of snapshot.scan({ start: `${prefix}/`, end: `${prefix}0` })) {
@@ -156,7 +157,7 @@ async function measure(context: BenchContext, cluster: Cluster): Promise<Report[
   const isSmoke = context.mode === "smoke";
   const accounts = isSmoke ? 20 : ACCOUNTS;
   const counters = isSmoke ? 20 : COUNTERS;
-  const client = await TxnClient.connect({ pdEndpoints: cluster.pdEndpoints });
+  const client = await connect({ pdEndpoints: cluster.pdEndpoints });
   try {
     await fill(client, "bank", accounts, BALANCE);
     await fill(client, "counter", counters, 0);

@@ -4,8 +4,9 @@
  * YCSB's workload E, alternating: 95 % scans of 1 to 100 rows from a zipf-distributed key on, 5 %
  * inserts. Uses one store per binding; RUTILE_BENCH_BINDING selects one binding.
  */
+
 import { utf8 } from "../../src/base/index.js";
-import { RawClient, TxnClient } from "../../src/client/index.js";
+import { type Client, connect } from "../../src/client/index.js";
 import { type EngineBinding, librocksdbPresent } from "../../src/engine/index.js";
 import { Cluster } from "../../src/testing/index.js";
 import { type BenchContext, hashOf, type Report, seededU32 } from "../harness.js";
@@ -32,7 +33,7 @@ interface Rows {
   scan(start: string, end: string, limit: number): Promise<Uint8Array[]>;
 }
 
-function rawRows(client: RawClient): Rows {
+function rawRows(client: Client): Rows {
   return {
     insert: (keys) => client.batchPut(keys.map((key) => ({ key, value: VALUE }))),
     async scan(start, end, limit) {
@@ -43,7 +44,7 @@ function rawRows(client: RawClient): Rows {
   };
 }
 
-function txnRows(client: TxnClient): Rows {
+function txnRows(client: Client): Rows {
   return {
     insert: (keys) =>
       client.transaction(async (txn) => {
@@ -159,7 +160,7 @@ async function measure(binding: EngineBinding, { mode }: BenchContext): Promise<
   });
   await cluster.start();
   const { pdEndpoints } = cluster;
-  const [raw, txn] = [await RawClient.connect({ pdEndpoints }), await TxnClient.connect({ pdEndpoints })];
+  const [raw, txn] = [await connect({ pdEndpoints }), await connect({ pdEndpoints })];
   try {
     const bench: Bench = {
       binding,

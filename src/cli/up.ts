@@ -117,7 +117,7 @@ async function up(command: Command): Promise<void> {
   const run = runOptions(command);
   if (flags.testApi === undefined) await runUp(config, { ...options, pds: flags.pds }, run, output);
   else {
-    const { runTestUp } = await import("../testing/index.js");
+    const { runTestUp } = await import("../testing/internal.js");
     await runTestUp(config, { ...options, port: flags.testApi }, run, output);
   }
 }

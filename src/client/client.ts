@@ -5,7 +5,6 @@
  */
 
 import { type KeyPart, tsPhysical } from "../format/codec/index.js";
-import type { PdClient } from "../pd_client/index.js";
 import { ADMISSION } from "./admission.js";
 import {
   type BytesForm,
@@ -27,8 +26,10 @@ import type { AcquireOptions, Lock } from "./options/lock.js";
 import type { BeginOptions, TransactionOptions } from "./options/txn.js";
 import type { PairAccess } from "./pairs/access.js";
 import { PairOperations } from "./pairs/operations.js";
+import type { PdQueries } from "./published_pd.js";
 import { Queue } from "./queue/queue.js";
 import type { Queues } from "./queue/queues.js";
+import type { RawRequests } from "./raw/requests.js";
 import type { Snapshot } from "./txn/snapshot.js";
 import type { Transaction } from "./txn/transaction.js";
 import type { Transactions } from "./txn/transactions.js";
@@ -37,7 +38,7 @@ import type { WatchArguments } from "./watch/arguments.js";
 import { beginWatch, type Watch } from "./watch/watch.js";
 import type { Watches } from "./watch/watches.js";
 
-async function backupStatusOf(pd: PdClient): Promise<BackupStatus> {
+async function backupStatusOf(pd: PdQueries): Promise<BackupStatus> {
   const reply = await pd.getBackupStatus();
   if (!reply.ok) {
     const remedy = "Check that PD is running, and that its version supports backupStatus().";
@@ -52,6 +53,8 @@ async function backupStatusOf(pd: PdClient): Promise<BackupStatus> {
 /** What the views of one client share. */
 export interface Shared {
   readonly pairs: PairAccess;
+  /** Only clients of connect() have them. */
+  readonly rawRequests: RawRequests | undefined;
   readonly transactions: Transactions;
   readonly watches: Watches;
   readonly locks: Locks;
@@ -61,12 +64,15 @@ export interface Shared {
   /** Throws if this client cannot use transactions. */
   readonly admitTransactions: () => void;
   readonly apiVersion: ApiVersionName;
-  readonly pd: PdClient;
+  readonly pd: PdQueries;
   /** Sets whether the idle client keeps the process alive. */
   readonly hold: (isHeld: boolean) => void;
   /** Ends all operations and closes all connections. */
   readonly close: () => Promise<void>;
 }
+
+/** Returns what is behind a client; for tools that need more than its methods. */
+export let sharedOf: (client: Client) => Shared;
 
 /**
  * The client that open() and connect() return. Keys and values are bytes; `text`, `json` and `values` are other views
@@ -84,6 +90,10 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     super(shared.pairs, coding);
     this.#shared = shared;
     this.#coding = coding;
+  }
+
+  static {
+    sharedOf = (client) => client.#shared;
   }
 
   /** The same client, with keys and values as strings. */
@@ -109,8 +119,8 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
     return this.#shared.apiVersion;
   }
 
-  /** The client for PD. Its calls are retried while PD is unavailable. close() also closes this PD client. */
-  get pd(): PdClient {
+  /** Reads the cluster's state from PD. The calls are retried while PD is unavailable. */
+  get pd(): PdQueries {
     return this.#shared.pd;
   }
 

@@ -164,10 +164,6 @@ function valueBytes(what: string, given: BytesLike): Uint8Array {
   throw invalidArgument(`${invalidValueText(what, value, BYTES_EXPECTED)}; ${views}`);
 }
 
-/** RawClient and TxnClient, which take no arrays as keys, have no views either. */
-const storedBytes: Coding<BytesForm>["stored"] = (what, given, _, mode) =>
-  mode.arrayKeys === undefined ? toBytes(what, given) : valueBytes(what, given);
-
 /** Returns a key for the caller: with `givesArrays` an array if it is one. Throws Undecodable. */
 export function keyFor<F extends Form>(
   coding: Coding<F>,
@@ -196,7 +192,7 @@ export const BYTES: Coding<BytesForm> = {
   value: (bytes) => new Uint8Array(bytes),
   noValue: EMPTY_BYTES as OwnBytes,
   bytes: valueBytes,
-  stored: storedBytes,
+  stored: valueBytes,
   isSame: equalBytes,
 };
 
@@ -205,7 +201,7 @@ export const TEXT: Coding<TextForm> = {
   value: textValue,
   noValue: "",
   bytes: valueBytes,
-  stored: storedBytes,
+  stored: valueBytes,
   isSame: equalBytes,
 };
 

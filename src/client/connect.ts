@@ -10,8 +10,7 @@ import { ClientError, invalidArgument } from "./errors.js";
 import { type KeyMode, keyModeOf } from "./key_mode.js";
 import { type ApiVersionName, CLIENT_DEFAULTS, type ClientOptions, FOR_BACKUPS } from "./options/client.js";
 import { checkEndpoints } from "./options/kinds.js";
-import type { ClientPd, ClientTime, PdPort, StoreRpc } from "./ports.js";
-import { numberedPd } from "./published_pd.js";
+import type { ClientTime, PdPort, StoreRpc } from "./ports.js";
 import { awakeTime, REAL_TIME } from "./real_time.js";
 import { Backoffer, beforeEnd } from "./region/backoff.js";
 import { checkOneCluster } from "./region/cluster_check.js";
@@ -27,20 +26,15 @@ import { openTls } from "./tls.js";
 import type { OperationOptions } from "./types.js";
 
 /** The interfaces through which a client reaches the outside world, once PD has identified the cluster and keyspace. */
-export interface ClientPorts<Id extends bigint | number = bigint> {
-  readonly pd: ClientPd<Id>;
+export interface ClientPorts {
+  readonly pd: PdPort;
   readonly rpc: StoreRpc;
   readonly time: ClientTime;
   readonly mode: KeyMode;
   readonly clusterId: bigint;
 }
 
-/** The same, with PD as the client uses it. */
-interface NumberedPorts extends Omit<ClientPorts, "pd"> {
-  readonly pd: PdPort;
-}
-
-export interface ClientParts extends NumberedPorts {
+export interface ClientParts extends ClientPorts {
   /** Set if the application collects spans. */
   readonly spans: Spans | undefined;
   readonly locator: RegionLocator;
@@ -62,7 +56,7 @@ export function newBackoffer(
   return new Backoffer({ budgetMs: options.retryBudgetMs, timeoutMs, signal, closing }, time);
 }
 
-/** Asks PD until it answers; throws what onPdFailure throws. */
+/** Asks PD until it responds; throws what onPdFailure throws. */
 export async function untilAnswered<T>(op: Backoffer, ask: () => Promise<PdReply<T>>): Promise<T> {
   for (;;) {
     const reply = await ask();
@@ -74,13 +68,8 @@ export async function untilAnswered<T>(op: Backoffer, ask: () => Promise<PdReply
 type PartsOptions = Pick<ClientOptions, "regionCacheMax" | "regionTtlMs" | "requestTimeoutMs"> &
   Partial<Pick<ClientOptions, "log" | "scansFillCache">>;
 
-/** Builds the parts of a client on a caller's ports. */
-export function partsOver(ports: ClientPorts<bigint | number>, options: PartsOptions): ClientParts {
-  return assembleParts({ ...ports, pd: numberedPd(ports.pd) }, options);
-}
-
 /** Builds the parts of a client on `ports`. */
-export function assembleParts(ports: NumberedPorts, options: PartsOptions, spans?: Spans): ClientParts {
+export function assembleParts(ports: ClientPorts, options: PartsOptions, spans?: Spans): ClientParts {
   const { clusterId, mode, pd, rpc, time } = ports;
   const { log, requestTimeoutMs, scansFillCache = true } = options;
   const locator = new RegionLocator(pd, mode, options, () => time.nowMs());
@@ -100,7 +89,7 @@ export function assembleParts(ports: NumberedPorts, options: PartsOptions, spans
   return { ...ports, locator, sender, sizes: new ResponseSizes(), spans };
 }
 
-/** What all parts of a client share: PD, connections to stores, and their cached answers. */
+/** What all parts of a client share: PD, connections to stores, and their cached responses. */
 export interface Connection extends Omit<ClientPorts, "mode" | "pd">, Linked {
   readonly pd: PdClient;
   readonly spans: Spans | undefined;
@@ -110,13 +99,16 @@ export interface Connection extends Omit<ClientPorts, "mode" | "pd">, Linked {
 }
 
 export interface Linked {
-  /** Leads to PD and its only store, in place of every address. The connection closes it. */
+  /** Reaches PD and its only store, and replaces every address. The connection closes it. */
   readonly link?: Link | undefined;
-  /** See OwnStore. */
+  /**
+   * Whether the store may choose the start_ts of a single write. A client that outlives its store must know that
+   * timestamp, to find out the outcome of a write that got no response.
+   */
   readonly stampsWrites?: boolean;
 }
 
-/** Follows the steps of connecting, to tell at which of them the time has run out. */
+/** Follows the steps of connecting, to report at which step the time ran out. */
 interface Approach {
   /** Asks PD for the cluster's id. */
   ask(pd: PdClient): Promise<PdReply<bigint>>;
@@ -140,7 +132,7 @@ export async function openConnection(
   const op = newBackoffer(limits, time, limits.signal ? { signal: limits.signal } : {});
   const tls = openTls(options.tls, pdEndpoints);
   const rpc = link === undefined ? new RpcPool(options, tls) : new LinkRpc(link, options);
-  // Calls that wait for a timestamp would only afterwards notice the store that was lost with PD.
+  // A store may be lost together with PD. Without this check, calls notice that only after they have their timestamp.
   const onQuiet = (): void => {
     if (rpc instanceof RpcPool) rpc.checkStores();
   };
@@ -153,7 +145,7 @@ export async function openConnection(
     tls,
     ...pdLimits(options),
   });
-  // And the other way round: direct calls do not ask PD.
+  // The reverse check is needed because direct calls do not contact PD.
   if (rpc instanceof RpcPool) rpc.onQuiet = () => pd.checkLeader();
   const getAllStores: PdClient["getAllStores"] = async () => {
     const reply = await pd.getAllStores();
@@ -200,7 +192,7 @@ async function keyspaceIdOf(options: ClientOptions, pd: PdClient, op: Backoffer)
   throw new ClientError("RUTILE:Client:PdRefused", `keyspace "${name}" is not enabled`);
 }
 
-/** As openConnection, and builds the parts. `kind`: whether keys are raw or transactional. */
+/** Opens a connection and builds the parts for one kind of keys, without a Client. See TxnAdmin. */
 export async function connectParts(
   options: ClientOptions & Linked & { readonly signal?: AbortSignal },
   kind: "raw" | "txn",

@@ -9,12 +9,11 @@ export {
   UndecodableError,
   type ValuesForm,
 } from "./coding.js";
-export type { ClientPorts } from "./connect.js";
 export { ClientError, type UserKey } from "./errors.js";
 export { LockLostError } from "./locks/errors.js";
 export type { AnyLogger } from "./logger.js";
 export type { BackupOptions, BackupResult, BackupStatus } from "./options/backup.js";
-export type { ApiVersionName, ApiVersionOption, RawClientOptions } from "./options/client.js";
+export type { ApiVersionName, ApiVersionOption } from "./options/client.js";
 export type { ConnectOptions, ConnectTarget } from "./options/connect.js";
 export type { AcquireOptions, Lock } from "./options/lock.js";
 export type { Batch } from "./pairs/batch.js";
@@ -27,11 +26,10 @@ export type {
   RawPair,
   SummedRange,
 } from "./pairs/types.js";
-export type { ClientPd, ClientTime, StoreRpc } from "./ports.js";
+export type { PdQueries } from "./published_pd.js";
 export type { Queue } from "./queue/queue.js";
 export type * from "./queue/types.js";
 export { UnrecoverableError } from "./queue/worker/failure.js";
-export { RawClient, type RawClientConfig } from "./raw/client.js";
 export { connect } from "./setup/open.js";
 export type { TlsOptions } from "./tls.js";
 export * from "./txn/index.js";

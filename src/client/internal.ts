@@ -1,26 +1,27 @@
 /** The face for sister folders, wider than what is published. */
 export { ADMISSION } from "./admission.js";
 export { toKeyBytes } from "./arguments.js";
-export { connectLogFeed, type LogFeed, type LoggedChange, type LogWatch } from "./change_feed.js";
+export { type LogFeed, type LoggedChange, type LogWatch, logFeedOf } from "./change_feed.js";
 export { VALUES } from "./coding.js";
 export { invalidArgument, WARNING_NAME } from "./errors.js";
+export {
+  type ExportScanner,
+  exportScannerOf,
+  type PairWithTtl,
+} from "./export_scanner.js";
 export { keyModeOf } from "./key_mode.js";
 export { freeLock, type LockUser, lockUsers } from "./locks/catalog.js";
 export { isPassing } from "./locks/errors.js";
 export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
 export { CLIENT_DEFAULTS, FOR_BACKUPS } from "./options/client.js";
-export { connectOptions } from "./options/connect.js";
+export { type ClientConfig, connectOptions } from "./options/connect.js";
 export { CALL_KINDS, CONNECT_OPTIONS, checkClientOptions } from "./options/kinds.js";
 export { parseTarget } from "./options/target.js";
 export { toWireTtl } from "./options/ttl.js";
+export type { ClientTime } from "./ports.js";
 export { type CarriedJob, carried } from "./queue/carried.js";
 export { findQueues } from "./queue/catalog.js";
 export { stampOf } from "./queue/layout.js";
-export {
-  connectExportScanner,
-  type ExportScanner,
-  type PairWithTtl,
-} from "./raw/export_scanner.js";
 export { unlessRawRefused } from "./raw/ranges.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";
 export { isLockKey, queueRecordOf } from "./records/recognize.js";
@@ -29,9 +30,8 @@ export { checkOneCluster } from "./region/cluster_check.js";
 export { defaultKind, hasRecords, PROBED_PAIRS, RECORD_CFS } from "./setup/default_kind.js";
 export {
   checkedOptions,
-  connectInside,
-  connectLikeRaw,
-  connectTransactional,
+  connectClient,
+  connectTool,
 } from "./setup/open.js";
 export { openTls, tlsOptionOf } from "./tls.js";
 export { connectTxnAdmin, type TxnAdmin, txnAdminOver } from "./txn/admin.js";

@@ -3,8 +3,7 @@
  * simulator supplies its own and runs the client unchanged.
  */
 
-import type { PdReply } from "../format/region/index.js";
-import type { CallOptions, LocatedRegion, PdClient, StoreRecord, WithIds } from "../pd_client/index.js";
+import type { PdClient } from "../pd_client/index.js";
 import type { HasMoved, SendReply } from "./rpc/batch_conn.js";
 import type { CommandName } from "./rpc/commands.js";
 import type { DirectPort } from "./rpc/direct_port.js";
@@ -14,16 +13,6 @@ import type { FeedCall, FeedListener } from "./rpc/feed_call.js";
 export type PdPort = Pick<PdClient, "getRegion" | "getPrevRegion" | "getStore" | "getTimestamps" | "close"> &
   /** Without them, the client holds back neither GC nor the removal of raw versions, and knows of no restore. */
   Partial<Pick<PdClient, "updateServiceGcSafePoint" | "agreeOnCapabilities" | "getHistory">>;
-
-/** A PD implementation that the caller supplies. It receives ids as bigints, and returns ids of type `Id`. */
-export interface ClientPd<Id extends bigint | number = bigint>
-  extends Omit<PdPort, "getRegion" | "getPrevRegion" | "getStore"> {
-  getRegion(key: Uint8Array, options?: CallOptions): RegionAnswer<Id>;
-  getPrevRegion(key: Uint8Array, options?: CallOptions): RegionAnswer<Id>;
-  getStore(id: bigint, options?: CallOptions): Promise<PdReply<WithIds<StoreRecord, Id> | undefined>>;
-}
-
-type RegionAnswer<Id> = Promise<PdReply<WithIds<LocatedRegion, Id> | undefined>>;
 
 /** The interface for sending requests to stores. */
 export interface StoreRpc {

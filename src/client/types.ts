@@ -16,10 +16,7 @@ export type Bytes = Uint8Array | string;
  */
 export type BytesLike = string | ArrayBufferView | ArrayBufferLike;
 
-/**
- * A key with several parts, such as `["user", 10]`. Array keys are sorted by their parts. The clients from open() and
- * connect() accept them; RawClient and TxnClient do not.
- */
+/** A key with several parts, such as `["user", 10]`. Array keys are sorted by their parts. */
 export type ArrayKey = readonly KeyPart[];
 
 /** The types of keys that calls accept. */

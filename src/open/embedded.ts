@@ -1,7 +1,8 @@
 /** Creates the client of a directory, whose store runs in a thread of this process or in another process. */
 import { errorMessage, TikvError } from "../base/index.js";
 import { type Client, ClientError, type ConnectOptions } from "../client/index.js";
-import { checkedOptions, connectInside } from "../client/internal.js";
+import { checkedOptions, connectClient } from "../client/internal.js";
+import { LINK_ENDPOINTS } from "../rpc/link/index.js";
 import { type Attachment, type AttachRequest, attachStore } from "./attach.js";
 import { BackupThreads } from "./backup.js";
 import type { OpenOptions } from "./target.js";
@@ -26,12 +27,12 @@ export async function openEmbedded(
   let attachment: Attachment | undefined;
   try {
     attachment = await attachStore({ path, keys, log, ...how }, options);
-    const store = {
-      backups: new BackupThreads(attachment.backupSource, config),
-      isReadOnly: how.readOnly,
-      ...attachment,
-    };
-    return await connectInside(attachment.link, attachment.keyMode, options, store);
+    const { keyMode: apiVersion, link, stampsWrites } = attachment;
+    const backups = new BackupThreads(attachment.backupSource, config);
+    return await connectClient(
+      { ...options, pdEndpoints: LINK_ENDPOINTS, apiVersion, tls: undefined },
+      { kind: "txn", link, stampsWrites, store: attachment, backups, isReadOnly: how.readOnly },
+    );
   } catch (error) {
     await attachment?.release();
     if (error instanceof ClientError || !(error instanceof TikvError)) throw error;

@@ -5,8 +5,8 @@ import { type Client, ClientError } from "../client/index.js";
 import {
   CONNECT_OPTIONS,
   checkClientOptions,
+  connectClient,
   connectOptions,
-  connectTransactional,
   invalidArgument,
 } from "../client/internal.js";
 import { BackupThreads } from "./backup.js";
@@ -46,9 +46,10 @@ export async function open(target: OpenTarget, options: OpenOptions = {}): Promi
   }
   if ("cluster" in place) {
     refuseBackupOfCluster(config);
-    const { pdEndpoints, tls } = connectOptions(place.cluster, ofClient);
+    const ofCluster = connectOptions(place.cluster, ofClient);
+    const { pdEndpoints, tls } = ofCluster;
     const backups = new BackupThreads(async () => ({ pdEndpoints, tls }), config);
-    return connectTransactional(place.cluster, ofClient, backups, readOnly);
+    return connectClient(ofCluster, { kind: "txn", backups, isReadOnly: readOnly });
   }
   if (place.isDoubtful) {
     const reason = "a directory of that name exists. Write ./ before it, or move it away if it was created by mistake";

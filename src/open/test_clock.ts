@@ -3,9 +3,10 @@
  * copies its result into shared memory. It does so before each batch is sent, so that a call sees the time at which it
  * was made, and on a timer, for waiting workers and watches.
  */
+
 import { errorMessage, invalidValueText, rethrowAssertion, SuspensionMeter } from "../base/index.js";
 import { monotonicMs, startInterval, type Timer } from "../base/timers/index.js";
-import type { ClientTime } from "../client/index.js";
+import type { ClientTime } from "../client/internal.js";
 import { invalidArgument } from "../client/internal.js";
 import type { Pipe } from "../rpc/link/index.js";
 import { warnProgram } from "./warnings.js";

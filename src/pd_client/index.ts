@@ -1,4 +1,3 @@
-export { type WithIds, withBigints, withNumbers } from "./bigint_ids.js";
 export {
   type CallFailure,
   callUnary,

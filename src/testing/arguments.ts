@@ -30,8 +30,8 @@ export const SHARE = numberFrom(0, 1);
 export const PORT = integerFrom(0, PORT_MAX);
 export const REGION_ERROR = oneOf(...REGION_ERROR_KINDS);
 export const REGION_ID: OptionKind = {
-  expected: "the id of a region, a bigint",
-  accepts: (given) => typeof given === "bigint",
+  expected: "the id of a region, a number",
+  accepts: (given) => Number.isSafeInteger(given),
 };
 export const LABELS: OptionKind = {
   expected: 'labels such as "zone=z1,host=h1"',

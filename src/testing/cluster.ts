@@ -8,12 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../base/config/index.js";
 import { isUnexpanded, Prng, reportedElsewhere, UNEXPANDED_TEXT } from "../base/index.js";
-import type { ApiVersionName, Client, ConnectOptions, KeyLike, RawClient } from "../client/index.js";
-import { connectLikeRaw, defaultKind } from "../client/internal.js";
+import type { ApiVersionName, Client, ConnectOptions, KeyLike } from "../client/index.js";
+import { connectClient, defaultKind } from "../client/internal.js";
 import { kindOfBoundaries } from "../format/codec/index.js";
 import { writeCertificates } from "../node/index.js";
 import type { CertificatePaths } from "../node/local/index.js";
-import { withBigints } from "../pd_client/index.js";
 import { localUsersGate } from "../rpc/access/index.js";
 import type { UserGate } from "../rpc/net/index.js";
 import { Certificates, type ClientTls } from "../rpc/tls/index.js";
@@ -229,14 +228,17 @@ export class Cluster {
 
   /**
    * Returns a client like the one from open(); stop() closes it. With `kind: "raw"`, and by default if the cluster has
-   * only raw keys, it is like the one from connect(). Its `pd` uses bigints as ids, as the Cluster itself does.
+   * only raw keys, it is like the one from connect().
    */
-  async client(options: ConnectOptions & KeyOptions = {}): Promise<RawClient & Client> {
+  async client(options: ConnectOptions & KeyOptions = {}): Promise<Client> {
     const { kind, ...given } = options;
     checkAll("the options", { kind }, KEY_OPTIONS);
     const { apiVersion = this.#apiVersion, pdEndpoints = this.pdEndpoints } = given;
     const config = { tls: this.tls, ...given, apiVersion, pdEndpoints };
-    const client = await connectLikeRaw(config, kind ?? (await defaultKind(config, this.#apiVersion)));
+    const client = await connectClient(config, {
+      kind: kind ?? (await defaultKind(config, this.#apiVersion)),
+      waitsForPd: true,
+    });
     // stop() may have been called meanwhile, before it could close this client.
     if (this.#stopping !== undefined) await client[Symbol.asyncDispose]();
     this.#clients.push(client);
@@ -245,7 +247,7 @@ export class Cluster {
 
   /** Returns all regions that PD knows, in key order. */
   async regions(): Promise<ClusterRegion[]> {
-    return withBigints(await this.#askAdmin().regions());
+    return this.#askAdmin().regions();
   }
 
   /** Returns the index of the store that leads the region of `key`. */
@@ -264,14 +266,14 @@ export class Cluster {
     const options: SplitOptions = typeof how === "object" ? { ...how } : { limitMs: how };
     const [admin, limitMs] = [this.#askAdmin(), options.limitMs ?? READY_MS];
     const at = await splitKeyOf(key, options, this.#apiVersion, () => admin.usualKind(limitMs));
-    return withBigints(await admin.splitAt(at, limitMs));
+    return admin.splitAt(at, limitMs);
   }
 
   /** Moves the leader of a region to a store. */
-  async transferLeader(regionId: bigint, store: number, limitMs = READY_MS): Promise<void> {
+  async transferLeader(regionId: number, store: number, limitMs = READY_MS): Promise<void> {
     check("regionId", regionId, REGION_ID);
     check("limitMs", limitMs, MS);
-    await this.#askAdmin().transferLeader(Number(regionId), Number(this.#store(store).id), limitMs);
+    await this.#askAdmin().transferLeader(regionId, this.#store(store).id, limitMs);
   }
 
   /** Answers matching client requests with a region error instead of forwarding them. */
@@ -396,7 +398,7 @@ export class Cluster {
     const list = this.#options.labels ?? [];
     const store: MutableStore = {
       index,
-      id: 0n,
+      id: 0,
       address: this.#fronts.address(index),
       statusAddress: null,
       engine: null,
@@ -413,7 +415,7 @@ export class Cluster {
   async removeStore(store: number, limitMs = READY_MS): Promise<void> {
     const found = this.#store(store);
     check("limitMs", limitMs, MS);
-    await this.#askAdmin().removeStore(Number(found.id), limitMs);
+    await this.#askAdmin().removeStore(found.id, limitMs);
     if (found.state !== "ended") await this.stopStore(store);
     found.state = "removed";
   }
@@ -427,7 +429,7 @@ export class Cluster {
     store.pid = started.pid;
     store.state = "running";
     const known = await this.#askAdmin().stores();
-    store.id = BigInt(known.find(({ address }) => address === store.address)?.id ?? 0);
+    store.id = known.find(({ address }) => address === store.address)?.id ?? 0;
   }
 
   #ending(store: number): MutableStore {

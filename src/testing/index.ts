@@ -1,5 +1,4 @@
 export { Cluster } from "./cluster.js";
-export { ControlServer } from "./control_server.js";
 export type { Party } from "./network.js";
 export { ClusterError, type ClusterOptions, type ConfigValue } from "./options.js";
 export { REGION_ERROR_KINDS, type RegionErrorKind } from "./region_errors.js";
@@ -11,4 +10,3 @@ export type {
   RequestFilter,
   SplitOptions,
 } from "./types.js";
-export { runTestUp } from "./up.js";

@@ -1,13 +1,13 @@
 /** The stores and regions of a Cluster, and filters that say what a fault affects. */
-import type { LocatedRegion, WithIds } from "../pd_client/index.js";
+import type { LocatedRegion } from "../pd_client/index.js";
 import type { Party } from "./network.js";
 
 /** A store as a test sees it. */
 export interface ClusterStore {
   /** The store's index, counted from 0 in the order in which the stores were added. */
   readonly index: number;
-  /** The id that PD has assigned; 0n until the store is ready for the first time. */
-  readonly id: bigint;
+  /** The id that PD has assigned; 0 until the store is ready for the first time. */
+  readonly id: number;
   /** The address to which clients and other stores connect. It is the address of a proxy. */
   readonly address: string;
   /** host:port of the status server itself; null if the store has no status server. */
@@ -19,11 +19,8 @@ export interface ClusterStore {
   readonly state: "running" | "paused" | "ended" | "removed";
 }
 
-/**
- * A region with its leader, which is undefined while the region has no leader. Programs compare and pass the region's
- * ids as bigints.
- */
-export type ClusterRegion = WithIds<LocatedRegion, bigint>;
+/** A region with its leader, which is undefined while the region has no leader. */
+export interface ClusterRegion extends LocatedRegion {}
 
 /** Which client requests a fault affects. */
 export interface RequestFilter {

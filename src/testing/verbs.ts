@@ -16,7 +16,7 @@ export interface ClusterControls {
   ready(limitMs?: number): Promise<void>;
   regions(): Promise<ClusterRegion[]>;
   splitAt(key: KeyLike, options: SplitOptions): Promise<ClusterRegion>;
-  transferLeader(regionId: bigint, store: number, limitMs?: number): Promise<void>;
+  transferLeader(regionId: number, store: number, limitMs?: number): Promise<void>;
   injectRegionError(store: number, error: RegionErrorKind, filter: RequestFilter): void;
   delayRequests(ms: number, filter: RequestFilter): void;
   dropRequests(fraction: number, filter: RequestFilter): void;
@@ -125,14 +125,14 @@ function boundaryJson(boundary: Uint8Array, name: string, keyName: string): obje
 }
 
 function regionJson(cluster: ClusterControls, region: ClusterRegion): object {
-  const indexOf = (id: bigint | undefined): number | null =>
+  const indexOf = (id: number | undefined): number | null =>
     cluster.stores.find((store) => store.id === id)?.index ?? null;
   return {
-    id: Number(region.id),
+    id: region.id,
     ...boundaryJson(region.startKey, "start_key", "from"),
     ...boundaryJson(region.endKey, "end_key", "to"),
-    conf_ver: Number(region.confVer),
-    version: Number(region.version),
+    conf_ver: region.confVer,
+    version: region.version,
     leader: indexOf(region.leader?.storeId),
     stores: region.peers.map(({ storeId }) => indexOf(storeId)),
   };
@@ -144,7 +144,7 @@ export function clusterJson(cluster: ClusterControls): object {
     pd: cluster.pdEndpoints[0],
     stores: cluster.stores.map(({ address, id, index, pid, state, statusAddress }) => ({
       store: index,
-      id: Number(id),
+      id,
       address,
       status: statusAddress,
       pid,
@@ -177,7 +177,7 @@ export const VERBS: Readonly<Record<string, Verb>> = {
   },
   "transfer-leader": {
     takes: ["region", "store", "timeout_ms"],
-    run: (cluster, body) => cluster.transferLeader(BigInt(whole(body, "region")), whole(body, "store"), limitOf(body)),
+    run: (cluster, body) => cluster.transferLeader(whole(body, "region"), whole(body, "store"), limitOf(body)),
   },
   "inject-region-error": {
     takes: [...FILTER, "error"],

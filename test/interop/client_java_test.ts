@@ -129,7 +129,7 @@ function loadWithTtl(pd: string) {
       pairs.map(({ key, value }) => `${key}=${value}`),
       wanted,
     );
-    assert.ok(finite(await client.getKeyTtl("k11999")) > 90_000);
+    assert.ok(finite(await client.ttl("k11999")) > 90_000);
   } finally {
     await stop();
   }

@@ -3,9 +3,10 @@
  * mode offers: raw, transactional, SQL, and client-go with porcupine. Each round has every fault once,
  * and ends with the checks of what its clients saw.
  */
+
 import * as assert from "uvu/assert";
 import { Prng } from "../../src/base/index.js";
-import { TxnClient } from "../../src/client/index.js";
+import { connect } from "../../src/client/index.js";
 import { Cluster } from "../../src/testing/index.js";
 import { ACCOUNTS, COUNTERS, EDGES, ENDED, LISTS, REGISTER, TXN_NAMES } from "../sim/txn/keys.js";
 import { BUSY_TTL_PASS, ClusterLoad, QUICK } from "../support/cluster_load.js";
@@ -64,7 +65,7 @@ interface Stage {
 }
 
 async function clearKeys({ pdEndpoints }: Cluster): Promise<void> {
-  const client = await TxnClient.connect({ pdEndpoints, apiVersion: "auto" });
+  const client = await connect({ pdEndpoints, apiVersion: "auto" });
   try {
     await client.transaction(async (txn) => {
       for (const key of WORKLOAD_KEYS) await txn.delete(key);

@@ -4,9 +4,10 @@
  * acknowledged may be missing. Clients do not repeat what may have been executed, so that each
  * operation takes effect at most once; without an answer it stays open.
  */
+
 import * as assert from "uvu/assert";
 import { Prng, utf8, utf8Decode } from "../../src/base/index.js";
-import type { RawClient } from "../../src/client/index.js";
+import type { Client } from "../../src/client/index.js";
 import { Cluster, type ClusterOptions } from "../../src/testing/index.js";
 import { checkLinearizability } from "../sim/checkers/linearizability.js";
 import { DONE, History, type Operation, type Outcome } from "../sim/history.js";
@@ -58,10 +59,10 @@ export class ClusterLoad {
   private readonly name: string;
   private readonly _acknowledged: string[] = [];
   private readonly loops: Promise<void>[] = [];
-  private readonly opened: RawClient[] = [];
+  private readonly opened: Client[] = [];
   private readonly thinkMs: number | undefined;
   private isStopped = false;
-  private prober: RawClient | undefined;
+  private prober: Client | undefined;
   private values = 0;
 
   constructor(cluster: Cluster, options: LoadOptions = {}) {
@@ -162,7 +163,7 @@ export class ClusterLoad {
   }
 
   /** Reads every key once more at the end; otherwise a lost write could stay unnoticed. */
-  private async readLast(client: RawClient): Promise<void> {
+  private async readLast(client: Client): Promise<void> {
     for (const key of this._keys) {
       const record = this.history.call(-1, key, { kind: "get" }, micros());
       const seen = textOf(await client.get(key));
@@ -171,7 +172,7 @@ export class ClusterLoad {
   }
 
   /** No operation is repeated, but PD is asked until it answers: it may be cut off, or busy. */
-  private async client(retries: { retryBudgetMs?: number } = { retryBudgetMs: 0 }): Promise<RawClient> {
+  private async client(retries: { retryBudgetMs?: number } = { retryBudgetMs: 0 }): Promise<Client> {
     const options = { timeoutMs: CONNECT_MS, ...retries };
     const client = await eventually("a client's first answer of PD", () =>
       this.cluster.client({ ...options, kind: "raw" }).catch(() => undefined),
@@ -180,7 +181,7 @@ export class ClusterLoad {
     return client;
   }
 
-  private async contend(client: RawClient, index: number): Promise<void> {
+  private async contend(client: Client, index: number): Promise<void> {
     const seen = new Map<string, string | null>();
     while (!this.isStopped) {
       const key = this._keys[this.prng.below(this._keys.length)] as string;
@@ -210,7 +211,7 @@ export class ClusterLoad {
     return dice < 17 ? { kind: "delete" } : { kind: "cas", expect, value };
   }
 
-  private async append(client: RawClient): Promise<void> {
+  private async append(client: Client): Promise<void> {
     for (let i = 0; !this.isStopped; i++) {
       // Over the whole alphabet too, so that every region takes some.
       const key = `${String.fromCharCode(97 + (i % 26))}-own${this.name}-${i}`;
@@ -225,7 +226,7 @@ export class ClusterLoad {
   }
 }
 
-async function run(client: RawClient, key: string, operation: Operation): Promise<Outcome> {
+async function run(client: Client, key: string, operation: Operation): Promise<Outcome> {
   switch (operation.kind) {
     case "get":
       return { seen: textOf(await client.get(key, SHORT)), swapped: false };

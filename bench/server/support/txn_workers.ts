@@ -1,5 +1,5 @@
 /** Runs workers, each of which runs one transaction after the other, and counts their results. */
-import { ClientError, CommitUndeterminedError, type Transaction, type TxnClient } from "../../../src/client/index.js";
+import { type Client, ClientError, CommitUndeterminedError, type Transaction } from "../../../src/client/index.js";
 
 export interface Attempts {
   readonly committed: number;
@@ -15,12 +15,12 @@ export interface Attempts {
 
 /** The options of a transaction, and its reads and writes. */
 export interface Work {
-  readonly begin: Parameters<TxnClient["begin"]>[0];
+  readonly begin: Parameters<Client["begin"]>[0];
   readonly run: (txn: Transaction) => Promise<void>;
 }
 
 export interface Drive {
-  readonly client: TxnClient;
+  readonly client: Client;
   readonly workers: number;
   readonly seconds: number;
   /** Returns the work of the next transaction. */
@@ -30,7 +30,7 @@ export interface Drive {
 /**
  * Runs one transaction; returns the error code if it was aborted. Throws if the outcome is unknown.
  */
-async function attempt(client: TxnClient, { begin, run }: Work): Promise<string | undefined> {
+async function attempt(client: Client, { begin, run }: Work): Promise<string | undefined> {
   const txn = await client.begin(begin);
   try {
     await run(txn);

@@ -1,6 +1,7 @@
 /** Turns the keys that a user names into those that PD and single stores know. */
+
 import { concatBytes, EMPTY_BYTES, type KeyRange, startsWith, TikvError, ToolError } from "../../base/index.js";
-import type { RawClientConfig } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
 import {
   inKeyspace,
   isEncodedKey,
@@ -35,7 +36,7 @@ const TABLE_START = Uint8Array.of(0x74, 0x80);
 /** PD takes questions and operators while no store answers. That works only if a flag names the kind of the keys. */
 async function kindsOf(
   context: CtlContext,
-  config: RawClientConfig,
+  config: ClientConfig,
   { txn }: KindFlags,
 ): Promise<Pick<ClusterKinds, "mode" | "showsVersions">> {
   try {

@@ -194,10 +194,10 @@ export class CtlContext {
 
   /** Runs `work` with a client such as open() returns. */
   async useClient<T>(work: (client: Client) => Promise<T>): Promise<T> {
-    const { connectTransactional } = await import("../../client/internal.js");
-    const { pdEndpoints, ...options } = await this.clientOptions();
+    const { connectClient } = await import("../../client/internal.js");
+    const options = await this.clientOptions();
     const limits = { connectTimeoutMs: options.timeoutMs, internalKeys: true, ...options };
-    const client = await connectTransactional(pdEndpoints, limits);
+    const client = await connectClient(limits, { kind: "txn" });
     return work(client).finally(() => client.close());
   }
 

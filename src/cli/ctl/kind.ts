@@ -1,7 +1,9 @@
 /** Which kind of keys a command of `rutile ctl` uses: the kind that its flags name, or else the cluster's default. */
+
 import { InvalidArgumentError } from "commander";
 import { TikvError } from "../../base/index.js";
-import type { ApiVersionName, RawClientConfig } from "../../client/index.js";
+import type { ApiVersionName } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
 import { storeMode } from "../../tools/import_export/index.js";
 
 export const TXN_HELP = "transactional keys, as open() uses (default, unless the store has only raw keys)";
@@ -25,7 +27,7 @@ export function unknownKinds(cause: TikvError): TikvError {
 }
 
 /** Returns whether a command uses transactional keys. `known`: the mode of the stores, if it has been asked for. */
-export async function usesTxn(config: RawClientConfig, { txn }: KindFlags, known?: ApiVersionName): Promise<boolean> {
+export async function usesTxn(config: ClientConfig, { txn }: KindFlags, known?: ApiVersionName): Promise<boolean> {
   if (txn !== undefined) return txn;
   // Only raw keys have column families, and `--cf default` names one too.
   if (config.cf) return false;

@@ -1,15 +1,16 @@
 /** `rutile ctl` get, put, delete, scan: transactional or raw keys and their values. */
+
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { TikvError } from "../../base/index.js";
-import type { KeyRange, KvPair, RawClient, RawClientConfig, Snapshot, Transaction } from "../../client/index.js";
+import type { Client, KeyRange, KvPair, Snapshot, Transaction } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
 import {
   ClusterKinds,
   checkTransactional,
   type RangeSet,
   rawPairs,
   snapshotAt,
-  withRawClient,
-  withTxnClient,
+  withClient,
 } from "../../tools/import_export/index.js";
 import { checkView, storedIn, VIEWS, type ViewName } from "../work/views.js";
 import {
@@ -72,7 +73,7 @@ const PASSED_MAX = 100_000;
 
 /** The cluster as one command sees it. */
 interface Site {
-  readonly config: RawClientConfig;
+  readonly config: ClientConfig;
   readonly isTxn: boolean;
   /** Whether transactional keys are used although no flag asks for them. */
   readonly isByDefault: boolean;
@@ -115,11 +116,9 @@ function keyIn({ isTxn, kinds }: Site, given: Uint8Array, flags: SideFlags): Pro
 }
 
 /** Runs `work` with a reader of raw or of transactional keys. */
-function read<T>(site: Site, work: (from: RawClient | Snapshot) => Promise<T>): Promise<T> {
-  if (!site.isTxn) return withRawClient(site.config, work);
-  return transactional(site, () =>
-    withTxnClient(site.config, async (client) => work(await snapshotAt(client, site.at))),
-  );
+function read<T>(site: Site, work: (from: Client | Snapshot) => Promise<T>): Promise<T> {
+  if (!site.isTxn) return withClient(site.config, work);
+  return transactional(site, () => withClient(site.config, async (client) => work(await snapshotAt(client, site.at))));
 }
 
 /** Runs `work` with a client of raw keys, or in a transaction, and prints that it is done. */
@@ -127,18 +126,16 @@ function write(
   context: CtlContext,
   flags: SideFlags,
   given: Uint8Array,
-  work: (to: RawClient | Transaction, key: Uint8Array) => Promise<void>,
+  work: (to: Client | Transaction, key: Uint8Array) => Promise<void>,
 ): Promise<void> {
   return context.guard(async () => {
     const site = await siteOf(context, flags);
     const key = await keyIn(site, given, flags);
     const hasRawTwin = await passesRaw(site, rangeOfKey(key));
     if (site.isTxn) {
-      await transactional(site, () =>
-        withTxnClient(site.config, (client) => client.transaction((txn) => work(txn, key))),
-      );
+      await transactional(site, () => withClient(site.config, (client) => client.transaction((txn) => work(txn, key))));
     } else {
-      await withRawClient(site.config, (client) => work(client, key));
+      await withClient(site.config, (client) => work(client, key));
     }
     context.printOne("ok", { ok: true });
     if (key === given && isSpelledAsArray(given)) {
@@ -186,7 +183,7 @@ function scan(context: CtlContext, given: RangeArguments, flags: ScanFlags): Pro
 async function printScan(
   context: CtlContext,
   site: Site,
-  client: RawClient | Snapshot,
+  client: Client | Snapshot,
   keys: RangeSet,
   flags: ScanFlags,
 ): Promise<void> {
@@ -203,7 +200,7 @@ async function printScan(
       }
     }
   };
-  const pairs = hidesVersions ? rawPairs(site.config, client as RawClient, stored()) : stored();
+  const pairs = hidesVersions ? rawPairs(site.config, client as Client, stored()) : stored();
   const rows = async function* (): AsyncGenerator<Row> {
     for await (const pair of pairs) yield pairRow(pair, keyOnly, context);
   };

@@ -1,6 +1,7 @@
 /** What `rutile ctl export` does with its flags: which kind of keys it reads, and through what. */
+
 import type { KeyRange } from "../../base/index.js";
-import type { RawClientConfig } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
 import { SAVE_MS } from "../../engine/external_storage/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { FormatName, ProgressLine } from "../../tools/import_export/index.js";
@@ -19,10 +20,9 @@ import {
   rawReader,
   snapshotAt,
   txnReader,
-  withRawClient,
+  withClient,
   withRawOnlyReader,
   withTtlReader,
-  withTxnClient,
 } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { usesTxn } from "../ctl/kind.js";
@@ -46,7 +46,7 @@ export interface ExportOrder {
 
 /** Without a flag, an export takes every kind of keys that the cluster may have. */
 export async function exportedKinds(
-  config: RawClientConfig,
+  config: ClientConfig,
   { mode }: ClusterKinds,
   txn: boolean | undefined,
 ): Promise<ExportedKinds> {
@@ -56,7 +56,7 @@ export async function exportedKinds(
 
 /** Returns a function that gives the share of the range's Regions before a key. */
 async function shares(
-  config: RawClientConfig,
+  config: ClientConfig,
   pd: PdClient,
   { mode: stores }: ClusterKinds,
   { end, start }: KeyRange,
@@ -92,14 +92,14 @@ export async function exportFromCluster(context: CtlContext, pd: PdClient, order
   const withRaw = (work: (reader: Reader) => Promise<Exported>): Promise<Exported> => {
     const confined = (reader: Reader): Promise<Exported> => work(confinedReader(reader, keys));
     if (ttl && kinds.mode !== "V1") return withTtlReader(config, confined);
-    return withRawClient(config, async (client) =>
+    return withClient(config, async (client) =>
       (await kinds.showsVersions({})) ? withRawOnlyReader(config, client, confined) : confined(rawReader(client)),
     );
   };
   if (!isTxn) return withRaw((reader) => exportPairs({ ...plan, open: async () => reader }));
   checkTransactional(kinds.mode, at === undefined ? "omit --txn" : "omit --at");
   const exportTxn = (rawBefore?: Reader): Promise<Exported> =>
-    withTxnClient(config, (client) =>
+    withClient(config, (client) =>
       exportPairs({
         ...plan,
         rawBefore,

@@ -1,7 +1,8 @@
 /** `rutile ctl import`: its flags, and what it asks the cluster before it reads the file. */
+
 import { type Command, Option } from "commander";
 import { formatSize, TikvError } from "../../base/index.js";
-import type { RawClientConfig } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
 import { SAVE_MS } from "../../engine/external_storage/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import {
@@ -15,7 +16,7 @@ import {
   savedTotals,
   type Totals,
   totalsText,
-  withRawClient,
+  withClient,
 } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { usesTxn } from "../ctl/kind.js";
@@ -84,10 +85,10 @@ function preparing(flags: ImportFlags, side: ImportSide, limits: ImportLimits): 
 }
 
 /** Throws what a write would throw for a wrong --api-version, --keyspace or --cf. */
-async function checkTarget(config: RawClientConfig, side: ImportSide): Promise<void> {
+async function checkTarget(config: ClientConfig, side: ImportSide): Promise<void> {
   await side.writing(config, async () => {});
   if (config.apiVersion === "auto" && config.cf === "") return;
-  await withRawClient(config, async (client) => {
+  await withClient(config, async (client) => {
     await client.get("dry run").catch((error: unknown) => {
       // The right to read is not needed for an import.
       if (!(error instanceof TikvError) || error.code.startsWith("KV:Storage:")) throw error;

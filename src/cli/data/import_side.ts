@@ -1,6 +1,7 @@
 /** Decides whether an import writes a pair as a raw or a transactional key: by the flags, the file, or the cluster. */
 import { equalBytes } from "../../base/index.js";
-import type { RawClientConfig, Snapshot, TxnClient } from "../../client/index.js";
+import type { Client, Snapshot } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
 import {
   DataError,
   type DataPair,
@@ -8,8 +9,7 @@ import {
   quoted,
   rawWriter,
   type Writer,
-  withRawClient,
-  withTxnClient,
+  withClient,
 } from "../../tools/import_export/index.js";
 
 /** Most requests for TTLs in flight. */
@@ -58,7 +58,7 @@ export class ImportSide {
   lockKeys = 0;
   private isUsuallyTxn: Promise<boolean> | undefined;
   /** Set by `writing`. A dry run without a cluster has none. */
-  private client: TxnClient | undefined;
+  private client: Client | undefined;
 
   /**
    * `given`: true with --txn, false with --no-txn, undefined without either. `askCluster` is called once, at the first
@@ -87,11 +87,11 @@ export class ImportSide {
   }
 
   /** Runs `work` with the writer of this import. */
-  writing<T>(config: RawClientConfig, work: (writer: Writer) => Promise<T>): Promise<T> {
+  writing<T>(config: ClientConfig, work: (writer: Writer) => Promise<T>): Promise<T> {
     // With --txn, the client of transactions refuses a column family.
     const txnConfig = this.given === true ? config : { ...config, cf: "" };
-    return withRawClient(config, (raw) =>
-      withTxnClient(txnConfig, (txn) => {
+    return withClient(config, (raw) =>
+      withClient(txnConfig, (txn) => {
         this.client = txn;
         const txnWriter = liveTxnWriter(txn, () => this.lockKeys++);
         return work(either(rawWriter(raw), txnWriter));

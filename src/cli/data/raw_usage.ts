@@ -1,8 +1,8 @@
 /** The raw keys of `rutile ctl usage`. Their figures are exact, so all their pairs are read. */
-import type { KeyRange, RawClient, RawClientConfig } from "../../client/index.js";
-import type { UsageSource } from "../../client/internal.js";
+import type { Client, KeyRange } from "../../client/index.js";
+import type { ClientConfig, UsageSource } from "../../client/internal.js";
 import { KEYSPACE_PREFIX_BYTES } from "../../format/codec/index.js";
-import { type ClusterKinds, type Reader, withRawClient, withRawOnlyReader } from "../../tools/import_export/index.js";
+import { type ClusterKinds, type Reader, withClient, withRawOnlyReader } from "../../tools/import_export/index.js";
 
 /** In API V1, raw keys lie among the long values of transactions. This limits the search for them. */
 export interface RawSearch {
@@ -10,7 +10,7 @@ export interface RawSearch {
   pagesLeft: number;
 }
 
-function summedByStores(client: RawClient, prefixBytes: number): UsageSource {
+function summedByStores(client: Client, prefixBytes: number): UsageSource {
   return {
     async firstKey(range) {
       for await (const { key } of client.scan({ ...range, limit: 1, keyOnly: true })) return key;
@@ -43,13 +43,13 @@ function summedHere(reader: Reader, search: RawSearch): UsageSource {
 }
 
 export function withRawSource<T>(
-  config: RawClientConfig,
+  config: ClientConfig,
   kinds: ClusterKinds,
   range: KeyRange<Uint8Array>,
   search: RawSearch,
   work: (source: UsageSource) => Promise<T>,
 ): Promise<T> {
-  return withRawClient(config, async (client) =>
+  return withClient(config, async (client) =>
     (await kinds.showsVersions(range))
       ? withRawOnlyReader(config, client, (reader) => work(summedHere(reader, search)))
       : work(summedByStores(client, kinds.mode === "V2" ? KEYSPACE_PREFIX_BYTES : 0)),

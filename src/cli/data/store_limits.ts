@@ -2,10 +2,12 @@
  * What the stores of a cluster refuse: long keys, large values, and what their key mode lacks. An
  * import checks each pair first, so that it can name the line, and a dry run refuses the same.
  */
+
 import { formatSize, isJsonObject, LIMITS, parseSize, TikvError, varintSize } from "../../base/index.js";
 import { memcomparableLength } from "../../base/kernel/index.js";
 import { firstWithin } from "../../base/timers/index.js";
-import type { ApiVersionName, RawClientConfig } from "../../client/index.js";
+import type { ApiVersionName } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { DataError, type DataPair, quoted, storeMode } from "../../tools/import_export/index.js";
 
@@ -31,7 +33,7 @@ const ASKED_MAX = 3;
 const CONFIG_BYTES_MAX = 1 << 20;
 
 /** Returns the limits of a cluster whose PD answers. A status port gets `waitMs` to answer. */
-export async function askLimits(pd: PdClient, config: RawClientConfig, waitMs: number): Promise<ImportLimits> {
+export async function askLimits(pd: PdClient, config: ClientConfig, waitMs: number): Promise<ImportLimits> {
   const mode = await storeMode(config).catch((error: unknown) => {
     if (error instanceof TikvError && /Unavailable$/.test(error.code)) return undefined;
     throw error;

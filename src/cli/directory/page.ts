@@ -21,7 +21,6 @@ function portOf(text: string): number {
 export function addPageCommand(ctl: Command, context: CtlContext): void {
   ctl
     .command("dashboard")
-    .alias("page")
     .description("prints the URL of the dashboard; serves it for a directory or with TLS")
     .option("--port <port>", "serve the dashboard on this port; 0 = any free port", portOf)
     .addHelpText("after", HELP)

@@ -1,7 +1,8 @@
 /** Keeps `ctl put` from storing what a program's view `values` cannot read. That would fail each scan over the key. */
+
 import { InvalidArgumentError } from "commander";
 import { fallbackTo, rethrowAssertion, ToolError, utf8Decode } from "../../base/index.js";
-import type { RawClient, Transaction } from "../../client/index.js";
+import type { Client, Transaction } from "../../client/index.js";
 import { arrayPrefixRange, decodeArrayKey, quoteKey } from "../../format/codec/index.js";
 import { decodedText } from "../ctl/output.js";
 
@@ -30,7 +31,7 @@ export async function storedIn(view: ViewName | undefined, given: Uint8Array): P
 
 /** Throws ToolError if `value` would replace a record. Returns a note if it would only lie beside some. */
 export async function checkView(
-  store: RawClient | Transaction,
+  store: Client | Transaction,
   key: Uint8Array,
   value: Uint8Array,
 ): Promise<string | undefined> {

@@ -24,7 +24,7 @@ export interface GivenOptions {
   /**
    * The format in which the stores keep keys. With "auto", the client asks the stores, which takes one more request
    * when connecting.
-   * @default "V1"; "auto" with connect()
+   * @default "auto"
    */
   readonly apiVersion?: ApiVersionOption | undefined;
   /**

@@ -19,6 +19,9 @@ export interface ConnectOptions extends GivenRawOptions, GivenTxnOptions {
   readonly internalKeys?: boolean | undefined;
 }
 
+/** The options of a client whose cluster has been determined. */
+export type ClientConfig = ConnectOptions & { readonly pdEndpoints: readonly string[] };
+
 /** A cluster: "rutile://SECRET@host:2379/keyspace?option=value", "host:2379", or a list of addresses. */
 export type ConnectTarget = string | URL | readonly string[];
 
@@ -41,7 +44,7 @@ const URL_OPTIONS: LogFields = {
 export function connectOptions(
   target: ConnectTarget | ConnectOptions | undefined,
   options: ConnectOptions,
-): ConnectOptions & { readonly pdEndpoints: readonly string[] } {
+): ClientConfig {
   if (typeof target === "string" || target instanceof URL) {
     const { options: texts, secret, ...named } = parseTarget(String(target));
     const read = Object.entries(texts).map(([name, text]) => [name, typedOption(name, text)]);

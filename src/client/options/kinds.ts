@@ -152,10 +152,7 @@ function isAddress(endpoint: string): boolean {
  * it are accepted: a list that ends with a comma has an empty entry, and one PD that answers is
  * enough.
  */
-export function checkEndpoints(endpoints: readonly string[] | undefined): void {
-  if (endpoints === undefined) {
-    throw invalidArgument(`pdEndpoints is missing, expected ${ENDPOINTS.expected}`);
-  }
+export function checkEndpoints(endpoints: readonly string[]): void {
   if (endpoints.length === 0) throw invalidArgument("pdEndpoints is empty");
   const other = endpoints.findIndex((endpoint) => typeof endpoint !== "string");
   if (other < 0 && endpoints.some(isAddress)) return;

@@ -1,4 +1,4 @@
-/** The options of TxnClient and of transactions. Sources of defaults: client-go, TiDB. */
+/** The options of transactions, for a client and for each transaction. Sources of defaults: client-go, TiDB. */
 import { MIB } from "../../base/index.js";
 import type { OperationOptions } from "../types.js";
 import { CLIENT_DEFAULTS, type Complete, type GivenOptions } from "./client.js";

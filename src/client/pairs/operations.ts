@@ -201,11 +201,6 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
     return fromWireTtl(await this.#pairs.ttl(this.#key(key, options), options));
   }
 
-  /** An alias of ttl(), under the name that TiKV's clients use. */
-  getKeyTtl(key: KeyLike, options: OperationOptions = {}): Promise<number | undefined> {
-    return this.ttl(key, options);
-  }
-
   /**
    * Sets a key to expire after `seconds`, which must be above 0. With Infinity or null, the key never expires. Returns
    * whether the key exists. The call has the same atomicity as compareAndSwap.

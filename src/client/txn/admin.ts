@@ -4,7 +4,7 @@
  */
 
 import type { kvrpcpb } from "../../format/pb/index.js";
-import { type ClientParts, type ClientPorts, connectParts, type Linked, partsOver } from "../connect.js";
+import { assembleParts, type ClientParts, type ClientPorts, connectParts, type Linked } from "../connect.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
 import { TxnClientContext } from "./context.js";
 import { GcLocks, type GcLocksResult } from "./lock/gc_locks.js";
@@ -47,9 +47,9 @@ export async function connectTxnAdmin(
 }
 
 /** Returns the same on the caller's ports, for tests and simulators. */
-export function txnAdminOver(ports: ClientPorts<bigint | number>, config: Partial<TxnClientOptions> = {}): TxnAdmin {
+export function txnAdminOver(ports: ClientPorts, config: Partial<TxnClientOptions> = {}): TxnAdmin {
   const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: [], ...config };
-  return adminOf(partsOver(ports, options), options);
+  return adminOf(assembleParts(ports, options), options);
 }
 
 function adminOf(parts: ClientParts, options: TxnClientOptions): TxnAdmin {

@@ -6,7 +6,6 @@ export type {
   LockKeysOptions,
   LockOptions,
   TransactionOptions,
-  TxnClientOptions,
   TxnPutOptions,
 } from "../options/txn.js";
 export {
@@ -26,4 +25,3 @@ export {
 export type { TxnState } from "./open_transaction.js";
 export type { Snapshot } from "./snapshot.js";
 export type { Transaction } from "./transaction.js";
-export { TxnClient, type TxnClientConfig } from "./txn_client.js";

@@ -117,7 +117,7 @@ export class Transactions {
     return new OpenTransaction(startTs, options, this.#context, this.#resolver, opening);
   }
 
-  /** Runs `work` in a transaction and commits it; see TxnClient.transaction(). */
+  /** Runs `work` in a transaction and commits it; see Client.transaction(). */
   async run<F extends Form, T>(
     coding: Coding<F>,
     work: (txn: Transaction<F>) => Promise<T>,

@@ -6,7 +6,7 @@ import { EMPTY_BYTES, fromHex, MIB, TikvError, toHex, utf8Decode } from "../../b
 import { startTimer } from "../../base/timers/index.js";
 import { type Client, connect, type KeyRange, type KvPair, type Transaction } from "../../client/index.js";
 import {
-  connectTransactional,
+  connectClient,
   connectTxnAdmin,
   defaultKind,
   scanWithExpiry,
@@ -151,15 +151,11 @@ export class ClientKeyReader implements KeyReader {
 
   async changed({ keyspace }: KeyPlace, range: KeyRange<Uint8Array>, since: bigint): Promise<ChangedJson> {
     if (this.followers >= FOLLOWERS_MAX) return { hasChanged: false };
-    const { pdEndpoints, ...options } = this.config(keyspace);
     let client: Client | undefined;
     const timer = startTimer(() => void client?.close(), FOLLOW_MS);
     this.followers++;
     try {
-      client = await connectTransactional(pdEndpoints, {
-        connectTimeoutMs: TIMEOUT_MS,
-        ...options,
-      });
+      client = await connectClient({ ...this.config(keyspace), connectTimeoutMs: TIMEOUT_MS }, { kind: "txn" });
       const { done } = await client.watch({ ...range, since, bufferBytes: LIST_BYTES }).next();
       return { hasChanged: done !== true };
     } catch (error) {
@@ -230,7 +226,7 @@ function arrayOf(key: Uint8Array): { array?: string } {
 
 /** Returns how long a raw key has left; nothing where keys cannot expire, or if it is gone. */
 async function ttlOf(client: Client, key: Uint8Array): Promise<{ ttlSeconds?: number }> {
-  const ttlSeconds = client.apiVersion === "V1" ? undefined : await client.getKeyTtl(key);
+  const ttlSeconds = client.apiVersion === "V1" ? undefined : await client.ttl(key);
   return ttlSeconds === undefined ? {} : { ttlSeconds: toWireTtl(ttlSeconds) };
 }
 

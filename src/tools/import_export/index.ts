@@ -41,9 +41,8 @@ export {
   txnReader,
   txnWriter,
   type Writer,
-  withRawClient,
+  withClient,
   withTtlReader,
-  withTxnClient,
 } from "./sides.js";
 export { pointInTimeText, timeOf } from "./time.js";
 export { type SavedTotals, savedTotals, summedTotals, totalsText } from "./totals.js";

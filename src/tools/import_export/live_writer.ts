@@ -1,5 +1,5 @@
 /** Writes the transactional pairs of a file into a cluster whose programs may hold locks and run queues. */
-import type { TxnClient } from "../../client/index.js";
+import type { Client } from "../../client/index.js";
 import type { DataPair } from "./format/index.js";
 import { type KeyChange, txnChangeWriter, txnWriter, type Writer } from "./sides.js";
 
@@ -7,7 +7,7 @@ import { type KeyChange, txnChangeWriter, txnWriter, type Writer } from "./sides
  * As txnWriter, but jobs come as waiting ones, and open workers hear of them. It leaves out the keys of locks, and
  * calls `onLock` for each: an old lease would give a lock a second holder, and take its token back.
  */
-export function liveTxnWriter(client: TxnClient, onLock: () => void): Writer {
+export function liveTxnWriter(client: Client, onLock: () => void): Writer {
   const [pairWriter, notificationWriter] = [txnWriter(client), txnChangeWriter(client)];
   const write = async (given: readonly DataPair[]): Promise<void> => {
     const { carried, isLockKey } = await import("../../client/internal.js");

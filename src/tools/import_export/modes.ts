@@ -1,8 +1,10 @@
 /** Finds out how a cluster's stores keep keys and values, and which kinds of keys they hold. */
+
 import { TikvError, ToolError } from "../../base/index.js";
-import type { ApiVersionName, KeyRange, RawClientConfig } from "../../client/index.js";
+import type { ApiVersionName, KeyRange } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
 import { hasRecords, isPassing, PROBED_PAIRS } from "../../client/internal.js";
-import { snapshotAt, withRawClient, withTxnClient } from "./sides.js";
+import { snapshotAt, withClient } from "./sides.js";
 import { withRawOnlyReader } from "./versions.js";
 
 const PATIENCE_MS = 15_000;
@@ -10,7 +12,7 @@ const PATIENCE_MS = 15_000;
 const HINT_BATCHES = 4;
 
 /** Returns the mode of the stores. Throws ClientError when none answers. */
-export async function storeMode(config: RawClientConfig): Promise<ApiVersionName> {
+export async function storeMode(config: ClientConfig): Promise<ApiVersionName> {
   const { connect } = await import("../../client/index.js");
   const given = { ...config, apiVersion: "auto", connectTimeoutMs: PATIENCE_MS } as const;
   const client = await connect(given);
@@ -46,13 +48,13 @@ async function hasAny(pairs: AsyncIterable<unknown>): Promise<boolean> {
 /** The kinds of keys that a cluster holds; in API V2, those of one keyspace. */
 export class ClusterKinds {
   private constructor(
-    private readonly config: RawClientConfig,
+    private readonly config: ClientConfig,
     readonly mode: ApiVersionName,
     private readonly at: bigint | undefined,
   ) {}
 
   /** Transactional keys count as of `at`, or now. Throws ClientError when no store answers. */
-  static async of(given: RawClientConfig, at?: bigint): Promise<ClusterKinds> {
+  static async of(given: ClientConfig, at?: bigint): Promise<ClusterKinds> {
     const { apiVersion = "auto" } = given;
     // A client of V1 also serves stores with TTLs, and TiDB's keys on stores of V2.
     const mode = apiVersion === "auto" || apiVersion === "V1" ? await storeMode(given) : apiVersion;
@@ -80,7 +82,7 @@ export class ClusterKinds {
   }
 
   private hasTransactional(range: KeyRange<Uint8Array>): Promise<boolean> {
-    return withTxnClient(this.config, async (client) => {
+    return withClient(this.config, async (client) => {
       const snapshot = await snapshotAt(client, this.at);
       return hasAny(snapshot.scan({ ...range, keyOnly: true, limit: 1 }));
     });
@@ -88,7 +90,7 @@ export class ClusterKinds {
 
   /** In API V1 it may have to pass all long values of transactions first; after `batchesMax` the answer is false. */
   private hasRaw(range: KeyRange<Uint8Array>, batchesMax: number): Promise<boolean> {
-    return withRawClient(this.config, async (client) => {
+    return withClient(this.config, async (client) => {
       if (!(await this.showsVersions(range))) return hasAny(client.scan({ ...range, keyOnly: true, limit: 1 }));
       return withRawOnlyReader(this.config, client, async (reader) => {
         let passed = 0;

@@ -2,16 +2,9 @@
 
 import { MIB, reportedElsewhere, TikvError, ToolError } from "../../base/index.js";
 import { EXPORT_BLOCK_BYTES, EXPORT_BLOCK_PAIRS } from "../../base/kernel/index.js";
-import type {
-  KeyRange,
-  KvPair,
-  RawClient,
-  RawClientConfig,
-  Snapshot,
-  TxnClient,
-  TxnClientConfig,
-} from "../../client/index.js";
-import { type ExportPage, type ExportScanner, type PairWithTtl, toWireTtl } from "../../client/internal.js";
+import type { Client, KeyRange, KvPair, Snapshot } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
+import { type ExportPage, type PairWithTtl, toWireTtl } from "../../client/internal.js";
 import { expiresTsAfter, hasExpired, tsPhysical } from "../../format/codec/index.js";
 import { type Batch, blocksOf } from "./batch.js";
 import { type DataPair, EXPIRES_MAX } from "./format/index.js";
@@ -123,7 +116,7 @@ function expiryOf(ttl: number, now = nowSeconds()): number {
  * Returns the pairs with their expiry. Where the scan has not told a TTL it is asked for, and a pair
  * that is gone by then is left out.
  */
-async function withExpiry(client: Pick<RawClient, "getKeyTtl">, pairs: readonly PairWithTtl[]): Promise<DataPair[]> {
+async function withExpiry(client: Pick<Client, "ttl">, pairs: readonly PairWithTtl[]): Promise<DataPair[]> {
   const now = nowSeconds();
   const untold: number[] = [];
   const found = pairs.map(({ key, ttlSeconds, value }, at): DataPair | undefined => {
@@ -134,7 +127,7 @@ async function withExpiry(client: Pick<RawClient, "getKeyTtl">, pairs: readonly 
   const ask = async (): Promise<void> => {
     for (let at = untold.pop(); at !== undefined; at = untold.pop()) {
       const { key, value } = pairs[at] as KvPair;
-      const ttl = await client.getKeyTtl(key);
+      const ttl = await client.ttl(key);
       if (ttl !== undefined) found[at] = { key, value, expires: expiryOf(toWireTtl(ttl)) };
     }
   };
@@ -147,37 +140,24 @@ export function withoutExpiry(pairs: readonly KvPair[]): DataPair[] {
 }
 
 /** Returns a reader of raw pairs without expiry. */
-export function rawReader(client: RawClient): Reader {
+export function rawReader(client: Client): Reader {
   const read = async function* (range: KeyRange<Uint8Array>) {
     for await (const batch of batches(client.scan({ ...range, pageSize: BATCH_PAIRS }))) yield withoutExpiry(batch);
   };
   return { timestamp: undefined, read };
 }
 
-export async function withExportScanner<T>(
-  config: RawClientConfig,
-  work: (scanner: ExportScanner) => Promise<T>,
-): Promise<T> {
-  const { connectExportScanner } = await import("../../client/internal.js");
-  const scanner = await connectExportScanner({ ...config, ...ANY_SIZE, scansFillCache: false });
-  try {
-    return await work(scanner);
-  } finally {
-    scanner.close();
-  }
-}
-
 /** Runs `work` with a reader of raw pairs and their expiry. The stores must keep TTLs. */
-export function withTtlReader<T>(config: RawClientConfig, work: (reader: Reader) => Promise<T>): Promise<T> {
-  return withRawClient(config, (client) =>
-    withExportScanner(config, (scanner) => {
-      const read = async function* (range: KeyRange<Uint8Array>) {
-        for await (const page of scanner.withTtls(range, BATCH_PAIRS))
-          for (const batch of batchesOfPage(page)) yield await withExpiry(client, batch);
-      };
-      return work({ timestamp: undefined, read });
-    }),
-  );
+export function withTtlReader<T>(config: ClientConfig, work: (reader: Reader) => Promise<T>): Promise<T> {
+  return withClient(config, async (client) => {
+    const { exportScannerOf } = await import("../../client/internal.js");
+    const scanner = exportScannerOf(client);
+    const read = async function* (range: KeyRange<Uint8Array>) {
+      for await (const page of scanner.withTtls(range, BATCH_PAIRS))
+        for (const batch of batchesOfPage(page)) yield await withExpiry(client, batch);
+    };
+    return work({ timestamp: undefined, read });
+  });
 }
 
 /** These writers replace whatever a key holds, so they repeat a write whose store has restarted under it. */
@@ -193,7 +173,7 @@ async function untilDetermined(write: () => Promise<void>): Promise<void> {
 }
 
 /** Returns a writer of raw pairs; it leaves out those that have expired. */
-export function rawWriter(client: RawClient): Writer {
+export function rawWriter(client: Client): Writer {
   let expired = 0;
   const write = (pairs: readonly DataPair[]): Promise<void> => {
     const now = nowSeconds();
@@ -270,7 +250,7 @@ function halving<P>(write: Writer<P>["write"]): Writer<P>["write"] {
  * Returns a writer that uses one transaction for each call. It leaves out the pairs that have expired
  * by the cluster's time.
  */
-export function txnWriter(client: TxnClient): Writer {
+export function txnWriter(client: Client): Writer {
   let expired = 0;
   const internal = import("../../client/internal.js");
   const write = async (pairs: readonly DataPair[]): Promise<void> => {
@@ -296,7 +276,7 @@ export function txnWriter(client: TxnClient): Writer {
 }
 
 /** Returns a writer of changes of raw keys. A value that has expired is a deletion. */
-export function rawChangeWriter(client: RawClient): Writer<KeyChange> {
+export function rawChangeWriter(client: Client): Writer<KeyChange> {
   const pairs = rawWriter(client);
   const write = async (changes: readonly KeyChange[]): Promise<void> => {
     const [puts, gone]: [DataPair[], Uint8Array[]] = [[], []];
@@ -313,7 +293,7 @@ export function rawChangeWriter(client: RawClient): Writer<KeyChange> {
 }
 
 /** As rawChangeWriter, with one transaction for each call. */
-export function txnChangeWriter(client: TxnClient): Writer<KeyChange> {
+export function txnChangeWriter(client: Client): Writer<KeyChange> {
   const internal = import("../../client/internal.js");
   const write = async (changes: readonly KeyChange[]): Promise<void> => {
     const { adoptWrite } = await internal;
@@ -327,21 +307,10 @@ export function txnChangeWriter(client: TxnClient): Writer<KeyChange> {
   return { most: TXN_WRITE, expired: 0, write: halving(write) };
 }
 
-/** Runs `work` with a client of raw pairs. */
-export async function withRawClient<T>(config: RawClientConfig, work: (client: RawClient) => Promise<T>): Promise<T> {
-  const { RawClient } = await import("../../client/index.js");
-  const client = await RawClient.connect({ ...config, ...ANY_SIZE, scansFillCache: false });
-  try {
-    return await work(client);
-  } finally {
-    client.close();
-  }
-}
-
-/** Runs `work` with a client of transactions. */
-export async function withTxnClient<T>(config: TxnClientConfig, work: (client: TxnClient) => Promise<T>): Promise<T> {
-  const { TxnClient } = await import("../../client/index.js");
-  const client = await TxnClient.connect({ ...config, ...ANY_SIZE, scansFillCache: false });
+/** Runs `work` with a client such as connect() returns. Without API V2, `work` may use only one kind of keys. */
+export async function withClient<T>(config: ClientConfig, work: (client: Client) => Promise<T>): Promise<T> {
+  const { connectTool } = await import("../../client/internal.js");
+  const client = await connectTool({ ...config, ...ANY_SIZE, scansFillCache: false });
   try {
     return await work(client);
   } finally {
@@ -350,7 +319,7 @@ export async function withTxnClient<T>(config: TxnClientConfig, work: (client: T
 }
 
 /** As client.snapshot(), but refuses timestamps of the future: what they show is not decided yet. */
-export async function snapshotAt(client: TxnClient, at: bigint | undefined): Promise<Snapshot> {
+export async function snapshotAt(client: Client, at: bigint | undefined): Promise<Snapshot> {
   const now = await client.timestamp();
   if (at !== undefined && at > now) {
     throw new ToolError(`the timestamp ${at} is in the future; it is ${now} now`);

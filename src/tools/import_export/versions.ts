@@ -2,11 +2,13 @@
  * Reads the raw pairs of API V1 without what transactions store in the same column families. Rutile's stores leave
  * out nearly all of that. Other stores leave out nothing, so every pair that arrives is checked here.
  */
+
 import { compareBytes, nextKey, toHex } from "../../base/index.js";
-import type { KeyRange, KvPair, RawClient, RawClientConfig } from "../../client/index.js";
-import { RECORD_CFS, unlessRawRefused } from "../../client/internal.js";
+import type { Client, KeyRange, KvPair } from "../../client/index.js";
+import type { ClientConfig } from "../../client/internal.js";
+import { connectTool, exportScannerOf, RECORD_CFS, unlessRawRefused } from "../../client/internal.js";
 import { keyTruncateTs, looksVersioned, txnRecordOf } from "../../format/codec/index.js";
-import { batches, batchesOfPage, type Reader, withExportScanner, withoutExpiry, withRawClient } from "./sides.js";
+import { batches, batchesOfPage, type Reader, withClient, withoutExpiry } from "./sides.js";
 
 const PAGE = 1024;
 
@@ -14,15 +16,11 @@ const PAGE = 1024;
 type RawOnly = (pairs: readonly KvPair[]) => Promise<readonly KvPair[]>;
 
 /** Runs `work` with the filter for the pairs that `client` reads from the column family `config.cf`. */
-function withRawOnly<T>(
-  config: RawClientConfig,
-  client: RawClient,
-  work: (rawOnly: RawOnly) => Promise<T>,
-): Promise<T> {
+function withRawOnly<T>(config: ClientConfig, client: Client, work: (rawOnly: RawOnly) => Promise<T>): Promise<T> {
   const { cf = "" } = config;
   if (cf !== "") return work(async (pairs) => pairs.filter((pair) => !txnRecordOf(cf, pair.key, pair.value)));
-  return withRawClient({ ...config, cf: "lock" }, (lock) =>
-    withRawClient({ ...config, cf: "write" }, (write) =>
+  return withClient({ ...config, cf: "lock" }, (lock) =>
+    withClient({ ...config, cf: "write" }, (write) =>
       work((pairs) => withoutLongValues(pairs, client, { lock, write })),
     ),
   );
@@ -30,27 +28,26 @@ function withRawOnly<T>(
 
 /** Runs `work` with a reader of the raw pairs of the column family `config.cf`. */
 export function withRawOnlyReader<T>(
-  config: RawClientConfig,
-  client: RawClient,
+  config: ClientConfig,
+  client: Client,
   work: (reader: Reader) => Promise<T>,
 ): Promise<T> {
-  return withRawOnly(config, client, (rawOnly) =>
-    withExportScanner(config, (scanner) => {
-      let passed: Uint8Array | undefined;
-      const read = async function* (range: KeyRange<Uint8Array>) {
-        for await (const { lastKey, pairs } of scanner.withoutTxnData(range, PAGE)) {
-          for (const batch of batchesOfPage(pairs)) {
-            passed = batch.at(-1)?.key;
-            yield withoutExpiry(await rawOnly(batch));
-          }
-          if (pairs.length > 0 || lastKey === undefined) continue;
-          passed = lastKey;
-          yield [];
+  return withRawOnly(config, client, (rawOnly) => {
+    const scanner = exportScannerOf(client);
+    let passed: Uint8Array | undefined;
+    const read = async function* (range: KeyRange<Uint8Array>) {
+      for await (const { lastKey, pairs } of scanner.withoutTxnData(range, PAGE)) {
+        for (const batch of batchesOfPage(pairs)) {
+          passed = batch.at(-1)?.key;
+          yield withoutExpiry(await rawOnly(batch));
         }
-      };
-      return work({ timestamp: undefined, read, passedKey: () => passed });
-    }),
-  );
+        if (pairs.length > 0 || lastKey === undefined) continue;
+        passed = lastKey;
+        yield [];
+      }
+    };
+    return work({ timestamp: undefined, read, passedKey: () => passed });
+  });
 }
 
 /**
@@ -58,19 +55,17 @@ export function withRawOnlyReader<T>(
  * direction.
  */
 export async function* rawPairs(
-  config: RawClientConfig,
-  client: RawClient,
+  config: ClientConfig,
+  client: Client,
   scanned: AsyncIterable<KvPair>,
 ): AsyncGenerator<KvPair> {
-  const { RawClient } = await import("../../client/index.js");
-  const lock = await RawClient.connect({ ...config, cf: "lock", scansFillCache: false });
-  let write: RawClient | undefined;
+  const lock = await connectTool({ ...config, cf: "lock", scansFillCache: false });
+  let write: Client | undefined;
   try {
-    write = await RawClient.connect({ ...config, cf: "write", scansFillCache: false });
+    write = await connectTool({ ...config, cf: "write", scansFillCache: false });
     for await (const batch of batches(scanned)) yield* await withoutLongValues(batch, client, { lock, write });
   } finally {
-    lock.close();
-    write?.close();
+    await Promise.all([lock.close(), write?.close()]);
   }
 }
 
@@ -87,8 +82,8 @@ async function withoutLongValues(...given: Parameters<typeof checkedByRecords>):
  */
 async function checkedByRecords(
   pairs: readonly KvPair[],
-  values: RawClient,
-  records: Readonly<Record<(typeof RECORD_CFS)[number], RawClient>>,
+  values: Client,
+  records: Readonly<Record<(typeof RECORD_CFS)[number], Client>>,
 ): Promise<readonly KvPair[]> {
   const doubted = pairs.map(({ key }) => key).filter((key) => looksVersioned(key));
   doubted.sort(compareBytes);

@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "n
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect, TxnClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { backUp } from "../../../src/tools/backup/snapshot/backup.js";
 import { type Manifest, verifiedBackup } from "../../../src/tools/backup/snapshot/manifest.js";
 import { ProgressLine } from "../../../src/tools/import_export/progress.js";
@@ -51,7 +51,7 @@ setUp(test, async () => {
   await client.batchPut(KEYS.map((key) => ({ key, value: "raw" })));
   await client.transaction((txn) => Promise.all(KEYS.map((key) => txn.put(key, "txn"))));
   await client.close();
-  const tidb = await TxnClient.connect({ pdEndpoints: [endpoint], apiVersion: "V1" });
+  const tidb = await connect({ pdEndpoints: [endpoint], apiVersion: "V1" });
   await tidb.transaction((txn) => txn.put("mDB", "schema").then(() => txn.put("t1", "row")));
   await tidb.close();
   const folder = tmpDir("whole");

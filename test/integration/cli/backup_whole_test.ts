@@ -4,17 +4,18 @@
  * @full
  * @alone
  */
+
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../src/base/index.js";
-import { RawClient, TxnClient } from "../../../src/client/index.js";
+import { type Client, connect } from "../../../src/client/index.js";
 import { FOR_BACKUPS } from "../../../src/client/internal.js";
 import { keyAppendTs, keyFromRaw } from "../../../src/format/codec/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { openEtcd } from "../../../src/tools/backup/snapshot/etcd.js";
 import { verifiedBackup } from "../../../src/tools/backup/snapshot/manifest.js";
-import { withRawClient } from "../../../src/tools/import_export/index.js";
+import { withClient } from "../../../src/tools/import_export/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { finite } from "../../support/client/ttl.js";
 import { retryingPd } from "../../support/pd/retrying.js";
@@ -64,8 +65,8 @@ async function moved(
   });
 }
 
-async function withRaw<T>(pd: string, cf: string, work: (client: RawClient) => Promise<T>): Promise<T> {
-  const client = await RawClient.connect({ pdEndpoints: [pd], cf });
+async function withRaw<T>(pd: string, cf: string, work: (client: Client) => Promise<T>): Promise<T> {
+  const client = await connect({ pdEndpoints: [pd], cf });
   return work(client).finally(() => client.close());
 }
 
@@ -99,11 +100,11 @@ test("API V1: raw keys that look like versions stay, beside transactions and the
       };
       await open.commit({ signal: ending.signal }).catch(() => {});
       await txn.close();
-      await withRawClient(unguarded(pd), (raw) => raw.batchPut(alike.map((key) => ({ key, value: "raw" }))));
+      await withClient(unguarded(pd), (raw) => raw.batchPut(alike.map((key) => ({ key, value: "raw" }))));
       assert.match((await ctl(pd, "export", join(tmpDir("export"), "a.bin"))).out, /, timestamp \d+$/);
     },
     async (pd, leftOut, folder) => {
-      const values = await withRawClient(unguarded(pd), (raw) => raw.batchGet(alike));
+      const values = await withClient(unguarded(pd), (raw) => raw.batchGet(alike));
       assert.equal(values.map(text), ["raw", "raw", "raw"]);
       assert.is((await ctl(pd, "get", "--txn", "long")).out, `new${long}`);
       const { files, format } = await verifiedBackup(folder);
@@ -170,7 +171,7 @@ test("PD: what lasts comes back, and what is temporary or names a store is named
       const etcd = await openEtcd(client);
       await etcd.write([mine]);
       etcd.close();
-      client.close();
+      await client.close();
     },
     async (pd, leftOut, folder) => {
       const config = (await http(pd, "GET", "v1/config/schedule")) as Record<string, unknown>;
@@ -182,7 +183,7 @@ test("PD: what lasts comes back, and what is temporary or names a store is named
         names.map((name) => `${name}-scheduler`),
       );
       assert.equal(await settings(pd), before);
-      assert.ok(finite(await withRaw(pd, "", (raw) => raw.getKeyTtl("late"))) > 1e10);
+      assert.ok(finite(await withRaw(pd, "", (raw) => raw.ttl("late"))) > 1e10);
       assert.is((await verifiedBackup(folder)).files.at(-1)?.pairs, 2, "PD's own etcd key, and ours");
       for (const named of [
         /temporary value \(ttlSecond\) of schedule\.leader-schedule-limit/,
@@ -198,7 +199,7 @@ test("PD: what lasts comes back, and what is temporary or names a store is named
 });
 
 async function tidbKeys(pd: string): Promise<(string | undefined)[]> {
-  const tidb = await TxnClient.connect({ pdEndpoints: [pd], apiVersion: "V1" });
+  const tidb = await connect({ pdEndpoints: [pd], apiVersion: "V1" });
   const values = await tidb.transaction((txn) => txn.batchGet(["mDB", "t1"])).finally(() => tidb.close());
   return values.map(text);
 }
@@ -207,7 +208,7 @@ test("API V2: the keys of TiDB come back, and an archived keyspace is named", ()
   moved(
     V2,
     async (pd) => {
-      const tidb = await TxnClient.connect({ pdEndpoints: [pd], apiVersion: "V1" });
+      const tidb = await connect({ pdEndpoints: [pd], apiVersion: "V1" });
       await tidb.transaction((txn) => txn.put("mDB", "schema").then(() => txn.put("t1", "row")));
       await tidb.close();
       await http(pd, "POST", "v2/keyspaces", { name: "gone" });

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../src/base/index.js";
-import { RawClient, TxnClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { backupLocation } from "../../../src/engine/external_storage/backup_location.js";
 import { composeTs, keyFromRaw } from "../../../src/format/codec/index.js";
 import { isRestoredAfter } from "../../../src/format/region/index.js";
@@ -67,8 +67,8 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
     await post(node, "v2/keyspaces", { name: "shop", config: { a: "b" } });
     for (const keyspace of ["DEFAULT", "shop"]) {
       const options = { pdEndpoints: [node.ready.pd], apiVersion: "V2", keyspace } as const;
-      const raw = await RawClient.connect(options);
-      const txn = await TxnClient.connect(options);
+      const raw = await connect(options);
+      const txn = await connect(options);
       await raw.batchPut([
         { key: "k", value: `raw of ${keyspace}` },
         { key: "session", value: "s", ttlSeconds: 9000 },
@@ -76,7 +76,7 @@ test("API V2: keyspaces, both kinds of keys and PD's state come back; damage is 
       ]);
       await txn.transaction((writer) => writer.put("k", "old"));
       await txn.transaction((writer) => writer.put("k", `txn of ${keyspace}`));
-      raw.close();
+      await raw.close();
       await txn.close();
     }
     const pd = retryingPd([node.ready.pd]);
@@ -169,7 +169,7 @@ test("API V1: raw keys beside transactional ones, and those of all column famili
   assert.ok(mixed && raw && again);
   try {
     await ctl(node, "put", "--no-txn", "hello", "world");
-    const txn = await TxnClient.connect({ pdEndpoints: [node.ready.pd] });
+    const txn = await connect({ pdEndpoints: [node.ready.pd] });
     // Long values and short ones are stored in different column families.
     await txn.transaction(async (writer) => {
       for (let i = 0; i < 300; i++) await writer.put(`t${i}`, "v".repeat(i * 3));

@@ -3,11 +3,12 @@
  * has both kinds of keys.
  * @full
  */
+
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient } from "../../../src/client/index.js";
+import { type Client, connect } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { finite } from "../../support/client/ttl.js";
 import { eventually } from "../../support/eventually.js";
@@ -25,7 +26,7 @@ const LAST_LINE = /^(\d+ pairs, \d+ bytes), [\d.]+ s, (checksum [0-9a-f]{16})(?:
 const PIPE_MS = 60_000;
 
 let node: RutileProcess;
-let client: RawClient;
+let client: Client;
 const folder = tmpDir("data");
 
 function globals(): string[] {
@@ -48,10 +49,10 @@ function summaryOf(line: string): string {
 
 setUp(test, async () => {
   node = await startRutile({ config: CONFIG });
-  client = await RawClient.connect({ pdEndpoints: [node.ready.pd], apiVersion: "V2" });
+  client = await connect({ pdEndpoints: [node.ready.pd], apiVersion: "V2" });
 });
 test.after(async () => {
-  client.close();
+  await client.close();
   assert.is(await node.stop(), 0);
 });
 
@@ -76,9 +77,9 @@ test("raw pairs survive each format, with any bytes and their expiry times", asy
     await client.deleteRange({ prefix: "r/" });
     summaries.add(summaryOf(await ctl("import", file)));
     assert.is(await ctl("--json", "scan", "--prefix", "r/", "--limit", "2000"), before, name);
-    const ttl = finite(await client.getKeyTtl("r/session"));
+    const ttl = finite(await client.ttl("r/session"));
     assert.ok(ttl > 4000 && ttl <= 5000, `${ttl}`);
-    assert.is(await client.getKeyTtl("r/a"), Infinity);
+    assert.is(await client.ttl("r/a"), Infinity);
   }
   assert.is(summaries.size, 1, [...summaries].join("\n"));
   assert.equal(readdirSync(folder).sort(), [...FILES].sort());

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Client, RawClient } from "../../../src/client/index.js";
+import type { Client } from "../../../src/client/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { importPairs } from "../../../src/tools/import_export/import.js";
 import { ProgressLine } from "../../../src/tools/import_export/progress.js";
@@ -27,7 +27,7 @@ const file = join(tmpDir("import"), "pairs.csv");
 
 interface Rig {
   readonly cluster: Cluster;
-  readonly client: RawClient & Client;
+  readonly client: Client;
   ctl(...args: string[]): Promise<Ran>;
 }
 
@@ -125,7 +125,7 @@ test("API V2: sizes, flags for columns, and an expiry after the year 9999", asyn
       Name: "Ada",
       Life: "400000000000",
     });
-    assert.ok(finite(await client.getKeyTtl("far/1")) > 399_999_000_000);
+    assert.ok(finite(await client.ttl("far/1")) > 399_999_000_000);
     await assertSizes(rig, true, 0);
     await assertSizes(rig, true, 600);
     await assertBoth(rig, "a,1,", ["--keyspace", "none"], /keyspace/i);

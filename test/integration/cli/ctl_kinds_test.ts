@@ -179,7 +179,7 @@ test("V1: a command whose flag names the kind needs only the Regions of its keys
     succeeded(await ctl("put", "--no-txn", "a", "1"));
     const { id, leader } = await cluster.splitAt("m");
     const stores: { id: number }[] = JSON.parse(succeeded(await ctl("--json", "stores")));
-    const other = stores.find((store) => BigInt(store.id) !== leader?.storeId);
+    const other = stores.find((store) => store.id !== leader?.storeId);
     succeeded(await ctl("operator", "add", "transfer-peer", `${id}`, `${leader?.storeId}`, `${other?.id}`));
     await eventually("the move", async () => (await cluster.leaderOf("a")) !== (await cluster.leaderOf("z")));
     cluster.dropRequests(1, { store: await cluster.leaderOf("z"), method: "RawScan" });

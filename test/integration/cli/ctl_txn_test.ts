@@ -2,10 +2,11 @@
  * `rutile ctl` for transactions against a node: versions of a key, locks and their end, the line of
  * each store's /txn.
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import { TxnClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
 import { ANY_PORTS } from "../../support/process/rutile.js";
@@ -153,7 +154,7 @@ test("API V2: keys are those of the keyspace, locks of all of it are resolved", 
     config,
   });
   const v2 = (...args: string[]) => runCtl("--pd", node.ready.pd, ...args);
-  const client = await TxnClient.connect({ pdEndpoints: [node.ready.pd], apiVersion: "V2" });
+  const client = await connect({ pdEndpoints: [node.ready.pd], apiVersion: "V2" });
   try {
     await client.transaction((txn) => txn.put("k", "v"));
     const txn = await client.begin({ pessimistic: true });

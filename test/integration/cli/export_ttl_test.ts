@@ -2,11 +2,12 @@
  * An export gets the TTLs of its pairs with their scan, and asks for each only where a store does
  * not tell them.
  */
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { withCluster } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -41,7 +42,7 @@ for (const [mode, config] of Object.entries(MODES)) {
       config: { "storage.enable-ttl": true, ...config },
     });
     const pd = cluster.pdEndpoints[0] as string;
-    const client = await RawClient.connect({ pdEndpoints: [pd], apiVersion: "auto" });
+    const client = await connect({ pdEndpoints: [pd], apiVersion: "auto" });
     try {
       await client.batchPut(PAIRS);
       // A request for a TTL would fail for good.
@@ -50,7 +51,7 @@ for (const [mode, config] of Object.entries(MODES)) {
       const { code, error } = await runCtl("--pd", pd, "--timeout", "60", "backup", tmpDir("ttl"));
       assert.is(code, 0, error);
     } finally {
-      client.close();
+      await client.close();
       await stop();
     }
   });
@@ -58,7 +59,7 @@ for (const [mode, config] of Object.entries(MODES)) {
 
 test("a store that tells no TTLs in a scan is asked for each", () =>
   withCluster(async ({ pd, stores }) => {
-    const client = await RawClient.connect({ pdEndpoints: [pd.address], apiVersion: "auto" });
+    const client = await connect({ pdEndpoints: [pd.address], apiVersion: "auto" });
     await client.batchPut(PAIRS).finally(() => client.close());
     await checkExport(pd.address, "--no-txn");
     const asked = stores.flatMap(({ log }) => log).filter((name) => name === "*RawGetKeyTTL");

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/index.js";
-import { TxnClient } from "../../../src/client/index.js";
+import { type Client, connect } from "../../../src/client/index.js";
 import { ClientKeyReader } from "../../../src/pd/dashboard/keys.js";
 import { verifiedBackup } from "../../../src/tools/backup/snapshot/manifest.js";
 import { runCtl } from "../../support/client/ctl.js";
@@ -20,7 +20,7 @@ const KEYS = ["a", "b", "c"];
 interface Site {
   readonly pd: string;
   readonly clock: HeldClock;
-  readonly client: TxnClient;
+  readonly client: Client;
   readonly ctl: (...args: string[]) => Promise<string>;
   /** Returns the TTL of each key, in thousands of seconds. */
   readonly ttls: () => Promise<(number | undefined)[]>;
@@ -30,7 +30,7 @@ async function withSite(mode: "V1" | "V2", work: (site: Site) => Promise<void>):
   const clock = new HeldClock();
   const { cluster, stop } = await startTxnCluster({ config: KEY_MODES[mode], nowMs: clock.nowMs });
   const pd = cluster.pdEndpoints[0] as string;
-  const client = await TxnClient.connect({ pdEndpoints: [pd], apiVersion: mode });
+  const client = await connect({ pdEndpoints: [pd], apiVersion: mode });
   const ctl = async (...args: string[]): Promise<string> => {
     const { code, error, out } = await runCtl("--pd", pd, "--timeout", "60", ...args);
     assert.is(code, 0, `${args.join(" ")}: ${error}`);

@@ -53,7 +53,7 @@ test("the loss is said first; then all keys are served again, and replicated", a
   const client = await cluster.client({ kind: "raw", timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS });
   // Store 0 gets "a" for sure, and gives up the region of "x".
   await post("config", { "halt-scheduling": "true" });
-  await cluster.transferLeader((await cluster.regions())[0]?.id as bigint, 0);
+  await cluster.transferLeader((await cluster.regions())[0]?.id as number, 0);
   await client.put("a", "kept");
   await client.put("x", "lost");
   await eventually("the replica leaves", async () => {

@@ -10,7 +10,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { connect, RawClient } from "../../../src/client/index.js";
+import { type Client, connect } from "../../../src/client/index.js";
 import { eventually } from "../../support/eventually.js";
 import { retryingPd } from "../../support/pd/retrying.js";
 import { type Ready, Rutile, runRutile } from "../../support/process/rutile.js";
@@ -91,12 +91,12 @@ test("three stores serve, PD knows them and keeps three replicas; SIGTERM ends a
   assert.is((await again.up.stop()).code, 0);
 });
 
-async function withClient<T>(pd: string, work: (client: RawClient) => Promise<T>): Promise<T> {
-  const client = await RawClient.connect({ pdEndpoints: [pd] });
+async function withClient<T>(pd: string, work: (client: Client) => Promise<T>): Promise<T> {
+  const client = await connect({ pdEndpoints: [pd] });
   try {
     return await work(client);
   } finally {
-    client.close();
+    await client.close();
   }
 }
 

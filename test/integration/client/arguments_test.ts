@@ -1,10 +1,11 @@
 /**
- * What programs without types give to RawClient: bytes of any kind are stored whole, ranges are what
+ * What programs without types give to Client: bytes of any kind are stored whole, ranges are what
  * they say, and everything else is refused by name before anything is sent.
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
 
 const text = (bytes: Uint8Array | undefined): string | undefined =>
@@ -188,12 +189,9 @@ test("a prefix of the highest bytes reaches to the end", () =>
     assert.is(cluster.pairs.size, 5);
   }));
 
-test("connect says what is missing or unknown, at once", async () => {
-  const connect = (config?: unknown): Promise<string> => rejection(RawClient.connect(config as never));
+test("connect says what is wrong or unknown, at once", async () => {
+  const refusal = (config?: unknown): Promise<string> => rejection(connect(config as never));
   const cases: [unknown, RegExp][] = [
-    [{}, /: pdEndpoints is missing, expected an array such as \["127\.0\.0\.1:2379"\]\.$/],
-    [undefined, /given undefined, expected an object such as \{ pdEndpoints: … \}/],
-    ["10.0.0.1:2379", /given the string "10\.0\.0\.1:2379", expected an object such as/],
     [{ pdEndpoints: "10.0.0.1:2379" }, /pdEndpoints: given the string .*expected an array/],
     [{ pdEndpoints: [] }, /pdEndpoints is empty/],
     [{ pdEndpoints: ["nonsense"] }, /pdEndpoints\[0\]: given the string "nonsense", expected "host:p/],
@@ -203,14 +201,14 @@ test("connect says what is missing or unknown, at once", async () => {
     [{ pdEndpoints: ["a:1"], concurrencyMax: 0 }, /concurrencyMax: given the number 0/],
     [{ pdEndpoints: ["a:1"], log: console.log }, /log: given a function, expected console, a pino logger/],
   ];
-  for (const [config, expected] of cases) assert.match(await connect(config), expected);
+  for (const [config, expected] of cases) assert.match(await refusal(config), expected);
 });
 
 test("one address of PD is enough beside others that are none", () =>
   withCluster(async ({ pd }) => {
-    const client = await RawClient.connect({ pdEndpoints: ["", pd.address, "nonsense"] });
+    const client = await connect({ pdEndpoints: ["", pd.address, "nonsense"], apiVersion: "V1" });
     await client.put("k", "v");
-    client.close();
+    await client.close();
   }));
 
 test("options that are undefined or null count as not given", () =>

@@ -7,7 +7,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Client, connect, RawClient, TxnClient } from "../../../src/client/index.js";
+import { type Client, connect } from "../../../src/client/index.js";
 import { CALL_KINDS } from "../../../src/client/options/kinds.js";
 import { open as openKeys } from "../../../src/open/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
@@ -17,8 +17,6 @@ import { startTxnCluster } from "../../support/txn/cluster.js";
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let client: Client;
 let opened: Client;
-let rawClient: RawClient;
-let txnClient: TxnClient;
 
 setUp(test, async () => {
   const config = { "storage.api-version": 2, "storage.enable-ttl": true };
@@ -26,12 +24,9 @@ setUp(test, async () => {
   const { pdEndpoints } = started.cluster;
   client = await connect(pdEndpoints, PATIENT);
   opened = await openKeys(pdEndpoints, PATIENT);
-  rawClient = await RawClient.connect({ pdEndpoints, apiVersion: "V2" });
-  txnClient = await TxnClient.connect({ pdEndpoints, apiVersion: "V2" });
 });
 test.after(async () => {
-  rawClient.close();
-  await Promise.all([client.close(), opened.close(), txnClient.close()]);
+  await Promise.all([client.close(), opened.close()]);
   await started.stop();
 });
 
@@ -91,7 +86,6 @@ const TABLE = {
     get:            ["oo  .  rrrr  .     r       .    .     .     .      .....  .       r", key],
     getAndDelete:   ["oo  .  rrrr  .     r       .    .     .     .      .....  .       r", key],
     batchGet:       ["oo  .  rrrr  r     r       .    .     .     .      .....  .       r", keys],
-    getKeyTtl:      ["oo  .  rrrr  .     .       .    .     .     .      .....  .       r", key],
     ttl:            ["oo  .  rrrr  .     .       .    .     .     .      .....  .       r", key],
     expire:         ["oo  r  rrrr  .     .       .    .     .     .      .....  .       r", (p) => [`${p}b`, 600]],
     compareAndDelete: ["oo . rrrr  .     r       .    .     .     .      .....  .       r", (p) => [`${p}b`, "1"]],
@@ -218,7 +212,7 @@ async function stateOf(prefix: string, isRaw: boolean): Promise<string> {
     ? await listOf(text.scan({ prefix }))
     : await text.transaction((txn) => listOf(txn.scan({ prefix })));
   const shown = found.map(async ({ key: name, value }) => {
-    const ttl = isRaw ? text.getKeyTtl(name) : text.transaction((txn) => txn.ttl(name));
+    const ttl = isRaw ? text.ttl(name) : text.transaction((txn) => txn.ttl(name));
     const expires = (await ttl) !== Infinity;
     return `${name.slice(prefix.length)}=${value}${expires ? " expires" : ""}`;
   });
@@ -290,10 +284,8 @@ function transactionOf(begin: () => Promise<unknown>, pessimistic: boolean): Sur
 }
 
 const SURFACES: Record<string, Surface> = {
-  RawClient: { rows: TABLE.raw, isRaw: true, open: () => rawClient },
   "the client of open()": { rows: TABLE.raw, isRaw: false, open: () => opened },
-  TxnClient: { rows: TABLE.begins, isRaw: false, open: () => txnClient },
-  "a pessimistic transaction": transactionOf(() => txnClient.begin({ pessimistic: true }), true),
+  "a pessimistic transaction": transactionOf(() => client.begin({ pessimistic: true }), true),
   "a batch": {
     rows: TABLE.batch,
     isRaw: true,
@@ -319,8 +311,6 @@ test("the table has every call and every option", async () => {
   const txn = await client.begin();
   const faces: [object, Rows][] = [
     [client, { ...raw, ...begins }],
-    [rawClient, raw],
-    [txnClient, begins],
     [client.batch(), batch],
     [await client.snapshot(), reads],
     [txn, { ...reads, ...writes }],
@@ -369,7 +359,7 @@ test("the TTL of a pair takes precedence over that of its call, and that over th
   const batch = client.batch({ ttlSeconds: 10_000 });
   await batch.put("ttl/3", "").put("ttl/4", "", { ttlSeconds: Infinity }).write({ ttlSeconds: 30_000 });
   await batch.put("ttl/5", "").write();
-  const ttls = await Promise.all([0, 1, 2, 3, 4, 5].map((i) => client.getKeyTtl(`ttl/${i}`)));
+  const ttls = await Promise.all([0, 1, 2, 3, 4, 5].map((i) => client.ttl(`ttl/${i}`)));
   assert.equal(
     ttls.map((ttl) => Math.round(Number(ttl) / 10_000)),
     [2, Infinity, 5, 3, Infinity, 1],

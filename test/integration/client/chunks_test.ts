@@ -1,7 +1,8 @@
 /** Calls of many chunks or Regions get through any number of splits, and still give up in time. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { RawClient } from "../../../src/client/index.js";
+import type { Client } from "../../../src/client/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
 
 type Store = ClientCluster["stores"][number];
@@ -13,7 +14,7 @@ const SPLITS = 40;
 /** The waits of one chunk fit, but not those of all splits together. */
 const TIGHT = { retryBudgetMs: 4000 };
 
-const CALLS: Readonly<Record<string, (client: RawClient) => Promise<unknown>>> = {
+const CALLS: Readonly<Record<string, (client: Client) => Promise<unknown>>> = {
   batchPut: (client) => client.batchPut(KEYS.map((key) => ({ key, value: "new" }))),
   batchGet: async (client) => (await client.batchGet(KEYS)).filter((value) => value).length,
   batchDelete: (client) => client.batchDelete(KEYS),

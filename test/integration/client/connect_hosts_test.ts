@@ -7,7 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { connect, RawClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
+import { connectTool } from "../../../src/client/internal.js";
 import { CONNECT_TIMEOUT_MS } from "../../../src/client/options/connect.js";
 import { open } from "../../../src/open/open.js";
 import { rejection } from "../../support/client/cluster.js";
@@ -52,7 +53,7 @@ test("addresses of two clusters are refused with their ids, also if one has no l
     for (const connecting of [
       () => open(addresses.join(), V1),
       () => connect(addresses, V1),
-      () => RawClient.connect({ pdEndpoints: addresses }),
+      () => connectTool({ pdEndpoints: addresses, ...V1 }),
     ]) {
       const message = await rejection(connecting().then((client) => client.close()));
       assert.is(message.split(": ")[0], "RUTILE:Client:ClusterMismatch");

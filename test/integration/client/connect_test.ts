@@ -4,13 +4,15 @@
  * @full
  * @alone
  */
+
 import dns from "node:dns";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ClientError, connect, RawClient, TxnClient } from "../../../src/client/index.js";
+import { ClientError, connect } from "../../../src/client/index.js";
+import { connectTool } from "../../../src/client/internal.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { FakeCluster } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
@@ -36,9 +38,6 @@ for (const [mode, config] of MODES) {
       else assert.match(await rejection(write), /ApiVersionNotMatched: .*--api-version 2 --ttl/);
       assert.is(await client.text.get("k"), "raw");
       await client.close();
-      const old = await RawClient.connect({ pdEndpoints: [address], apiVersion: "auto" });
-      assert.is(Buffer.from((await old.get("k")) ?? "").toString(), "raw");
-      old.close();
       if (mode === "V2") await assertStore(address);
     } finally {
       await stop();
@@ -48,11 +47,11 @@ for (const [mode, config] of MODES) {
 
 /** Clients of V1 on stores of V2 are told so, and the port of a store is recognized. */
 async function assertStore(address: string): Promise<void> {
-  const raw = await RawClient.connect({ pdEndpoints: [address] });
+  const raw = await connect(address, { apiVersion: "V1" });
   assert.match(await rejection(raw.get("k")), /ApiVersionNotMatched: .*Use connect\(\)/);
   const stores = await raw.pd.getAllStores();
-  raw.close();
-  const txn = await TxnClient.connect({ pdEndpoints: [address] });
+  await raw.close();
+  const txn = await connect(address, { apiVersion: "V1" });
   const write = txn.transaction((writer) => writer.put("k", "v"));
   assert.match(await rejection(write), /ApiVersionNotMatched: .*Use connect\(\)/);
   await txn.close();
@@ -176,8 +175,7 @@ test("a signal ends the attempt", async () => {
     const attempts = [
       waiting,
       connect(address, { signal: ended }),
-      RawClient.connect({ pdEndpoints: [address], signal: ended }),
-      TxnClient.connect({ pdEndpoints: [address], signal: ended }),
+      connectTool({ pdEndpoints: [address], signal: ended }),
     ];
     for (const { reason: error } of (await Promise.allSettled(attempts)) as PromiseRejectedResult[]) {
       assert.instance(error, ClientError);

@@ -6,7 +6,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type Client, connect, RawClient, TxnClient } from "../../../src/client/index.js";
+import { type Client, connect } from "../../../src/client/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { finite } from "../../support/client/ttl.js";
 import { KEY_MODES } from "../../support/key_modes.js";
@@ -55,7 +55,7 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
 
   if (mode !== "V1") {
     test(`${mode}: increments keep the expiry exactly, unless they give one`, async () => {
-      const other = await RawClient.connect({
+      const other = await connect({
         pdEndpoints,
         apiVersion: mode === "V2" ? mode : "V1",
       });
@@ -67,16 +67,16 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
       await Promise.all([client.increment("visits"), other.increment("visits")]);
       started.cluster.clearRequestFaults();
       const asked = nowSeconds();
-      const ttl = finite(await client.getKeyTtl("visits"));
+      const ttl = finite(await client.ttl("visits"));
       assert.ok(ttl > 0 && asked + ttl <= latest, `${ttl} s are left of ${latest - asked}`);
       await Promise.all([other.increment("visits", 1, { ttlSeconds: 9000 }), other.increment("visits")]);
-      assert.ok(finite(await client.getKeyTtl("visits")) > 8000);
+      assert.ok(finite(await client.ttl("visits")) > 8000);
       await other.increment("visits", 1, { ttlSeconds: Infinity });
-      assert.is(await client.getKeyTtl("visits"), Infinity);
+      assert.is(await client.ttl("visits"), Infinity);
       await client.put("visits", "5", { ttlSeconds: 600 });
       await client.delete("visits");
-      assert.equal([await other.increment("visits"), await client.getKeyTtl("visits")], [1, Infinity]);
-      other.close();
+      assert.equal([await other.increment("visits"), await client.ttl("visits")], [1, Infinity]);
+      await other.close();
     });
   }
 
@@ -93,8 +93,6 @@ for (const mode of ["V1", "V1TTL", "V2"] as const) {
       assert.match(await rejection(other.checksum({})), /InvalidArgument: cf: /);
       assert.match(await rejection(other.begin()), /InvalidArgument: cf: /);
       await other.close();
-      const config = { pdEndpoints, cf: "write" };
-      assert.match(await rejection(TxnClient.connect(config)), /InvalidArgument: cf: /);
     });
   }
 }

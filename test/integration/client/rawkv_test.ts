@@ -1,4 +1,4 @@
-/** RawClient's operations against scripted stores: results, batching, regions, arguments. */
+/** Raw operations against scripted stores: results, batching, regions, arguments. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { encodeBytes } from "../../../src/format/codec/index.js";
@@ -134,14 +134,14 @@ test("TTL and compare-and-swap", () =>
   withCluster(async ({ client, stores }) => {
     await client.put("t", "1", { ttlSeconds: 60 });
     await client.put("u", "1");
-    assert.is(await client.getKeyTtl("t"), 60);
-    assert.is(await client.getKeyTtl("u"), Infinity);
-    assert.is(await client.getKeyTtl("none"), undefined);
+    assert.is(await client.ttl("t"), 60);
+    assert.is(await client.ttl("u"), Infinity);
+    assert.is(await client.ttl("none"), undefined);
     await client.batchPut([
       { key: "v", value: "1", ttlSeconds: 9 },
       { key: "w", value: "1" },
     ]);
-    assert.equal([await client.getKeyTtl("v"), await client.getKeyTtl("w")], [9, Infinity]);
+    assert.equal([await client.ttl("v"), await client.ttl("w")], [9, Infinity]);
     assert.equal(await client.compareAndSwap("c", undefined, "1"), {
       swapped: true,
       previous: undefined,
@@ -218,7 +218,7 @@ test("a store that cannot keep an expiry is given the seconds that were left", (
   withCluster(async ({ client, cluster }) => {
     cluster.put(Buffer.from("visits"), Buffer.from("1"), 77);
     assert.is(await client.increment("visits"), 2);
-    assert.is(await client.getKeyTtl("visits"), 77);
+    assert.is(await client.ttl("visits"), 77);
   }));
 
 test.run();

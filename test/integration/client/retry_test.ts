@@ -1,11 +1,14 @@
-/** How RawClient reacts to region errors, moved leaders, dead stores, broken streams, time. */
+/** How raw calls react to region errors, moved leaders, dead stores, broken streams, time. */
+
 import * as grpc from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { connectTool } from "../../../src/client/internal.js";
 import type { errorpb } from "../../../src/format/pb/index.js";
 import { type ClientCluster, rejection, withCluster } from "../../support/client/cluster.js";
 import { ScriptedStore } from "../../support/client/scripted_store.js";
 import { eventually } from "../../support/eventually.js";
+import { freePort } from "../../support/free_ports.js";
 
 type Store = ClientCluster["stores"][number];
 
@@ -304,13 +307,12 @@ test("an answer of another kind is a protocol error", () =>
     assert.match(await rejection(client.get("a")), /^RUTILE:Client:Protocol: .*with nothing/);
   }));
 
-test("without PD, connect says which addresses were asked", async () => {
-  const { RawClient } = await import("../../../src/client/index.js");
-  const connecting = RawClient.connect({ pdEndpoints: ["127.0.0.1:1"], retryBudgetMs: 100 });
-  const told = await rejection(connecting);
+test("without PD, a tool's client says which addresses were asked", async () => {
+  const address = `127.0.0.1:${await freePort()}`;
+  const told = await rejection(connectTool({ pdEndpoints: [address], retryBudgetMs: 100 }));
   assert.match(told, /^RUTILE:Client:PdUnavailable: gave up/);
-  assert.match(told, /127\.0\.0\.1:1/);
-  assert.match(await rejection(RawClient.connect({ pdEndpoints: [] })), /InvalidArgument/);
+  assert.match(told, address);
+  assert.match(await rejection(connectTool({ pdEndpoints: [] })), /InvalidArgument/);
 });
 
 test("close ends what waits, and what comes after", () =>

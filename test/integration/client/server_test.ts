@@ -1,17 +1,18 @@
 /**
- * RawClient and `rutile ctl` against a real node: each API version, checksums compared with the client's
+ * Client and `rutile ctl` against a real node: each API version, checksums compared with the client's
  * own computation, races, and a node that restarts on other ports.
  *
  * @variants REQUEST_BATCH=on,off
  * @full
  * @alone
  */
+
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient, type RawClientConfig } from "../../../src/client/index.js";
+import { type Client, type ConnectOptions, connect } from "../../../src/client/index.js";
 import { rejection } from "../../support/client/cluster.js";
 import { MAIN } from "../../support/process/rutile.js";
 import { type RutileProcess, startRutile } from "../../support/process/rutile_process.js";
@@ -47,21 +48,21 @@ test.after(async () => {
 /** Runs `body` with a client on an empty node of `version`. */
 async function withNode(
   version: Version,
-  body: (client: RawClient, node: RutileProcess) => Promise<void>,
-  config: Partial<RawClientConfig> = {},
+  body: (client: Client, node: RutileProcess) => Promise<void>,
+  config: ConnectOptions = {},
 ): Promise<void> {
   const node = await nodeOf(version);
   const pdEndpoints = [node.ready.pd];
-  const client = await RawClient.connect({ pdEndpoints, apiVersion: version, ...config });
+  const client = await connect({ pdEndpoints, apiVersion: version, ...config });
   try {
     if (config.apiVersion === undefined) await client.deleteRange("", "");
     await body(client, node);
   } finally {
-    client.close();
+    await client.close();
   }
 }
 
-async function pairsOf(client: RawClient, reverse = false): Promise<[string, string][]> {
+async function pairsOf(client: Client, reverse = false): Promise<[string, string][]> {
   const out: [string, string][] = [];
   for await (const { key, value } of reverse ? client.reverseScan() : client.scan()) {
     out.push([Buffer.from(key).toString("hex"), Buffer.from(value).toString("hex")]);
@@ -98,11 +99,11 @@ for (const version of ["V1", "V1TTL", "V2"] as const) {
 test("TTLs are kept where stores keep them", () =>
   withNode("V1TTL", async (client) => {
     await client.put("a", "1", { ttlSeconds: 100 });
-    const left = (await client.getKeyTtl("a")) as number;
+    const left = (await client.ttl("a")) as number;
     assert.ok(left > 50 && left <= 100, `${left} s`);
     await client.put("b", "1");
-    assert.is(await client.getKeyTtl("b"), Infinity);
-    assert.is(await client.getKeyTtl("none"), undefined);
+    assert.is(await client.ttl("b"), Infinity);
+    assert.is(await client.ttl("none"), undefined);
   }));
 
 test("TTLs and keys that stores do not take are refused with the remedy", () =>
@@ -190,7 +191,7 @@ test("a store that comes back on another port is found by the same client", asyn
   const dataDir = join(tmpDir("client"), "data");
   const first = await startRutile({ dataDir });
   const [host, port] = first.ready.pd.replace("http://", "").split(":") as [string, string];
-  const client = await RawClient.connect({ pdEndpoints: [first.ready.pd] });
+  const client = await connect({ pdEndpoints: [first.ready.pd] });
   await client.put("a", "1");
   await first.stop();
   const samePd = ["start", "--pd-addr", `${host}:${port}`, "--addr", "127.0.0.1:0"];
@@ -200,7 +201,7 @@ test("a store that comes back on another port is found by the same client", asyn
     assert.is(Buffer.from((await client.get("a")) ?? []).toString(), "1");
     await client.put("b", "2");
   } finally {
-    client.close();
+    await client.close();
     await second.stop();
   }
 });
@@ -229,9 +230,9 @@ const PUBLISHED = [
   "KeyExistsError",
   "LockLostError",
   "LockTimeoutError",
-  "RawClient",
+  "Client",
   "TxnAbortedError",
-  "TxnClient",
+  "Client",
   "TxnNotFoundError",
   "TxnTooLargeError",
   "UndecodableError",

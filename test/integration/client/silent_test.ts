@@ -5,10 +5,11 @@
  * @full
  * @alone
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { sleep } from "../../../src/base/timers/index.js";
-import { RawClient, type RawClientConfig } from "../../../src/client/index.js";
+import { type ConnectOptions, connect } from "../../../src/client/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
 import { type ClientCluster, NO_DEADLINES, rejection, withCluster } from "../../support/client/cluster.js";
 import { FakeCluster, type FakeRegion } from "../../support/client/fake_cluster.js";
@@ -26,7 +27,7 @@ interface Cabled extends ClientCluster {
   readonly region: FakeRegion;
 }
 
-function withCable(body: (parts: Cabled) => Promise<void>, config: Partial<RawClientConfig> = {}): Promise<void> {
+function withCable(body: (parts: Cabled) => Promise<void>, config: ConnectOptions = {}): Promise<void> {
   const run = async (parts: ClientCluster): Promise<void> => {
     const [first, second] = parts.stores as [ScriptedStore, ScriptedStore];
     const cable = await Cable.to(first.address);
@@ -137,7 +138,7 @@ test("the wait for a frozen PD also reveals the store that was lost with it", ()
     pd.leaderUrl = pdCable.address;
     next.leaderUrl = pdCable.address;
     const pdEndpoints = [pdCable.address, next.address];
-    const client = await RawClient.connect({ pdEndpoints, ...NO_DEADLINES });
+    const client = await connect({ pdEndpoints, ...NO_DEADLINES });
     try {
       await client.put("a", "1");
       cable.pull();
@@ -149,7 +150,7 @@ test("the wait for a frozen PD also reveals the store that was lost with it", ()
       assert.ok((await timestamp).ok);
       assert.is(await rejection(client.compareAndSwap("a", "1", "2")), "resolved");
     } finally {
-      client.close();
+      await client.close();
       next.stop();
       pdCable.close();
     }
@@ -174,7 +175,7 @@ for (const when of ["under way", "in a handshake"]) {
       for (const reply of await Promise.all(calls)) assert.ok(reply.ok);
       assert.equal([next.count("AllocID"), next.tsoMessages], [1, 1]);
     } finally {
-      client.close();
+      await client.close();
       old.stop();
       next.stop();
       cable.close();

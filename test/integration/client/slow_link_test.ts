@@ -1,5 +1,5 @@
 /**
- * RawClient over a slow link: an answer of which parts arrive is waited for, one that does not come is
+ * Raw calls over a slow link: an answer of which parts arrive is waited for, one that does not come is
  * not; requests and answers are bounded by bytes.
  * @full
  * @alone

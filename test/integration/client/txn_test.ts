@@ -1,14 +1,15 @@
 /**
- * TxnClient against one real store: reads, writes, conflicts, scans over regions, modes of commit.
+ * Client against one real store: reads, writes, conflicts, scans over regions, modes of commit.
  *
  * @variants REQUEST_BATCH=on,off
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import {
   type BeginOptions,
+  type Client,
   KeyExistsError,
-  type TxnClient,
   TxnTooLargeError,
   WriteConflictError,
 } from "../../../src/client/index.js";
@@ -20,7 +21,7 @@ const test = suite("txn");
 const run = onTxnCluster(test, { clock: new HeldClock() });
 
 /** Prefixes of keys keep the tests apart. */
-async function putAll(client: TxnClient, entries: Record<string, string>): Promise<void> {
+async function putAll(client: Client, entries: Record<string, string>): Promise<void> {
   await client.transaction(async (txn) => {
     for (const [key, value] of Object.entries(entries)) await txn.put(key, value);
   });

@@ -126,7 +126,7 @@ test("what is no number, or becomes too large, is refused and changes nothing", 
 
 test("a counter can expire", async () => {
   await client.increment("visits", 1, { ttlSeconds: 600 });
-  assert.ok(finite(await client.getKeyTtl("visits")) > 500);
+  assert.ok(finite(await client.ttl("visits")) > 500);
 });
 
 test("a batch sends the last write of each key; count counts a range", async () => {
@@ -140,7 +140,7 @@ test("a batch sends the last write of each key; count counts a range", async () 
   assert.is(await client.count({ prefix: "b/" }), 2);
   assert.ok((await client.count()) > 2);
   assert.is(await client.text.get("b/1"), "one");
-  assert.ok(finite(await client.getKeyTtl("b/2")) > 500);
+  assert.ok(finite(await client.ttl("b/2")) > 500);
 });
 
 test("a signal ends operations, iterators and transactions", async () => {

@@ -8,7 +8,7 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { librocksdbPresent } from "../../../src/engine/index.js";
-import { fromBigInt, toBigInt } from "../../../src/format/pb/index.js";
+import { fromBigInt } from "../../../src/format/pb/index.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { EventFeedCall } from "../../support/feed/calls.js";
@@ -71,7 +71,7 @@ const config = {
       const call = subscribe((leader + 1) % 3, 0n);
       await call.scanned();
       const named = call.errors[0]?.notLeader?.leader?.storeId ?? 0;
-      return toBigInt(named) === cluster.stores[leader]?.id;
+      return Number(named) === cluster.stores[leader]?.id;
     });
 
     const checkpointTs = (await client.begin()).startTs;

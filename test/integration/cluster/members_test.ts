@@ -25,7 +25,7 @@ test("a store that joins takes replicas; one that is removed hands all of its ow
       ids.every((stores) => stores.includes(id)),
       "the new store has a replica of each",
     );
-    const gone = cluster.stores[leaving]?.id as bigint;
+    const gone = cluster.stores[leaving]?.id as number;
     assert.not(ids.some((stores) => stores.includes(gone)));
   });
 });

@@ -46,7 +46,7 @@ test("a PD from its copy splits with new ids, also while a store is down", () =>
     const regions = await cluster.regions();
     const fresh = regions.filter(({ id }) => !known.includes(id));
     assert.equal([regions.length, fresh.length], [4, 1]);
-    assert.ok(known.every((id) => id < (fresh[0]?.id as bigint)));
+    assert.ok(known.every((id) => id < (fresh[0]?.id as number)));
   }));
 
 test("a store on an old copy is refused at each start, and its replacement gets all data", () =>

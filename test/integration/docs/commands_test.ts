@@ -15,7 +15,7 @@ import { registerSecret } from "../../../src/cli/secret.js";
 import { registerStart } from "../../../src/cli/start.js";
 import { registerStore } from "../../../src/cli/store.js";
 import { registerUp } from "../../../src/cli/up.js";
-import { TxnClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { blocksOf, PAGES } from "../../support/docs/pages.js";
 import { eventually } from "../../support/eventually.js";
@@ -103,7 +103,7 @@ test("getting started: a new server answers as the page says", async () => {
 
 test("monitoring: transactions and a lock look as the page says", async () => {
   const node = await startRutile({ config: 'resolved-ts.advance-ts-interval = "100ms"\n' });
-  const client = await TxnClient.connect({ pdEndpoints: [node.ready.pd] });
+  const client = await connect({ pdEndpoints: [node.ready.pd] });
   try {
     for (const value of ["100", "70"]) {
       await client.transaction((txn) => txn.put("account/alice", value));

@@ -74,8 +74,6 @@ type Strict<T> = T extends unknown
 type Options =
   | rutile.OpenOptions
   | rutile.ConnectOptions
-  | rutile.RawClientConfig
-  | rutile.TxnClientConfig
   | rutile.TlsOptions
   | rutile.ScanOptions
   | rutile.IncrementOptions

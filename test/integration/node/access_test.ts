@@ -2,10 +2,11 @@
  * Access rules in a running node: raw and transactional clients, PD, HTTP, and a token.
  * @full
  */
+
 import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient, type TlsOptions, TxnClient } from "../../../src/client/index.js";
+import { type Client, connect, type TlsOptions } from "../../../src/client/index.js";
 import { askHttp } from "../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
@@ -49,13 +50,13 @@ allow = "write"
 
 let node: RutileProcess;
 
-async function raw<T>(tls: TlsOptions, work: (client: RawClient) => Promise<T>, batchCommands = true) {
+async function raw<T>(tls: TlsOptions, work: (client: Client) => Promise<T>, batchCommands = true) {
   const options = { pdEndpoints: [node.ready.pd], tls, batchCommands, timeoutMs: 20_000 };
-  const client = await RawClient.connect(options);
+  const client = await connect(options);
   try {
     return await work(client);
   } finally {
-    client.close();
+    await client.close();
   }
 }
 
@@ -101,7 +102,7 @@ test("rules hold for each key, in batches and single calls", async () => {
 });
 
 test("transactions stay inside of the prefix", async () => {
-  const client = await TxnClient.connect({
+  const client = await connect({
     pdEndpoints: [node.ready.pd],
     tls: app,
     timeoutMs: 20_000,

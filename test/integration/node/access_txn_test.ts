@@ -2,10 +2,11 @@
  * What clients with the rights for one prefix can do to transactions and to GC, in a running node.
  * @full
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../../src/base/index.js";
-import { TxnClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { composeTs, keyFromRaw, TS_MAX } from "../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, type MethodInfo, methodInfo } from "../../../src/format/pb/index.js";
 import { callUnary, openChannel } from "../../../src/pd_client/index.js";
@@ -50,14 +51,14 @@ access-rules = [${rule("reader", "read")}, ${rule("writer", "write")}]`;
     const header = {
       clusterId: (await call("reader", methodInfo(PD, "GetMembers"), {})).header?.clusterId ?? 0,
     };
-    const connect = (name: Name) =>
-      TxnClient.connect({
+    const connectAs = (name: Name) =>
+      connect({
         pdEndpoints: [pd],
         tls: files[name],
         timeoutMs: LIMIT_MS,
         apiVersion: "auto",
       });
-    const [admin, reader, writer] = [await connect("server"), await connect("reader"), await connect("writer")];
+    const [admin, reader, writer] = [await connectAs("server"), await connectAs("reader"), await connectAs("writer")];
     const contextOf = async () => {
       const regionKey = keyFromRaw(keyOf("app/"));
       const { leader, region } = await call("server", methodInfo(PD, "GetRegion"), {

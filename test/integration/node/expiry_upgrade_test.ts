@@ -3,10 +3,11 @@
  * directories, backups and exports that hold them. Until the first one, a directory can go back to it.
  * @full
  */
+
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { TxnClient } from "../../../src/client/index.js";
+import type { Client } from "../../../src/client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import type { Program } from "../../support/procedures/host.js";
 import { programOf } from "../../support/procedures/old_builds.js";
@@ -22,7 +23,7 @@ const [BACKUP, EXPORT] = [join(folder, "backup"), join(folder, "pairs.bin")];
 /** Runs `work` while a program serves the directory; by default this version. */
 async function serving(
   program: Program | undefined,
-  work: (client: TxnClient, pd: string, wire: Wire) => Promise<void>,
+  work: (client: Client, pd: string, wire: Wire) => Promise<void>,
   args = START,
 ): Promise<void> {
   const node = new Rutile(args, program);
@@ -42,7 +43,7 @@ async function refusalOf(old: Program, args: readonly string[]): Promise<string>
   return command.stderr;
 }
 
-const all = (client: TxnClient): Promise<string[]> => client.transaction((txn) => pairs(txn.scan({})));
+const all = (client: Client): Promise<string[]> => client.transaction((txn) => pairs(txn.scan({})));
 
 async function upgradeFrom(old: Program): Promise<void> {
   await serving(old, async (client, _pd, wire) => {
@@ -71,7 +72,7 @@ async function upgradeFrom(old: Program): Promise<void> {
   });
   assert.match(await refusalOf(old, START), /has format 2, written by v\S+; this is v0.1.0/);
   await serving(undefined, async (client) => assert.equal(await all(client), ["a=old", "b=1", "c=new"]));
-  const isEmptyAfterRefusals = async (client: TxnClient, pd: string): Promise<void> => {
+  const isEmptyAfterRefusals = async (client: Client, pd: string): Promise<void> => {
     const ctl = ["ctl", "--pd", pd, "--timeout", "60"];
     assert.match(await refusalOf(old, [...ctl, "restore", BACKUP]), "has format 3");
     assert.match(await refusalOf(old, [...ctl, "import", "--txn", EXPORT]), "expires");

@@ -3,12 +3,13 @@
  * and that nothing acknowledged is lost.
  * @full
  */
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
-import { ClientError, RawClient } from "../../../src/client/index.js";
+import { ClientError, connect } from "../../../src/client/index.js";
 import { openRaw } from "../../support/client/raw_grpc.js";
 import { type SmallDisk, withSmallDisk } from "../../support/engine/small_disk.js";
 import { eventually } from "../../support/eventually.js";
@@ -22,7 +23,7 @@ const DISK_BYTES = 256 * MIB;
 async function clientSaysDisk(pd: string): Promise<void> {
   // The short budget is for the put. A busy PD may use it up, so the region is looked up first.
   const client = await eventually("a client", () =>
-    RawClient.connect({ pdEndpoints: [pd], retryBudgetMs: 1000 }).catch(() => undefined),
+    connect({ pdEndpoints: [pd], retryBudgetMs: 1000 }).catch(() => undefined),
   );
   await eventually("a read", () =>
     client.get("k").then(

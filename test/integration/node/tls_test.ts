@@ -2,10 +2,11 @@
  * Whole clusters with TLS: clients, ctl, stores among each other, and what a plain one is told.
  * @full
  */
+
 import { existsSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient, TxnClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { Rutile } from "../../support/process/rutile.js";
@@ -27,11 +28,11 @@ test("start: raw and transactional clients, ctl and the status page, all by TLS"
   const node = await startRutile({ config: security });
   const { pd, status, store } = node.ready;
   const options = { pdEndpoints: [`https://${pd}`], tls: client, timeoutMs: 20_000 };
-  const raw = await RawClient.connect(options);
+  const raw = await connect(options);
   await raw.put("a", "1");
   assert.is(Buffer.from((await raw.get("a")) ?? []).toString(), "1");
   await raw.close();
-  const txn = await TxnClient.connect(options);
+  const txn = await connect(options);
   await txn.transaction(async (t) => t.put("b", "2"));
   await txn.close();
   const ctl = (...args: string[]) => runCtl("--pd", pd, ...flags, ...args);

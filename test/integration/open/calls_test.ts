@@ -2,20 +2,17 @@
  * The single calls of open(): what they send, how they fare under contention and with lost answers, and
  * in which form keys come back.
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LOGICAL_BITS, utf8 } from "../../../src/base/index.js";
 import { Client } from "../../../src/client/client.js";
-import { BYTES } from "../../../src/client/coding.js";
-import { assembleParts, connectParts } from "../../../src/client/connect.js";
+import { connectParts } from "../../../src/client/connect.js";
 import { keyModeOf } from "../../../src/client/key_mode.js";
-import { Locks } from "../../../src/client/locks/locks.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../../../src/client/options/txn.js";
-import { Queues } from "../../../src/client/queue/queues.js";
-import { Transactions } from "../../../src/client/txn/transactions.js";
-import { Watches } from "../../../src/client/watch/watches.js";
-import { CommitUndeterminedError, connect, open, RawClient } from "../../../src/open/index.js";
+import { CommitUndeterminedError, connect, open } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
+import { clientOver } from "../../support/client/ports.js";
 import { finite } from "../../support/client/ttl.js";
 import { eventually } from "../../support/eventually.js";
 import { setUp } from "../../support/set_up.js";
@@ -54,32 +51,9 @@ async function onWire(
     return getTimestamps(count);
   };
   const wire = new Wire();
-  const transactions = new Transactions(assembleParts({ ...parts, rpc: wire.over(parts.rpc) }, options), options);
-  const shared = { transactions, pairs: transactions.newPairs(), admitTransactions: () => {} };
-  const close = () => transactions.close();
-  try {
-    await body(
-      new Client(
-        {
-          ...shared,
-          queues: new Queues(transactions),
-          watches: new Watches(transactions),
-          locks: new Locks(transactions),
-          apiVersion: "V2",
-          pd,
-          hold: () => {},
-          close,
-        },
-        BYTES,
-      ),
-      wire,
-      () => timestamps,
-    );
-  } finally {
-    await close();
-    parts.rpc.close();
-    pd.close();
-  }
+  const rpc = { ...wire.over(parts.rpc), close: () => parts.rpc.close() };
+  const client = clientOver({ ...parts, rpc }, { ...NO_DEADLINES, ...config }, "txn");
+  await body(client, wire, () => timestamps).finally(() => client.close());
 }
 
 test("a get or a blind write is one timestamp and one request", () =>
@@ -397,13 +371,13 @@ test("each key comes back in the form in which it was written", async () => {
   await own.close();
 });
 
-test("connect() takes arrays, and returns them only for a range of arrays; RawClient refuses them", async () => {
+test("connect() takes arrays, and returns them only for a range of arrays; Client refuses them", async () => {
   await raw.text.put(["raw", 1], "1");
   assert.equal(await keysOf(raw.scan({ prefix: ["raw"] })), [["raw", 1]]);
   assert.instance((await keysOf(raw.scan()))[0], Uint8Array);
   assert.is(await db.get(["raw", 1]), undefined);
   const { pdEndpoints } = started.cluster;
-  const plain = await RawClient.connect({ pdEndpoints, apiVersion: "V2" });
+  const plain = await connect({ pdEndpoints, apiVersion: "V2" });
   assert.match(await rejection(plain.get([1, 2]).finally(() => plain.close())), /open\(\) or connect/);
 });
 

@@ -11,15 +11,17 @@ import { err, MIB, NULL_LOGGER, TikvError, utf8 } from "../../../src/base/index.
 import { AWAKE_STEPS } from "../../../src/base/timers/awake.js";
 import { runningTimers } from "../../../src/base/timers/index.js";
 import { NODE_TIMERS } from "../../../src/base/timers/real.js";
-import { connectInside, connectTxnAdmin } from "../../../src/client/internal.js";
+import { connectTxnAdmin } from "../../../src/client/internal.js";
 import { type EmbeddedNode, startEmbedded } from "../../../src/node/embedded.js";
 import { embeddedConfig } from "../../../src/node/thread/program.js";
 import { ClientError, type OpenOptions, open } from "../../../src/open/index.js";
+import { PdClient } from "../../../src/pd_client/index.js";
 import { LINK_ENDPOINTS, Link } from "../../../src/rpc/link/index.js";
 import { pipePair } from "../../../src/rpc/link/pipe.js";
 import { AdvanceTsWorker } from "../../../src/store/storage/resolved_ts/stale_reads.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
+import { connectInside } from "../../support/open/inside.js";
 import { tmpDir } from "../../support/tmp.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
@@ -110,7 +112,7 @@ test("old versions and expired values are deleted in the background", async () =
     "gc.poll-interval": "100ms",
   });
   const node = await startEmbedded("", config, NULL_LOGGER);
-  const db = await connectInside(linkTo(node), "V1", {}, { ...node, stampsWrites: true, release: node.stop });
+  const db = await connectInside(linkTo(node), "V1", { ...node, stampsWrites: true, release: node.stop });
   const admin = await connectTxnAdmin({ pdEndpoints: LINK_ENDPOINTS, link: linkTo(node) });
   try {
     for (const value of ["1", "2", "3"]) await db.put("kept", value);
@@ -138,7 +140,7 @@ test("when the store fails, calls throw the cause at once", async () => {
   const node = await startEmbedded("", embeddedConfig({}), NULL_LOGGER);
   const failure = new AbortController();
   const store = { failed: failure.signal, stampsWrites: true, release: node.stop };
-  const db = await connectInside(linkTo(node), "V1", {}, store);
+  const db = await connectInside(linkTo(node), "V1", store);
   const pending = rejection(db.put("k", "v"));
   failure.abort(new TikvError("RUTILE:Engine:Io", "the disk is gone"));
   for (const call of [pending, rejection(db.get("k")), rejection(db.begin())]) {
@@ -201,29 +203,50 @@ test("the options of a client and the calls of its PD work without gRPC", async 
   try {
     assert.is(await db.increment("n"), 1);
     assert.ok(lines.includes("engine is open"));
-    const [{ pd }, key, ts] = [db, new Uint8Array(), await db.timestamp()];
+    const [{ pd }, key] = [db, new Uint8Array()];
     const found = await pd.getRegion(key);
     assert.ok(found.ok && found.value);
     const [region, storeId] = [found.value, found.value.peers[0]?.storeId ?? 0];
+    const queries: Record<keyof typeof pd, () => Promise<{ ok: boolean }>> = {
+      clusterId: () => pd.clusterId(),
+      getMembers: () => pd.getMembers(),
+      getClusterConfig: () => pd.getClusterConfig(),
+      getStore: () => pd.getStore(storeId),
+      getAllStores: () => pd.getAllStores(),
+      getRegion: () => pd.getRegion(key),
+      getPrevRegion: () => pd.getPrevRegion(key),
+      getRegionById: () => pd.getRegionById(region.id),
+      scanRegions: () => pd.scanRegions(key, key, 9),
+      loadKeyspace: () => pd.loadKeyspace("DEFAULT"),
+      getTimestamps: () => pd.getTimestamps(100),
+      getBackupStatus: () => pd.getBackupStatus(),
+      getGcSafePoint: () => pd.getGcSafePoint(),
+      getGcState: () => pd.getGcState(),
+    };
+    for (const [name, ask] of Object.entries(queries)) assert.ok((await ask()).ok, name);
+    // No call that changes the cluster is published, also not through a prototype.
+    assert.equal(Object.keys(pd), Object.keys(queries));
+    assert.is(Object.getPrototypeOf(pd), Object.prototype);
+    assert.equal([typeof region.id, typeof region.version, typeof storeId], ["number", "number", "number"]);
+  } finally {
+    await db.close();
+  }
+});
+
+test("the calls that stores and GC make to PD work without gRPC", async () => {
+  const node = await startEmbedded("", embeddedConfig({}), NULL_LOGGER);
+  const pd = new PdClient({ endpoints: LINK_ENDPOINTS, link: linkTo(node), requestTimeoutMs: 600_000 });
+  try {
+    const [found, stamped] = [await pd.getRegion(new Uint8Array()), await pd.getTimestamps(1)];
+    assert.ok(found.ok && found.value && stamped.ok);
+    const [region, storeId, ts] = [found.value, found.value.peers[0]?.storeId ?? 0, stamped.value];
     for (const ask of [
-      () => pd.clusterId(),
-      () => pd.getMembers(),
       () => pd.allocId(),
       () => pd.isBootstrapped(),
-      () => pd.getClusterConfig(),
       () => pd.agreeOnCapabilities([]),
-      () => pd.getStore(storeId),
-      () => pd.getAllStores(),
       () => pd.getStoreAddress(storeId),
-      () => pd.getPrevRegion(key),
-      () => pd.getRegionById(region.id),
       () => pd.locateRegionById(region.id),
-      () => pd.scanRegions(key, key, 9),
-      () => pd.loadKeyspace("DEFAULT"),
-      () => pd.getTimestamps(100),
       () => pd.reportMinResolvedTs(storeId, ts),
-      () => pd.getGcSafePoint(),
-      () => pd.getGcState(),
       () => pd.setGcBarrier("b", ts, undefined),
       () => pd.deleteGcBarrier("b"),
       () => pd.updateServiceGcSafePoint("s", 600, ts),
@@ -233,7 +256,8 @@ test("the options of a client and the calls of its PD work without gRPC", async 
       assert.ok((await ask()).ok, String(ask));
     }
   } finally {
-    await db.close();
+    pd.close();
+    await node.stop();
   }
 });
 

@@ -9,7 +9,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, NULL_LOGGER, Prng } from "../../../src/base/index.js";
 import { sleep } from "../../../src/base/timers/index.js";
-import { connectInside } from "../../../src/client/internal.js";
 import { startEmbedded } from "../../../src/node/embedded.js";
 import { embeddedConfig } from "../../../src/node/thread/program.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
@@ -18,6 +17,7 @@ import { DirectCalls } from "../../../src/store/server/link/direct.js";
 import { rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { historyOf, LONG, singleCalls } from "../../support/open/call_history.js";
+import { connectInside } from "../../support/open/inside.js";
 import { seedOf } from "../../support/seeds.js";
 
 const { call } = Link.prototype;
@@ -60,7 +60,7 @@ async function asGuest<T>(faultOf: () => string, work: (db: Client["text"]) => P
     const reply = await Link.prototype.call.call(link, fault === "unknown" ? "/none" : path, ...rest);
     return fault === "answer" ? lost : reply;
   };
-  const db = await connectInside(link, "V1", {}, { ...node, stampsWrites: false, release: node.stop });
+  const db = await connectInside(link, "V1", { ...node, stampsWrites: false, release: node.stop });
   return work(db.text).finally(() => db.close());
 }
 
@@ -144,7 +144,7 @@ test("a put that was given up in the store cannot pass a later deleteRange", asy
   const [own, other] = pipePair();
   node.serve(other);
   const store = { ...node, stampsWrites: true, release: node.stop };
-  const db = await connectInside(new Link(own), "V1", {}, store);
+  const db = await connectInside(new Link(own), "V1", store);
   await db.put("first", "");
   const abort = new AbortController();
   const { write } = DirectCalls.prototype;

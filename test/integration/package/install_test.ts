@@ -54,11 +54,11 @@ function projectWith(source: string, ...flags: string[]): string {
 }
 
 const USE = `
-import { RawClient } from "rutile/client";
-const client = await RawClient.connect({ pdEndpoints: [process.argv[2]] });
+import { connect } from "rutile/client";
+const client = await connect({ pdEndpoints: [process.argv[2]] });
 await client.put("k", "value");
 console.log(new TextDecoder().decode(await client.get("k")));
-client.close();
+await client.close();
 const { sharedObjects } = process.report.getReport();
 console.log(sharedObjects.filter((path) => path.endsWith(".node")).length);
 `;
@@ -175,12 +175,12 @@ function assertAdapters(project: string): void {
 const TYPED = `
 import { type Client, type KeyPart, open } from "rutile";
 import { pino } from "pino";
-import { connect, RawClient, type Transaction, TxnClient } from "rutile/client";
+import { connect, type Transaction } from "rutile/client";
 import { Cluster } from "rutile/testing";
 
-const raw = await RawClient.connect({ pdEndpoints: ["127.0.0.1:2379"] });
+const raw = await connect({ pdEndpoints: ["127.0.0.1:2379"] });
 export const value: Uint8Array | undefined = await raw.get("k");
-const client = await TxnClient.connect({ pdEndpoints: ["127.0.0.1:2379"] });
+const client = await connect({ pdEndpoints: ["127.0.0.1:2379"] });
 export const count: number = await client.transaction(async (txn: Transaction) => {
   await txn.put("a", "b");
   return 1;

@@ -6,11 +6,11 @@
  * @alone
  */
 
-import { Client, credentials } from "@grpc/grpc-js";
+import { credentials, Client as GrpcClient } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { LOGICAL_BITS, utf8 } from "../../../src/base/index.js";
-import { TxnClient } from "../../../src/client/index.js";
+import { type Client, connect } from "../../../src/client/index.js";
 import { keyFromRaw } from "../../../src/format/codec/index.js";
 import { type errorpb, fromBigInt, kvrpcpb } from "../../../src/format/pb/index.js";
 import type { PdReply } from "../../../src/format/region/index.js";
@@ -30,18 +30,18 @@ const CONFIG = {
 interface Parts {
   readonly cluster: Cluster;
   readonly pd: PdClient;
-  readonly client: TxnClient;
+  readonly client: Client;
 }
 
 async function withCluster(use: (parts: Parts) => Promise<void>): Promise<void> {
   const cluster = new Cluster({ shortTicks: false, mode: "processes", stores: 3, config: CONFIG });
   let pd: PdClient | undefined;
-  let client: TxnClient | undefined;
+  let client: Client | undefined;
   try {
     await cluster.start();
     await cluster.ready();
     pd = retryingPd(cluster.pdEndpoints);
-    client = await TxnClient.connect({ pdEndpoints: cluster.pdEndpoints });
+    client = await connect({ pdEndpoints: cluster.pdEndpoints });
     await use({ cluster, pd, client });
     assert.equal(cluster.deaths, []);
   } finally {
@@ -78,7 +78,7 @@ async function holding<T>(pd: PdClient, work: () => Promise<T>): Promise<T> {
 }
 
 interface Place {
-  readonly rpc: Client;
+  readonly rpc: GrpcClient;
   readonly context: kvrpcpb.IContext;
 }
 
@@ -106,8 +106,8 @@ async function atLeader<T>(
   const found = await pd.getRegion(keyFromRaw(utf8(key)));
   if (!found.ok || found.value?.leader === undefined) return undefined;
   const { confVer, id, leader, version } = found.value;
-  const store = cluster.stores.find((candidate) => candidate.id === BigInt(leader.storeId));
-  const rpc = new Client(store?.address ?? "", credentials.createInsecure());
+  const store = cluster.stores.find((candidate) => candidate.id === leader.storeId);
+  const rpc = new GrpcClient(store?.address ?? "", credentials.createInsecure());
   const context = {
     regionId: id,
     regionEpoch: { confVer, version },
@@ -155,11 +155,11 @@ async function deletedBy(address: string | null): Promise<number> {
   return Number(line?.[1] ?? 0);
 }
 
-async function put(client: TxnClient, key: string, value: string): Promise<void> {
+async function put(client: Client, key: string, value: string): Promise<void> {
   await client.transaction(async (txn) => txn.put(key, value));
 }
 
-async function get(client: TxnClient, key: string): Promise<string> {
+async function get(client: Client, key: string): Promise<string> {
   const snapshot = await client.snapshot();
   const value = await snapshot.get(key);
   snapshot.close();

@@ -5,11 +5,12 @@
  * @timeout 600
  * @alone
  */
+
 import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_BYTES, utf8, utf8Decode } from "../../../src/base/index.js";
-import { TxnClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { keyspacePrefix, tsPhysical } from "../../../src/format/codec/index.js";
 import { fromBigInt, type kvrpcpb, methodInfo } from "../../../src/format/pb/index.js";
 import { tipb } from "../../../src/format/pb/tipb/index.js";
@@ -79,7 +80,7 @@ class Rig {
   /** Returns a timestamp at which the key has the value "old", which is overwritten since. */
   async overwritten(): Promise<bigint> {
     const { pdEndpoints } = this.cluster;
-    const client = await TxnClient.connect({ pdEndpoints, apiVersion: this.mode, ...NO_DEADLINES });
+    const client = await connect({ pdEndpoints, apiVersion: this.mode, ...NO_DEADLINES });
     await client.transaction((txn) => txn.put(KEY, "old"));
     const ts = await client.timestamp();
     await client.transaction((txn) => txn.put(KEY, "new"));
@@ -101,7 +102,7 @@ class Rig {
       const { confVer, id, leader: peer, version } = found.value;
       const place = { regionId: id, regionEpoch: { confVer, version }, peer };
       const context = { ...place, requestSource, apiVersion: isV2 ? 2 : 0 };
-      const rpc = this.connect(this.cluster.stores.findIndex((store) => store.id === BigInt(peer.storeId)));
+      const rpc = this.connect(this.cluster.stores.findIndex((store) => store.id === peer.storeId));
       const value = await read(rpc, { context, key, version: fromBigInt(ts) }).finally(() => rpc.close());
       return value?.length ? utf8Decode(value) : undefined;
     });
@@ -174,7 +175,7 @@ for (const kind of ["full", "incremental"]) {
 test("three stores: a scan outlives a change of leader and a restart of PD", () =>
   withRig("V1", 3, async (rig) => {
     const { cluster } = rig;
-    const regionId = (await cluster.regions())[0]?.id as bigint;
+    const regionId = (await cluster.regions())[0]?.id as number;
     const ts = await rig.overwritten();
     await cluster.transferLeader(regionId, 1);
     await rig.read(scan, ts);

@@ -5,10 +5,12 @@
  * @timeout 1800
  * @cluster
  */
+
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { GcTooEarlyError } from "../../../src/client/index.js";
+import { retryingPd } from "../../support/pd/retrying.js";
 import type { Host } from "../../support/procedures/host.js";
 import { connectPatiently } from "../../support/procedures/load.js";
 import { proceduresOn } from "../../support/procedures/procedure.js";
@@ -73,10 +75,11 @@ procedure(
     await site.shows(/barrier backup/, "gc", "state");
 
     // Another program moves the safe points as far as it may.
+    const pd = retryingPd(site.endpoints);
     await until("GC reaches the barrier", async () => {
-      await client.pd.advanceTxnSafePoint(await client.timestamp());
-      return (await client.pd.advanceGcSafePoint(second)).ok;
-    });
+      await pd.advanceTxnSafePoint(await client.timestamp());
+      return (await pd.advanceGcSafePoint(second)).ok;
+    }).finally(() => pd.close());
     await site.shows(/external/, "gc", "leader");
     await until("stores refuse reads below it", () =>
       readAt(first, "y-gc").then(

@@ -5,10 +5,12 @@
  * @timeout 900
  * @cluster
  */
+
 import * as assert from "uvu/assert";
 import { removeFailedStores } from "../../../src/cli/ctl/unsafe.js";
 import { PEER_ROLE } from "../../../src/format/region/index.js";
 import { askPd } from "../../../src/tools/import_export/pd_http.js";
+import { retryingPd } from "../../support/pd/retrying.js";
 import type { Host } from "../../support/procedures/host.js";
 import { proceduresOn } from "../../support/procedures/procedure.js";
 import { Site, until } from "../../support/procedures/site.js";
@@ -64,13 +66,14 @@ async function recoverOn(survivor: Host): Promise<void> {
   await site.pd.start();
   await survivor.start();
 
-  const { pd } = site.load.client;
+  const pd = retryingPd(site.endpoints);
   const ids = lost.map(({ id }) => id);
   await until("PD answers", () => askPd(pd, "GET", "stores"));
   const losses = await removeFailedStores(pd, ids, { isDryRun: true });
   assert.match(losses.join(), `continues from store ${survivor.id}`);
   assert.not.match(losses.join(), "ALL DATA IS LOST");
   assert.equal(await removeFailedStores(pd, ids, { isDryRun: false }), losses);
+  pd.close();
   for (const store of lost) await site.hasState(store, "Tombstone");
   await hasReplicas([survivor]);
   await site.check();
@@ -136,7 +139,8 @@ procedure(["replace a disk of one of three stores"], async () => {
   await dead.kill();
   assert.match(await refusalOf(a, "--shrink"), "would have no live majority");
   const path = `store/${dead.id}?shrink=true&check=true`;
-  await until("the check passes", () => askPd(site.load.client.pd, "DELETE", path));
+  const pd = retryingPd(site.endpoints);
+  await until("the check passes", () => askPd(pd, "DELETE", path)).finally(() => pd.close());
   assert.not.match(JSON.stringify(await site.ctl("stores")), "Offline");
   await site.ctl("store", "delete", dead.id, "--shrink");
   await site.pd.kill();

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { Client, ClientError, RawClient } from "../../../src/client/index.js";
+import type { Client, ClientError } from "../../../src/client/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
 import { clusterConfig } from "../../../src/testing/options.js";
 
@@ -38,17 +38,16 @@ test("the client has text, JSON and transactions in API V2, and stop closes it",
   });
 });
 
-test("the client stands in for a RawClient, and needs no store to connect", async () => {
+test("the client of raw keys has the ids of the cluster, and needs no store to connect", async () => {
   await withCluster({ "storage.enable-ttl": true }, async (cluster) => {
-    const client = await cluster.client();
-    assert.is(client.apiVersion, "V1TTL");
-    const raw: RawClient = client;
+    const raw = await cluster.client();
+    assert.is(raw.apiVersion, "V1TTL");
     assert.is((await raw.compareAndSwap("k", undefined, "v")).swapped, true);
     assert.equal(await raw.get("k"), Uint8Array.of(0x76));
-    const id = cluster.stores[0]?.id as bigint;
+    const id = cluster.stores[0]?.id as number;
     const store = await raw.pd.getStore(id);
     assert.is(store.ok && store.value?.id, id);
-    raw.close();
+    await raw.close();
     assert.is(await codeOf(raw.put("k", "late")), "RUTILE:Client:Closed");
     await cluster.kill(0);
     assert.is((await cluster.client()).apiVersion, "V1TTL");

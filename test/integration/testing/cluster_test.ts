@@ -5,12 +5,13 @@
  * @variants CLUSTER_MODE=processes,inProcess
  * @cluster
  */
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { toHex, utf8 } from "../../../src/base/index.js";
-import type { RawClient } from "../../../src/client/index.js";
+import type { Client } from "../../../src/client/index.js";
 import { Cluster, ClusterError, type ClusterOptions } from "../../../src/testing/index.js";
 import { eventually } from "../../support/eventually.js";
 import { boundaryAt, KEY_MODES } from "../../support/key_modes.js";
@@ -42,7 +43,7 @@ async function milliseconds(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - started;
 }
 
-async function failsWithin(client: RawClient, key: string): Promise<void> {
+async function failsWithin(client: Client, key: string): Promise<void> {
   const failed = await client.get(key, SHORT).then(
     () => false,
     () => true,
@@ -51,7 +52,7 @@ async function failsWithin(client: RawClient, key: string): Promise<void> {
 }
 
 /** Returns the value of `key` as soon as a store answers. */
-function onceServed(client: RawClient, key: string): Promise<Uint8Array> {
+function onceServed(client: Client, key: string): Promise<Uint8Array> {
   return eventually("service", () => client.get(key, SHORT).catch(() => undefined));
 }
 
@@ -76,7 +77,7 @@ test("starts, is ready, serves, says what it has", async () => {
     const [first, second] = cluster.stores;
     assert.is(first?.state, "running");
     assert.is((first?.pid ?? null) === null, MODE === "inProcess");
-    assert.ok(second !== undefined && second.id > 0n && second.id !== first?.id);
+    assert.ok(second !== undefined && second.id > 0 && second.id !== first?.id);
     const [region, ...more] = await cluster.regions();
     assert.equal(more, []);
     assert.is(region?.leader?.storeId, cluster.stores[await cluster.leaderOf("k")]?.id);

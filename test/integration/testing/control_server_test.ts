@@ -2,9 +2,10 @@
  * The control server: the verbs of a cluster over HTTP, as a program in another language uses them.
  * @full
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient } from "../../../src/client/index.js";
+import { connect } from "../../../src/client/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { VERBS } from "../../../src/testing/verbs.js";
 import { blocksOf, sectionOf } from "../../support/docs/pages.js";
@@ -149,13 +150,13 @@ test("rutile up --test-api serves it for processes", async () => {
   const up = new Rutile(["up", ...args]);
   const ready = (await up.ready()) as unknown as { pd: string; test_api: string };
   assert.is((await post(ready.test_api, "ready", { timeout_ms: LIMIT_MS })).status, 200);
-  const client = await RawClient.connect({ pdEndpoints: [ready.pd] });
+  const client = await connect({ pdEndpoints: [ready.pd] });
   await client.put("k", "v");
   await post(ready.test_api, "pause", { store: 0 });
   assert.is(await client.get("k", { timeoutMs: 300 }).catch(() => "failed"), "failed");
   await post(ready.test_api, "resume", { store: 0 });
   await eventually("service", () => client.get("k", { timeoutMs: 1000 }).catch(() => undefined));
-  client.close();
+  await client.close();
   assert.equal(await up.stop(), { code: 0, signal: null });
 });
 

@@ -2,12 +2,13 @@
  * A test cluster with TLS: replication, snapshots, and faults, which its proxies apply inside TLS.
  * @full
  */
+
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
-import { connect } from "node:tls";
+import { connect as connectTls } from "node:tls";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient } from "../../../src/client/index.js";
+import { connectTool } from "../../../src/client/internal.js";
 import { Cluster } from "../../../src/testing/index.js";
 
 test("three stores replicate by TLS, and requests fail on demand", async () => {
@@ -28,14 +29,19 @@ test("three stores replicate by TLS, and requests fail on demand", async () => {
     assert.is(cluster.faultsHit, 1);
     await cluster.addStore();
     // The budget counts waits alone: it allows two attempts, however long they take.
-    const plain = RawClient.connect({ pdEndpoints: cluster.pdEndpoints, retryBudgetMs: 600 });
+    const plain = connectTool({ pdEndpoints: cluster.pdEndpoints, retryBudgetMs: 600 });
     await plain.then(
       () => assert.unreachable("connected without TLS"),
       (error: Error) => assert.match(error.message, /may expect TLS on this port/),
     );
     // The relay in front of a store must not lend its certificate to a client that has none.
     const port = Number(cluster.stores[0]?.address.split(":")[1]);
-    const socket = connect({ host: "127.0.0.1", port, ALPNProtocols: ["h2"], ca: readFileSync(`${cluster.tls?.ca}`) });
+    const socket = connectTls({
+      host: "127.0.0.1",
+      port,
+      ALPNProtocols: ["h2"],
+      ca: readFileSync(`${cluster.tls?.ca}`),
+    });
     const answer = await once(socket, "data").then(String, ({ code }) => code);
     socket.destroy();
     assert.match(answer, /CERTIFICATE_REQUIRED/);

@@ -2,12 +2,13 @@
  * A binary export that moves blocks through the kernel is the file that single pairs give, whatever the pages hold.
  * @full
  */
+
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, MIB, toHex, utf8 } from "../../../src/base/index.js";
-import type { KeyRange, Snapshot, TxnClient } from "../../../src/client/index.js";
+import type { Client, KeyRange, Snapshot } from "../../../src/client/index.js";
 import { kvrpcpb } from "../../../src/format/pb/index.js";
 import { isBlock } from "../../../src/tools/import_export/batch.js";
 import { type Batch, exportPairs, type Reader, txnReader } from "../../../src/tools/import_export/index.js";
@@ -52,8 +53,7 @@ async function compared(snapshot: Snapshot, range: KeyRange<Uint8Array>, keepsEx
 }
 
 const prefixed = (text: string) => ({ prefix: utf8(text) });
-const write = (client: TxnClient, pairs: ReturnType<typeof pairsOf>) =>
-  client.transaction((txn) => txn.batchPut(pairs));
+const write = (client: Client, pairs: ReturnType<typeof pairsOf>) => client.transaction((txn) => txn.batchPut(pairs));
 
 function suiteOf(mode: "V1" | "V2") {
   const test = suite(`blocks of exports, ${mode}`);

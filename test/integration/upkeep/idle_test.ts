@@ -2,11 +2,12 @@
  * An idle store at its default settings, over virtual hours: what it costs, and that each duty still happens.
  * @full
  */
+import { connectInside } from "../../support/open/inside.js";
 import "../../support/time/virtual_clocks.js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { HOUR_MS, MINUTE_MS, NULL_LOGGER, utf8 } from "../../../src/base/index.js";
-import { connectInside, connectTxnAdmin } from "../../../src/client/internal.js";
+import { connectTxnAdmin } from "../../../src/client/internal.js";
 import { WriteQueue } from "../../../src/engine/write_queue.js";
 import { startEmbedded } from "../../../src/node/embedded.js";
 import { embeddedConfig } from "../../../src/node/thread/program.js";
@@ -39,7 +40,7 @@ async function withStore(
     node.serve(other);
     return new Link(own);
   };
-  const db = await call(connectInside(link(), node.keyMode, {}, { ...node, stampsWrites: true, release: node.stop }));
+  const db = await call(connectInside(link(), node.keyMode, { ...node, stampsWrites: true, release: node.stop }));
   const versions = async (key: string): Promise<number> => {
     const admin = await connectTxnAdmin({ pdEndpoints: LINK_ENDPOINTS, link: link() });
     const { writes: records } = await admin.mvcc(utf8(key)).finally(() => admin.close());

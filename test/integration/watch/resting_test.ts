@@ -1,9 +1,9 @@
 /** A watch on a store that has stopped its resolved timestamps, in virtual time. */
+import { connectInside } from "../../support/open/inside.js";
 import "../../support/time/virtual_clocks.js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MINUTE_MS, NULL_LOGGER } from "../../../src/base/index.js";
-import { connectInside } from "../../../src/client/internal.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
 import { startEmbedded } from "../../../src/node/embedded.js";
 import { embeddedConfig } from "../../../src/node/thread/program.js";
@@ -20,7 +20,7 @@ async function withStore(use: (db: Db) => Promise<void>): Promise<void> {
   const [own, other] = pipePair();
   node.serve(other);
   const inside = { ...node, stampsWrites: true, release: node.stop };
-  const db = await call(connectInside(new Link(own), node.keyMode, {}, inside));
+  const db = await call(connectInside(new Link(own), node.keyMode, inside));
   try {
     await use(db);
   } finally {

@@ -4,11 +4,12 @@
  * @timeout 1800
  * @cluster
  */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import type { RawClient } from "../../../src/client/index.js";
+import type { Client } from "../../../src/client/index.js";
 import { seaweedPresent, startSeaweed } from "../../support/backup/seaweed.js";
 import { fillArchive, tableSums, withCluster } from "../../support/backup/sql.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
@@ -35,7 +36,7 @@ async function run(name: "br" | "tidb-lightning", args: readonly string[]): Prom
 const br = (pd: string, storage: string, ...args: string[]): Promise<string> =>
   run("br", [...args, "--pd", pd, "--storage", storage, ANY_VERSION]);
 
-async function pairsOf(client: RawClient): Promise<string> {
+async function pairsOf(client: Client): Promise<string> {
   const lines: string[] = [];
   for await (const { key, value } of client.scan({})) lines.push(`${Buffer.from(key)}=${Buffer.from(value)}`);
   return lines.join("\n");

@@ -2,7 +2,7 @@
 import { setMaxListeners } from "node:events";
 import { utf8Decode } from "../../../src/base/index.js";
 import { TEXT, type TextForm } from "../../../src/client/coding.js";
-import { type ClientPorts, partsOver } from "../../../src/client/connect.js";
+import { assembleParts, type ClientPorts } from "../../../src/client/connect.js";
 import type { KeyMode } from "../../../src/client/key_mode.js";
 import { RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../../../src/client/options/client.js";
 import { PairOperations } from "../../../src/client/pairs/operations.js";
@@ -12,15 +12,15 @@ import { RawRequests } from "../../../src/client/raw/requests.js";
 import type { CommandName } from "../../../src/client/rpc/commands.js";
 import type { kvrpcpb } from "../../../src/format/pb/index.js";
 
-export function rawRequestsOver(ports: ClientPorts<number>, config: Partial<RawClientOptions>): RawRequests {
+export function rawRequestsOver(ports: ClientPorts, config: Partial<RawClientOptions>): RawRequests {
   const options = { ...RAW_CLIENT_DEFAULTS, pdEndpoints: [], ...config };
   const { signal: closing } = new AbortController();
   setMaxListeners(0, closing);
-  return new RawRequests(partsOver(ports, options), options, closing);
+  return new RawRequests(assembleParts(ports, options), options, closing);
 }
 
 export class SimRawClient extends PairOperations<TextForm> {
-  constructor(ports: ClientPorts<number>, config: Partial<RawClientOptions>) {
+  constructor(ports: ClientPorts, config: Partial<RawClientOptions>) {
     super(new RawPairs(rawRequestsOver(ports, config)), TEXT);
   }
 }
@@ -67,7 +67,7 @@ export interface Written {
  * client sends them again, so they may take effect twice, as its manual says. One with an id never does.
  */
 export function watchingWrites(
-  { mode, rpc }: ClientPorts<number>,
+  { mode, rpc }: ClientPorts,
   keys: readonly string[],
   onSend: () => (written: Written) => void,
 ): StoreRpc {

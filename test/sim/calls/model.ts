@@ -71,7 +71,7 @@ export class CallsModel {
     const { leastUs, mostUs } = this.lifeOf(LONG_TTL_SECONDS);
     const leftUs = (seconds ?? 0) * SECOND_US;
     if (leastUs - nowUs <= leftUs && leftUs < mostUs + SECOND_US) return;
-    this.expect(`getKeyTtl(${key}) at ${nowUs} us`, seconds, `about ${LONG_TTL_SECONDS}`);
+    this.expect(`ttl(${key}) at ${nowUs} us`, seconds, `about ${LONG_TTL_SECONDS}`);
   }
 
   /** Throws CheckFailed if an answer was wrong. */

@@ -3,7 +3,7 @@
  * effect once, and not at all if it throws anything but CommitUndetermined.
  */
 import { TEXT, type TextForm } from "../../../src/client/coding.js";
-import { partsOver } from "../../../src/client/connect.js";
+import { assembleParts } from "../../../src/client/connect.js";
 import type { ClientError } from "../../../src/client/errors.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { PairOperations } from "../../../src/client/pairs/operations.js";
@@ -35,7 +35,7 @@ export class SingleWorker extends CallsWorker {
     // Most clients have the defaults; the others commit in each further way.
     const ways = { onePc: deps.number % 4 !== 3, asyncCommit: deps.number % 5 < 3 };
     const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: [], ...configOf(deps), ...ways };
-    const transactions = new Transactions(partsOver(deps.ports, options), options);
+    const transactions = new Transactions(assembleParts(deps.ports, options), options);
     const client = new SingleCalls(transactions);
     super(deps, client);
     this.transactions = transactions;

@@ -21,7 +21,7 @@ const EXPECTED = /^RUTILE:Client:(Timeout|Undetermined|DiskFull|(Store|Region|Pd
 export interface WorkerDeps {
   readonly number: number;
   readonly host: SimHost;
-  readonly ports: ClientPorts<number>;
+  readonly ports: ClientPorts;
   readonly model: CallsModel;
   readonly prng: Prng;
   readonly options: SimOptions;
@@ -134,7 +134,7 @@ export abstract class CallsWorker {
         const sum = await (by === 0 ? plain.get(COUNTER) : plain.increment(COUNTER, by, options));
         increment.end = { sum: Number(sum ?? 0), returnedUs: host.localUs };
         if (by === 0 && model.counterExpires) {
-          model.expectLongTtl(COUNTER, await plain.getKeyTtl(COUNTER), host.localUs);
+          model.expectLongTtl(COUNTER, await plain.ttl(COUNTER), host.localUs);
         }
         model.counterExpires ||= by === 1 && model.hasTtl;
       },
@@ -241,9 +241,9 @@ export abstract class CallsWorker {
       },
     ];
     const readTtl = async (): Promise<void> => {
-      const seconds = await plain.getKeyTtl(first);
+      const seconds = await plain.ttl(first);
       if (first === STILL[0]) model.expectLongTtl(first, seconds, host.localUs);
-      else model.expect(`getKeyTtl(${first})`, seconds, Infinity);
+      else model.expect(`ttl(${first})`, seconds, Infinity);
     };
     return this.attempt(prng.pick(model.hasTtl ? [...calls, readTtl] : calls));
   }

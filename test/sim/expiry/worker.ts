@@ -2,16 +2,18 @@
  * A client of keys that expire. It writes them in each way to lock and to commit, reads them in each way
  * that the protocol has, and tells the model what it has done and seen.
  */
+
 import { type Prng, utf8, utf8Decode } from "../../../src/base/index.js";
 import type { TextForm } from "../../../src/client/coding.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
 import { ClientError } from "../../../src/client/errors.js";
+import type { Client } from "../../../src/client/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { CommitUndeterminedError, KeyExistsError } from "../../../src/client/txn/errors.js";
 import type { Transaction } from "../../../src/client/txn/transaction.js";
-import { TxnClient } from "../../../src/client/txn/txn_client.js";
 import { composeTs, TS_MAX } from "../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../src/format/pb/index.js";
+import { clientOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimOptions } from "../options.js";
@@ -57,8 +59,8 @@ export interface ExpiryShared {
 }
 
 export class ExpiryWorker {
-  private readonly ports: ClientPorts<number>;
-  private readonly client: TxnClient;
+  private readonly ports: ClientPorts;
+  private readonly client: Client;
   private readonly options: SimOptions;
   private readonly sent = new Map<bigint, Sent>();
 
@@ -99,14 +101,14 @@ export class ExpiryWorker {
     }
   }
 
-  private clientOver(rpc: StoreRpc): TxnClient {
+  private clientOver(rpc: StoreRpc): Client {
     const send: StoreRpc["send"] = (address, command, request, ...rest) => {
       if (command === "Prewrite") this.notePrewrite(request as kvrpcpb.IPrewriteRequest);
       if (command === "Commit") this.noteCommit(request as kvrpcpb.ICommitRequest);
       return rpc.send(address, command, request, ...rest);
     };
     const ports = { ...this.ports, rpc: { send, close: () => rpc.close() } };
-    return TxnClient.over(ports, clientConfig(this.options));
+    return clientOver(ports, clientConfig(this.options));
   }
 
   private notePrewrite({ forUpdateTs, mutations, startVersion }: kvrpcpb.IPrewriteRequest): void {

@@ -25,7 +25,7 @@ export class RawWriters {
   /** How often the lease was taken. */
   leases = 0;
   private readonly host: SimHost;
-  private readonly ports: ClientPorts<number>;
+  private readonly ports: ClientPorts;
   private readonly client: SimRawClient;
   private readonly requests: RawRequests;
   private values = 0;

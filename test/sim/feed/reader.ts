@@ -4,7 +4,7 @@
  * subscribes again from it. Each event must keep the order that TiCDC insists on.
  */
 import { compareBytes, type KeyRange, type Prng, toHex } from "../../../src/base/index.js";
-import type { ClientPd } from "../../../src/client/ports.js";
+import type { PdPort } from "../../../src/client/ports.js";
 import { keyFromRaw, keyToRaw } from "../../../src/format/codec/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
@@ -34,7 +34,7 @@ export interface Gap {
 export interface ReaderDeps {
   readonly cluster: SimCluster;
   readonly host: SimHost;
-  readonly pd: ClientPd<number>;
+  readonly pd: PdPort;
   readonly prng: Prng;
   readonly dialect: Dialect;
   readonly range: KeyRange;

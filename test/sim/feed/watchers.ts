@@ -3,7 +3,7 @@
  * or slowly, leaves it at any change, and goes on with another watch from its checkpoint.
  */
 import { EMPTY_BYTES, KIB, MIB, type Prng, toHex } from "../../../src/base/index.js";
-import { partsOver } from "../../../src/client/connect.js";
+import { assembleParts } from "../../../src/client/connect.js";
 import { ClientError, WatchTooOldError } from "../../../src/client/index.js";
 import type { WireRange } from "../../../src/client/key_mode.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
@@ -64,7 +64,7 @@ class Watcher {
       ...{ pdEndpoints: [], timeoutMs: TIMEOUT_MS, retryBudgetMs: TIMEOUT_MS },
       requestTimeoutMs: cluster.deps.options.requestTimeoutUs / 1000,
     };
-    const parts = partsOver({ ...ports, rpc }, options);
+    const parts = assembleParts({ ...ports, rpc }, options);
     const mode = keyModeFor(cluster.deps.options, "raw");
     const raw = { parts: { ...parts, mode }, gate: new WatchBarrier(), admit: () => {} };
     this.transactions = new Transactions(parts, options);

@@ -30,7 +30,7 @@ export class FeedWorkload implements Workload {
   readonly isIdle = true;
   private readonly readers: FeedReader[];
   private readonly host: SimHost;
-  private readonly ports: ClientPorts<number>;
+  private readonly ports: ClientPorts;
   /** The newest commit when the first subscription of raw keys had begun. */
   private rawHistoryFromTs: bigint | undefined;
   private stalled = { ts: 0n, looks: 0 };

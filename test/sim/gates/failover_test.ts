@@ -6,7 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { defaultsOf, PD_FIELDS } from "../../../src/base/config/index.js";
 import { EMPTY_BYTES, MIB, utf8Decode } from "../../../src/base/index.js";
-import { partsOver } from "../../../src/client/connect.js";
+import { assembleParts } from "../../../src/client/connect.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { Watches } from "../../../src/client/watch/watches.js";
@@ -104,7 +104,7 @@ async function boot(cluster: SimCluster) {
   const host = cluster.clientHosts[0] as SimHost;
   const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: [], requestTimeoutMs: SILENCE_MS };
   const ports = clientPorts(cluster, host, streams.workload, "txn");
-  const parts = partsOver({ ...ports, rpc: withOpenFeed(ports.rpc, cluster, host) }, options);
+  const parts = assembleParts({ ...ports, rpc: withOpenFeed(ports.rpc, cluster, host) }, options);
   const transactions = new Transactions(parts, options);
   const run = (work: () => Promise<unknown>) => host.afterUs(0, () => void work().catch((error) => loop.fail(error)));
   return { pass, run, db: new SingleCalls(transactions), watches: new Watches(transactions, undefined) };

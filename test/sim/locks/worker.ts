@@ -1,11 +1,11 @@
 /** A user of production's locks, whose process pauses and restarts, and whose clock drifts or stands still. */
+
 import type { Prng } from "../../../src/base/index.js";
 import { TEXT } from "../../../src/client/coding.js";
-import { partsOver } from "../../../src/client/connect.js";
+import { assembleParts } from "../../../src/client/connect.js";
 import {
   type AcquireOptions,
   ClientError,
-  type ClientTime,
   CommitUndeterminedError,
   type Lock,
   LockLostError,
@@ -14,6 +14,7 @@ import {
 } from "../../../src/client/index.js";
 import { Locks } from "../../../src/client/locks/locks.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
+import type { ClientTime } from "../../../src/client/ports.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { withOpenFeed } from "../feed/watchers.js";
@@ -70,7 +71,7 @@ export class LockWorker implements StepWorker {
     const mode = { ...ports.mode, arrayKeys: "found" } as const;
     this.spawn = () => {
       const { kill, presence, rpc } = mortals.spawn(withOpenFeed(ports.rpc, cluster, host));
-      const transactions = new Transactions(partsOver({ ...ports, mode, rpc, time }, options), options);
+      const transactions = new Transactions(assembleParts({ ...ports, mode, rpc, time }, options), options);
       const end = (): void => {
         kill();
         transactions.abort(KILLED);

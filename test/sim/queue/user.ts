@@ -1,7 +1,7 @@
 /** The program of one machine: it changes jobs, and may run a worker that pauses, drifts, closes and dies. */
 import type { Prng } from "../../../src/base/index.js";
 import { JSON_TEXT } from "../../../src/client/coding.js";
-import { partsOver } from "../../../src/client/connect.js";
+import { assembleParts } from "../../../src/client/connect.js";
 import {
   type AddOptions,
   ClientError,
@@ -46,7 +46,7 @@ function newProcess(cluster: SimCluster, host: SimHost, prng: Prng, mortals: Mor
     closeTimeoutMs: CLOSE_MS,
   };
   const mode = { arrayKeys: "found", ...ports.mode } as const;
-  const transactions = new Transactions(partsOver({ ...ports, mode, rpc }, options), options);
+  const transactions = new Transactions(assembleParts({ ...ports, mode, rpc }, options), options);
   const queues = new Queues(transactions, presence);
   const kill = (): void => {
     mortal.kill();

@@ -1,10 +1,12 @@
 /** A client that reads lists in every way and appends to others, in production's serializable transactions. */
+
 import type { Prng } from "../../../src/base/index.js";
 import type { TextForm } from "../../../src/client/coding.js";
 import { ClientError } from "../../../src/client/errors.js";
+import type { Client } from "../../../src/client/index.js";
 import { CommitUndeterminedError } from "../../../src/client/txn/errors.js";
 import type { Transaction } from "../../../src/client/txn/transaction.js";
-import { TxnClient } from "../../../src/client/txn/txn_client.js";
+import { clientOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import { clientConfig, OneTxn } from "../txn/client.js";
@@ -31,7 +33,7 @@ const STEPS = ["get", "batchGet", "scan", "scan", "getForUpdate", "append"] as c
 const FIRST_READS = ["get", "batchGet", "scan"] as const;
 
 export class SerialWorker implements StepWorker {
-  private readonly client: TxnClient;
+  private readonly client: Client;
   private readonly usesLink: boolean;
 
   constructor(
@@ -45,7 +47,7 @@ export class SerialWorker implements StepWorker {
     const ports = clientPorts(cluster, host, prng, "txn");
     // One client leaves the others time between the check of its reads and its commit.
     const rpc = number === 0 ? lateCommitRpc(ports.rpc, host, prng) : ports.rpc;
-    this.client = TxnClient.over({ ...ports, rpc }, clientConfig(options));
+    this.client = clientOver({ ...ports, rpc }, clientConfig(options));
     this.usesLink = options.usesLink === true;
   }
 

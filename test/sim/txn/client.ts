@@ -1,13 +1,15 @@
-/** Runs production's TxnClient on a simulated machine, for workloads. */
+/** Runs production's Client on a simulated machine, for workloads. */
+
 import { type Prng, utf8, utf8Decode } from "../../../src/base/index.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
+import type { Client } from "../../../src/client/index.js";
 import type { TxnClientOptions } from "../../../src/client/options/txn.js";
 import { CommitUndeterminedError } from "../../../src/client/txn/errors.js";
 import type { Transaction } from "../../../src/client/txn/transaction.js";
-import { TxnClient } from "../../../src/client/txn/txn_client.js";
 import { composeTs } from "../../../src/format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../../src/format/pb/index.js";
 import { transferLeaderOperator } from "../../../src/pd/schedule/index.js";
+import { clientOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import type { SimOptions } from "../options.js";
@@ -81,7 +83,7 @@ function textOf(value: Uint8Array | undefined): string {
 /** Reads all keys at the same past timestamp, each from a randomly chosen replica. */
 async function staleRead(
   keys: readonly string[],
-  ports: ClientPorts<number>,
+  ports: ClientPorts,
   prng: Prng,
   options: SimOptions,
 ): Promise<{ ts: bigint; texts: string[] } | undefined> {
@@ -140,8 +142,8 @@ export function newAccess(cluster: SimCluster, host: SimHost, prng: Prng, option
   const ports = clientPorts(cluster, host, prng, "txn");
   const config = clientConfig(options);
   const own = options.commitsLate ? lateCommitRpc(ports.rpc, host, prng) : ports.rpc;
-  const client = TxnClient.over({ ...ports, rpc: own }, config);
-  const begin = (by: TxnClient, choice: TxnChoice): Promise<Transaction> => {
+  const client = clientOver({ ...ports, rpc: own }, config);
+  const begin = (by: Client, choice: TxnChoice): Promise<Transaction> => {
     const { isPessimistic: pessimistic, useAsyncCommit: asyncCommit, useOnePc: onePc } = choice;
     return by.begin({ pessimistic, asyncCommit, onePc });
   };
@@ -155,7 +157,7 @@ export function newAccess(cluster: SimCluster, host: SimHost, prng: Prng, option
     ...access,
     beginFrail: async (choice, frailty: Frailty) => {
       const rpc = frailRpc(ports.rpc, frailty, host, prng);
-      const txn = await begin(TxnClient.over({ ...ports, rpc }, config), choice);
+      const txn = await begin(clientOver({ ...ports, rpc }, config), choice);
       return new OneTxn(txn, prng, frailty.kind === "dies" ? DEAD_MS : TIMEOUT_MS);
     },
     moveLeader: (key) => moveLeader(cluster, ports.mode.toPd(ports.mode.toWire(utf8(key)))),

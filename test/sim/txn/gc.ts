@@ -136,7 +136,7 @@ export class SimGc {
     this.isStopping = true;
   }
 
-  private pdGc(ports: ClientPorts<number>, snapshots: OpenSnapshots): PdGc {
+  private pdGc(ports: ClientPorts, snapshots: OpenSnapshots): PdGc {
     const { cluster } = this;
     const { network, pd, pds } = cluster;
     const led = { isLedOutside: false, isBootstrapped: true, oldestRead: async () => undefined };

@@ -5,7 +5,7 @@
 import { BUILD_ID, err, ok, type Prng, toHex } from "../../../src/base/index.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
 import { type KeyMode, keyModeOf } from "../../../src/client/key_mode.js";
-import type { ClientPd, ClientTime, StoreRpc } from "../../../src/client/ports.js";
+import type { ClientTime, PdPort, StoreRpc } from "../../../src/client/ports.js";
 import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import { type CommandName, unaryMethod } from "../../../src/client/rpc/commands.js";
 import type { kvrpcpb } from "../../../src/format/pb/index.js";
@@ -89,7 +89,7 @@ function storeRecord(id: number, gitHash: string): StoreRecord {
 }
 
 /** Returns a client's port to PD. */
-function simClientPd({ host, network, pds, timestamps }: PortsDeps, buildId: string): ClientPd<number> {
+function simClientPd({ host, network, pds, timestamps }: PortsDeps, buildId: string): PdPort {
   const line = new PdLine(network, pds, host);
   return {
     getRegion: (key) => line.call("getRegion", toHex(key), async (pd) => ok(located(pd.find(key)))),
@@ -146,7 +146,7 @@ export function keyModeFor({ drawn }: SimOptions, kind: "raw" | "txn"): KeyMode 
 }
 
 /** Returns the ports of a client that runs on a machine of the cluster. */
-export function clientPorts(cluster: SimCluster, host: SimHost, prng: Prng, kind: "raw" | "txn"): ClientPorts<number> {
+export function clientPorts(cluster: SimCluster, host: SimHost, prng: Prng, kind: "raw" | "txn"): ClientPorts {
   const { network, pds, timestamps } = cluster;
   const { options } = cluster.deps;
   const deps = {
@@ -187,7 +187,7 @@ export interface ReplicaRead {
 
 /** Sends a read to a random replica, once; undefined: that has not answered it. */
 export async function askReplica<Response>(
-  { mode, pd, rpc }: ClientPorts<number>,
+  { mode, pd, rpc }: ClientPorts,
   prng: Prng,
   { requestTimeoutUs }: SimOptions,
   read: ReplicaRead,

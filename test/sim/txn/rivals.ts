@@ -2,10 +2,12 @@
  * Programs that want the same two keys in different Regions. The slow one must commit beside the quick ones, of which
  * one has no link, as on TiKV. Some functions stall while they hold their locks.
  */
+
 import type { Prng } from "../../../src/base/index.js";
 import { ClientError } from "../../../src/client/errors.js";
+import type { Client } from "../../../src/client/index.js";
 import { WriteConflictError } from "../../../src/client/txn/errors.js";
-import { TxnClient } from "../../../src/client/txn/txn_client.js";
+import { clientOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { CheckFailed } from "../cluster/view.js";
 import type { SimHost } from "../machine/host.js";
@@ -41,7 +43,7 @@ export class Rivals {
       const host = hosts[i % hosts.length] as SimHost;
       const ports = clientPorts(cluster, host, prng, "txn");
       const { direct: _, ...rpc } = ports.rpc;
-      const client = TxnClient.over(role === "foreign" ? { ...ports, rpc } : ports, clientConfig(cluster.deps.options));
+      const client = clientOver(role === "foreign" ? { ...ports, rpc } : ports, clientConfig(cluster.deps.options));
       while (!this.isStopping) {
         await track(() => this.increment(client, host, role));
         await pause(host, exponential(prng, THINK_US[role]));
@@ -58,7 +60,7 @@ export class Rivals {
     if (problem !== undefined) throw new CheckFailed("rivals", problem);
   }
 
-  private async increment(client: TxnClient, host: SimHost, role: (typeof ROLES)[number]) {
+  private async increment(client: Client, host: SimHost, role: (typeof ROLES)[number]) {
     const least = this.acknowledged;
     let runs = 0;
     try {

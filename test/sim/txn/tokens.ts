@@ -3,12 +3,13 @@
  * getForUpdate, batchGet, scans and snapshots. Tokens move between slots, so every snapshot must show
  * each token exactly once. The values are too long to lie beside their versions in the write CF.
  */
+
 import type { Prng } from "../../../src/base/index.js";
 import type { TextForm } from "../../../src/client/coding.js";
 import { ClientError } from "../../../src/client/errors.js";
+import type { Client } from "../../../src/client/index.js";
 import type { KeyReads } from "../../../src/client/txn/key_reads.js";
 import type { Transaction } from "../../../src/client/txn/transaction.js";
-import type { TxnClient } from "../../../src/client/txn/txn_client.js";
 import { CheckFailed } from "../cluster/view.js";
 import type { OpenSnapshots } from "./gc.js";
 import { SLOT_PREFIX, SLOTS } from "./keys.js";
@@ -29,11 +30,11 @@ export class Tokens {
   ) {}
 
   /** Moves a token or looks at all. Resolves with whether that has succeeded. */
-  anything(client: TxnClient): Promise<boolean> {
+  anything(client: Client): Promise<boolean> {
     return this.prng.ratio(2, 3) ? this.move(client) : this.look(client);
   }
 
-  look(client: TxnClient): Promise<boolean> {
+  look(client: Client): Promise<boolean> {
     return this.attempt(async () => {
       const mustExist = this.arePlaced;
       const snapshot = await client.snapshot(await client.timestamp());
@@ -50,7 +51,7 @@ export class Tokens {
     if (wrong !== undefined) throw new CheckFailed("tokens", wrong);
   }
 
-  private move(client: TxnClient): Promise<boolean> {
+  private move(client: Client): Promise<boolean> {
     const { prng } = this;
     const [pessimistic, asyncCommit, onePc] = [prng.ratio(1, 2), prng.ratio(1, 2), prng.ratio(1, 2)];
     return this.attempt(async () => {

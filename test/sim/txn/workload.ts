@@ -1,7 +1,8 @@
-/** Runs transactions of all workloads on simulated machines, with production's TxnClient. */
+/** Runs transactions of all workloads on simulated machines, with production's Client. */
 
 import type { Prng } from "../../../src/base/index.js";
-import { TxnClient } from "../../../src/client/txn/txn_client.js";
+import type { Client } from "../../../src/client/index.js";
+import { clientOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { CheckFailed } from "../cluster/view.js";
 import type { SimHost } from "../machine/host.js";
@@ -30,7 +31,7 @@ export class TxnWorkload implements Workload {
   private readonly gc: SimGc | undefined;
   /** Only in a drawn cluster. */
   private readonly tokens: Tokens | undefined;
-  private readonly movers: readonly TxnClient[];
+  private readonly movers: readonly Client[];
   private readonly rivals: Rivals | undefined;
   private readonly prng: Prng;
   private isStopping = false;
@@ -53,7 +54,7 @@ export class TxnWorkload implements Workload {
     this.tokens = options.drawn && new Tokens(prng, snapshots);
     this.movers = hosts
       .slice(0, options.drawn === undefined ? 0 : MOVERS)
-      .map((host) => TxnClient.over(clientPorts(cluster, host, prng, "txn"), clientConfig(options)));
+      .map((host) => clientOver(clientPorts(cluster, host, prng, "txn"), clientConfig(options)));
     this.workers = hosts.map((host, number) => {
       const direct = newAccess(cluster, host, prng, options);
       const access = options.hasGc ? snapshots.of(direct) : direct;
@@ -105,7 +106,7 @@ export class TxnWorkload implements Workload {
     await this.until(runUntil, "the register", () => reader.registerGet());
     const { movers, tokens } = this;
     if (tokens === undefined) return;
-    await this.until(runUntil, "the tokens", () => tokens.look(movers[0] as TxnClient));
+    await this.until(runUntil, "the tokens", () => tokens.look(movers[0] as Client));
   }
 
   private moveTokens(number: number): void {
@@ -114,7 +115,7 @@ export class TxnWorkload implements Workload {
     host.afterUs(thinkUs(options, prng, host.localUs) + exponential(prng, MOVE_MEAN_US), () => {
       if (this.isStopping) return;
       void workers[number]
-        ?.once(async () => tokens?.anything(movers[number] as TxnClient))
+        ?.once(async () => tokens?.anything(movers[number] as Client))
         .then(() => this.moveTokens(number));
     });
   }

@@ -13,7 +13,7 @@ const LIFE_TIME_MS = 2 * HOLD_AFTER_MS + 500;
 const INTERVAL_MS = 1_000;
 
 /** Returns `ports` with the call by which a client holds GC back. */
-export function withBarriers(ports: ClientPorts<number>, cluster: SimCluster, host: SimHost): ClientPorts<number> {
+export function withBarriers(ports: ClientPorts, cluster: SimCluster, host: SimHost): ClientPorts {
   const line = new PdLine(cluster.network, cluster.pds, host);
   // The client's own id is not drawn from the seed.
   const updateServiceGcSafePoint = (_id: string, ttlSeconds: number, ts: bigint) =>
@@ -26,7 +26,7 @@ export function withBarriers(ports: ClientPorts<number>, cluster: SimCluster, ho
 }
 
 /** Runs production's GC leader on PD's machine, to which `ports` belong. */
-export function startGc({ deps, pd }: SimCluster, ports: ClientPorts<number>, onPublished: () => void): void {
+export function startGc({ deps, pd }: SimCluster, ports: ClientPorts, onPublished: () => void): void {
   assert(pd.term !== undefined, "PD serves");
   const admin = txnAdminOver(ports, {});
   const leader = new GcLeader(

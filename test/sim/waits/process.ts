@@ -1,7 +1,7 @@
 /** A client on a simulated machine, made of the parts that open() gives it, with production's defaults. */
 import type { Prng } from "../../../src/base/index.js";
 import { TEXT } from "../../../src/client/coding.js";
-import { partsOver } from "../../../src/client/connect.js";
+import { assembleParts } from "../../../src/client/connect.js";
 import { Locks } from "../../../src/client/locks/locks.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { Queue } from "../../../src/client/queue/queue.js";
@@ -53,7 +53,7 @@ export class ClientProcess {
       ...(link === "cut" && { managedTtlMs: CUT_TTL_MS }),
     };
     const presence = { mark: () => `1@${host.name}` };
-    this.transactions = new Transactions(partsOver({ ...ports, mode, rpc }, options), options);
+    this.transactions = new Transactions(assembleParts({ ...ports, mode, rpc }, options), options);
     this.db = new SingleCalls(this.transactions);
     this.locks = new Locks(this.transactions, presence);
     this.queue = new Queue(new Queues(this.transactions, presence), "jobs", TEXT);

@@ -1,5 +1,5 @@
-/** A scripted PD, scripted stores and a RawClient on them, closed after the test. */
-import { RawClient, type RawClientConfig } from "../../../src/client/index.js";
+/** A scripted PD, scripted stores and a client on them, closed after the test. */
+import { type Client, type ConnectOptions, connect } from "../../../src/client/index.js";
 import { FakeCluster } from "./fake_cluster.js";
 import { ScriptedPd } from "./scripted_pd.js";
 import { ScriptedStore } from "./scripted_store.js";
@@ -19,13 +19,13 @@ export interface ClientCluster {
   readonly cluster: FakeCluster;
   readonly pd: ScriptedPd;
   readonly stores: readonly ScriptedStore[];
-  readonly client: RawClient;
+  readonly client: Client;
 }
 
 /** Runs `body` on a cluster of `storesCount` stores with one region, led by the first. */
 export async function withCluster(
   body: (parts: ClientCluster) => Promise<void>,
-  config: Partial<RawClientConfig> & { readonly storesCount?: number } = {},
+  config: ConnectOptions & { readonly storesCount?: number } = {},
 ): Promise<void> {
   const { storesCount = 1, ...options } = config;
   const cluster = new FakeCluster();
@@ -33,12 +33,12 @@ export async function withCluster(
   for (let id = 1; id <= storesCount; id++) stores.push(await ScriptedStore.start(id, cluster));
   cluster.bootstrap();
   const pd = await ScriptedPd.start(cluster);
-  let client: RawClient | undefined;
+  let client: Client | undefined;
   try {
-    client = await RawClient.connect({ pdEndpoints: [pd.address], ...NO_DEADLINES, ...options });
+    client = await connect({ pdEndpoints: [pd.address], apiVersion: "V1", ...NO_DEADLINES, ...options });
     await body({ cluster, pd, stores, client });
   } finally {
-    client?.close();
+    await client?.close();
     for (const store of stores) store.stop();
     pd.stop();
   }

@@ -139,7 +139,7 @@ export class OpenModel {
       },
       ttl: async () => {
         const key = this.key();
-        const left = await (this.below(2) === 0 ? db.ttl(key) : db.getKeyTtl(key));
+        const left = await (this.below(2) === 0 ? db.ttl(key) : db.ttl(key));
         same(left && Math.round(left / TTL_STEP) * TTL_STEP, this.find(key)?.ttl);
       },
       scan: async () => {

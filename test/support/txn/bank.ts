@@ -2,13 +2,14 @@
  * A bank on transactions: transfers between accounts by many workers, while auditors add up
  * snapshots. Transfers whose outcome is not known count either way.
  */
+
 import { utf8Decode } from "../../../src/base/index.js";
 import {
   type BeginOptions,
+  type Client,
   ClientError,
   CommitUndeterminedError,
   type Transaction,
-  type TxnClient,
 } from "../../../src/client/index.js";
 
 export interface BankOptions {
@@ -46,7 +47,7 @@ export class Bank {
   }
 
   /** Opens all accounts. */
-  async open(client: TxnClient): Promise<void> {
+  async open(client: Client): Promise<void> {
     await client.transaction(async (txn) => {
       for (let i = 0; i < this.options.accounts; i++) {
         await txn.insert(this.account(i), `${this.options.balance}`);
@@ -57,7 +58,7 @@ export class Bank {
   /**
    * Moves money `times` times, between accounts that `pick` chooses (a number below its argument).
    */
-  async work(client: TxnClient, times: number, mode: BeginOptions, pick: (below: number) => number): Promise<void> {
+  async work(client: Client, times: number, mode: BeginOptions, pick: (below: number) => number): Promise<void> {
     const { accounts } = this.options;
     for (let i = 0; i < times; i++) {
       const from = pick(accounts);
@@ -80,7 +81,7 @@ export class Bank {
   }
 
   /** Reads all accounts, in one of three ways; throws if money was made or lost. */
-  async audit(client: TxnClient): Promise<number[]> {
+  async audit(client: Client): Promise<number[]> {
     const { accounts, prefix } = this.options;
     const snapshot = await client.snapshot();
     const names = Array.from({ length: accounts }, (_, i) => this.account(i));

@@ -1,14 +1,15 @@
 /**
- * A real cluster in this process for tests of TxnClient, and clients whose requests a test watches,
+ * A real cluster in this process for tests of Client, and clients whose requests a test watches,
  * loses or answers itself.
  */
+
 import type { Test } from "uvu";
 import { err, utf8 } from "../../../src/base/index.js";
 import { assembleParts, type ClientParts, connectParts } from "../../../src/client/connect.js";
-import { TxnClient, type TxnClientOptions } from "../../../src/client/index.js";
+import type { Client } from "../../../src/client/index.js";
+import type { TxnClientOptions } from "../../../src/client/options/txn.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
-import { publishedPd } from "../../../src/client/published_pd.js";
 import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import type { CommandName, RequestOf, ResponseOf } from "../../../src/client/rpc/commands.js";
 import type { TxnPairs } from "../../../src/client/txn/single/pairs.js";
@@ -16,6 +17,7 @@ import { Transactions } from "../../../src/client/txn/transactions.js";
 import { encodeBytes } from "../../../src/format/codec/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../client/cluster.js";
+import { clientOver } from "../client/ports.js";
 import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
 import { setUp } from "../set_up.js";
 import type { HeldClock } from "../time/held_clock.js";
@@ -82,7 +84,7 @@ export async function wiredClient(
   wire: Wire,
   config: Partial<TxnClientOptions> = {},
   clock?: HeldClock,
-): Promise<TxnClient> {
+): Promise<Client> {
   const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: cluster.pdEndpoints, ...config };
   const parts = await connectParts(options, "txn");
   const { pd } = parts;
@@ -92,7 +94,7 @@ export async function wiredClient(
     return getTimestamps(count);
   };
   const time = clock?.clientTime ?? parts.time;
-  return TxnClient.over({ ...parts, time, pd: publishedPd(pd), rpc: wire.over(parts.rpc) }, options);
+  return clientOver({ ...parts, time, rpc: wire.over(parts.rpc) }, options);
 }
 
 /** Runs `body` with the single calls of open(), over the ports that `change` replaces. */
@@ -118,7 +120,7 @@ export async function withSingleCalls(
 export interface TxnCluster {
   readonly cluster: Cluster;
   /** Makes a client that is closed after the test. */
-  readonly connect: (config?: Partial<TxnClientOptions>, wire?: Wire) => Promise<TxnClient>;
+  readonly connect: (config?: Partial<TxnClientOptions>, wire?: Wire) => Promise<Client>;
 }
 
 /** Starts a cluster in memory for one test file; `stop` ends it. */
@@ -139,7 +141,7 @@ export async function withClients(
   body: (parts: TxnCluster) => Promise<void>,
   clock?: HeldClock,
 ): Promise<void> {
-  const clients: TxnClient[] = [];
+  const clients: Client[] = [];
   const connect: TxnCluster["connect"] = async (config = {}, wire = new Wire()) => {
     const client = await wiredClient(
       cluster,

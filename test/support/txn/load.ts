@@ -3,9 +3,10 @@
  * client over the wire, while faults happen; afterwards snapshot isolation must explain all that
  * was seen.
  */
+
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
-import { CommitUndeterminedError, type Transaction, TxnClient } from "../../../src/client/index.js";
+import { CommitUndeterminedError, connect, type Transaction } from "../../../src/client/index.js";
 import { keyFromRaw } from "../../../src/format/codec/index.js";
 import { Cluster } from "../../../src/testing/index.js";
 import { exponential } from "../../sim/options.js";
@@ -60,7 +61,7 @@ class NotedTxn extends OneTxn {
 }
 
 async function openAccess(cluster: Cluster, prng: Prng): Promise<Access> {
-  const client = await TxnClient.connect({
+  const client = await connect({
     pdEndpoints: cluster.pdEndpoints,
     apiVersion: "auto",
     timeoutMs: OPERATION_MS,

@@ -86,8 +86,8 @@ async function use(
   work: (client: Client) => Promise<void>,
 ): Promise<void> {
   if (txn) return context.useClient(work);
-  const { connectLikeRaw } = await import("../../../client/internal.js");
-  const client = await connectLikeRaw(await context.rawOptions());
+  const { connectTool } = await import("../../../client/internal.js");
+  const client = await connectTool(await context.rawOptions());
   return work(client).finally(() => client.close());
 }
 

@@ -1,7 +1,8 @@
 /** The change feeds of all parts of a cluster, as one. */
 import { bufferBytes } from "../../../base/config/index.js";
 import { MIB } from "../../../base/index.js";
-import { connectLogFeed, type LogFeed, type LogWatch } from "../../../client/internal.js";
+import type { Client } from "../../../client/index.js";
+import { connectTool, type LogWatch, logFeedOf } from "../../../client/internal.js";
 import type { SegmentBuilder } from "../log/segment.js";
 import { packChanges } from "../log/segment.js";
 import type { Part } from "../snapshot/manifest.js";
@@ -12,7 +13,7 @@ const WATCH_BYTES_MIN = 4 * MIB;
 
 interface Followed {
   readonly part: Part;
-  readonly feed: LogFeed;
+  readonly client: Client;
   readonly watch: LogWatch;
 }
 
@@ -32,9 +33,10 @@ export class FeedTail {
     const watchBytes = Math.max(WATCH_BYTES_MIN, bufferBytes("backupChanges") / Math.max(2, parts.length));
     const followed: Followed[] = [];
     for (const part of parts) {
-      const feed = await connectLogFeed(configOf(access, part), part.kind === "raw", packChanges);
+      const client = await connectTool(configOf(access, part), part.kind === "raw" ? "raw" : "txn");
+      const feed = logFeedOf(client, packChanges);
       const ranges = part.kind === "tidb" ? TIDB_PREFIXES.map((prefix) => ({ prefix })) : [{}];
-      for (const range of ranges) followed.push({ part, feed, watch: feed.watch(range, since, watchBytes) });
+      for (const range of ranges) followed.push({ part, client, watch: feed.watch(range, since, watchBytes) });
     }
     const tail = new FeedTail(followed);
     try {
@@ -74,6 +76,6 @@ export class FeedTail {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...new Set(this.followed.map(({ feed }) => feed))].map((feed) => feed.close()));
+    await Promise.all([...new Set(this.followed.map(({ client }) => client))].map((client) => client.close()));
   }
 }

@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 import { equalBytes, latin1, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
 import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
-import { connectLikeRaw, scanWithExpiry } from "../../../client/internal.js";
+import { connectTool, scanWithExpiry } from "../../../client/internal.js";
 import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
 import type { GcBarrier } from "../../../pd_client/index.js";
 import {
@@ -22,7 +22,7 @@ import {
   secondsOfTs,
   snapshotAt,
   type Writer,
-  withTxnClient,
+  withClient,
 } from "../../import_export/index.js";
 import type { Session } from "../snapshot/backup.js";
 import type { Part } from "../snapshot/manifest.js";
@@ -107,7 +107,7 @@ function reading<T>(
       return work(async () => pairs);
     });
   }
-  return withTxnClient(configOf(access, part), (client) =>
+  return withClient(configOf(access, part), (client) =>
     work(async (at) => {
       const snapshot = await snapshotAt(client, at);
       return async function* (keys) {
@@ -220,7 +220,7 @@ async function targetOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promi
  * it. Starting a watch makes each store of the range fetch new timestamps.
  */
 async function renewStamps(access: Access, part: Part, { ranges }: RangeSet): Promise<void> {
-  const client = await connectLikeRaw(configOf(access, part));
+  const client = await connectTool(configOf(access, part));
   await Promise.all(ranges.map((range) => client.watch(range).ready)).finally(() => client.close());
 }
 

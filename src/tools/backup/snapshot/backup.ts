@@ -3,7 +3,7 @@ import { EMPTY_BYTES, MIB, ToolError } from "../../../base/index.js";
 import { GcTooEarlyError } from "../../../client/index.js";
 import { type BackupLocation, backupLocation, parseLocation, SAVE_MS } from "../../../engine/external_storage/index.js";
 import type { ProgressLine } from "../../import_export/index.js";
-import { patiently, RegionShare, snapshotAt, timeOf, withTxnClient } from "../../import_export/index.js";
+import { patiently, RegionShare, snapshotAt, timeOf, withClient } from "../../import_export/index.js";
 import { type Copying, copyPart, notBegun } from "./copy.js";
 import { BackupJournal, type PartProgress, removeLeftovers } from "./journal.js";
 import {
@@ -138,7 +138,7 @@ async function copyAt(run: Run, timestamp: bigint): Promise<Manifest> {
   const { access, place } = run;
   if (!access.hasTransactions) return writeManifest(place, await contentAt(run, timestamp));
   const txnConfig = { ...access.config, cf: "", apiVersion: access.mode };
-  return withTxnClient(txnConfig, async (client) => {
+  return withClient(txnConfig, async (client) => {
     const held = await snapshotAt(client, timestamp);
     const content = await contentAt(run, timestamp);
     // GC does not pass a snapshot that is still used; this read also throws if it has.

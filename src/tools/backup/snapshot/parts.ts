@@ -1,7 +1,8 @@
 /** The parts of a cluster that a backup keeps in files of their own, and how each is read and written. */
 
 import { EMPTY_BYTES, nextKey, ToolError, utf8 } from "../../../base/index.js";
-import type { ApiVersionName, KeyRange, RawClient, RawClientConfig } from "../../../client/index.js";
+import type { ApiVersionName, Client, KeyRange } from "../../../client/index.js";
+import type { ClientConfig } from "../../../client/internal.js";
 import { FOR_BACKUPS, hasRecords } from "../../../client/internal.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {
@@ -17,10 +18,9 @@ import {
   txnReader,
   txnWriter,
   type Writer,
-  withRawClient,
+  withClient,
   withRawOnlyReader,
   withTtlReader,
-  withTxnClient,
 } from "../../import_export/index.js";
 import { openEtcd } from "./etcd.js";
 import type { Part } from "./manifest.js";
@@ -40,14 +40,14 @@ export interface NamedPart extends Part {
 
 export interface Access {
   readonly pd: PdClient;
-  readonly config: RawClientConfig;
+  readonly config: ClientConfig;
   readonly mode: ApiVersionName;
   /** API V1 keeps raw pairs or transactional ones, rarely both. */
   readonly hasTransactions: boolean;
 }
 
 /** Finds out what the cluster holds. */
-export async function accessTo(pd: PdClient, given: RawClientConfig): Promise<Access> {
+export async function accessTo(pd: PdClient, given: ClientConfig): Promise<Access> {
   const config = { ...given, [FOR_BACKUPS]: true };
   const mode = await storeMode(config);
   const hasTransactions = mode === "V2" || (mode === "V1" && (await hasRecords(config)));
@@ -69,12 +69,12 @@ export function partsOf({ hasTransactions, mode }: Access, keyspaces: readonly K
   return [...parts, { name: "tidb.bin", kind: "tidb", cf: "", keyspace: "" }, etcd];
 }
 
-export function configOf({ config, mode }: Access, { cf, keyspace, kind }: Part): RawClientConfig {
+export function configOf({ config, mode }: Access, { cf, keyspace, kind }: Part): ClientConfig {
   return { ...config, cf, keyspace, apiVersion: kind === "tidb" ? "V1" : mode };
 }
 
 /** As configOf. Throws ToolError if nobody could ever read what is written. */
-async function configForWrites(access: Access, part: Part): Promise<RawClientConfig> {
+async function configForWrites(access: Access, part: Part): Promise<ClientConfig> {
   const keyspaces = part.keyspace === "" ? [] : await keyspacesOf(access.pd);
   const own = keyspaces.find(({ name }) => name === part.keyspace);
   if (own === undefined || keepsKeys(own)) return configOf(access, part);
@@ -104,12 +104,12 @@ export async function readingPart<T>(
     return work(etcd).finally(() => etcd.close());
   }
   if (part.kind !== "raw") {
-    return withTxnClient(config, async (client) => {
+    return withClient(config, async (client) => {
       const reader = txnReader(await snapshotAt(client, selection?.at));
       return work(part.kind === "tidb" ? tidbReader(reader) : reader);
     });
   }
-  return withRawClient(config, async (client) => {
+  return withClient(config, async (client) => {
     if (selection === undefined) return work(rawReader(client));
     await leaveOutEmptyKey(client, part, selection.leaveOut);
     const withKeys = (reader: Reader): Promise<T> => work(afterEmptyKey(reader));
@@ -120,7 +120,7 @@ export async function readingPart<T>(
 }
 
 /** Other clients can write a pair with the empty key, but a restore could not. */
-async function leaveOutEmptyKey(client: RawClient, part: Part, leaveOut: LeaveOut): Promise<void> {
+async function leaveOutEmptyKey(client: Client, part: Part, leaveOut: LeaveOut): Promise<void> {
   const where = part.keyspace === "" ? `column family ${part.cf || "default"}` : part.keyspace;
   for await (const _ of client.scan({ end: FIRST_KEY, keyOnly: true }))
     leaveOut(`the raw pair with the empty key (${where})`);
@@ -143,8 +143,8 @@ function tidbReader<B extends Batch>(reader: Reader<B>): Reader<B> {
 /** Runs `work` with a writer of a part. */
 export async function writingPart<T>(access: Access, part: Part, work: (writer: Writer) => Promise<T>): Promise<T> {
   const config = await configForWrites(access, part);
-  if (part.kind === "raw") return withRawClient(config, (client) => work(rawWriter(client)));
-  if (part.kind !== "etcd") return withTxnClient(config, (client) => work(txnWriter(client)));
+  if (part.kind === "raw") return withClient(config, (client) => work(rawWriter(client)));
+  if (part.kind !== "etcd") return withClient(config, (client) => work(txnWriter(client)));
   const etcd = await openEtcd(access.pd);
   return work(etcd).finally(() => etcd.close());
 }
@@ -156,6 +156,6 @@ export async function changingPart<T>(
   work: (writer: Writer<KeyChange>) => Promise<T>,
 ): Promise<T> {
   const config = await configForWrites(access, part);
-  if (part.kind === "raw") return withRawClient(config, (client) => work(rawChangeWriter(client)));
-  return withTxnClient(config, (client) => work(txnChangeWriter(client)));
+  if (part.kind === "raw") return withClient(config, (client) => work(rawChangeWriter(client)));
+  return withClient(config, (client) => work(txnChangeWriter(client)));
 }

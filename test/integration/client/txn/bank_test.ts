@@ -5,9 +5,10 @@
  * @full
  * @alone
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { BeginOptions, TxnClient } from "../../../../src/client/index.js";
+import type { BeginOptions, Client } from "../../../../src/client/index.js";
 import type { Cluster } from "../../../../src/testing/index.js";
 import { testPrng } from "../../../support/seeds.js";
 import { Bank } from "../../../support/txn/bank.js";
@@ -40,7 +41,7 @@ async function load({ bank, connect, disturb, times }: Load): Promise<void> {
     const auditor = await connect();
     while (!isOver) await bank.audit(auditor);
   })();
-  const works = MODES.map((mode, i) => bank.work(clients[i] as TxnClient, times, mode, (below) => prng.below(below)));
+  const works = MODES.map((mode, i) => bank.work(clients[i] as Client, times, mode, (below) => prng.below(below)));
   const disturbing = disturb();
   await Promise.all(works).finally(() => {
     isOver = true;

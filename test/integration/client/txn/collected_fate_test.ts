@@ -2,11 +2,12 @@
  * A writer that has lost an answer, and asks again when GC has removed its commit, never hears "rolled back".
  * @variants REQUEST_BATCH=on,off
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, utf8 } from "../../../../src/base/index.js";
 import { type ClientParts, newBackoffer } from "../../../../src/client/connect.js";
-import { GcTooEarlyError, type TxnClient } from "../../../../src/client/index.js";
+import { type Client, GcTooEarlyError } from "../../../../src/client/index.js";
 import type { DirectPort } from "../../../../src/client/rpc/direct_port.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
@@ -21,7 +22,7 @@ const run = onTxnCluster(test, {
 });
 
 /** Overwrites a key, and waits until GC has removed its earlier versions. */
-async function collect(key: string, client: TxnClient, { sender, time }: ClientParts): Promise<void> {
+async function collect(key: string, client: Client, { sender, time }: ClientParts): Promise<void> {
   for (const value of ["1", "2"]) await client.transaction((txn) => txn.put(key, value));
   const body = { key: utf8(key) };
   await eventually("one version", async () => {

@@ -5,10 +5,11 @@
  * @variants REQUEST_BATCH=on,off
  * @full
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { LOGICAL_BITS } from "../../../../src/base/index.js";
-import { CommitUndeterminedError, type TxnClient } from "../../../../src/client/index.js";
+import { type Client, CommitUndeterminedError } from "../../../../src/client/index.js";
 import type { StoreRpc } from "../../../../src/client/ports.js";
 import { errorpb, fromBigInt, toBigInt } from "../../../../src/format/pb/index.js";
 import { open } from "../../../../src/open/index.js";
@@ -27,7 +28,7 @@ const ONE_PC = { onePc: true, asyncCommit: false } as const;
 /** Gives up after two or three requests without an answer. */
 const SHORT = { retryBudgetMs: 250, closeTimeoutMs: 500 } as const;
 
-async function read(client: TxnClient, prefix: string): Promise<string[]> {
+async function read(client: Client, prefix: string): Promise<string[]> {
   return pairs((await client.snapshot()).scan({ start: prefix, end: `${prefix}~` }));
 }
 
@@ -73,7 +74,7 @@ test("two phases: a prewrite that gets no answer has committed nothing", () =>
     assert.equal(await read(await connect(), "unanswered"), []);
   }));
 
-async function commitMany(client: TxnClient, prefix: string, count: number, valueBytes: number) {
+async function commitMany(client: Client, prefix: string, count: number, valueBytes: number) {
   await client.transaction(async (txn) => {
     for (let i = 0; i < count; i++) await txn.put(`${prefix}/${i}`, "v".repeat(valueBytes));
   });

@@ -5,7 +5,7 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { KeyExistsError, type TxnClient, WriteConflictError } from "../../../../src/client/index.js";
+import { type Client, KeyExistsError, WriteConflictError } from "../../../../src/client/index.js";
 import { TS_MAX } from "../../../../src/format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
 import { finite } from "../../../support/client/ttl.js";
@@ -26,7 +26,7 @@ const WAYS = {
 const about = (seconds: number | undefined): number | undefined => seconds && Math.ceil(seconds / 1000);
 
 /** Returns the pairs with a prefix, after checking that all ways to read agree. */
-async function seen(client: TxnClient, prefix: string, names: string, ts?: bigint): Promise<string[]> {
+async function seen(client: Client, prefix: string, names: string, ts?: bigint): Promise<string[]> {
   const snapshot = await client.snapshot(ts);
   const keys = [...names].map((name) => prefix + name);
   const shown = (values: readonly (Uint8Array | undefined)[]): string[] =>

@@ -2,10 +2,11 @@
  * A lifetime counts from the attempt that commits, wherever the commit has waited.
  * @variants REQUEST_BATCH=on,off
  */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import type { TxnClient } from "../../../../src/client/index.js";
+import type { Client } from "../../../../src/client/index.js";
 import { scanWithExpiry } from "../../../../src/client/internal.js";
 import type { CommandName } from "../../../../src/client/rpc/commands.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
@@ -22,7 +23,7 @@ const run = onTxnCluster(test, { clock, config: { "gc.life-time": "100h" } });
 type Fault = readonly [command: CommandName, how: "lost" | "unanswered" | "slow"];
 
 /** Lets the next request of a command fail, after a long wait. */
-function disturb(wire: Wire, other: TxnClient, [command, how]: Fault): void {
+function disturb(wire: Wire, other: Client, [command, how]: Fault): void {
   let count = 0;
   wire.before = async (sent) => {
     if (sent !== command) return;
@@ -36,7 +37,7 @@ function disturb(wire: Wire, other: TxnClient, [command, how]: Fault): void {
   };
 }
 
-async function originOf(client: TxnClient, key: string): Promise<"before" | "after"> {
+async function originOf(client: Client, key: string): Promise<"before" | "after"> {
   const left = await client.transaction((txn) => txn.ttl(key));
   assert.ok(left !== undefined && left < Infinity, `${key} has a value that expires`);
   return left > TTL.ttlSeconds - WAIT_SECONDS ? "after" : "before";

@@ -1,5 +1,5 @@
 /**
- * TxnClient and GC on a real cluster: what it reads stays while it reads, and what GC has passed is an
+ * Client and GC on a real cluster: what it reads stays while it reads, and what GC has passed is an
  * error, of the client's own and of the store's. The client's clock runs fast, so that the test need not
  * wait for its barrier.
  */
@@ -9,16 +9,16 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { LOGICAL_BITS } from "../../../../src/base/index.js";
 import { connectParts } from "../../../../src/client/connect.js";
-import { GcTooEarlyError, isRetryable, TxnClient } from "../../../../src/client/index.js";
+import { type Client, GcTooEarlyError, isRetryable } from "../../../../src/client/index.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../../src/client/options/txn.js";
 import type { ClientTime } from "../../../../src/client/ports.js";
-import { publishedPd } from "../../../../src/client/published_pd.js";
 import { REAL_TIME } from "../../../../src/client/real_time.js";
 import { GcHold } from "../../../../src/client/txn/gc_hold.js";
 import type { PdReply } from "../../../../src/format/region/index.js";
 import type { GcState, PdClient } from "../../../../src/pd_client/index.js";
 import type { Cluster } from "../../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
+import { clientOver } from "../../../support/client/ports.js";
 import { eventually } from "../../../support/eventually.js";
 import { retryingPd } from "../../../support/pd/retrying.js";
 import { setUp } from "../../../support/set_up.js";
@@ -51,10 +51,10 @@ const FAST: ClientTime = {
   after: (delayMs, callback) => REAL_TIME.after(delayMs / SPEED, callback),
 };
 
-async function connect(cluster: Cluster): Promise<TxnClient> {
+async function connect(cluster: Cluster): Promise<Client> {
   const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: cluster.pdEndpoints };
   const parts = await connectParts(options, "txn");
-  return TxnClient.over({ ...parts, pd: publishedPd(parts.pd), time: FAST }, { ...options, ...NO_DEADLINES });
+  return clientOver({ ...parts, time: FAST }, { ...options, ...NO_DEADLINES });
 }
 
 function mustOk<T>(reply: PdReply<T>): T {
@@ -65,7 +65,7 @@ function mustOk<T>(reply: PdReply<T>): T {
 const stateOf = async (): Promise<GcState> => mustOk(await pd.getGcState());
 const now = async (): Promise<bigint> => mustOk(await pd.getTimestamps(1));
 
-async function put(client: TxnClient, key: string, value: string): Promise<void> {
+async function put(client: Client, key: string, value: string): Promise<void> {
   await client.transaction(async (txn) => txn.put(key, value));
 }
 
@@ -127,7 +127,7 @@ test("what GC has passed is an error, from PD at once, from the store without PD
   const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: cluster.pdEndpoints };
   const parts = await connectParts(options, "txn");
   Object.defineProperty(parts.pd, "updateServiceGcSafePoint", { value: undefined });
-  const deaf = TxnClient.over({ ...parts, pd: publishedPd(parts.pd) }, options);
+  const deaf = clientOver({ ...parts }, options);
   const txn = await deaf.begin();
   await txn.put("gone", "mine");
   const locking = await deaf.begin({ pessimistic: true });

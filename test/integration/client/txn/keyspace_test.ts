@@ -1,17 +1,12 @@
 /**
- * TxnClient on a store with API V2: keys live in a keyspace, and errors and scans name them without
+ * Client on a store with API V2: keys live in a keyspace, and errors and scans name them without
  * its prefix. Raw keys of the same name are other keys.
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import {
-  DeadlockError,
-  KeyExistsError,
-  LockTimeoutError,
-  RawClient,
-  WriteConflictError,
-} from "../../../../src/client/index.js";
+import { DeadlockError, KeyExistsError, LockTimeoutError, WriteConflictError } from "../../../../src/client/index.js";
 import { connectTxnAdmin } from "../../../../src/client/internal.js";
 import { API_VERSION, keyFromRaw, keyspacePrefix } from "../../../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb, methodInfo } from "../../../../src/format/pb/index.js";
@@ -42,9 +37,9 @@ async function splitKeyspace(cluster: Cluster, key: Uint8Array): Promise<void> {
   const { confVer, id, leader, version } = region;
   const channel = openChannel(cluster.stores[0]?.address as string);
   const context = {
-    regionId: fromBigInt(id),
-    regionEpoch: { confVer: fromBigInt(confVer), version: fromBigInt(version) },
-    peer: { id: fromBigInt(leader?.id as bigint), storeId: fromBigInt(leader?.storeId as bigint) },
+    regionId: id,
+    regionEpoch: { confVer, version },
+    peer: { id: leader?.id ?? 0, storeId: leader?.storeId ?? 0 },
     apiVersion: API_VERSION.V2,
   };
   const method = methodInfo("tikvpb.Tikv", "SplitRegion");
@@ -62,9 +57,9 @@ test("reads, writes and scans over regions", () =>
     await client.transaction(async (txn) => {
       for (const key of ["a", "b", "c"]) await txn.put(key, key);
     });
-    const raw = await RawClient.connect({ pdEndpoints: cluster.pdEndpoints, ...V2 });
+    const raw = await cluster.client({ kind: "raw" });
     await raw.put("a", "raw");
-    raw.close();
+    await raw.close();
     const txn = await client.begin();
     await txn.put("bb", "mine");
     const all = ["a=a", "b=b", "bb=mine", "c=c"];
@@ -117,9 +112,9 @@ async function lockForTidb(cluster: Cluster, key: string, startTs: bigint): Prom
   const { confVer, id, leader, version } = region as ClusterRegion;
   const channel = openChannel(cluster.stores[0]?.address as string);
   const context = {
-    regionId: fromBigInt(id),
-    regionEpoch: { confVer: fromBigInt(confVer), version: fromBigInt(version) },
-    peer: { id: fromBigInt(leader?.id ?? 0n), storeId: fromBigInt(leader?.storeId ?? 0n) },
+    regionId: id,
+    regionEpoch: { confVer, version },
+    peer: { id: leader?.id ?? 0, storeId: leader?.storeId ?? 0 },
   };
   const method = methodInfo("tikvpb.Tikv", "KvPrewrite");
   const mutations = [{ op: kvrpcpb.Op.Put, key: utf8(key), value: utf8("tidb") }];

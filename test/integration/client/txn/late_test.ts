@@ -2,9 +2,10 @@
  * Requests of a commit that get no answer, and arrive after their repetition. Whatever commit() says stays
  * true. The clock is held, so a late request is always within the time in which it can commit.
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { CommitUndeterminedError, type TxnClient } from "../../../../src/client/index.js";
+import { type Client, CommitUndeterminedError } from "../../../../src/client/index.js";
 import type { CommandName } from "../../../../src/client/rpc/commands.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
@@ -18,7 +19,7 @@ const TWO_PHASE = { onePc: false, asyncCommit: false } as const;
 const ASYNC = { onePc: false, asyncCommit: true } as const;
 const ONE_PC = { onePc: true, asyncCommit: false } as const;
 
-const read = async (client: TxnClient, key: string, ts?: bigint) => (await client.snapshot(ts)).text.get(key);
+const read = async (client: Client, key: string, ts?: bigint) => (await client.snapshot(ts)).text.get(key);
 
 /** Holds the first request of a command back, and answers the second with an error in place of the store. */
 function refusingRepeat(command: "Prewrite" | "Commit", meanwhile?: CommandName): Wire {
@@ -62,7 +63,7 @@ for (const [name, mode] of Object.entries({ TWO_PHASE, ASYNC, ONE_PC })) {
 
   for (const pessimistic of [false, true]) {
     const title = `${name}, pessimistic ${pessimistic}`;
-    const begin = async (client: TxnClient, key: string) => {
+    const begin = async (client: Client, key: string) => {
       const txn = await client.begin({ pessimistic, ...mode });
       await txn.put(key, "1");
       return txn;

@@ -6,14 +6,15 @@
  * @alone
  * @full
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import {
+  type Client,
   CommitUndeterminedError,
   DeadlockError,
   LockTimeoutError,
   TxnAbortedError,
-  type TxnClient,
   WriteConflictError,
 } from "../../../../src/client/index.js";
 import { tsPhysical } from "../../../../src/format/codec/index.js";
@@ -39,13 +40,13 @@ const ASYNC = { onePc: false, asyncCommit: true } as const;
 /** A client that gives up soon, as one whose host has died would be gone. */
 const SHORT = { retryBudgetMs: 250, closeTimeoutMs: 1 } as const;
 
-async function put(client: TxnClient, ...keys: string[]): Promise<void> {
+async function put(client: Client, ...keys: string[]): Promise<void> {
   await client.transaction(async (txn) => {
     for (const key of keys) await txn.put(key, "old");
   });
 }
 
-async function read(client: TxnClient, prefix: string): Promise<string[]> {
+async function read(client: Client, prefix: string): Promise<string[]> {
   return pairs((await client.snapshot()).scan({ start: prefix, end: `${prefix}~` }));
 }
 

@@ -2,9 +2,10 @@
  * A serializable transaction commits if and only if nothing that it has read has changed. V1 runs on one store,
  * and V2 on three, with the keys that are read and written in different Regions.
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import type { Transaction, TxnClient } from "../../../../src/client/index.js";
+import type { Client, Transaction } from "../../../../src/client/index.js";
 import { KeyExistsError } from "../../../../src/client/txn/errors.js";
 import { rejection } from "../../../support/client/cluster.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
@@ -31,7 +32,7 @@ const READS: readonly (readonly [Call, string])[] = [
 
 let cases = 0;
 
-async function filled(client: TxnClient, ttlSeconds = Infinity): Promise<string> {
+async function filled(client: Client, ttlSeconds = Infinity): Promise<string> {
   const p = `read/${cases++}/`;
   await client.transaction((txn) => Promise.all([..."bdf"].map((it) => txn.put(p + it, "1", { ttlSeconds }))));
   return p;

@@ -1,17 +1,18 @@
-/** How many transactions of a TxnClient share one request for timestamps, against a scripted PD. */
+/** How many transactions of a Client share one request for timestamps, against a scripted PD. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { TxnClient } from "../../../../src/client/index.js";
+import { type Client, connect } from "../../../../src/client/index.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { FakeCluster } from "../../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../../support/client/scripted_pd.js";
 
-async function withClient(use: (client: TxnClient, pd: ScriptedPd) => Promise<void>) {
+async function withClient(use: (client: Client, pd: ScriptedPd) => Promise<void>) {
   const cluster = new FakeCluster(7n);
   cluster.addresses.set(1, "127.0.0.1:1");
   cluster.bootstrap();
   const pd = await ScriptedPd.start(cluster);
-  const client = await TxnClient.connect({ pdEndpoints: [pd.address], ...NO_DEADLINES });
+  const client = await connect({ pdEndpoints: [pd.address], ...NO_DEADLINES });
   try {
     await use(client, pd);
   } finally {
@@ -21,7 +22,7 @@ async function withClient(use: (client: TxnClient, pd: ScriptedPd) => Promise<vo
 }
 
 /** Begins a transaction and gives it up; nothing was written, so no store is asked. */
-async function beginOne(client: TxnClient): Promise<bigint> {
+async function beginOne(client: Client): Promise<bigint> {
   const txn = await client.begin();
   await txn.rollback();
   return txn.startTs;

@@ -2,14 +2,15 @@
  * Transactions whose keys need no write: inserted and deleted again, locked, read for update. Commit
  * checks them as it checks others, in each mode.
  */
+
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import {
   type BeginOptions,
+  type Client,
   KeyExistsError,
   type Transaction,
   TxnAbortedError,
-  type TxnClient,
   WriteConflictError,
 } from "../../../../src/client/index.js";
 import { setUp } from "../../../support/set_up.js";
@@ -26,7 +27,7 @@ const MODES: readonly (readonly [string, BeginOptions])[] = [
   ["two phases", { onePc: false, asyncCommit: false }],
 ];
 
-async function put(client: TxnClient, key: string, value: string): Promise<void> {
+async function put(client: Client, key: string, value: string): Promise<void> {
   await client.transaction((txn) => txn.put(key, value));
 }
 

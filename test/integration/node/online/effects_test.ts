@@ -3,11 +3,12 @@
  * which the awaited thing would never happen.
  * @full
  */
+
 import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { GIB, KIB, LOGICAL_BITS, utf8 } from "../../../../src/base/index.js";
-import { RawClient } from "../../../../src/client/index.js";
+import { connect } from "../../../../src/client/index.js";
 import { type EnginePressure, NO_PRESSURE } from "../../../../src/engine/index.js";
 import { MemoryEngine } from "../../../../src/engine/memory/engine.js";
 import { fromBigInt, kvrpcpb } from "../../../../src/format/pb/index.js";
@@ -67,7 +68,7 @@ for (const [what, limits] of [
 ] as const) {
   test(`a lower split ${what} splits a Region that nobody writes any more, one part at a time`, () =>
     withLiveNode({ ...SHORT_TICK, "raftstore.split-region-check-tick-interval": "1d" }, async (node) => {
-      const client = await RawClient.connect({ pdEndpoints: [node.pdAddress], ...NO_DEADLINES });
+      const client = await connect({ pdEndpoints: [node.pdAddress], ...NO_DEADLINES });
       const value = new Uint8Array(KIB);
       const fill = (prefix: string) =>
         client.batchPut(Array.from({ length: 512 }, (_, i) => ({ key: `${prefix}${i}`, value })));
@@ -89,7 +90,7 @@ for (const [what, limits] of [
         await fill("b");
         await eventually("what grows is split too", async () => (await regions()) >= 7);
       } finally {
-        client.close();
+        await client.close();
       }
     }));
 }

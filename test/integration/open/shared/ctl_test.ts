@@ -99,7 +99,7 @@ test("status answers no for a directory, with the one advice to add hosts", asyn
 
 test("the page is served at the printed address alone, with a program and after it", async () => {
   const db = await openDir();
-  const page = new Rutile(["ctl", ...FLAGS, "page"], { isServer: false });
+  const page = new Rutile(["ctl", ...FLAGS, "dashboard"], { isServer: false });
   try {
     const [url] = await eventually("the address", () => /^http\S+(?=\n)/.exec(page.stdout));
     const text = async (path: string): Promise<string> => (await fetch(url + path)).text();
@@ -124,7 +124,6 @@ test("the directory of a server leads ctl to its port, and open() names its URL"
   try {
     const { pd } = await server.ready();
     assert.equal([await ctl("get", "hello"), await ctl("dashboard")], ["world", `http://${pd}/dashboard/`]);
-    assert.is(await ctl("page"), `http://${pd}/dashboard/`, "the former name is an alias");
     for (const shared of [false, true]) {
       assert.match(await rejection(open(dir, { shared })), new RegExp(`Locked: .*open "rutile://${pd}"`));
     }

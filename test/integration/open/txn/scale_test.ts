@@ -8,7 +8,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { crc64 } from "../../../../src/base/kernel/index.js";
 import { sleep } from "../../../../src/base/timers/index.js";
-import { RawClient } from "../../../../src/client/index.js";
+import { connect } from "../../../../src/client/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { TxnClientContext } from "../../../../src/client/txn/context.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
@@ -201,7 +201,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
           "v".repeat(1000),
         ),
       );
-      const raw = await RawClient.connect({ pdEndpoints: cluster.pdEndpoints, ...PATIENT });
+      const raw = await connect({ pdEndpoints: cluster.pdEndpoints, ...PATIENT });
       await raw.batchPut(pairsOf(["b", "p/2", "zz"], "raw")).finally(() => raw.close());
       const spy = mock.method(kvrpcpb.RawScanResponse, "decode");
       assert.match(await ctl("backup", tmpDir("scale")), /raw-default.bin +- +3 /);

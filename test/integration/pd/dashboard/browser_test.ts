@@ -10,7 +10,7 @@ import type { Browser, Page } from "playwright-core";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, toHex, utf8 } from "../../../../src/base/index.js";
-import { connect, RawClient } from "../../../../src/client/index.js";
+import { connect } from "../../../../src/client/index.js";
 import { encodeArrayKey, keyFromRaw } from "../../../../src/format/codec/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { browserPresent, launchBrowser, newPage, PHONE, shows } from "../../../support/page/browser.js";
@@ -71,9 +71,9 @@ async function start(context: Context): Promise<void> {
   const browser = await launching;
   Object.assign(context, { browser, page: await newPage(browser, context.problems) });
   await store.ready();
-  const client = await RawClient.connect({ pdEndpoints: [address] });
+  const client = await connect({ pdEndpoints: [address] });
   for (const [key] of HOSTILE) await client.put(key, `<b>${key}</b>`);
-  client.close();
+  await client.close();
   const keys = [toHex(utf8(HOSTILE[0][0]))];
   const body = JSON.stringify({ name: "split-region", region_id: 2, policy: "usekey", keys });
   const ordered = await fetch(`http://${address}/pd/api/v1/operators`, { method: "POST", body });
@@ -116,9 +116,9 @@ test("keys, values and boundaries stay text", async (context) => {
 });
 
 test("a filter finds a value, and its JSON is indented and stays text", async (context) => {
-  const client = await RawClient.connect({ pdEndpoints: [context.address] });
+  const client = await connect({ pdEndpoints: [context.address] });
   await client.put("json", '{"id":9007199254740993,"html":"<b>\u202e</b>"}');
-  client.close();
+  await client.close();
   const page = await open(context, "keys");
   await page.getByLabel("Key or value contains").fill("740993");
   await page.getByRole("button", { name: "Show" }).click();

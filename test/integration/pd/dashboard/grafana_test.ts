@@ -1,8 +1,9 @@
 /** The dashboard for Grafana: its queries ask for metrics and labels that a running node has. */
+
 import { readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient, TxnClient } from "../../../../src/client/index.js";
+import { connect } from "../../../../src/client/index.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
 
 interface Panel {
@@ -57,11 +58,11 @@ test("every query of the dashboard finds its metrics", async () => {
   const node = await startRutile();
   try {
     const { pd, status } = node.ready;
-    const raw = await RawClient.connect({ pdEndpoints: [pd] });
+    const raw = await connect({ pdEndpoints: [pd] });
     await raw.put("k", "v");
     await raw.get("k");
-    raw.close();
-    const client = await TxnClient.connect({ pdEndpoints: [pd] });
+    await raw.close();
+    const client = await connect({ pdEndpoints: [pd] });
     await client.transaction((txn) => txn.put("t", "v"), { pessimistic: true });
     await client.close();
     const pages = [pd, status].map(async (at) => (await fetch(`http://${at}/metrics`)).text());

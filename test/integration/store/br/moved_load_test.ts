@@ -8,9 +8,8 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import { TxnClient } from "../../../../src/client/index.js";
 import { API_VERSION, keyToRaw } from "../../../../src/format/codec/index.js";
-import { fromBigInt, type import_sstpb } from "../../../../src/format/pb/index.js";
+import type { import_sstpb } from "../../../../src/format/pb/index.js";
 import type { Cluster, ClusterRegion } from "../../../../src/testing/index.js";
 import { importCall, loadCall } from "../../../support/backup/rig.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
@@ -68,7 +67,7 @@ class Loader {
   async ingest(store: number, ssts: import_sstpb.SSTMeta[]) {
     const found = this.region.peers.find(({ storeId }) => storeId === this.cluster.stores[store]?.id);
     assert.ok(found);
-    const peer = { id: fromBigInt(found.id), storeId: fromBigInt(found.storeId) };
+    const peer = { id: found.id, storeId: found.storeId };
     const request = { context: { peer, ...this.target() }, ssts };
     return (await importCall(this.clients[store] as Client, "MultiIngest", request)).error;
   }
@@ -80,8 +79,8 @@ class Loader {
   private target() {
     const { confVer, id, version } = this.region;
     return {
-      regionId: fromBigInt(id),
-      regionEpoch: { confVer: Number(confVer), version: Number(version) },
+      regionId: id,
+      regionEpoch: { confVer, version },
     };
   }
 }
@@ -92,7 +91,7 @@ async function checkLoads(cluster: Cluster, mode: KeyModeName, kind: Kind): Prom
     ? cluster.client({ ...NO_DEADLINES, kind: "raw" })
     : wiredClient(cluster, new Wire(), { apiVersion: "auto", ...NO_DEADLINES }));
   const has = async (key: string) =>
-    (await (reader instanceof TxnClient ? await reader.snapshot() : reader).get(key)) !== undefined;
+    (await (reader instanceof Client ? await reader.snapshot() : reader).get(key)) !== undefined;
   try {
     await loader.locate();
     const broken = await loader.write("a", async () => {

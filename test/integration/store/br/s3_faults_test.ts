@@ -2,12 +2,13 @@
  * Backups of a store and of `rutile ctl` on an S3 that fails, and with URLs that are mistyped.
  * @full
  */
+
 import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient } from "../../../../src/client/index.js";
+import { connect } from "../../../../src/client/index.js";
 import { filesOf, withBackupRig } from "../../../support/backup/rig.js";
 import { type Bucket, type Operation, refusal, withBucket, xml } from "../../../support/backup/s3_bucket.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
@@ -57,7 +58,7 @@ test("ctl aborts its upload at a signal, goes on, and never writes over the fini
   withBucket(async (bucket, { location }) => {
     const node = await startRutile();
     try {
-      const client = await RawClient.connect({ pdEndpoints: [node.ready.pd], ...NO_DEADLINES });
+      const client = await connect({ pdEndpoints: [node.ready.pd], ...NO_DEADLINES });
       for (let i = 0; i < 12; i++) await client.put(`k${i}`, randomBytes(1_000_000));
       await client.close();
       const url = `s3://bucket/monday?endpoint=${location.endpoint}&access-key=a&secret-access-key=b`;

@@ -69,8 +69,8 @@ test("a new leader ingests what it has downloaded as a follower, and restored va
   await withStores(async (cluster, stores, dataDir) => {
     const [region] = await cluster.regions();
     assert.ok(region);
-    const regionId = fromBigInt(region.id);
-    const regionEpoch = { confVer: Number(region.confVer), version: Number(region.version) };
+    const regionId = region.id;
+    const regionEpoch = { confVer: region.confVer, version: region.version };
     const ssts = files.map(({ cf }) => ({
       uuid: randomBytes(16),
       cfName: cf,

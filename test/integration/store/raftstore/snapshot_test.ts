@@ -5,12 +5,13 @@
  * @variants RUTILE_ENGINE=librocksdb,rocksdb
  * @timeout 400
  */
+
 import { existsSync, mkdirSync, readdirSync, watch } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
-import type { RawClient } from "../../../../src/client/index.js";
+import type { Client } from "../../../../src/client/index.js";
 import { Cluster } from "../../../../src/testing/index.js";
 import { bindingOfEnvironment, bindingPresent } from "../../../support/engine/harness.js";
 import { eventually } from "../../../support/eventually.js";
@@ -27,7 +28,7 @@ const CONFIG = {
   "raftstore.raft-log-gc-count-limit": 20,
 };
 
-async function fill(client: RawClient, prefix: string, count: number, bytes: number) {
+async function fill(client: Client, prefix: string, count: number, bytes: number) {
   for (let from = 0; from < count; from += 100) {
     const pairs = Array.from({ length: Math.min(100, count - from) }, (_, i) => {
       return { key: `${prefix}${from + i}`, value: `${from + i} `.padEnd(bytes, "v") };
@@ -87,7 +88,7 @@ if (!bindingPresent(binding) || binding === "memory") {
       await cluster.restart(away);
       const [region] = await cluster.regions();
       await cluster.ready();
-      await cluster.transferLeader(region?.id ?? 0n, away);
+      await cluster.transferLeader(region?.id ?? 0, away);
       for (const [key, bytes] of [
         ["a0", 30],
         ["a199", 30],

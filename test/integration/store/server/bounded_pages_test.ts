@@ -2,12 +2,13 @@
  * Scans with `bytes_max`: small pairs before large ones make no large page or read, and the pages lack no pair.
  * @full
  */
+
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, KIB, MIB, nextKey, toHex, utf8 } from "../../../../src/base/index.js";
 import { crc64 } from "../../../../src/base/kernel/index.js";
-import { type KvPair, RawClient, TxnClient } from "../../../../src/client/index.js";
+import { connect, type KvPair } from "../../../../src/client/index.js";
 import { pagesWithExpiry } from "../../../../src/client/internal.js";
 import { type Engine, rangeCacheLimits } from "../../../../src/engine/index.js";
 import { keyAppendTs, keyFromRaw } from "../../../../src/format/codec/index.js";
@@ -212,7 +213,7 @@ test("the client goes on after a page that the store has cut", async () => {
   await cluster.start();
   await cluster.ready();
   const config = { pdEndpoints: cluster.pdEndpoints };
-  const [txn, raw] = [await TxnClient.connect(config), await RawClient.connect(config)];
+  const [txn, raw] = [await connect(config), await connect(config)];
   try {
     const pairs = [...pairsOf("a", 20, 1), ...pairsOf("b", 30, 200_000)];
     await txn.transaction(async (it) => {

@@ -52,7 +52,7 @@ test("a close loses nothing, also the first one, and a moment comes back with it
   for (const at of [`${before}`, date.toISOString(), `${date.getTime()}`]) {
     await withRestored([shop.target, "--at", at], async (db, said) => {
       assert.equal(await pairsOf(db), ["b=2", "session=s"]);
-      assert.ok(finite(await db.getKeyTtl("session")) > 8900);
+      assert.ok(finite(await db.ttl("session")) > 8900);
       assert.not.match(said, /left out|etcd API/);
     });
   }

@@ -2,10 +2,11 @@
  * Clients that were connected before a restore began, and so need no routes from PD.
  * @full
  */
+
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { RawClient } from "../../../../src/client/index.js";
+import { type Client, connect } from "../../../../src/client/index.js";
 import { open } from "../../../../src/open/index.js";
 import { PdClient } from "../../../../src/pd_client/index.js";
 import { markRestoring } from "../../../../src/tools/import_export/index.js";
@@ -28,8 +29,8 @@ for (const [name, args] of Object.entries(SHAPES)) {
   test(`${name}: no call is served during a restore, nor later at a timestamp within it`, async () => {
     const { ready, stop } = await startRutile({ args });
     const pd = new PdClient({ endpoints: [ready.pd] });
-    const connect = async () => (await open(`rutile://${ready.pd}`, PATIENT)).text;
-    type Db = Awaited<ReturnType<typeof connect>>;
+    const openDb = async () => (await open(`rutile://${ready.pd}`, PATIENT)).text;
+    type Db = Awaited<ReturnType<typeof openDb>>;
     // Each has a client of its own, because the first refusal makes a client forget its routes.
     const calls: ((db: Db) => Promise<unknown>)[] = [
       (db) => db.get("k"),
@@ -37,18 +38,18 @@ for (const [name, args] of Object.entries(SHAPES)) {
       (db) => db.count({}),
       (db) => db.transaction((txn) => txn.put("k", "overwritten")),
     ];
-    const rawCalls: ((raw: RawClient) => Promise<unknown>)[] = [
+    const rawCalls: ((raw: Client) => Promise<unknown>)[] = [
       (raw) => raw.get("r"),
       (raw) => raw.put("r", "overwritten"),
     ];
-    const [db, ...dbs] = await Promise.all([connect(), ...calls.map(connect)]);
+    const [db, ...dbs] = await Promise.all([openDb(), ...calls.map(openDb)]);
     const raws = await Promise.all(
-      rawCalls.map(() => RawClient.connect({ pdEndpoints: [ready.pd], apiVersion: "auto", ...PATIENT })),
+      rawCalls.map(() => connect({ pdEndpoints: [ready.pd], apiVersion: "auto", ...PATIENT })),
     );
     const callAll = (): Promise<string[]> =>
       Promise.all([
         ...calls.map((call, at) => outcomeOf(call(dbs[at] as Db))),
-        ...rawCalls.map((call, at) => outcomeOf(call(raws[at] as RawClient))),
+        ...rawCalls.map((call, at) => outcomeOf(call(raws[at] as Client))),
       ]);
     try {
       for (const outcome of await callAll()) assert.is(outcome, "served");

@@ -48,7 +48,7 @@ for (const [name, flags] of [
     assert.equal(await restored(target, ...flags, "--at", `${span?.first}`), ["changed=1", "deleted=1"]);
     await withRestored([target, ...flags], async (db) => {
       assert.equal(await pairsOf(db), ["user,1=Ada", "changed=2"]);
-      assert.ok(finite(await db.getKeyTtl(["user", 1])) > CENTURY_SECONDS / 2);
+      assert.ok(finite(await db.ttl(["user", 1])) > CENTURY_SECONDS / 2);
     });
   });
 }

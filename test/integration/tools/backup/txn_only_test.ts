@@ -9,7 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8Decode } from "../../../../src/base/index.js";
 import { connect } from "../../../../src/client/index.js";
-import { connectExportScanner } from "../../../../src/client/internal.js";
+import { exportScannerOf } from "../../../../src/client/internal.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { done } from "../../../support/backup/moments.js";
 import { runCtl } from "../../../support/client/ctl.js";
@@ -54,15 +54,14 @@ async function fill(pd: string): Promise<void> {
 async function writeRaw(pd: string, write: (raw: Client) => Promise<unknown>): Promise<void> {
   const raw = await connect(pd, PATIENT);
   await write(raw);
-  raw.close();
+  await raw.close();
 }
 
 /** Returns what a backup's search finds, and whether the store has read the transactions' values for that. */
 async function search(pd: string): Promise<{ keys: string[]; hasRead: boolean }> {
-  const scanner = await connectExportScanner({ pdEndpoints: [pd], ...PATIENT });
+  await using client = await connect(pd, PATIENT);
   const pages = [];
-  for await (const { pairs } of scanner.withoutTxnData({}, 1024)) pages.push(pairs);
-  scanner.close();
+  for await (const { pairs } of exportScannerOf(client).withoutTxnData({}, 1024)) pages.push(pairs);
   const keys = pages.flat().map(({ key }) => utf8Decode(key));
   return { keys: keys.filter((key) => key.startsWith("raw")), hasRead: pages.length > 1 };
 }

@@ -57,7 +57,7 @@ for (const mode of ["V1", "V2"] as const) {
       await watch.ready;
       const [, back = ""] = /--at (\d+) undoes it/.exec(await undo("--at", `${at}`, "--yes")) ?? [];
       assert.equal(await pairsOf(db), [...good, "zone=outside"]);
-      assert.ok(finite(await db.getKeyTtl(["user", 4])) > 8900);
+      assert.ok(finite(await db.ttl(["user", 4])) > 8900);
       const seen: string[] = [];
       for await (const { key, type } of watch) if (seen.push(`${type} ${key[1]}`) === 5) break;
       assert.equal(seen.sort(), ["delete 5", "delete 6", "put 1", "put 2", "put 4"]);

@@ -16,12 +16,11 @@ const SECTIONS: readonly (readonly [title: string, pattern: RegExp])[] = [
   ["Errors", /\/errors\.ts|Error$/],
   ["Adapters", /\/open\/(keyv|level|unstorage|source)/],
   ["Testing", /^src\/testing\//],
-  ["Low-level clients", /\/ports\.ts| (Raw|Txn)Client| (ClientPorts|Complete|PublishedPd|Given.*Options)$/],
 ];
 
 /** These lead their sections; the rest follow by the alphabet. */
 const LEADING = `open Client OpenTarget OpenOptions connect ConnectTarget ConnectOptions Transaction Snapshot Watch
-  Queue Lock ClientError Cluster RawClient TxnClient`.split(/\s+/);
+  Queue Lock ClientError Cluster`.split(/\s+/);
 const COLUMNS_MAX = 120;
 
 const linkTo = (heading: string): string => `[${heading}](#${heading.toLowerCase().replaceAll(" ", "-")})`;

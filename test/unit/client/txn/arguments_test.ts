@@ -1,10 +1,12 @@
 /** What programs without types give to transactions and snapshots is refused by name, before anything is sent. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ok } from "../../../../src/base/index.js";
-import { type ClientPorts, TxnClient } from "../../../../src/client/index.js";
+import type { ClientPorts } from "../../../../src/client/connect.js";
 import { keyModeOf } from "../../../../src/client/key_mode.js";
 import { REAL_TIME } from "../../../../src/client/real_time.js";
+import { clientOver } from "../../../support/client/ports.js";
 
 /** Ports that hand out timestamps and lead nowhere else. */
 function nowhere(): ClientPorts & { readonly sent: string[] } {
@@ -73,7 +75,7 @@ const CLIENT: readonly Case[] = [
 
 test("reads, writes and calls of the client", async () => {
   const ports = nowhere();
-  const client = TxnClient.over(ports);
+  const client = clientOver(ports);
   const check = async (to: unknown, cases: readonly Case[]): Promise<void> => {
     for (const [call, expected] of cases) {
       assert.match(await refusalOf(() => call(to as Untyped)), expected, String(call));
@@ -91,7 +93,7 @@ test("reads, writes and calls of the client", async () => {
 });
 
 test("a transaction keeps what it was given when it was called", async () => {
-  const client = TxnClient.over(nowhere());
+  const client = clientOver(nowhere());
   const txn = await client.begin();
   const [key, value] = [new Uint8Array([0x61]), new Uint8Array([1, 2])];
   const written = txn.put(key, new DataView(value.buffer, 1));
@@ -102,7 +104,7 @@ test("a transaction keeps what it was given when it was called", async () => {
 });
 
 test("options of a client are checked on other ports too", async () => {
-  const over = (config: object) => refusalOf(() => TxnClient.over(nowhere(), config));
+  const over = (config: object) => refusalOf(() => clientOver(nowhere(), config));
   assert.match(await over({ txnBytesMx: 5 }), /did you mean txnBytesMax\?/);
   assert.match(await over({ lockWaitMs: "5" }), /^lockWaitMs: given the string "5"/);
 });

@@ -4,7 +4,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DataDir } from "../../../../../src/cli/directory/data_dir.js";
 import { connectParts } from "../../../../../src/client/connect.js";
-import { type ClientError, connect, RawClient } from "../../../../../src/client/index.js";
+import { type Client, type ClientError, connect } from "../../../../../src/client/index.js";
 import { FOR_BACKUPS } from "../../../../../src/client/internal.js";
 import { RAW_CLIENT_DEFAULTS } from "../../../../../src/client/options/client.js";
 import { RawRequests } from "../../../../../src/client/raw/requests.js";
@@ -25,8 +25,8 @@ async function withCluster(options: ClusterOptions, body: (cluster: Cluster) => 
   await body(cluster).finally(stop);
 }
 
-const rawOn = ({ pdEndpoints }: Pick<Cluster, "pdEndpoints">, config = {}): Promise<RawClient> =>
-  RawClient.connect({ pdEndpoints, ...NO_DEADLINES, ...config });
+const rawOn = ({ pdEndpoints }: Pick<Cluster, "pdEndpoints">, config = {}): Promise<Client> =>
+  connect({ pdEndpoints, ...NO_DEADLINES, ...config });
 
 const openOn = ({ pdEndpoints }: Cluster) => open(`rutile://${pdEndpoints}`, { ...PATIENT, ...NO_DEADLINES });
 
@@ -37,7 +37,7 @@ async function assertRefused(call: Promise<unknown>): Promise<void> {
   assert.equal(attempts, []);
 }
 
-async function keysOf(raw: RawClient, options = {}): Promise<(string | undefined)[]> {
+async function keysOf(raw: Client, options = {}): Promise<(string | undefined)[]> {
   return (await raw.scan(options).toArray()).map(({ key }) => text(key));
 }
 

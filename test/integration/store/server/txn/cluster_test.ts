@@ -55,14 +55,14 @@ test.after(async () => {
 });
 
 /** The connection to a store, and the context in which its peer is addressed. */
-function placeOf(region: Region, storeId: bigint | undefined) {
+function placeOf(region: Region, storeId: number | undefined) {
   const index = cluster.stores.findIndex(({ id }) => id === storeId);
   const peer = region.peers.find((candidate) => candidate.storeId === storeId);
   assert.ok(index >= 0 && peer !== undefined);
   const context: kvrpcpb.IContext = {
-    regionId: fromBigInt(region.id),
-    regionEpoch: { confVer: fromBigInt(region.confVer), version: fromBigInt(region.version) },
-    peer: { id: fromBigInt(peer?.id ?? 0n), storeId: fromBigInt(storeId ?? 0n) },
+    regionId: region.id,
+    regionEpoch: { confVer: region.confVer, version: region.version },
+    peer: { id: peer.id, storeId: peer.storeId },
   };
   return { client: clients[index] as Client, context };
 }
@@ -120,18 +120,18 @@ async function eachCommand(
 test("a follower names the leader, whatever is asked", async () => {
   await eachCommand(followerOf(left), "a", (answer, where) => {
     const { notLeader } = answer.regionError as { notLeader: { leader: { storeId: number } } };
-    assert.is(toBigInt(notLeader.leader.storeId), left.leader?.storeId, where);
+    assert.is(Number(notLeader.leader.storeId), left.leader?.storeId, where);
   });
 });
 
 test("another epoch is answered with the regions as they are", async () => {
   const { client, context } = leaderOf(left);
-  const regionEpoch = { confVer: fromBigInt(left.confVer), version: fromBigInt(left.version + 5n) };
+  const regionEpoch = { confVer: left.confVer, version: left.version + 5 };
   await eachCommand({ client, context: { ...context, regionEpoch } }, "a", (answer, where) => {
     const { epochNotMatch } = answer.regionError as {
       epochNotMatch: { currentRegions: { id: number }[] };
     };
-    const ids = epochNotMatch.currentRegions.map(({ id }) => toBigInt(id));
+    const ids = epochNotMatch.currentRegions.map(({ id }) => Number(id));
     assert.ok(ids.includes(left.id), where);
   });
 });
@@ -155,7 +155,7 @@ test("keys of another region are refused with the bounds of this one", async () 
     const { keyNotInRegion } = (answer.regionError ?? {}) as {
       keyNotInRegion?: { regionId: number; endKey: Uint8Array };
     };
-    assert.is(toBigInt(keyNotInRegion?.regionId ?? 0), left.id, where);
+    assert.is(Number(keyNotInRegion?.regionId), left.id, where);
     const end = Buffer.from(keyNotInRegion?.endKey ?? []);
     assert.equal(end, Buffer.from(keyFromRaw(utf8("m"))), where);
   });

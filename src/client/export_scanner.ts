@@ -1,14 +1,11 @@
 /** Scans raw pairs for exports and backups, with extensions that other stores and older versions ignore. */
-import { setMaxListeners } from "node:events";
-import { toNumberSaturating, WITH_TTL_SOURCE } from "../../format/pb/index.js";
-import { toWireRange } from "../arguments.js";
-import { connectParts } from "../connect.js";
-import { RAW_CLIENT_DEFAULTS, type RawClientOptions } from "../options/client.js";
-import { clientOptions } from "../options/kinds.js";
-import { exportPlan, type Page, type PagePair, type ScanPlan } from "../region/scan.js";
-import type { KeyRange } from "../types.js";
-import type { RawClientConfig } from "./client.js";
-import { RawRequests } from "./requests.js";
+
+import { assert } from "../base/index.js";
+import { toNumberSaturating, WITH_TTL_SOURCE } from "../format/pb/index.js";
+import { toWireRange } from "./arguments.js";
+import { type Client, sharedOf } from "./client.js";
+import { exportPlan, type Page, type PagePair, type ScanPlan } from "./region/scan.js";
+import type { KeyRange } from "./types.js";
 
 export interface PairWithTtl {
   readonly key: Uint8Array;
@@ -22,7 +19,6 @@ export interface ExportScanner {
   withTtls(range: KeyRange<Uint8Array>, pageSize: number): AsyncGenerator<PairWithTtl[], void>;
   /** For API V1. The store may omit transactional data, so a page can be empty. */
   withoutTxnData(range: KeyRange<Uint8Array>, pageSize: number): AsyncGenerator<Page, void>;
-  close(): void;
 }
 
 function ttlOf({ commitTs }: PagePair): number | undefined {
@@ -30,14 +26,11 @@ function ttlOf({ commitTs }: PagePair): number | undefined {
   return reported === 0 ? undefined : reported - 1;
 }
 
-/** Connects as RawClient.connect does. */
-export async function connectExportScanner(config: RawClientConfig): Promise<ExportScanner> {
-  const options: RawClientOptions = clientOptions(RAW_CLIENT_DEFAULTS, config);
-  const parts = await connectParts(options, "raw");
-  const closing = new AbortController();
-  setMaxListeners(0, closing.signal);
-  const requests = new RawRequests(parts, options, closing.signal);
-  const { mode } = parts;
+/** Returns the scanner of a client of raw keys. */
+export function exportScannerOf(client: Client): ExportScanner {
+  const requests = sharedOf(client).rawRequests;
+  assert(requests !== undefined, "only a client of raw keys has an export scanner");
+  const { mode } = requests.parts;
   const planOf = (range: KeyRange<Uint8Array>, pageSize: number): ScanPlan =>
     exportPlan(toWireRange(mode, range), pageSize);
   return {
@@ -61,11 +54,6 @@ export async function connectExportScanner(config: RawClientConfig): Promise<Exp
         onPage,
       }))
         yield { pairs, lastKey };
-    },
-    close() {
-      closing.abort();
-      parts.rpc.close();
-      parts.pd.close();
     },
   };
 }
