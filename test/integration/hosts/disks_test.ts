@@ -97,14 +97,14 @@ story.step("a disk that was rolled back in place loses nothing", async () => {
 });
 
 story.step("three hosts become one directory, as the refusal of open() says", async () => {
-  const count = await machines.must(ctl("get --txn app/left"));
+  const count = await machines.must(ctl("get --txn app/txn/a-count"));
   const refusal = await open(join(machines.at(1).dir, "data")).then((db) => db.close(), String);
   assert.match(refusal ?? "it opens", /`rutile ctl backup FOLDER`.*`rutile ctl --data-dir NEW restore FOLDER`/);
   await machines.must(ctl("backup saved"));
   await machines.close();
   await machines.must("rutile ctl --data-dir alone restore saved");
   const db = await open(join(machines.dir, "alone"));
-  assert.match(count, `${await db.text.get("app/left").finally(() => db.close())}`);
+  assert.match(count, `${await db.text.get("app/txn/a-count").finally(() => db.close())}`);
 });
 
 story.run();

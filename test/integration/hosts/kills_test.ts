@@ -98,7 +98,7 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
       await application.close();
     }
 
-    const count = await machines.must("rutile ctl --pd 10.0.0.1 get --txn app/left");
+    const count = await machines.must("rutile ctl --pd 10.0.0.1 get --txn app/txn/a-count");
     await Promise.all([first.kill(), second.kill(), fourth.kill()]);
     await fourth.launch().logs(/waits for its cluster/);
     const recovery = "rutile ctl --pd 10.0.0.4 host recover --yes";
@@ -107,7 +107,7 @@ async function killAt(step: string, machine: Machine, isDue: () => unknown): Pro
     await command.kill();
     await fourth.process.ready();
     await machines.must(recovery);
-    assert.is(await machines.must("rutile ctl --pd 10.0.0.4 get --txn app/left"), count);
+    assert.is(await machines.must("rutile ctl --pd 10.0.0.4 get --txn app/txn/a-count"), count);
     // Together they would have a majority of the old etcd.
     const ends = await Promise.all([first, second].map((it) => it.launch().ended()));
     assert.equal(

@@ -6,9 +6,10 @@
  */
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
-import { Application, PATIENCE } from "../../support/hosts/application.js";
+import { Application } from "../../support/hosts/application.js";
 import { etcdPresent, sameLine } from "../../support/hosts/machines.js";
 import { Story } from "../../support/hosts/story.js";
+import { PATIENCE } from "../../support/procedures/load.js";
 import { programOf } from "../../support/procedures/old_builds.js";
 
 const NUMBERS = [1, 2, 3];

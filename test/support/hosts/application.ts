@@ -1,96 +1,63 @@
-/** A program that writes, transacts and watches all the time, and keeps an account of what it was told. */
-import { setTimeout as sleep } from "node:timers/promises";
+/** The load of the procedures as a program has it: from `open`, with a watch, and no call may fail. */
 import * as assert from "uvu/assert";
-import { errorMessage } from "../../../src/base/index.js";
 import { type OpenOptions, open } from "../../../src/open/index.js";
 import { eventually } from "../eventually.js";
-import { LIMIT_MS } from "../procedures/host.js";
-import type { TextClient } from "../procedures/load.js";
+import { Load, PATIENCE, type TextClient, Writer } from "../procedures/load.js";
 
-const THINK_MS = 40;
-export const PATIENCE = {
-  timeoutMs: LIMIT_MS,
-  retryBudgetMs: LIMIT_MS,
-  connectTimeoutMs: LIMIT_MS,
-};
-const COUNTERS = ["app/left", "app/right"];
+const isAdded = (key: string): boolean => !key.endsWith("-changes");
 
 export class Application {
-  private puts = 0;
-  private transactions = 0;
+  private readonly puts = new Writer("raw", "app/put/");
+  private readonly transactions = new Writer("txn", "app/txn/");
+  private readonly load: Load;
+  /** The added keys that the watch has seen. */
   private readonly events: string[] = [];
-  private readonly failures: string[] = [];
-  private isOver = false;
-  private running: Promise<unknown>[] = [];
 
-  private constructor(readonly db: TextClient) {}
+  private constructor(readonly db: TextClient) {
+    this.load = new Load(db, "V1 txn", [this.puts, this.transactions]);
+  }
 
   static async start(url: string, options: OpenOptions = {}): Promise<Application> {
     const application = new Application((await open(url, { ...PATIENCE, ...options })).text);
-    await application.begin();
+    const { db, events, load, puts } = application;
+    const watch = db.watch({ prefix: puts.prefix });
+    const follow = async (): Promise<void> => {
+      for await (const { key } of watch) if (isAdded(String(key))) events.push(String(key));
+    };
+    follow().catch((error) => load.errors.push(String(error)));
+    await watch.ready;
+    load.resume();
     return application;
   }
 
   /** Resolves once all three kinds of work have made progress. */
   async goesOn(): Promise<void> {
-    const [puts, transactions] = [this.puts + 2, this.transactions + 2];
-    await eventually("the application goes on", () => {
-      assert.equal(this.failures, []);
-      return this.events.length >= puts && this.transactions >= transactions;
-    });
+    const [puts, transactions] = [this.puts.added.length + 2, this.transactions.added.length + 2];
+    await this.until(
+      "the application continues",
+      () => this.events.length >= puts && this.transactions.added.length >= transactions,
+    );
   }
 
   /** Stops, and checks that no call has failed, and that each has taken effect once. */
   async finish(): Promise<void> {
-    this.isOver = true;
-    await Promise.all(this.running);
-    await eventually("the last event", () => this.failures.length > 0 || this.events.length >= this.puts);
-    assert.equal(this.failures, []);
-    const keys = Array.from({ length: this.puts }, (_, at) => keyAt(at));
-    assert.equal(this.events, keys, "the watch");
-    const found = await this.db.scan({ prefix: "app/put/" }).toArray();
-    assert.equal(
-      found.map(({ key }) => key),
-      keys,
-    );
-    assert.equal(
-      await this.db.batchGet(COUNTERS),
-      COUNTERS.map(() => `${this.transactions}`),
-    );
+    const { added, prefix } = this.puts;
+    await this.load.stopAndCheck();
+    await this.until("the last event", () => this.events.length >= added.length);
+    assert.equal(this.events, added, "the watch");
+    const found = await this.db.scan({ prefix }).toArray();
+    assert.equal(found.map(({ key }) => String(key)).filter(isAdded), added.toSorted());
     await this.close();
   }
 
-  async close(): Promise<void> {
-    this.isOver = true;
-    await this.db.close();
+  close(): Promise<void> {
+    return this.load.close();
   }
 
-  private async begin(): Promise<void> {
-    const { db } = this;
-    const watch = db.watch({ prefix: "app/put/" });
-    const fail = (error: unknown): void => void this.failures.push(errorMessage(error));
-    const follow = async (): Promise<void> => {
-      for await (const { key } of watch) this.events.push(String(key));
-    };
-    follow().catch(fail);
-    await watch.ready;
-    const repeat = async (step: () => Promise<void>): Promise<void> => {
-      for (; !this.isOver; await sleep(THINK_MS)) await step();
-    };
-    const put = async (): Promise<void> => {
-      await db.put(keyAt(this.puts), "1");
-      this.puts++;
-    };
-    const transact = async (): Promise<void> => {
-      await db.transaction(async (txn) => {
-        for (const key of COUNTERS) await txn.put(key, `${Number((await txn.get(key)) ?? 0) + 1}`);
-      });
-      this.transactions++;
-    };
-    this.running = [put, transact].map((step) => repeat(step).catch(fail));
+  private until(what: string, condition: () => boolean): Promise<true> {
+    return eventually(what, () => {
+      assert.equal(this.load.errors, []);
+      return condition();
+    });
   }
-}
-
-function keyAt(index: number): string {
-  return `app/put/${`${index}`.padStart(7, "0")}`;
 }

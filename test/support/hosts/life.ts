@@ -10,7 +10,7 @@ import type { Prng } from "../../../src/base/index.js";
 import { type Client, open } from "../../../src/open/index.js";
 import { eventually } from "../eventually.js";
 import type { Program } from "../procedures/host.js";
-import { PATIENCE } from "./application.js";
+import { PATIENCE } from "../procedures/load.js";
 import { type Machines, sameLine, startLine } from "./machines.js";
 
 const STEPS = 3;

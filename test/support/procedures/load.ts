@@ -1,7 +1,7 @@
 /**
  * Clients that write all the time, and the account of what was acknowledged to them. Each step of a
  * writer adds a key that is never written again, overwrites or deletes one of a few keys, and reads that
- * back. A transaction does its two writes together.
+ * back. A transaction does its two writes together, and increments two counters.
  */
 import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../src/base/index.js";
@@ -32,13 +32,15 @@ const THINK_MS = 50;
 const DELETE_EVERY = 5;
 const TTL_SECONDS = 86_400;
 const READ_KEYS_MAX = 512;
+const COUNTERS = ["a-count", "x-count"];
 
 type Value = string | undefined;
 
-/** Connects a client that outlasts every outage of a procedure. */
+/** With these options a client outlasts every outage of a procedure. */
+export const PATIENCE = { timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS, connectTimeoutMs: LIMIT_MS };
+
 export async function connectPatiently(pdEndpoints: readonly string[], secretFile?: string): Promise<TextClient> {
-  const patience = { timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS, connectTimeoutMs: LIMIT_MS };
-  return (await connect({ pdEndpoints, ...patience, ...(secretFile && { tls: { secretFile } }) })).text;
+  return (await connect({ pdEndpoints, ...PATIENCE, ...(secretFile && { tls: { secretFile } }) })).text;
 }
 
 async function read(client: TextClient, kind: Kind, keys: readonly string[]): Promise<Value[]> {
@@ -50,8 +52,8 @@ async function read(client: TextClient, kind: Kind, keys: readonly string[]): Pr
   return values;
 }
 
-/** One writer and its keys. */
-class Writer {
+/** One writer and its keys. One of the kind "raw" makes single calls, on whichever keys its client uses. */
+export class Writer {
   /** Steps that were acknowledged. */
   done = 0;
   /** The keys that were acknowledged once. Each has its own name as value. */
@@ -64,15 +66,16 @@ class Writer {
 
   constructor(
     readonly kind: Kind,
-    private readonly expiry: { readonly ttlSeconds?: number },
+    readonly prefix = "",
+    private readonly expiry: { readonly ttlSeconds?: number } = {},
   ) {}
 
   /** Returns what was read wrong. Throws what the client throws. */
   async step(client: TextClient): Promise<string[]> {
     const step = this.steps++;
-    const fresh = `${LETTERS[step % LETTERS.length]}-${step}`;
+    const fresh = `${this.prefix}${LETTERS[step % LETTERS.length]}-${step}`;
     // From the other end, so that a transaction spans regions.
-    const key = `${LETTERS.at(-1 - (step % LETTERS.length))}-changes`;
+    const key = `${this.prefix}${LETTERS.at(-1 - (step % LETTERS.length))}-changes`;
     const value = step % DELETE_EVERY === 0 ? undefined : `${step}`;
     try {
       await this.write(client, fresh, key, value);
@@ -104,9 +107,22 @@ class Writer {
     });
   }
 
+  /** Returns what is wrong with the counters. A transaction without an answer may have counted, or not. */
+  async wrongCounts(client: TextClient): Promise<string[]> {
+    if (this.kind !== "txn") return [];
+    const [left = 0, right = 0] = (await read(client, "txn", this.counters)).map((value) => Number(value ?? 0));
+    if (left === right && this.added.length <= left && left <= this.steps) return [];
+    return [`the counters are ${left} and ${right}, but ${this.added.length} of ${this.steps} were acknowledged`];
+  }
+
+  private get counters(): string[] {
+    return COUNTERS.map((key) => this.prefix + key);
+  }
+
   private async write(client: TextClient, fresh: string, key: string, value: Value): Promise<void> {
     if (this.kind === "txn") {
       await client.transaction(async (txn) => {
+        for (const counter of this.counters) await txn.put(counter, `${Number((await txn.get(counter)) ?? 0) + 1}`);
         await txn.put(fresh, fresh);
         await (value === undefined ? txn.delete(key) : txn.put(key, value));
       });
@@ -129,9 +145,10 @@ export class Load {
   constructor(
     readonly client: TextClient,
     private readonly mode: Mode,
+    writers?: readonly Writer[],
   ) {
     const expiry = "storage.enable-ttl" in MODES[mode].settings ? { ttlSeconds: TTL_SECONDS } : {};
-    this.writers = MODES[mode].kinds.map((kind) => new Writer(kind, expiry));
+    this.writers = writers ?? MODES[mode].kinds.map((kind) => new Writer(kind, "", expiry));
   }
 
   /** Returns `key` as a boundary of regions. In V2, `turn` chooses between the kinds of keys. */
@@ -164,16 +181,22 @@ export class Load {
     await eventually("writes go on", () => this.writers.every(({ done }, at) => done > (before[at] as number) + steps));
   }
 
-  /** Asserts that every acknowledged write is there, and that nothing was read wrong so far. */
+  /** As `stopAndCheck`, and then the writers continue. */
   async check(): Promise<void> {
+    await this.stopAndCheck();
+    this.resume();
+  }
+
+  /** Asserts that every acknowledged write has taken effect once, and that nothing was read wrong so far. */
+  async stopAndCheck(): Promise<void> {
     await this.pause();
     for (const writer of this.writers) {
       this.wrong.push(...(await writer.lost(this.client)));
       this.wrong.push(...(await writer.wrongChanges(this.client)));
+      this.wrong.push(...(await writer.wrongCounts(this.client)));
     }
     await this.checkTimestamp();
     assert.equal(this.wrong, []);
-    this.resume();
   }
 
   /** Returns a check that another cluster has the keys that were added up to now. */
