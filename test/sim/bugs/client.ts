@@ -46,10 +46,10 @@ export const CLIENT_BUGS: readonly Bug[] = [
     file: "src/client/txn/single/pairs.ts",
     edits: [
       {
-        find: 'this.#writeAll("Batch", puts, deletes, options)',
+        find: 'this.#write("Batch", new BatchWrite(puts, deleted, options.ttlSeconds), options)',
         replace: `Promise.all([
-          ...puts.map((put) => this.#writeAll("Batch", [put], [], options)),
-          this.#writeAll("Batch", [], deletes, options),
+          ...puts.map((put) => this.#write("Batch", new BatchWrite([put], [], options.ttlSeconds), options)),
+          deleted.length > 0 && this.#write("Batch", new BatchWrite([], deleted), options),
         ])`,
       },
     ],

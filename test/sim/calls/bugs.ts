@@ -30,7 +30,7 @@ export const LINK_BUGS: readonly Bug[] = [
     name: "abandoned_write_not_fenced",
     what: "a direct write that its caller has given up replaces a later write of the same client",
     file: "src/client/txn/single/writer.ts",
-    edits: [{ find: "undetermined.add(error.startTs, keys, true)", replace: "void 0" }],
+    edits: [{ find: "context.undetermined.add(error.startTs, write.keys, true)", replace: "void 0" }],
     workload: "single",
     usesLink: true,
   },

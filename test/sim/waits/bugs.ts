@@ -83,7 +83,7 @@ const RETRY_BUGS: readonly Omit<Bug, "workload">[] = [
     name: "retries_cycle_through_latch",
     what: "a retry keeps its locks while its function's call follows a batch that waits for them",
     file: "src/client/txn/single/writer.ts",
-    edits: [{ find: "onQueued(queued, this.#context.parts.time);", replace: "" }],
+    edits: [{ find: "onQueued(queued, parts.time);", replace: ";" }],
   },
   {
     name: "retries_blocked_function_starves",

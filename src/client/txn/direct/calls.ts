@@ -1,7 +1,7 @@
 /**
- * Direct calls (link/direct.ts), for which the store takes the timestamps. It takes them after the call has begun
- * and before it ends, which is all that the complete path promises. Whatever is unusual, such as a lock, a conflict
- * or a changed region, has had no effect and is left to that path. Hot path.
+ * Direct calls (link/direct.ts), for which the store takes the timestamps. It takes them between the start and the end
+ * of the call, which is all that the full path guarantees. If the store meets anything unusual, such as a lock, a
+ * conflict or a changed Region, it declines the call without any effect, and the client takes the full path. Hot path.
  */
 
 import { assert, COMMIT_WAIT_MS, equalBytes, MIB, rethrowAssertion } from "../../../base/index.js";
@@ -38,17 +38,17 @@ const WRITE_BYTES_MAX = 2 * MIB;
 export interface DirectWrite {
   readonly route: DirectRoute;
   readonly path: string;
-  /** Of a commit in one phase that has several. */
+  /** Set if the write commits in several Regions at once. */
   readonly regions?: ReadonlySet<CachedRegion> | undefined;
   /** One of its keys. */
   readonly key: Uint8Array;
   /** Returns the request. Without `startTs`, the store chooses one. */
   pack(startTs: bigint | undefined, mustNotWait: boolean): Uint8Array;
-  /** Returns the keys that tell its fate. */
+  /** Returns the keys that show whether it has committed. */
   fenceKeys(startTs: bigint): readonly Uint8Array[];
 }
 
-/** Of a write whose answer was lost, `lostTs` is its start_ts, and nothing is seen. */
+/** If the response was lost, `lostTs` is the start_ts of the write, and `seen` is missing. */
 export type SettledOutcome = KnownOutcome & { readonly lostTs?: bigint };
 
 /** Returns what a read of `keys` has found; undefined if it was declined. */
@@ -64,8 +64,8 @@ function valuesIn(
 }
 
 /**
- * Returns the answer to DIRECT.read, at `ts` or at the present. Returns undefined, at once or later, if the
- * complete path must read the keys.
+ * Reads `keys` at `ts`, or at a new timestamp. Returns or resolves to undefined if the full path must read them
+ * instead.
  */
 export function readDirect(
   context: TxnClientContext,
@@ -110,7 +110,7 @@ function readFrom(
     .then((reply) => (reply.ok ? valuesIn(context, keys, reply.value) : noteFailure(op, route, reply.error)));
 }
 
-/** Lets an error of the complete path tell of the direct call too. */
+/** Records why a direct call failed, so that the error names that cause if the full path fails too. */
 export function noteFailure(
   op: Backoffer,
   { address }: DirectRoute,
@@ -119,7 +119,7 @@ export function noteFailure(
   op.note(address === "" ? message : `store at ${address}: ${message}`);
 }
 
-/** Returns the most bytes of keys and values in a direct write. The complete path reports a broken limit. */
+/** Returns the most bytes of keys and values in a direct write. Only the full path reports an exceeded limit. */
 export function directBytesMax({ options }: TxnClientContext): number {
   return Math.min(WRITE_BYTES_MAX, options.entryBytesMax, options.txnBytesMax);
 }
@@ -168,8 +168,8 @@ export function directWrite(
 }
 
 /**
- * Waits until a write may leave for a store. That has its own way to PD, on which the write could pass a read of this
- * client that is still asking for its timestamp, and that must not see the write. Throws what ends `op`.
+ * Waits until this client's earlier reads have their timestamps. A remote store has its own connection to PD, so the
+ * write could otherwise get a lower timestamp than such a read, which would then see it. Throws if `op` ends.
  */
 export function afterEarlierReads(
   { lastAsked }: TxnClientContext,
@@ -179,7 +179,7 @@ export function afterEarlierReads(
   return lastAsked !== undefined && address !== "" ? op.join(lastAsked) : undefined;
 }
 
-/** Sends a write once, as the transaction `startTs`. Throws only before it sends, at the end of `op`. */
+/** Sends a write once, as the transaction `startTs`. It throws only if `op` ends before the request is sent. */
 export async function writeDirect(
   context: TxnClientContext,
   startTs: bigint | undefined,
@@ -193,7 +193,7 @@ export async function writeDirect(
 }
 
 /**
- * As `writeDirect`, for a caller that has waited for the earlier reads. It rejects only for a bug or a broken answer.
+ * As `writeDirect`, for a caller that has waited for the earlier reads. It rejects only for a bug or a broken response.
  */
 export async function sendWrite(
   { parts, prefetched }: TxnClientContext,
@@ -201,8 +201,8 @@ export async function sendWrite(
   { key, pack, path, regions, route }: Omit<DirectWrite, "fenceKeys">,
   op: Backoffer,
 ): Promise<WriteOutcome> {
-  // A caller that leaves while the store holds its write back could only be told that the outcome is unknown. Such a
-  // caller waits here instead, between attempts that have had no effect.
+  // If a call ends while the store delays its write, the outcome is unknown. So a call that may end soon asks the store
+  // to decline instead, and waits in the client, between attempts that have had no effect.
   const mustNotWait = op.signal !== undefined || op.leftMs() < 4 * COMMIT_WAIT_MS;
   const reply = await parts.sender.sendDirectNow(route, path, pack(startTs, mustNotWait), key, op);
   if (!reply.ok) {
@@ -212,15 +212,15 @@ export async function sendWrite(
   const { outcome, spareTs } = writeResponseOf(reply.value);
   if (spareTs !== undefined) prefetched.add(spareTs, leaseTimeOf(parts.time));
   if (outcome.kind === "written") assert(outcome.commitTs > (startTs ?? 0n), "a write commits above its start_ts");
-  // They may have got further replicas, of which no error of the complete path would tell.
+  // The Regions may have gained replicas, and no error on the full path would report that.
   if (outcome.kind === "declined")
     for (const region of regions ?? []) parts.locator.renew(region, region.startKey).catch(rethrowAssertion);
   return outcome;
 }
 
 /**
- * Sends a write that is a transaction of its own, and returns an outcome that is known. A client that can outlive its
- * store names the write by a start_ts, for which it can ask the next leader. Throws CommitUndetermined.
+ * Sends a write that is a transaction of its own, and returns its outcome. A client that can outlive its store chooses
+ * the start_ts itself, so that it can ask the next leader about the write. Throws CommitUndetermined.
  */
 export async function writeOnce(context: TxnClientContext, write: DirectWrite, op: Backoffer): Promise<SettledOutcome> {
   const { rpc, time } = context.parts;
@@ -237,7 +237,7 @@ export async function writeOnce(context: TxnClientContext, write: DirectWrite, o
   return fate.kind === "committed" ? { kind: "written", commitTs: fate.commitTs, lostTs: startTs } : WRITE_DECLINED;
 }
 
-/** The error has 0 as its start_ts, which only the store may know. */
+/** The error's start_ts is 0, because the store may have chosen it. */
 export function undetermined(op: Backoffer, why: string): CommitUndeterminedError {
   try {
     op.check();

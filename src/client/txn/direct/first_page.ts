@@ -1,6 +1,6 @@
 /**
- * A scan whose first page brings its timestamp from the store, and so saves the trip to PD. Where no direct call can,
- * PD is asked after all. Hot path.
+ * A scan that gets its timestamp from the store with the first page, which saves a round trip to PD. If no direct call
+ * is possible, it asks PD. Hot path.
  *
  * Invariant: all pages are read at one timestamp, which was taken after the scan began.
  */

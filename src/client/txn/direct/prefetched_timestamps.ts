@@ -1,10 +1,10 @@
 /**
- * Timestamps that have come with the answers to direct writes, and that nobody else has. Each names one later write,
- * so that the client can ask for the fate of that write without a trip to PD before it. Pure.
+ * Unused timestamps that arrive with the responses to direct writes. Each becomes the start_ts of one later write, so
+ * the client can look up that write's outcome without having asked PD first. Pure.
  */
 import { WINDOW_CALLS } from "../order/window.js";
 
-/** An older one could be behind GC, where the fate of a write cannot be told. */
+/** An older timestamp could be below the GC safe point, where the outcome of a write is unknown. */
 export const SPARE_AGE_MAX_MS = 60_000;
 
 export class PrefetchedTimestamps {
@@ -15,7 +15,7 @@ export class PrefetchedTimestamps {
     if (this.#kept.push({ ts, atMs: nowMs }) > WINDOW_CALLS) this.#kept.shift();
   }
 
-  /** Returns the newest, above which the fewest keys have been written. */
+  /** Returns the newest one, because the fewest keys have been written since. */
   take(nowMs: number): bigint | undefined {
     const spare = this.#kept.pop();
     if (spare === undefined || nowMs - spare.atMs < SPARE_AGE_MAX_MS) return spare?.ts;

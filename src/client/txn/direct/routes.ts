@@ -1,4 +1,4 @@
-/** Finds the stores to which direct calls go, by the cached Regions alone. Hot path. */
+/** Routes direct calls to stores, using only cached Regions. Hot path. */
 import { keyInRange } from "../../../base/index.js";
 import type { CachedRegion } from "../../region/cache.js";
 import type { DirectRoute } from "../../region/request.js";
@@ -8,7 +8,7 @@ export function hasDirectCalls({ options, parts }: TxnClientContext): boolean {
   return parts.rpc.direct !== undefined && options.batchCommands;
 }
 
-/** Whether a direct call may begin. None may pass a watch that is beginning. */
+/** Whether a direct call may begin. It must not overtake a watch that is starting. */
 export function mayCallDirect(context: TxnClientContext): boolean {
   return hasDirectCalls(context) && !context.holdsTimestamps;
 }
@@ -28,7 +28,7 @@ export function directRoute(context: TxnClientContext, keys: readonly Uint8Array
 
 /** The keys of a call that one store leads. */
 export interface StorePart {
-  /** That of the first key. The store finds the Regions of the others. */
+  /** The route of the first key. The store finds the Regions of the others. */
   readonly route: DirectRoute;
   /** The positions of the keys in the call, ascending. */
   readonly items: number[];

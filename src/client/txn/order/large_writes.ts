@@ -10,7 +10,7 @@ import { usableMemoryBytes } from "../../../base/config/machine/index.js";
 import { KIB } from "../../../base/index.js";
 import type { ClientTime } from "../../ports.js";
 import type { Backoffer } from "../../region/backoff.js";
-import { CallWindow } from "./window.js";
+import { CallWindow, type WindowEntry } from "./window.js";
 
 /** A write of up to these bytes never waits behind larger ones. WINDOW_CALLS bounds such writes. */
 const SMALL_BYTES_MAX = 16 * KIB;
@@ -20,7 +20,7 @@ const MEMORY_SHARE = 1 / 128;
 export class LargeWrites {
   readonly #pendingMax: number;
   readonly #time: ClientTime;
-  /** Most programs make no large write, and need not look their memory up. */
+  /** Most programs make no large write, and so need not look up the memory limit. */
   #window: CallWindow | undefined;
 
   constructor(pendingMax: number, time: ClientTime) {
@@ -28,10 +28,19 @@ export class LargeWrites {
     this.#time = time;
   }
 
-  /** Runs `write` when there is room. Throws as CallWindow.run does. */
-  run<T>(op: Backoffer, bytes: number, write: (leave: () => void) => Promise<T>): Promise<T> {
-    if (bytes <= SMALL_BYTES_MAX) return write(() => {});
+  /** As CallWindow.enter. Returns undefined for a small write. */
+  enter(op: Backoffer, bytes: number): WindowEntry | undefined {
+    return this.#windowFor(bytes)?.enter(op, bytes);
+  }
+
+  /** Runs `write` when there is room. */
+  run<T>(op: Backoffer, bytes: number, write: () => Promise<T>): Promise<T> {
+    return this.#windowFor(bytes)?.run(op, write, bytes) ?? write();
+  }
+
+  #windowFor(bytes: number): CallWindow | undefined {
+    if (bytes <= SMALL_BYTES_MAX) return undefined;
     this.#window ??= new CallWindow(this.#pendingMax, this.#time, MEMORY_SHARE * usableMemoryBytes());
-    return this.#window.run(op, write, bytes);
+    return this.#window;
   }
 }

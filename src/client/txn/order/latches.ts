@@ -2,7 +2,7 @@
  * Runs calls that have a key in common one after the other, in the order in which they enter. Calls on
  * other keys do not wait.
  *
- * Invariant: a call waits only for calls that entered before it, so there is no circle of waits.
+ * Invariant: a call waits only for calls that entered before it, so waits cannot form a cycle.
  */
 import { mapKey } from "../../arguments.js";
 import { ClientError } from "../../errors.js";
@@ -26,10 +26,10 @@ export interface LatchEntry {
   readonly leave: () => void;
 }
 
-/** A call, as the promise of its end. */
+/** A call is represented by a promise that resolves when it ends. */
 type Call = Promise<void>;
 
-/** Throws TooManyPending if no call may join `waiting` others. */
+/** Throws TooManyPending if `waiting` calls are already the most that may wait. */
 export function checkPending(waiting: number, pendingMax: number): void {
   if (waiting < pendingMax) return;
   const text = `${pendingMax} calls are already waiting (pendingMax)`;
@@ -41,9 +41,9 @@ export class KeyLatches {
   readonly #calls = new Map<Call, QueuedCall | undefined>();
   /** By map key: the last call on it, if that entered after the last range. Only a range needs keys sorted. */
   readonly #recent = new Map<string, Call>();
-  /** The last call on all other keys; it may have ended. */
+  /** For every other key, the last call on it, which may have ended. */
   readonly #sorted = new RangeMap<Call>();
-  /** Enters the keys of the only call into #recent. They need no names until a second call comes. */
+  /** Adds the keys of the only call to #recent. That is put off until a second call arrives. */
   #nameSingle: (() => void) | undefined;
   /** The size of #sorted when ended calls were last removed. */
   #sweptSize = 0;
@@ -87,7 +87,7 @@ export class KeyLatches {
     return { ready, leave: ready === undefined ? end : () => void ready.then(end) };
   }
 
-  /** Runs `work` under the latches of `span`, at once if no call is before it. `wait` can give up on those that are. */
+  /** Runs `work` under the latches of `span`, at once if no call is before it. `wait` can limit the wait. */
   async run<T>(
     span: KeySpan,
     work: () => T | Promise<T>,
@@ -108,7 +108,7 @@ export class KeyLatches {
     await Promise.all(this.#calls.keys());
   }
 
-  /** Makes `call` the last one on some keys; returns those that were. */
+  /** Makes `call` the last one on some keys, and returns its predecessors. */
   #takeKeys(names: readonly string[], call: Call): (Call | undefined)[] {
     const last = names.map((name) => this.#recent.get(name) ?? this.#sorted.get(name));
     for (const name of names) this.#recent.set(name, call);

@@ -1,6 +1,6 @@
 /**
- * The transactions of one client that want a key. Only the first few ask the store, which wakes the oldest and so
- * needs no more. The others wait here, where thousands cost nothing. Pure.
+ * The transactions of one client that want a key. Only the first few send a request, because the store wakes only the
+ * oldest. The others wait here, where thousands cost nothing. Pure.
  */
 import { mapKey } from "../../arguments.js";
 import { checkPending } from "./latches.js";
@@ -15,7 +15,7 @@ export interface Place {
   readonly leave: () => void;
 }
 
-/** Invariant: transactions wait only while `inStore` is full. Each is the function that admits it. */
+/** Invariant: transactions wait only while `inStore` is full. A waiter is the function that admits it. */
 interface Queue {
   readonly inStore: Set<() => void>;
   readonly waiting: Set<() => void>;

@@ -13,7 +13,7 @@ interface Piece<V> extends NamedRange {
   readonly value: V;
 }
 
-/** Each unit of a map key is a byte. */
+/** Sorts after every map key, whose characters are bytes. */
 const ABOVE_ALL = "\u0100";
 
 export function namedRange({ end, start }: WireRange): NamedRange {

@@ -1,10 +1,10 @@
 /**
- * The writes that have ended in CommitUndetermined. Their requests may still be on the way, so a later write of the
+ * The writes that have ended in CommitUndetermined. Their requests may still be in flight, so a later write of the
  * client first fences the keys that it shares with them (lock/fence.ts).
  *
  * A late prewrite conflicts with any later commit of its key. That is not enough in two cases. A direct write is
- * blind: it passes over newer versions. And a single call may decide by a key without writing it, as deleteRange does
- * for one that it does not find.
+ * blind: it ignores newer versions. And a single call may depend on a key without writing it, as deleteRange does on
+ * a key that it does not find.
  *
  * Invariant: when a single write begins, or a commit after a blind write, no earlier write of its keys can take effect.
  */
@@ -46,7 +46,7 @@ export class UndeterminedWrites {
     }
   }
 
-  /** Returns undefined if there is nothing to fence. Rejects with what ends `op`; the keys then stay here. */
+  /** Returns undefined if there is nothing to fence. If `op` ends first, it rejects, and keeps the keys. */
   fence(span: KeySpan, which: "all" | "blind", op: Backoffer): Promise<void> | undefined {
     if (this.isEmpty) return undefined;
     const due = new Set(this.#within(span).filter(({ isBlind }) => isBlind || which === "all"));

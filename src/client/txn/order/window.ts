@@ -1,10 +1,10 @@
 /**
- * Lets only so many calls of a client run at once; the others wait before they take their timestamps. A commit
- * that waited behind thousands of others after that would be too old for one phase, and its locks would need
- * heartbeats, so each call would cost more the more there are.
+ * Bounds the calls that a client has in flight. The others wait here, before they take their timestamps. If a commit
+ * queued behind thousands of others after taking its timestamp, it would be too old for one phase and its locks would
+ * need heartbeats, so each call would cost more the more there are.
  *
- * A call that runs for long waits for something, such as a lock or a lost store. It stops counting, so that it
- * does not hold up the calls on other keys.
+ * A call that runs for long is waiting for something, such as a lock or a lost store. It then stops counting, so that
+ * it does not delay calls on other keys.
  */
 
 import type { ClientTime } from "../../ports.js";
@@ -13,13 +13,20 @@ import { checkPending } from "./latches.js";
 
 /** Enough to fill the messages to several stores, and few enough to be answered well within SAFE_WINDOW_MS. */
 export const WINDOW_CALLS = 1024;
-/** A call stops counting after one to two times this. */
+/** A call stops counting after one to two such periods. */
 export const WINDOW_PATIENCE_MS = 1000;
-/** A timer that is so late shows that calls wait for this process, which more of them would only slow down. */
+/** If a timer fires this late, the process itself is the bottleneck, and more calls would only slow it down. */
 const BUSY_MS = 20;
 
-/** A call, as the function that lets it run. */
+/** A call is represented by the function that lets it run. */
 type Call = () => void;
+
+export interface WindowEntry {
+  /** Resolves when there is room, and rejects if the operation ends first; undefined if there is room already. */
+  readonly ready: Promise<void> | undefined;
+  /** Idempotent. */
+  readonly leave: () => void;
+}
 
 export class CallWindow {
   readonly #pendingMax: number;
@@ -30,7 +37,7 @@ export class CallWindow {
   readonly #waiting = new Map<Call, number>();
   /** The weight of the running calls. Invariant: calls wait only while it has reached the capacity. */
   #load = 0;
-  /** Never reaches its end. A new iterator would step over all deleted calls again. */
+  /** One iterator serves for ever, because a new one would have to skip all deleted calls again. */
   readonly #heads = this.#waiting.entries();
   #cancel: (() => void) | undefined;
 
@@ -40,30 +47,33 @@ export class CallWindow {
     this.#time = time;
   }
 
-  /**
-   * Runs `work` when there is room, which `work` may give up early with `leave`. Throws TooManyPending, and what ends
-   * `op` while it waits.
-   */
-  async run<T>(op: Backoffer, work: (leave: () => void) => Promise<T>, weight = 1): Promise<T> {
+  /** Queues a call, which must `leave` whatever happens. Throws TooManyPending. */
+  enter(op: Backoffer, weight = 1): WindowEntry {
     let call: Call = () => {};
     const leave = (): void => {
       this.#forget(call);
       this.#waiting.delete(call);
       this.#fill();
     };
+    if (this.#load < this.#capacity) {
+      this.#count(call, weight);
+      return { ready: undefined, leave };
+    }
+    checkPending(this.#waiting.size, this.#pendingMax);
+    const room = new Promise<void>((resolve) => {
+      call = resolve;
+    });
+    this.#waiting.set(call, weight);
+    this.#fill();
+    return { ready: beforeEnd(op, this.#time, room), leave };
+  }
+
+  /** Runs `work` when there is room. */
+  async run<T>(op: Backoffer, work: () => Promise<T>, weight = 1): Promise<T> {
+    const { leave, ready } = this.enter(op, weight);
     try {
-      if (this.#load < this.#capacity) {
-        this.#count(call, weight);
-      } else {
-        checkPending(this.#waiting.size, this.#pendingMax);
-        const room = new Promise<void>((resolve) => {
-          call = resolve;
-        });
-        this.#waiting.set(call, weight);
-        this.#fill();
-        await beforeEnd(op, this.#time, room);
-      }
-      return await work(leave);
+      if (ready) await ready;
+      return await work();
     } finally {
       leave();
     }
@@ -94,7 +104,7 @@ export class CallWindow {
     this.#cancel = undefined;
   }
 
-  /** Forgets the calls that run now and still do after WINDOW_PATIENCE_MS. Returns what cancels that. */
+  /** Stops counting the present calls if they still run after WINDOW_PATIENCE_MS. Returns a cancel function. */
   #watch(): () => void {
     const calls = [...this.#running.keys()];
     const dueMs = this.#time.nowMs() + WINDOW_PATIENCE_MS;

@@ -1,42 +1,94 @@
-/**
- * Increments of transactional keys. Those of one key that wait at the same time share a transaction, so a
- * hot key costs one commit for all of them.
- */
+/** Increments of one key that wait at the same time share a write, so a hot key costs one commit for all of them. */
+import { rethrowAssertion } from "../../../base/index.js";
 import { encodeCounter } from "../../../format/codec/index.js";
+import { ADDEND_LIMIT, UPDATE } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
 import { Increments } from "../../pairs/increments.js";
-import { addUp, lifetimesOf } from "../../pairs/sums.js";
+import { addUp, lifetimesOf, sumOf } from "../../pairs/sums.js";
+import type { Backoffer } from "../../region/backoff.js";
 import type { IncrementOptions, PutOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
+import { undetermined } from "../direct/calls.js";
+import { updateDirect } from "../direct/updates.js";
 import { CommitUndeterminedError } from "../errors.js";
 import { expiryAfter } from "../expiry.js";
+import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
 import type { QueuedCall } from "../order/latches.js";
 import { onOwnWrite, onQueued } from "../order/own_calls.js";
-import type { OneTrip } from "./one_trip.js";
-import type { Commit, Shortcut, SingleWriter, WriteWork } from "./writer.js";
+import { SnapshotReader } from "../snapshot_reader.js";
+import type { LatchedCall, Outcome, SingleWrite, SingleWriter } from "./writer.js";
 
-/** Increments that share a transaction. */
-interface Round extends QueuedCall {
-  readonly calls: Increments;
-  /** The latest attempt that has added them up. */
-  attempt: Pick<OpenTransaction, "startTs" | "state"> | undefined;
-}
+/** Resolves each increment of a round with its sum. */
+type Respond = () => void;
 
 const DIRECT_ATTEMPT = { startTs: 0n, state: "committing" } as const;
-/** A shared round waits for its latch as long as it takes, because later calls may join it. */
+/** A shared round has no deadline of its own, because later calls may join it while it waits for its latch. */
 const SHARED = { timeoutMs: Infinity };
+
+/** The increments that share a write. */
+class IncrementRound implements QueuedCall, SingleWrite<Respond> {
+  readonly keys: readonly [Uint8Array];
+  readonly span: readonly Uint8Array[];
+  readonly bytes = 0;
+  readonly calls: Increments;
+  ahead: readonly QueuedCall[] | undefined;
+  readonly #resolver: LockResolver;
+  /** The latest attempt to write the sum. A call that times out during one cannot know its outcome. */
+  #attempt: Pick<OpenTransaction, "startTs" | "state"> | undefined;
+
+  constructor(key: Uint8Array, context: TxnClientContext, resolver: LockResolver) {
+    this.keys = [key];
+    this.span = this.keys;
+    this.#resolver = resolver;
+    this.calls = new Increments(context.parts.time, (end) =>
+      this.#attempt === undefined || this.#attempt.state === "rolledBack"
+        ? end
+        : new CommitUndeterminedError(this.#attempt.startTs, end),
+    );
+  }
+
+  async tryDirect(context: TxnClientContext, op: Backoffer): Promise<Outcome<Respond> | undefined> {
+    const [[key], addends] = [this.keys, this.calls.living()];
+    if (addends.reduce((sum, { by }) => sum + Math.abs(by), 0) >= ADDEND_LIMIT) return undefined;
+    // The store cannot let an expiry depend on whether the key is new.
+    if (addends[0]?.initialTtl !== undefined) return undefined;
+    const { total, ttl } = addUp(undefined, addends);
+    this.#attempt = DIRECT_ATTEMPT;
+    const outcome = await updateDirect(context, key, { kind: UPDATE.add, operand: encodeCounter(total), ttl }, op);
+    if (outcome.kind !== "written") {
+      this.#attempt = undefined;
+      return undefined;
+    }
+    if (outcome.seen) return { result: addUp(outcome.seen.value, addends).answer, isChanged: true };
+    // The response was lost. The sum at commit_ts shows what the value was before.
+    const reader = new SnapshotReader(outcome.commitTs, context, this.#resolver);
+    const sum = await reader.get(key, op).catch(rethrowAssertion);
+    if (sum === undefined) throw undetermined(op, "the sum of the increment cannot be read");
+    return { result: addUp(encodeCounter(sumOf(sum, -total)), addends).answer, isChanged: true };
+  }
+
+  async runIn(txn: OpenTransaction): Promise<Outcome<Respond>> {
+    const [key] = this.keys;
+    const entry = await txn.entryForUpdate(key);
+    const addends = this.calls.living();
+    const { answer, total, ttl } = addUp(entry?.value, addends);
+    this.#attempt = txn;
+    await txn.put(key, encodeCounter(total), {}, ttl === undefined ? entry?.expiry : expiryAfter(ttl));
+    return { result: answer, isChanged: addends.length > 0 };
+  }
+}
 
 export class TxnCounters {
   readonly #context: TxnClientContext;
   readonly #writer: SingleWriter;
-  readonly #oneTrip: OneTrip | undefined;
-  /** By map key: the round that still waits for its latch, and so takes more increments. */
-  readonly #gathering = new Map<string, Round>();
+  readonly #resolver: LockResolver;
+  /** By map key: the round that is still waiting for its latch, which further increments can join. */
+  readonly #gathering = new Map<string, IncrementRound>();
 
-  constructor(context: TxnClientContext, writer: SingleWriter, oneTrip?: OneTrip) {
+  constructor(context: TxnClientContext, resolver: LockResolver, writer: SingleWriter) {
     this.#context = context;
-    this.#oneTrip = oneTrip;
+    this.#resolver = resolver;
     this.#writer = writer;
   }
 
@@ -50,16 +102,16 @@ export class TxnCounters {
       void onOwnWrite([key]);
       const name = mapKey(key);
       const gathering = this.#gathering.get(name);
-      const round = gathering ?? this.#newRound(key);
+      const round = gathering ?? new IncrementRound(key, this.#context, this.#resolver);
       this.#writer.admit(round.calls.size);
       round.calls.add({ by, op, resolve, reject, ...lifetimesOf(options) });
       if (gathering !== undefined) return onQueued(round, this.#context.parts.time);
       if (!isAlone) this.#gathering.set(name, round);
-      void this.#run(key, round, isAlone ? options : SHARED);
+      void this.#run(round, isAlone ? options : SHARED);
     });
   }
 
-  /** Keeps later increments behind another write of `key` that is called now. */
+  /** Call it when another write of `key` begins, so that later increments cannot overtake that write. */
   endRound(key: Uint8Array): void {
     if (this.#gathering.size > 0) this.#gathering.delete(mapKey(key));
   }
@@ -69,62 +121,31 @@ export class TxnCounters {
     this.#gathering.clear();
   }
 
-  #newRound(key: Uint8Array): Round {
-    const errorOf = (end: unknown): unknown =>
-      round.attempt === undefined || round.attempt.state === "rolledBack"
-        ? end
-        : new CommitUndeterminedError(round.attempt.startTs, end);
-    const round: Round = {
-      span: [key],
-      ahead: undefined,
-      calls: new Increments(this.#context.parts.time, errorOf),
-      attempt: undefined,
-    };
-    return round;
-  }
-
-  async #run(key: Uint8Array, round: Round, options: PutOptions): Promise<void> {
-    const close = (): void => {
-      if (this.#gathering.get(mapKey(key)) === round) this.endRound(key);
-    };
-    const write = async (commit: Commit): Promise<(() => void) | undefined> => {
-      // The increments that are called before the next await join the round.
-      await undefined;
-      close();
-      return this.#write(key, round, commit);
-    };
+  async #run(round: IncrementRound, options: PutOptions): Promise<void> {
+    const { calls } = round;
+    let call: LatchedCall | undefined;
     try {
-      const answer = await this.#writer.latched(round.span, options, write, round);
-      round.calls.remove();
-      answer?.();
+      call = this.#writer.latch(round.keys, options, round);
+      // Even without a wait, this lets the increments that are called before the next await join the round.
+      await call.ready;
+      this.#seal(round);
+      // The write gets the deadline of the last increment.
+      const op = calls.living().at(-1)?.op;
+      if (op === undefined) return;
+      calls.onWrite(op);
+      const respond = await this.#writer.write(round, options, { ...call, op, ready: undefined });
+      calls.remove();
+      respond();
     } catch (error) {
-      close();
-      round.calls.fail(error);
+      this.#seal(round);
+      calls.fail(error);
+    } finally {
+      call?.release();
     }
   }
 
-  /** Writes within the time of the round's last call. The result gives each increment its sum. */
-  #write(key: Uint8Array, round: Round, commit: Commit): Promise<() => void> | undefined {
-    const { calls } = round;
-    const op = calls.living().at(-1)?.op;
-    if (op === undefined) return undefined;
-    calls.onWrite(op);
-    const work: WriteWork<() => void> = async (txn) => {
-      const entry = await txn.entryForUpdate(key);
-      const addends = calls.living();
-      const { answer, total, ttl } = addUp(entry?.value, addends);
-      round.attempt = txn;
-      const expiry = ttl === undefined ? entry?.expiry : expiryAfter(ttl);
-      await txn.put(key, encodeCounter(total), {}, expiry);
-      return { result: answer, isChanged: addends.length > 0 };
-    };
-    const shortcut: Shortcut<() => void> = async () => {
-      const addends = calls.living();
-      round.attempt = DIRECT_ATTEMPT;
-      const done = await this.#oneTrip?.add(key, addends, op);
-      if (done === undefined) round.attempt = undefined;
-      return done;
-    };
-    return commit([key], work, this.#oneTrip && shortcut, op);
+  #seal(round: IncrementRound): void {
+    const [key] = round.keys;
+    if (this.#gathering.get(mapKey(key)) === round) this.endRound(key);
   }
 }

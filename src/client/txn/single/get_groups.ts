@@ -8,11 +8,11 @@ import { readDirect } from "../direct/calls.js";
 import { directRoute } from "../direct/routes.js";
 import { WINDOW_CALLS } from "../order/window.js";
 
-/** Gets that share a request. Few, because the size of their values is not known at first. */
+/** The most gets in one request. It is low because the size of their values is not known in advance. */
 const GROUP_MAX = 64;
 
 type Value = Uint8Array | undefined;
-/** The complete path of a get. */
+/** Reads a key by the full path. */
 type GetAlone = (key: Uint8Array, op: Backoffer) => Promise<Value>;
 
 interface GetGroup {
@@ -33,7 +33,7 @@ export class GetGroups {
     this.#getAlone = getAlone;
   }
 
-  /** Returns undefined if the get must go alone, as it must beyond WINDOW_CALLS. */
+  /** Returns undefined if the get must be sent alone: without a direct route, or beyond WINDOW_CALLS. */
   get(key: Uint8Array): Promise<Value> | undefined {
     const route = directRoute(this.#context, [key]);
     if (route === undefined || this.#gets >= WINDOW_CALLS) return undefined;
@@ -52,7 +52,7 @@ export class GetGroups {
     return new Promise((resolve) => answers.push(resolve));
   }
 
-  /** `op` is that of the first get, which ends first. The others then go on alone. */
+  /** `op` belongs to the first get, which has the earliest deadline. If it ends, the others continue alone. */
   async #serve(target: DirectRoute | number, { answers, keys, ops }: GetGroup, op: Backoffer): Promise<void> {
     await undefined;
     this.#groups.delete(target);
@@ -60,7 +60,7 @@ export class GetGroups {
     try {
       values = (await readDirect(this.#context, keys, op))?.values;
     } catch (error) {
-      // Each get meets any other error again, and throws it to its caller.
+      // Any other error recurs on the full path, where each get throws it to its own caller.
       logAssertion(this.#context.options.log, error);
     }
     this.#gets -= keys.length;

@@ -1,10 +1,8 @@
 /**
- * Runs a single write of a client as a transaction of its own, until it is committed. The first attempt
- * is optimistic, and takes one timestamp and one request if the keys share a region. After a conflict the
- * write locks its keys and then takes its snapshot (retry/locked_start.ts), so it cannot lose again.
+ * Runs the single writes of a client: put, delete, batch, compareAndSwap, expire and increment. Start at `write`.
  *
- * The writes of one client hold a latch on each key. That keeps them in the order of their calls, and spares
- * them conflicts with each other.
+ * A write holds a latch on each of its keys. So a client's writes to a key take effect in the order of their calls, and
+ * never conflict with each other.
  *
  * Invariant: an attempt is repeated only if it is known not to be committed. Otherwise the caller gets
  * CommitUndetermined.
@@ -14,42 +12,41 @@ import { ClientError } from "../../errors.js";
 import type { BeginOptions } from "../../options/txn.js";
 import { type Backoffer, beforeEnd } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
+import { hasDirectCalls } from "../direct/routes.js";
 import { CommitUndeterminedError, isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { OpenTransaction } from "../open_transaction.js";
 import { checkPending, KeyLatches, type KeySpan, type QueuedCall } from "../order/latches.js";
 import { onBegin, onEnd, onOwnWrite, onQueued } from "../order/own_calls.js";
+import type { WindowEntry } from "../order/window.js";
 import { type LockedStart, lockThenBegin } from "../retry/locked_start.js";
 
-/** The result of a write's work. Unless `isChanged`, nothing is committed. */
-export interface WorkResult<T> {
+export interface Outcome<T> {
   readonly result: T;
+  /** False if there is nothing to commit. */
   readonly isChanged: boolean;
 }
 
-/** Reads and writes in `txn`. It may run several times. */
-export type WriteWork<T> = (txn: OpenTransaction) => Promise<WorkResult<T>>;
-
-/**
- * Runs `work`, which writes no other keys than `keys`, and commits it; within `op`, if that is given. It calls
- * `beforeLocking` before it waits for locks.
- */
-export type Commit = <T>(
-  keys: readonly Uint8Array[],
-  work: WriteWork<T>,
-  shortcut?: Shortcut<T>,
-  op?: Backoffer,
-  beforeLocking?: () => void,
-) => Promise<T>;
-
-/** Has the effect of a work and its commit, without a transaction in the client. */
-export type Shortcut<T> = (op: Backoffer) => Promise<Pick<WorkResult<T>, "result"> | undefined> | undefined;
-
-interface SingleCommit {
+/** One atomic write, with its two implementations. */
+export interface SingleWrite<T> {
+  /** It writes no other keys. */
   readonly keys: readonly Uint8Array[];
+  /** The size of its values. */
+  readonly bytes: number;
+  /** Lets the store do the whole write. Returns undefined if that has had no effect. Throws CommitUndetermined. */
+  tryDirect(context: TxnClientContext, op: Backoffer): Promise<Outcome<T> | undefined>;
+  /** Reads and writes in `txn`, without committing it. It is called once for each attempt. */
+  runIn(txn: OpenTransaction): Promise<Outcome<T>>;
+}
+
+/** A call that holds the latches of some keys, or waits for them. */
+export interface LatchedCall {
   readonly options: BeginOptions;
+  readonly op: Backoffer;
   readonly queued: QueuedCall;
-  readonly beforeLocking: (() => void) | undefined;
+  /** Resolves when no earlier write of this client can change the keys any more; undefined if that is so already. */
+  readonly ready: Promise<unknown> | undefined;
+  release(): void;
 }
 
 export class SingleWriter {
@@ -64,75 +61,67 @@ export class SingleWriter {
     this.#latches = new KeyLatches(context.options.pendingMax);
   }
 
-  /**
-   * Runs a write of one commit. `shortcut` is tried first, and returns undefined if it has written nothing. The write
-   * waits for room for its `bytes` with its latches, so the writes of a key keep their order. If it has to lock its
-   * keys, it gives the room up, and then commits like any transaction that holds locks.
-   */
-  run<T>(
-    keys: readonly Uint8Array[],
-    options: BeginOptions,
-    work: WriteWork<T>,
-    shortcut?: Shortcut<T>,
-    bytes = 0,
-  ): Promise<T> {
-    const { largeWrites } = this.#context;
-    return this.latched(keys, options, (commit, op) =>
-      largeWrites.run(op, bytes, (leave) => commit(keys, work, shortcut, op, leave)),
-    );
-  }
-
-  /** Runs a write of any number of commits within `span`; no other write of this client comes between them. */
-  async latched<T>(
-    span: KeySpan,
-    given: BeginOptions,
-    write: (commit: Commit, op: Backoffer) => Promise<T>,
-    queued: QueuedCall = { span, ahead: undefined },
-  ): Promise<T> {
-    // A copy: the caller may change its object while the write waits.
-    const options = { ...given };
-    const callOp = this.#context.newOp(options);
-    this.admit(0);
-    void onOwnWrite(span);
-    const { undetermined } = this.#context;
-    const commit: Commit = (keys, work, shortcut, op = callOp, beforeLocking) =>
-      this.#context.window.run(op, () => {
-        const complete = () => this.#commit({ keys, options, queued, beforeLocking }, work, op.fork());
-        if (options.pessimistic || !(options.onePc ?? this.#context.options.onePc)) return complete();
-        return (
-          shortcut?.(op)?.then(
-            (done) => (done ? done.result : complete()),
-            (error: unknown) => {
-              if (error instanceof CommitUndeterminedError) undetermined.add(error.startTs, keys, true);
-              throw error;
-            },
-          ) ?? complete()
-        );
-      });
-    const run = (): Promise<T> => write(commit, callOp);
-    const begun = onBegin();
+  /** Takes the latch unless the caller has it as `held`, tries the direct call, and otherwise runs a transaction. */
+  async write<T>(write: SingleWrite<T>, options: BeginOptions, held?: LatchedCall): Promise<T> {
+    const context = this.#context;
+    const call = held ?? this.latch(write.keys, options);
+    const { op } = call;
+    let memory: WindowEntry | undefined;
+    let slot: WindowEntry | undefined;
     try {
-      return await this.#latches.run(
-        span,
-        () => undetermined.fence(span, "all", callOp)?.then(run) ?? run(),
-        (ready) => {
-          onQueued(queued, this.#context.parts.time);
-          return beforeEnd(callOp, this.#context.parts.time, ready);
-        },
-        queued,
-      );
+      // Without a wait, the request leaves before this function returns its promise.
+      if (call.ready) await call.ready;
+      // It waits for room while it holds the latch, so that the writes of a key keep their order.
+      memory = context.largeWrites.enter(op, write.bytes);
+      if (memory?.ready) await memory.ready;
+      slot = context.window.enter(op);
+      if (slot.ready) await slot.ready;
+
+      if (this.#mayTryDirect(call.options)) {
+        try {
+          const outcome = await write.tryDirect(context, op);
+          if (outcome !== undefined) return outcome.result;
+        } catch (error) {
+          if (error instanceof CommitUndeterminedError) context.undetermined.add(error.startTs, write.keys, true);
+          throw error;
+        }
+      }
+      return await this.#runTransaction(write, call, memory);
     } finally {
-      onEnd(begun);
+      slot?.leave();
+      memory?.leave();
+      if (held === undefined) call.release();
     }
   }
 
-  /** Throws Closed, or TooManyPending if no write may join `waiting` others. */
+  /** Queues a call for the latches of `span`, which it must release. Throws Closed or TooManyPending. */
+  latch(span: KeySpan, given: BeginOptions, queued: QueuedCall = { span, ahead: undefined }): LatchedCall {
+    // A copy: the caller may change its object while the write waits.
+    const options = { ...given };
+    const { parts, undetermined } = this.#context;
+    const op = this.#context.newOp(options);
+    this.admit(0);
+    void onOwnWrite(span);
+    const entry = this.#latches.enter(span, queued);
+    const begun = onBegin();
+    if (entry.ready) onQueued(queued, parts.time);
+    const ready = entry.ready
+      ? beforeEnd(op, parts.time, entry.ready).then(() => undetermined.fence(span, "all", op))
+      : undetermined.fence(span, "all", op);
+    const release = (): void => {
+      entry.leave();
+      onEnd(begun);
+    };
+    return { options, op, queued, ready, release };
+  }
+
+  /** Throws Closed, or TooManyPending if `waiting` writes are already the most that may wait. */
   admit(waiting: number): void {
     if (this.#isClosing) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
     checkPending(waiting, this.#context.options.pendingMax);
   }
 
-  /** Refuses new writes, and waits for those that have begun, at most closeTimeoutMs. */
+  /** Refuses new writes, and waits up to closeTimeoutMs for those in flight. */
   async close(): Promise<void> {
     this.#isClosing = true;
     if (this.#latches.isIdle) return;
@@ -142,22 +131,35 @@ export class SingleWriter {
     over.abort();
   }
 
-  async #commit<T>(commit: SingleCommit, work: WriteWork<T>, op: Backoffer): Promise<T> {
-    const [context, { keys, options }] = [this.#context, commit];
+  /** A direct call commits in one phase, and takes no lock. */
+  #mayTryDirect({ onePc = this.#context.options.onePc, pessimistic }: BeginOptions): boolean {
+    return onePc && !pessimistic && hasDirectCalls(this.#context);
+  }
+
+  /**
+   * The first attempt is optimistic. After a conflict, the write locks its keys before it takes its snapshot
+   * (retry/locked_start.ts), so it cannot conflict again.
+   */
+  async #runTransaction<T>(write: SingleWrite<T>, call: LatchedCall, memory: WindowEntry | undefined): Promise<T> {
+    const [context, { keys }, { options }] = [this.#context, write, call];
+    const op = call.op.fork();
     let lostReads: readonly Uint8Array[] = [];
     for (let locksFirst = options.pessimistic ?? false; ; locksFirst = true) {
       let txn: OpenTransaction | undefined;
       try {
-        const start = locksFirst ? await this.#lock(commit, lostReads, op) : undefined;
+        // See the invariant of order/large_writes.ts.
+        if (locksFirst) memory?.leave();
+        const start = locksFirst ? await this.#lock(keys, call, lostReads, op) : undefined;
         txn = await this.#begin(options, start, op);
-        const { isChanged, result } = await work(txn);
+        const { isChanged, result } = await write.runIn(txn);
         if (isChanged) await txn.commit({ timeoutMs: op.leftMs() }, !locksFirst);
         return result;
       } catch (error) {
         context.holders.explainWait(error, keys, context.parts.mode);
         if (!(error instanceof ClientError && isRetryable(error))) throw error;
         lostReads = txn?.firstReads ?? [];
-        // Locks are lost with their leader, and a value that was read may expire before the commit.
+        // Even a locked attempt can fail: locks are lost with their leader, and a value that was read may expire
+        // before the commit.
         if (locksFirst) await op.wait("txnLockFast", error.withoutRemedy);
         else op.note(error.withoutRemedy);
       } finally {
@@ -166,9 +168,12 @@ export class SingleWriter {
     }
   }
 
-  #lock(commit: SingleCommit, reads: readonly Uint8Array[], op: Backoffer): Promise<LockedStart> {
-    const { beforeLocking, keys, options, queued } = commit;
-    beforeLocking?.();
+  #lock(
+    keys: readonly Uint8Array[],
+    { options, queued }: LatchedCall,
+    reads: readonly Uint8Array[],
+    op: Backoffer,
+  ): Promise<LockedStart> {
     const exclusive = [...new Map(keys.map((key) => [mapKey(key), key])).values()];
     const waitMs = options.lockWaitMs ?? Infinity;
     const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs, write: queued };

@@ -1,11 +1,13 @@
 /**
- * The functions that a write passes from the arrival of its message to its proposal are those that
- * src/README.md lists. They are read from the stacks of a running store.
+ * The functions that a write passes in the client, and from the arrival of its message to its proposal, are those that
+ * src/README.md lists. They are read from the stacks of a running client and store.
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
+import { RegionSender } from "../../../../../src/client/region/request.js";
 import { fromBigInt, kvrpcpb, type tikvpb } from "../../../../../src/format/pb/index.js";
+import { open } from "../../../../../src/open/index.js";
 import { Store } from "../../../../../src/store/raftstore/store.js";
 import { BatchCommands } from "../../../../../src/store/server/batch/commands.js";
 import { sectionOf } from "../../../../support/docs/pages.js";
@@ -26,7 +28,9 @@ function passed(): string[] {
       const file = /node_modules|direct_read/.test(path) ? undefined : /\/src\/(.*)\.[jt]s$/.exec(path)?.[1];
       const name = site.getFunctionName()?.split(".").at(-1);
       // A function without a name is called where it stands.
-      return file === undefined || !name ? [] : [`${file}.ts ${name}`];
+      return file === undefined || !name || (name.startsWith("#") && file.startsWith("client/"))
+        ? []
+        : [`${file}.ts ${name}`];
     });
   try {
     return (new Error().stack as unknown as string[]).reverse();
@@ -77,6 +81,25 @@ async function wayOf(
   return [...(arrived ?? []), ...(proposed ?? [])];
 }
 
+test("a put of open() passes the functions that the page lists", async () => {
+  const db = await open(":memory:");
+  const { sendDirectNow } = RegionSender.prototype;
+  let way: string[] | undefined;
+  try {
+    // The first put also finds the Region.
+    await db.put("first", "v");
+    RegionSender.prototype.sendDirectNow = function (...given) {
+      way ??= passed();
+      return sendDirectNow.apply(this, given);
+    };
+    await db.put("second", "v");
+  } finally {
+    RegionSender.prototype.sendDirectNow = sendDirectNow;
+    await db.close();
+  }
+  assert.equal(way, listed("A put of `open()`"), HINT);
+});
+
 test("a put passes the functions that the page lists", async () => {
   const way = await wayOf((key, context) => ({ RawPut: { context, key, value: utf8("v") } }));
   assert.equal(way, listed("A write: RawPut"), HINT);
@@ -94,7 +117,7 @@ test("a prewrite passes the functions that the page lists", async () => {
       txnSize: 1,
     },
   }));
-  assert.equal(way, listed("A transaction"), HINT);
+  assert.equal(way, listed("A transaction of TiKV's clients"), HINT);
 });
 
 test.run();
