@@ -1,6 +1,7 @@
 /**
- * The small files beside the data keep their meaning. The fixture is a directory that open() of version 0.3.0 has
- * closed, with the OWNER that it had while it was open, Windows' RUTILE_LOCK, and the GROWN_BY_UP of `rutile up`.
+ * A directory of 0.7.0 opens whole, and the small files beside the data keep their meaning. For those, the fixture is
+ * one that open() of 0.3.0 has closed, with the OWNER that it had while it was open, Windows' RUTILE_LOCK, and the
+ * GROWN_BY_UP of `rutile up`.
  */
 import { appendFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,9 +12,42 @@ import { isNotedUnlocked } from "../../../src/engine/locks/unlocked_note.js";
 import { open } from "../../../src/open/index.js";
 import { directoryIdentity, readOwnerFile, socketPath } from "../../../src/rpc/ipc/owner_file.js";
 import { rejection } from "../../support/client/cluster.js";
+import { runCtl } from "../../support/client/ctl.js";
 import { copyFixture } from "../../support/engine/fixture.js";
 
 const copy = (): string => copyFixture("open_0_3");
+
+test("a directory of 0.7.0 has its pairs, expiries, jobs and schedules", async () => {
+  const db = await open(copyFixture("open_0_7"));
+  try {
+    const keys = (await db.text.scan({ keyOnly: true }).toArray()).map(({ key }) => key);
+    assert.equal(keys, [["user", 7], ["when"], "apple", "long", "visits"]);
+    assert.equal(await db.text.batchGet(["apple", "long"]), ["red", "x".repeat(300)]);
+    assert.equal([await db.json.get(["user", 7]), await db.values.get(["when"])], [{ name: "Ada" }, new Date(0)]);
+    assert.equal([await db.ttl("apple"), Number.isFinite(await db.ttl("long"))], [Infinity, true]);
+    assert.is(await db.increment("visits"), 6);
+    const queue = db.json.queue(["mail"]);
+    const schedules = (await queue.schedules()).map(({ cron, name }) => `${name} ${cron}`);
+    assert.equal(schedules, ["yearly 0 0 1 1 *"]);
+    const job = await new Promise((resolve) => queue.work(({ key, value }) => resolve({ key, value })));
+    assert.equal(job, { key: "welcome", value: { to: "ada" } });
+  } finally {
+    await db.close();
+  }
+});
+
+test("the settings of 0.7.0 are read from both of its records, and a later change wins", async () => {
+  const dir = copyFixture("open_0_7");
+  const shown = async (): Promise<string[]> => {
+    const { out } = await runCtl("--data-dir", dir, "config", "show");
+    return [...out.matchAll(/(?:gc\.life-time|avoid-two-voters|\.leader-schedule-limit) +(\S+)/g)].map(
+      ([, it]) => `${it}`,
+    );
+  };
+  assert.equal(await shown(), ["2h", "true", "9"]);
+  assert.is((await runCtl("--data-dir", dir, "config", "set", "replication.avoid-two-voters=false")).code, 0);
+  assert.equal(await shown(), ["2h", "false", "9"]);
+});
 
 test("OWNER names the same socket, but only in its own directory, and a dead owner stops nobody", async () => {
   const dir = copy();
