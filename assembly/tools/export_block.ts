@@ -13,7 +13,6 @@ import {
   EXPORT_PAIR_EXPIRES,
   EXPORT_PAIR_HEAD_BYTES,
   EXPORT_PAIR_VALUE_LENGTH,
-  EXPORT_RESULT_HAS_EXPIRY,
   EXPORT_RESULT_LAST_PAIR,
   EXPORT_RESULT_NEXT,
   PAIR_TAG_EXPIRES_TS,
@@ -79,7 +78,6 @@ export function exportBlock(
   let count = 0;
   let bytes: usize = 0;
   let checksum: u64 = 0;
-  let hasExpiry = false;
   seek(from);
   for (; pos < end && count < EXPORT_BLOCK_PAIRS && bytes < <usize>EXPORT_BLOCK_BYTES; count++) {
     if (!readPair(end) || keyLength <= prefixLength) {
@@ -97,12 +95,10 @@ export function exportBlock(
     to = copyBytes(to, value, valueLength);
     checksum ^= crc64Of(to - pairBytes, pairBytes);
     bytes += pairBytes;
-    if (expiresTs != 0) hasExpiry = true;
   }
   store<u64>(result, checksum);
   store<u32>(result, <u32>pos, EXPORT_RESULT_NEXT);
   store<u32>(result, <u32>last, EXPORT_RESULT_LAST_PAIR);
-  store<u32>(result, hasExpiry ? 1 : 0, EXPORT_RESULT_HAS_EXPIRY);
   setOutEnd(to);
   return count;
 }

@@ -15,12 +15,11 @@ export const EXPORT_BLOCK_BYTES = 0x100000;
 /*
  * Result, 8-byte aligned:
  *   +0 u64 XOR of the CRC-64 of key · value · +8 u32 address of the first input that is left
- *   +12 u32 address of the last pair in the output · +16 u32 1 if a pair expires, else 0
+ *   +12 u32 address of the last pair in the output
  */
 export const EXPORT_RESULT_NEXT = 8;
 export const EXPORT_RESULT_LAST_PAIR = 12;
-export const EXPORT_RESULT_HAS_EXPIRY = 16;
-export const EXPORT_RESULT_BYTES = 20;
+export const EXPORT_RESULT_BYTES = 16;
 
 /** Tag of `expires_ts` in a KvPair. */
 export const PAIR_TAG_EXPIRES_TS = 0x1f48;

@@ -79,7 +79,6 @@ async function checkBlocks(pairs: readonly Pair[], prefix: Uint8Array): Promise<
         checksum: batch.reduce((sum, { key, value }) => sum ^ crc64(key, value), 0n),
         firstKey: Uint8Array.from(batch.at(0)?.key ?? []),
         lastKey: Uint8Array.from(batch.at(-1)?.key ?? []),
-        hasExpiry: batch.some(({ expires }) => expires > 0),
       });
       assert.is(Buffer.compare(await encodeBlock(block, true), await FORMATS.binary.txnEncoder.encode(batch)), 0);
     }

@@ -1,11 +1,5 @@
 /** Façade of the exportBlock kernel: the encoded pairs of a scan become blocks of a binary export. */
-import {
-  EXPORT_PAIR_HEAD_BYTES,
-  EXPORT_RESULT_BYTES,
-  EXPORT_RESULT_HAS_EXPIRY,
-  EXPORT_RESULT_LAST_PAIR,
-  EXPORT_RESULT_NEXT,
-} from "./abi.js";
+import { EXPORT_PAIR_HEAD_BYTES, EXPORT_RESULT_BYTES, EXPORT_RESULT_LAST_PAIR, EXPORT_RESULT_NEXT } from "./abi.js";
 import { checkPlaces, type Kernels } from "./kernels.js";
 
 /** At least one pair. None of its bytes lie in linear memory. */
@@ -19,7 +13,6 @@ export interface ExportBlock {
   readonly checksum: bigint;
   readonly firstKey: Uint8Array;
   readonly lastKey: Uint8Array;
-  readonly hasExpiry: boolean;
 }
 
 /**
@@ -61,7 +54,6 @@ function blocksOf(kernels: Kernels, start: number, end: number, prefixLength: nu
       checksum: view.getBigUint64(result, true),
       firstKey: keyOf(output.start),
       lastKey: keyOf(word(result + EXPORT_RESULT_LAST_PAIR)),
-      hasExpiry: word(result + EXPORT_RESULT_HAS_EXPIRY) === 1,
     });
   }
   return blocks;

@@ -47,7 +47,7 @@ async function scopeOf(pd: PdClient, storeId: number | undefined, regionId: numb
   return { storeIds, cfs: DATA_CFS, range: dataRange(startKey, endKey) };
 }
 
-/** Stores collect up to the safe point before they compact. A PD of an older version moves it only at its interval. */
+/** Stores collect up to the safe point before they compact. TiKV's PD has no call that moves it. */
 async function advanceSafePoint(pd: PdClient, context: CtlContext): Promise<void> {
   try {
     await unlessMissing(askPd(pd, "POST", "gc/run", {}));

@@ -8,11 +8,11 @@ import type { PdClient } from "../../pd_client/index.js";
 import { askPd } from "../../tools/import_export/index.js";
 import type { CtlContext } from "./context.js";
 
-/** A part of GET /dashboard/api/overview. An older PD sends neither `isLost` nor `unavailable`. */
+/** A part of GET /dashboard/api/overview. */
 interface Overview {
   readonly stores: readonly {
     readonly id: number;
-    readonly isLost?: boolean;
+    readonly isLost: boolean;
     readonly disk?: string;
   }[];
   readonly regions: {

@@ -209,8 +209,7 @@ interface StoreReport {
 }
 
 interface TxnPage {
-  /** Older stores lack it. */
-  readonly contended_keys?: StoreReport["contended"];
+  readonly contended_keys: StoreReport["contended"];
   readonly commands: { readonly running: number };
   readonly latches: { readonly waiting: number };
   readonly lock_waits: readonly object[];

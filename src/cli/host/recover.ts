@@ -14,15 +14,14 @@ import { type RecoveryTools, recover } from "./recovery.js";
 const RECOVER = methodInfo("rutilepb.Hosts", "Recover");
 const LOOK_TIMEOUT_MS = 3000;
 
-/** A host of an older version takes the look for a question about losses, which needs more time. */
+/** Returns the id of the host at `address`; "" if it does not tell, and undefined if there is none. */
 async function look(pd: PdClient, address: string): Promise<string | undefined> {
   const signal = AbortSignal.timeout(LOOK_TIMEOUT_MS);
   if (!(await askHttp(address, "/live", { signal }, pd.tls).catch(fallbackTo(false)))) return undefined;
   try {
     const reply = await callHost(pd, address, RECOVER, { isLook: true });
     if (!reply.ok) return reply.error.status === status.UNIMPLEMENTED ? undefined : "";
-    // The host that answers is the first of its survivors.
-    return reply.value.hostId || (reply.value.survivors[0]?.id ?? "");
+    return reply.value.hostId;
   } catch (error) {
     if (error instanceof FinalAnswer) return "";
     throw error;

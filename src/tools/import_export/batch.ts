@@ -8,7 +8,7 @@ import {
   type Kernels,
   loadKernels,
 } from "../../base/kernel/index.js";
-import { type DataPair, isLargePair } from "./format/index.js";
+import type { DataPair } from "./format/index.js";
 
 export type Batch = readonly DataPair[] | ExportBlock;
 
@@ -52,17 +52,8 @@ export function checksumOf(pairs: readonly DataPair[]): bigint {
   return pairs.reduce((sum, { key, value }) => sum ^ crc64(key, value), 0n);
 }
 
-export interface BatchFacts {
-  readonly lastKey: Uint8Array;
-  readonly hasExpiry: boolean;
-  readonly hasLargePair: boolean;
-}
-
-export function factsOf(batch: Batch): BatchFacts {
-  // A large pair is far larger than the kernel's memory.
-  if (isBlock(batch)) return { lastKey: batch.lastKey, hasExpiry: batch.hasExpiry, hasLargePair: false };
-  const last = batch.at(-1);
-  assert(last !== undefined, "an empty batch is not written");
-  const hasExpiry = batch.some(({ expires }) => expires > 0);
-  return { lastKey: last.key, hasExpiry, hasLargePair: batch.some(isLargePair) };
+export function lastKeyOf(batch: Batch): Uint8Array {
+  const key = isBlock(batch) ? batch.lastKey : batch.at(-1)?.key;
+  assert(key !== undefined, "an empty batch is not written");
+  return key;
 }

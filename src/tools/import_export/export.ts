@@ -13,7 +13,7 @@ import {
 } from "../../base/index.js";
 import { GcTooEarlyError, type KeyRange } from "../../client/index.js";
 import { type Output, openOutput } from "../../engine/external_storage/index.js";
-import { type Batch, factsOf, firstKeyOf, isBlock } from "./batch.js";
+import { type Batch, firstKeyOf, isBlock, lastKeyOf } from "./batch.js";
 import { type Encoder, encodeBlock, FORMATS, type FormatName, type Totals } from "./format/index.js";
 import type { ProgressLine } from "./progress.js";
 import { ahead, type Reader } from "./sides.js";
@@ -27,9 +27,6 @@ export interface ExportState extends SavedTotals {
   readonly timestamp: string | undefined;
   /** Whether `next` is a key of the plan's `rawBefore`. */
   readonly isInRawBefore?: boolean;
-  /** As in Exported; older versions do not save these. */
-  readonly hasExpiry?: boolean;
-  readonly hasLargePair?: boolean;
 }
 
 export interface ExportPlan {
@@ -61,10 +58,6 @@ export interface ExportPlan {
 export interface Exported {
   readonly totals: Totals;
   readonly timestamp: bigint | undefined;
-  /** Whether a pair of the file expires. */
-  readonly hasExpiry: boolean;
-  /** Whether it has a pair that older versions cannot read from a binary file. */
-  readonly hasLargePair: boolean;
 }
 
 function encoderOf({ format, isTxn = false }: ExportPlan): Encoder {
@@ -131,8 +124,6 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   let totals = saved === undefined ? NO_TOTALS : loadedTotals(saved);
   if (saved !== undefined) plan.onResume(totals.pairs);
   let next = saved === undefined ? range.start : fromHex(saved.next);
-  let hasExpiry = saved?.hasExpiry === true;
-  let hasLargePair = saved?.hasLargePair === true;
   // Undefined during `rawBefore`, so that no snapshot grows old meanwhile.
   let reader: Reader<Batch> | undefined;
   const state = (): ExportState => ({
@@ -140,21 +131,17 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
     next: toHex(next ?? EMPTY_BYTES),
     timestamp: reader?.timestamp?.toString(),
     isInRawBefore: reader === undefined,
-    hasExpiry,
-    hasLargePair,
   });
   const copy = async (from: Reader<Batch>, part: ExportPlan): Promise<void> => {
     const rest = next === undefined ? range : { ...range, start: next };
     const source = part.format === "binary" ? (from.inBlocks ?? from) : from;
     for await (const { batch, encoding } of ahead(encodedBatches(part, source.read(rest)))) {
-      const facts = factsOf(batch);
+      const lastKey = lastKeyOf(batch);
       totals = withPairs(totals, batch);
       const bytes = await encoding;
-      hasExpiry ||= facts.hasExpiry;
-      hasLargePair ||= facts.hasLargePair;
-      next = nextKey(facts.lastKey);
+      next = nextKey(lastKey);
       await output.write(output.isTerminal ? utf8(escapeControls(utf8Decode(bytes), "\n")) : bytes, state);
-      progress.show(totals, () => part.shareBefore(facts.lastKey));
+      progress.show(totals, () => part.shareBefore(lastKey));
     }
   };
   const beginsRaw = rawBefore !== undefined && (saved === undefined || saved.isInRawBefore === true);
@@ -166,5 +153,5 @@ async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promis
   }
   reader ??= await openReader(plan, undefined);
   await copy(reader, plan);
-  return { totals, timestamp: reader.timestamp, hasExpiry, hasLargePair };
+  return { totals, timestamp: reader.timestamp };
 }

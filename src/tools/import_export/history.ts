@@ -15,7 +15,7 @@ async function bootstrapTs(pd: PdClient): Promise<bigint> {
   return ms > 0 ? composeTs(BigInt(ms), 0n) : 0n;
 }
 
-/** PD of TiKV and of older versions tells the creation only by HTTP. */
+/** TiKV's PD reports the time of creation only by HTTP. */
 export async function historyOf(pd: PdClient): Promise<History> {
   const history = await patiently(() => pd.getHistory());
   return history.createdTs > 0n ? history : { ...history, createdTs: await bootstrapTs(pd) };
@@ -42,7 +42,7 @@ export async function checkInHistory(pd: PdClient, at: bigint, fix: string): Pro
   throw new ToolError(`${parts.join(", ")}; ${at < FIRST_REAL_TS ? unit : fix}`);
 }
 
-/** Returns the lineage of the cluster (format/region/history.ts), in decimal. An older PD has none. */
+/** Returns the lineage of the cluster (format/region/history.ts), in decimal. TiKV's PD has none. */
 export async function lineageOf(pd: PdClient): Promise<readonly string[]> {
   const { lineage = [] } = Object(await unlessMissing(askPd(pd, "GET", "backup/lineage")));
   return lineage;
@@ -53,7 +53,7 @@ export async function noteReplaced(pd: PdClient, original: readonly string[]): P
   return (await unlessMissing(askPd(pd, "POST", "backup/lineage", { original }))) !== undefined;
 }
 
-/** Tells PD, and so the stores, whether a restore is unfinished. Older versions serve meanwhile. */
+/** Tells PD, and so the stores, whether a restore is unfinished. Under TiKV's PD they serve meanwhile. */
 export async function markRestoring(pd: PdClient, isRestoring: boolean): Promise<void> {
   await unlessMissing(askPd(pd, "POST", "backup/restoring", { isRestoring }));
 }

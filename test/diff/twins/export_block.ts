@@ -7,7 +7,6 @@ import {
   EXPORT_PAIR_EXPIRES,
   EXPORT_PAIR_HEAD_BYTES,
   EXPORT_PAIR_VALUE_LENGTH,
-  EXPORT_RESULT_HAS_EXPIRY,
   EXPORT_RESULT_LAST_PAIR,
   EXPORT_RESULT_NEXT,
   HEADER_ERR_ITEM,
@@ -62,7 +61,7 @@ export function exportBlock(
   use(memory);
   const { u8, view } = memory;
   const sum = { high: 0, low: 0 };
-  let [to, last, count, bytes, hasExpiry] = [out, out, 0, 0, false];
+  let [to, last, count, bytes] = [out, out, 0, 0];
   for (seek(from); pos < end && count < EXPORT_BLOCK_PAIRS && bytes < EXPORT_BLOCK_BYTES; count++) {
     const pair = readPair(end);
     if (pair === undefined || pair.keyLength <= prefixLength) {
@@ -83,13 +82,11 @@ export function exportBlock(
     sum.high ^= ~crc.high;
     sum.low ^= ~crc.low;
     bytes += pairBytes;
-    hasExpiry ||= pair.expires > 0;
   }
   put(result, sum.low);
   put(result + 4, sum.high);
   put(result + EXPORT_RESULT_NEXT, pos);
   put(result + EXPORT_RESULT_LAST_PAIR, last);
-  put(result + EXPORT_RESULT_HAS_EXPIRY, Number(hasExpiry));
   put(HEADER_OUT_END, to);
   return count;
 }

@@ -74,9 +74,9 @@ function suiteOf(mode: "V1" | "V2") {
       const snapshot = await client.snapshot();
       await write(client, pairsOf("a1", 10, 1));
       const all = await compared(snapshot, prefixed("a"));
-      assert.equal([all.totals.pairs, all.packed, all.hasExpiry], [3085, 3085, true]);
+      assert.equal([all.totals.pairs, all.packed], [3085, 3085]);
       const timeless = await compared(snapshot, prefixed("a4"), false);
-      assert.equal([timeless.packed, timeless.hasExpiry], [50, false]);
+      assert.is(timeless.packed, 50);
       assert.is((await compared(snapshot, prefixed("none"))).totals.pairs, 0);
     }));
 

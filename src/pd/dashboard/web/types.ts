@@ -206,8 +206,7 @@ export interface TxnJson {
     readonly key: string;
     readonly wait_ms: number;
   }[];
-  /** Older stores lack it. */
-  readonly contended_keys?: readonly ContendedJson[];
+  readonly contended_keys: readonly ContendedJson[];
   readonly deadlocks: { readonly found: number };
   readonly max_ts: string;
   readonly resolved_ts: { readonly min: string | null };

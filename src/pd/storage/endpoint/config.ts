@@ -13,12 +13,6 @@ function loadJson(kv: Kv, key: string): JsonObject {
   return decodeValue(key, bytes, (value) => JSON.parse(utf8Decode(value)) as JsonObject);
 }
 
-/**
- * Keys that older versions do not know. They have a record of their own, because such a version applies
- * no change at all from a record with an unknown key.
- */
-const OWN_KEY = /(^|\.)avoid-two-voters$|^gc\.life-time$/;
-
 /** Returns the changed keys with their values; empty when nothing was changed. */
 export function loadConfigChanges(kv: Kv, clusterId: bigint): JsonObject {
   return {
@@ -27,16 +21,11 @@ export function loadConfigChanges(kv: Kv, clusterId: bigint): JsonObject {
   };
 }
 
+/** Writes one record. It includes what 0.7.0 has kept in a second one, which would otherwise win. */
 export function configChanges(clusterId: bigint, changes: JsonObject): KvChange[] {
-  const entries = Object.entries(changes);
-  const record = (key: string, part: typeof entries): KvChange => {
-    return { key, value: utf8(JSON.stringify(Object.fromEntries(part))) };
-  };
-  const own = entries.filter(([key]) => OWN_KEY.test(key));
-  const common = entries.filter(([key]) => !OWN_KEY.test(key));
   return [
-    record(keyPath.config(clusterId), common),
-    ...(own.length > 0 ? [record(keyPath.ownConfig(clusterId), own)] : []),
+    { key: keyPath.config(clusterId), value: utf8(JSON.stringify(changes)) },
+    { key: keyPath.ownConfig(clusterId), value: undefined },
   ];
 }
 
@@ -56,8 +45,8 @@ export const KEPT_KEYS = ["gc.enable", ...KEPT_DURATIONS] as const;
 export type KeptSettings = Readonly<Record<(typeof KEPT_DURATIONS)[number], number> & { "gc.enable": boolean }>;
 
 /**
- * Returns the settings that are recorded. `gc/life_time` is present while GC is enabled. It wins, because older
- * versions write only that record. Err KV:Engine:Codec thrown for damaged records.
+ * Returns the settings that are recorded. `gc/life_time` is present while GC is enabled. It wins, because 0.7.0
+ * lets it decide. Err KV:Engine:Codec thrown for damaged records.
  */
 export function loadKeptSettings(kv: Kv, clusterId: bigint): Partial<KeptSettings> {
   const key = keyPath.keptSettings(clusterId);

@@ -4,7 +4,7 @@ import { askPd, unlessMissing } from "../../import_export/index.js";
 import type { Origin } from "../log/generations.js";
 import { recordText } from "../log/record.js";
 
-/** An older PD cannot store it. Its writer treats the target as another store's, and reports that. */
+/** TiKV's PD has no such record, and runs no continuous backup. */
 export async function saveOrigin(pd: PdClient, origin: Origin): Promise<void> {
   await unlessMissing(askPd(pd, "POST", "backup/origin", { origin: recordText(origin) }));
 }

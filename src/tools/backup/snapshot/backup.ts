@@ -85,7 +85,7 @@ export async function backUp(
 }
 
 /**
- * Older versions read only a backup whose parts are one file each, so an ordinary backup is cut late or never. A base
+ * People copy and list an ordinary backup, so it gets few files: it is cut late or never. A base
  * is cut early also in a plain folder: a file that has resumed is read back at its end, which may outlast each run.
  */
 function savingOf(where: string, { folders = [], key, saveMs }: BackupOptions): Pick<Copying, "pieceMs" | "saveMs"> {
@@ -164,7 +164,7 @@ async function contentAt(run: Run, timestamp: bigint): Promise<ManifestContent> 
     clusterId: head.clusterId,
     timestamp: `${timestamp}`,
     nextId: `${await patiently(() => access.pd.allocId())}`,
-    // Without an empty file of TiDB's keys, older versions can restore the backup too.
+    // Most clusters have no keys of TiDB.
     files: filesOf(parts).filter(({ kind, pairs }) => kind !== "tidb" || pairs > 0),
     pd: head.pd,
     leftOut: [...run.leftOutOfPd, ...parts.flatMap(({ leftOut }) => leftOut)],

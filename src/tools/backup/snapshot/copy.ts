@@ -83,7 +83,7 @@ async function writeFile(
   const show: ProgressLine["show"] = (own, share) =>
     progress.show({ ...own, pairs: pairs + own.pairs, bytes: bytes + own.bytes }, share);
   const digest = new Digest(place, name);
-  const { hasExpiry, hasLargePair, totals } = await exportPairs(
+  const { totals } = await exportPairs(
     {
       ...source,
       ...{ path: place.pathOf(name), format: "binary", isTxn, range: {} },
@@ -91,11 +91,7 @@ async function writeFile(
     },
     (_path, ...resumption) => digest.output(...resumption),
   );
-  return {
-    ...{ name, ...part, ...savedTotals(totals), ...(await digest.result()) },
-    ...(isTxn && hasExpiry && { hasTxnExpiry: true }),
-    ...(hasLargePair && { hasLargePair }),
-  };
+  return { name, ...part, ...savedTotals(totals), ...(await digest.result()) };
 }
 
 /** Takes size and SHA-256 of a file as it is written. Only one that was resumed midway is read back. */

@@ -41,20 +41,13 @@ export interface BackupPlan {
 
 interface Saved extends BackupPlan {
   readonly timestamp: string;
-  /** Only older versions fill it. They would take a part's first file for all of it. */
-  readonly finished: readonly { readonly file: BackupFile; readonly leftOut: readonly string[] }[];
   readonly parts?: readonly PartProgress[];
   /** Unix time. */
   readonly savedMs?: number;
 }
 
 function isSaved(value: Partial<Saved> | undefined): value is Saved {
-  return Array.isArray(value?.finished) && /^\d+$/.test(`${value.timestamp}`);
-}
-
-function partsIn({ finished, parts = [] }: Saved): readonly PartProgress[] {
-  if (finished.length === 0) return parts;
-  return finished.map(({ file, leftOut }) => ({ name: file.name, files: [file], leftOut }));
+  return typeof value?.layout === "string" && /^\d+$/.test(`${value.timestamp}`);
 }
 
 export class BackupJournal {
@@ -98,18 +91,18 @@ export class BackupJournal {
 
   /** Begins a backup at `timestamp`. It replaces the files of an unfinished one. */
   begin(timestamp: bigint): Promise<void> {
-    return this.save({ ...this.plan, timestamp: `${timestamp}`, finished: [] });
+    return this.save({ ...this.plan, timestamp: `${timestamp}` });
   }
 
   progressOf(name: string): PartProgress | undefined {
-    return this.saved && partsIn(this.saved).find((part) => part.name === name);
+    return this.saved?.parts?.find((part) => part.name === name);
   }
 
   record(part: PartProgress): Promise<void> {
     const { saved } = this;
     assert(saved !== undefined, "a backup begins before it writes a part");
-    const others = partsIn(saved).filter(({ name }) => name !== part.name);
-    return this.save({ ...saved, finished: [], parts: [...others, part] });
+    const others = (saved.parts ?? []).filter(({ name }) => name !== part.name);
+    return this.save({ ...saved, parts: [...others, part] });
   }
 
   private async save(saved: Saved): Promise<void> {

@@ -14,13 +14,9 @@ import type { PdState } from "./pd_state.js";
 
 export const MANIFEST_NAME = "manifest.json";
 const BR_META_NAME = "backupmeta";
-/**
- * Format 2 adds files of the kind "tidb", and format 3 transactional pairs that expire, which an older
- * program would restore forever. Format 4 adds parts in several files, of which an older undo would read only the
- * first, the keys of disabled keyspaces, which an older restore would skip, and large pairs. A backup
- * gets the lowest number that covers what it holds.
- */
-const FORMAT_NUMBERS = [1, 2, 3, 4];
+/** Each earlier format is a subset of this one, so one reader serves them all. */
+const FORMAT = 4;
+const READABLE_FORMATS = [1, 2, 3, FORMAT];
 const FILES_ASKED_MAX = 32;
 
 /** Where the pairs of a file belong. */
@@ -39,10 +35,6 @@ export interface BackupFile extends Part, SavedTotals {
   readonly name: string;
   readonly size: number;
   readonly sha256: string;
-  /** Present if the file has a transactional pair that expires. */
-  readonly hasTxnExpiry?: boolean;
-  /** Present if it has a pair above 126 MiB. */
-  readonly hasLargePair?: boolean;
 }
 
 export interface Manifest {
@@ -91,16 +83,8 @@ export function filesByPart(files: readonly BackupFile[]): readonly (readonly Ba
   return [...parts.values()];
 }
 
-function formatOf({ files, pd }: ManifestContent): number {
-  const hasDisabled = pd.keyspaces.some(({ state }) => state === "DISABLED");
-  const isCut = filesByPart(files).length < files.length;
-  if (isCut || hasDisabled || files.some(({ hasLargePair }) => hasLargePair === true)) return 4;
-  if (files.some(({ hasTxnExpiry }) => hasTxnExpiry === true)) return 3;
-  return files.some(({ kind }) => kind === "tidb") ? 2 : 1;
-}
-
 export async function writeManifest(place: BackupLocation, content: ManifestContent): Promise<Manifest> {
-  const manifest = { format: formatOf(content), ...content };
+  const manifest = { format: FORMAT, ...content };
   const whole = { ...manifest, sha256: checksumOf(manifest) };
   await place.replace(MANIFEST_NAME, utf8(`${JSON.stringify(whole, null, 2)}\n`));
   return manifest;
@@ -137,7 +121,7 @@ export async function readManifest(place: BackupLocation): Promise<Manifest> {
   }
   const manifest = parsed(text);
   if (manifest === undefined) throw new ToolError(`${path} is damaged; take another copy`);
-  if (FORMAT_NUMBERS.includes(manifest.format)) return manifest;
+  if (READABLE_FORMATS.includes(manifest.format)) return manifest;
   throw new ToolError(`${path} has format ${manifest.format}; use the version of Rutile that wrote it`);
 }
 

@@ -42,7 +42,7 @@ const pack = promisify<Uint8Array, ZlibOptions, Buffer>(deflateRaw);
 const unpack = promisify<Uint8Array, ZlibOptions, Buffer>(inflateRaw);
 
 /** Older versions read no block with such a pair. */
-export function isLargePair({ key, value }: DataPair): boolean {
+function isLargePair({ key, value }: DataPair): boolean {
   return key.length + value.length > PACKED_PAIR_BYTES_MAX;
 }
 

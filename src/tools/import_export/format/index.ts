@@ -7,7 +7,7 @@ import { jsonlDecoder, jsonlEncoder } from "./jsonl.js";
 import { DataError, type Decoder, type Encoder } from "./pair.js";
 import { headText, peek } from "./text.js";
 
-export { encodeBlock, isLargePair } from "./binary.js";
+export { encodeBlock } from "./binary.js";
 export type { ColumnChoice } from "./columns.js";
 export {
   DataError,

@@ -184,7 +184,7 @@ test("neither a lost piece, a lost journal nor a forgotten lock stops a base", a
   assert.match(await failureOf(run(where, {})), "txn.2.bin was removed or changed");
 });
 
-test("it goes on from the journal of an older version, which lists whole parts", async () => {
+test("it writes all parts again after a journal from before 0.4.0, which lists whole parts", async () => {
   const where = tmpDir("bases");
   const { files } = await run(where, { saveMs: Infinity });
   const base = join(where, "base");
@@ -194,8 +194,8 @@ test("it goes on from the journal of an older version, which lists whole parts",
   const finished = files.slice(0, -1).map((file) => ({ file, leftOut: [] }));
   const saved = { clusterId, layout: JSON.stringify(["V1", parts]), timestamp, finished };
   writeFileSync(join(base, "backup.part.json"), JSON.stringify(saved));
-  const manifest = await killed(where);
-  assert.equal([manifest?.format, manifest?.files], [1, files]);
+  assert.equal((await run(where, { saveMs: Infinity })).files, files);
+  await done("backup", "verify", base);
 });
 
 test.run();

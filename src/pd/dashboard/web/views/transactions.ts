@@ -88,7 +88,7 @@ export const TRANSACTIONS: View = {
     const commands = known.flatMap(({ id, value }) =>
       value.commands.oldest.map((command) => ({ ...command, store: id })),
     );
-    const contended = known.flatMap(({ value }) => value.contended_keys ?? []);
+    const contended = known.flatMap(({ value }) => value.contended_keys);
     contended.sort((a, b) => b.conflicts + b.waits - a.conflicts - a.waits);
     return [
       storeProblems(answers.stores),
