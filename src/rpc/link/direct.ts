@@ -174,7 +174,7 @@ export interface WriteResponse {
    * A unique timestamp that the client can use as the start_ts of a later write. Only sent if the request had a
    * start_ts.
    */
-  readonly spareTs?: bigint | undefined;
+  readonly prefetchedTs?: bigint | undefined;
 }
 
 export function packRead({ context, keys, ts }: ReadRequest): Uint8Array {
@@ -296,33 +296,33 @@ export function stampRequestOf(bytes: Uint8Array): Started<StampRequest> {
  * The parts are: commit_ts, the prefetched timestamp, the three fields of Seen, the conflict, and the lock. A commit_ts
  * of 0 means that the write was refused.
  */
-export function packWriteResponse({ outcome, spareTs }: WriteResponse): Uint8Array {
-  const spare = partOf(spareTs);
+export function packWriteResponse({ outcome, prefetchedTs }: WriteResponse): Uint8Array {
+  const prefetched = partOf(prefetchedTs);
   const seenParts = (seen: Seen | undefined): Part[] =>
     seen ? [seen.value, u64Bytes(seen.expiresTs), u64Bytes(seen.ts)] : [];
   const refusal = (...errors: Part[]): Uint8Array =>
-    packParts([partOf(0n), spare, undefined, undefined, undefined, ...errors]);
+    packParts([partOf(0n), prefetched, undefined, undefined, undefined, ...errors]);
   switch (outcome.kind) {
     case "written":
       assert(outcome.commitTs !== 0n, "what is written has a timestamp");
-      return packParts([partOf(outcome.commitTs), spare, ...seenParts(outcome.seen)]);
+      return packParts([partOf(outcome.commitTs), prefetched, ...seenParts(outcome.seen)]);
     case "unchanged":
-      return packParts([undefined, spare, ...seenParts(outcome.seen)]);
+      return packParts([undefined, prefetched, ...seenParts(outcome.seen)]);
     case "conflict":
       return refusal(outcome.error);
     case "locked":
       return refusal(undefined, outcome.error);
     case "declined":
-      return packParts([partOf(0n), spare]);
+      return packParts([partOf(0n), prefetched]);
   }
 }
 
 export function writeResponseOf(bytes: Uint8Array): WriteResponse {
-  const [commit, spare, value, expiry, read, conflict, lock] = partsOf(bytes) ?? [];
-  const [commitTs, spareTs] = [numberOf(commit), numberOf(spare)];
+  const [commit, prefetched, value, expiry, read, conflict, lock] = partsOf(bytes) ?? [];
+  const [commitTs, prefetchedTs] = [numberOf(commit), numberOf(prefetched)];
   const seen = read && { value, expiresTs: numberOf(expiry) ?? 0n, ts: leadingU64(read) };
-  if (commitTs) return { outcome: { kind: "written", commitTs, seen }, spareTs };
-  if (commitTs === undefined && seen) return { outcome: { kind: "unchanged", seen }, spareTs };
-  if (conflict) return { outcome: { kind: "conflict", error: conflict }, spareTs };
-  return { outcome: lock ? { kind: "locked", error: lock } : WRITE_DECLINED, spareTs };
+  if (commitTs) return { outcome: { kind: "written", commitTs, seen }, prefetchedTs };
+  if (commitTs === undefined && seen) return { outcome: { kind: "unchanged", seen }, prefetchedTs };
+  if (conflict) return { outcome: { kind: "conflict", error: conflict }, prefetchedTs };
+  return { outcome: lock ? { kind: "locked", error: lock } : WRITE_DECLINED, prefetchedTs };
 }

@@ -25,7 +25,7 @@ export interface ServerOptions {
   readonly headerListMaxBytes: number;
   /**
    * Whether requests of BatchCommands are served together where possible; false = each takes the
-   * complete path, like a unary call (server.enable-request-batch).
+   * full path, like a unary call (server.enable-request-batch).
    */
   readonly enableRequestBatch: boolean;
   /** Requests that one BatchCommands message may carry. */

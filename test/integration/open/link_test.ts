@@ -1,5 +1,5 @@
 /**
- * Calls of open() over the network: how many round trips they take, and that they act as on the complete path, also
+ * Calls of open() over the network: how many round trips they take, and that they act as on the full path, also
  * when requests or answers get lost.
  *
  * @full

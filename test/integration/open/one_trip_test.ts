@@ -1,6 +1,6 @@
 /**
  * Single calls on a store in this process: how many round trips they take, and that they act as on the
- * complete path, which `batchCommands: false` chooses.
+ * full path, which `batchCommands: false` chooses.
  */
 
 import { mock } from "node:test";
@@ -88,7 +88,7 @@ test("both paths answer alike and leave earlier snapshots alone, also if a guest
   assert.equal(await asGuest(fault, (db) => historyOf(db, seed)), expected, `SEED=${seed}`);
 });
 
-test("calls that meet the locks of a commit take the complete path", () =>
+test("calls that meet the locks of a commit take the full path", () =>
   using({}, async (db) => {
     await db.put("a", "old");
     const held: (() => void)[] = [];

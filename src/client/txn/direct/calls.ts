@@ -209,8 +209,8 @@ export async function sendWrite(
     noteFailure(op, route, reply.error);
     return reply.error.sent ? { kind: "unknown", why: reply.error.message } : WRITE_DECLINED;
   }
-  const { outcome, spareTs } = writeResponseOf(reply.value);
-  if (spareTs !== undefined) prefetched.add(spareTs, leaseTimeOf(parts.time));
+  const { outcome, prefetchedTs } = writeResponseOf(reply.value);
+  if (prefetchedTs !== undefined) prefetched.add(prefetchedTs, leaseTimeOf(parts.time));
   if (outcome.kind === "written") assert(outcome.commitTs > (startTs ?? 0n), "a write commits above its start_ts");
   // The Regions may have gained replicas, and no error on the full path would report that.
   if (outcome.kind === "declined")

@@ -5,7 +5,7 @@
 import { WINDOW_CALLS } from "../order/window.js";
 
 /** An older timestamp could be below the GC safe point, where the outcome of a write is unknown. */
-export const SPARE_AGE_MAX_MS = 60_000;
+export const PREFETCHED_AGE_MAX_MS = 60_000;
 
 export class PrefetchedTimestamps {
   /** Oldest first. */
@@ -17,8 +17,8 @@ export class PrefetchedTimestamps {
 
   /** Returns the newest one, because the fewest keys have been written since. */
   take(nowMs: number): bigint | undefined {
-    const spare = this.#kept.pop();
-    if (spare === undefined || nowMs - spare.atMs < SPARE_AGE_MAX_MS) return spare?.ts;
+    const newest = this.#kept.pop();
+    if (newest === undefined || nowMs - newest.atMs < PREFETCHED_AGE_MAX_MS) return newest?.ts;
     this.#kept.length = 0;
     return undefined;
   }

@@ -70,7 +70,7 @@ export class SlowPath {
   /** As `dispatch`, for a request that is decoded already. */
   resume(origin: Origin, request: object): void {
     const rpc = this.rpcs.get(origin.cmd);
-    assert(rpc !== undefined, "a command of a group has a complete path");
+    assert(rpc !== undefined, "a command of a group has a full path");
     this.admit(rpc, origin, 0, () => rpc.run(this.context, request, origin.stream));
   }
 

@@ -55,7 +55,7 @@ interface WriteTimes {
   readonly nowTs: bigint;
   /** The client's, and the one that it gets in exchange. Without them, the write begins at `nowTs`. */
   readonly startTs: bigint | undefined;
-  readonly spareTs: bigint | undefined;
+  readonly prefetchedTs: bigint | undefined;
 }
 
 export class DirectCalls {
@@ -113,7 +113,7 @@ export class DirectCalls {
     const { ctx, message } = this.commits.contextOf(context);
     const { txn } = this.context.storage;
     const updateAt = (times: WriteTimes): Answer<LinkResponse> => {
-      const { nowTs, spareTs } = times;
+      const { nowTs, prefetchedTs } = times;
       // It never waits: what it decides at `nowTs` would be outdated by the wait.
       // The spread comes last: after a leading one, V8 gives each such object a shape of its own.
       const atOnce = { mustNotWait: true, ...ctx };
@@ -122,7 +122,7 @@ export class DirectCalls {
         const { expiresTs: keptTs = 0n, value: present } = reply.value;
         const seen = { value: present, expiresTs: keptTs, ts: nowTs };
         const next = updated(kind, present, operand, value);
-        if (next === false) return answerOf({ kind: "unchanged", seen }, spareTs);
+        if (next === false) return answerOf({ kind: "unchanged", seen }, prefetchedTs);
         const expiresTs = life === undefined ? keptTs : expiryOf(life, nowTs);
         const op = expiresTs === 0n ? Op.Put : Op.PutExpiring;
         const mutation = next ? { op, key, value: next, expiresTs: fromBigInt(expiresTs) } : { op: Op.Del, key };
@@ -188,13 +188,16 @@ export class DirectCalls {
     return answered(this.timestamps(count), (ts) => (typeof ts === "bigint" ? use(ts) : DECLINED));
   }
 
-  /** The spare is the least that commit_ts can be. So a client seldom meets its own last write above its start_ts. */
+  /**
+   * Takes the timestamps of a write, and one more that the client can use as its next start_ts. This write usually
+   * commits at exactly that timestamp, so the client's next write rarely finds it above its own start_ts.
+   */
   private writing(
     startTs: bigint | undefined,
     write: (times: WriteTimes) => Answer<LinkResponse>,
   ): Answer<LinkResponse> {
-    if (startTs === undefined) return this.atPresent(1, (nowTs) => write({ nowTs, startTs, spareTs: undefined }));
-    return this.atPresent(2, (spareTs) => write({ nowTs: spareTs - 1n, startTs, spareTs }));
+    if (startTs === undefined) return this.atPresent(1, (nowTs) => write({ nowTs, startTs, prefetchedTs: undefined }));
+    return this.atPresent(2, (prefetchedTs) => write({ nowTs: prefetchedTs - 1n, startTs, prefetchedTs }));
   }
 
   private readAt({ context, keys: given }: ReadRequest, ts: bigint): Answer<Uint8Array> {
@@ -213,20 +216,20 @@ export class DirectCalls {
 
   private async commitAtOnce(
     prewrite: Uint8Array,
-    { nowTs, spareTs, startTs }: WriteTimes,
+    { nowTs, prefetchedTs, startTs }: WriteTimes,
     { mayWait, readTs }: PrewriteTerms,
     seen?: Seen,
   ): Promise<LinkResponse> {
     const whole = stamped(prewrite, startTs, nowTs);
     const outcome = await this.commits.run(whole, { readTs, mayWait });
-    if (outcome.kind !== "written") return answerOf(outcome, spareTs);
-    return answerOf({ kind: "written", commitTs: outcome.commitTs, seen }, spareTs);
+    if (outcome.kind !== "written") return answerOf(outcome, prefetchedTs);
+    return answerOf({ kind: "written", commitTs: outcome.commitTs, seen }, prefetchedTs);
   }
 }
 
 /** An unknown outcome must not look like an answer, so it ends the call as a lost connection would. */
-function answerOf(outcome: WriteOutcome, spareTs?: bigint): LinkResponse {
-  return outcome.kind === "unknown" ? unavailable(outcome.why) : packWriteResponse({ outcome, spareTs });
+function answerOf(outcome: WriteOutcome, prefetchedTs?: bigint): LinkResponse {
+  return outcome.kind === "unknown" ? unavailable(outcome.why) : packWriteResponse({ outcome, prefetchedTs });
 }
 
 /** A `maxCommitTs` of 0n is no bound. */

@@ -51,11 +51,11 @@ test("writes and updates", () => {
   const answer = (it: direct.WriteResponse, hex: string) =>
     both(it, hex, direct.packWriteResponse, direct.writeResponseOf);
   const seen = { value: V, expiresTs: 0n, ts: 6n };
-  answer({ outcome: { kind: "declined" }, spareTs: 4n }, `00 ${u64(0)} ${u64(4)}`);
-  answer({ outcome: { kind: "unchanged", seen }, spareTs: undefined }, `00 00 00 02bb ${u64(0)} ${u64(6)}`);
-  answer({ outcome: { kind: "written", commitTs: 7n, seen: undefined }, spareTs: 4n }, `00 ${u64(7)} ${u64(4)}`);
-  answer({ outcome: { kind: "conflict", error: V }, spareTs: undefined }, `00 ${u64(0)} 00 00 00 00 02bb`);
-  answer({ outcome: { kind: "locked", error: V }, spareTs: undefined }, `00 ${u64(0)} 00 00 00 00 00 02bb`);
+  answer({ outcome: { kind: "declined" }, prefetchedTs: 4n }, `00 ${u64(0)} ${u64(4)}`);
+  answer({ outcome: { kind: "unchanged", seen }, prefetchedTs: undefined }, `00 00 00 02bb ${u64(0)} ${u64(6)}`);
+  answer({ outcome: { kind: "written", commitTs: 7n, seen: undefined }, prefetchedTs: 4n }, `00 ${u64(7)} ${u64(4)}`);
+  answer({ outcome: { kind: "conflict", error: V }, prefetchedTs: undefined }, `00 ${u64(0)} 00 00 00 00 02bb`);
+  answer({ outcome: { kind: "locked", error: V }, prefetchedTs: undefined }, `00 ${u64(0)} 00 00 00 00 00 02bb`);
   both(
     { startTs: 3n, prewrite: V, hasExpiries: false, isBlind: false, mustNotWait: true },
     `00 ${u64(3)} 02bb 00 00 01`,
