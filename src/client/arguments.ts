@@ -174,15 +174,22 @@ export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8A
 
 /**
  * Throws InvalidArgument for a bound that omits the parts of its prefix: it would select all of them, or nothing.
- * Only bytes, and a string beside a string, may lie outside the prefix.
+ * If either is an array, only a bound in bytes may lie outside the prefix.
  */
-function checkBound(mode: KeyMode, what: string, bound: KeyLike | undefined, prefix: KeyLike | undefined): void {
-  if (!isSpelled(bound) || !isSpelled(prefix) || !(isArrayKey(bound) || isArrayKey(prefix))) return;
-  const [key, { end, start }] = [toKeyBytes(mode, what, bound), toPrefixRange(mode, prefix)];
+function checkBound(mode: KeyMode, what: "start" | "end", range: KeyRange<KeyLike>): void {
+  const { [what]: bound, prefix = "", startsWith } = range;
+  if (!isSpelled(bound) || !(isArrayKey(bound) || isArrayKey(prefix))) return;
+  // Among arrays, startsWith is about the next part, and the bound may differ there.
+  const { end, start } = toPrefixRange(mode, prefix, isArrayKey(bound) && isArrayKey(prefix) ? undefined : startsWith);
+  const key = toKeyBytes(mode, what, bound);
   if (keyInRange(key, start, end)) return;
+  const shown =
+    isArrayKey(prefix) && prefix.length === 0
+      ? "[]"
+      : quoteKey(isArrayKey(prefix) ? toKeyBytes(mode, "prefix", prefix) : start);
+  const fix = isArrayKey(bound) ? "repeat the parts of the prefix in it" : "pass an array with the parts of the prefix";
   throw invalidArgument(
-    `${what}: ${quoteKey(key)} does not begin with the prefix ${quoteKey(toKeyBytes(mode, "prefix", prefix))}; ` +
-      "a bound is a whole key, so repeat the parts of the prefix in it",
+    `${what}: ${quoteKey(key)} does not begin with the prefix ${shown}; a bound is a whole key, so ${fix}`,
   );
 }
 
@@ -193,9 +200,8 @@ function isSpelled(key: KeyLike | undefined): key is string | ArrayKey {
 /** Returns a range in request form: the keys of `[start, end)` that begin with `prefix`. */
 export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange {
   const { end, prefix, start, startsWith } = range;
-  const leading = prefix === undefined || prefix === "" ? startsWith : prefix;
-  checkBound(mode, "start", start, leading);
-  checkBound(mode, "end", end, leading);
+  checkBound(mode, "start", range);
+  checkBound(mode, "end", range);
   let from = start === undefined ? EMPTY_BYTES : toKeyBytes(mode, "start", start);
   let to = end === undefined ? EMPTY_BYTES : toKeyBytes(mode, "end", end);
   if (prefix !== undefined || isGiven(startsWith)) {

@@ -3,7 +3,7 @@
  * too. With --array the argument is the array. Without it, it is the text, unless only the array exists.
  */
 import { InvalidArgumentError, type Option } from "commander";
-import { compareBytes, EMPTY_BYTES, keyInRange, prefixNext, utf8, utf8Decode } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, keyInRange, prefixNext, startsWith, utf8, utf8Decode } from "../../base/index.js";
 import { arrayPrefixRange, encodeArrayKey, type KeyPart, parseArrayKey, textOrHex } from "../../format/codec/index.js";
 import { RangeSet } from "../../tools/import_export/index.js";
 import { listOption } from "../repeats.js";
@@ -15,6 +15,7 @@ export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' 
 const BRACKET = utf8("[");
 
 export interface ArrayFlags {
+  /** False with --no-array. */
   readonly array?: boolean;
 }
 
@@ -59,8 +60,6 @@ export const prefixOption = (): Option => listOption("--prefix <key>", "only key
 export function checkBounds(bounds: readonly string[], prefixes: readonly string[]): void {
   const hasText = prefixes.some((prefix) => parseArrayKey(prefix) === undefined);
   for (const bound of bounds) {
-    // Both may be texts, even if they are spelled as arrays.
-    if (prefixes.some((prefix) => bound.startsWith(prefix))) continue;
     const parts = parseArrayKey(bound);
     if (parts === undefined && (hasText || bound.startsWith("0x"))) continue;
     const key = parts === undefined ? utf8(bound) : encodeArrayKey(parts);
@@ -76,7 +75,9 @@ export function checkBounds(bounds: readonly string[], prefixes: readonly string
 /** Returns the bounds of each prefix. Several prefixes select what each of them would select alone. */
 export function boundsOf({ end = EMPTY_BYTES, prefix = [EMPTY_BYTES], start = EMPTY_BYTES }: RangeArguments): Bounds[] {
   const texts = (given: readonly Uint8Array[]): string[] => given.map((it) => textOrHex(it));
-  checkBounds(texts([start, end]), texts(prefix));
+  // Here a bound and its prefix may be texts, even if they are spelled as arrays.
+  const others = [start, end].filter((bound) => !prefix.some((each) => startsWith(bound, each)));
+  checkBounds(texts(others), texts(prefix));
   return prefix.map((each) => ({ start, end, prefix: each }));
 }
 
@@ -101,11 +102,11 @@ export async function keysNamed(
 /** Returns the range that arguments name. Those that are spelled as arrays are all arrays, or all texts. */
 export async function rangeNamed(
   given: Bounds,
-  { array = false }: ArrayFlags,
+  { array }: ArrayFlags,
   hasKeys: (range: Bounds) => Promise<boolean>,
 ): Promise<Bounds> {
-  if (!array && (await meansTexts(given, hasKeys))) return given;
-  const isArray = (argument: Uint8Array): boolean => array || isSpelledAsArray(argument);
+  if (array === undefined ? await meansTexts(given, hasKeys) : !array) return given;
+  const isArray = (argument: Uint8Array): boolean => array ?? isSpelledAsArray(argument);
   const keyOf = (argument: Uint8Array) => (isArray(argument) ? encodeArrayKey(partsOf(argument)) : argument);
   const { prefix } = given;
   let [start, end] = [keyOf(given.start), keyOf(given.end)];
