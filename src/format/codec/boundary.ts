@@ -3,6 +3,7 @@
  * are. All others are encoded, and a client of such keys refuses a Region with any other boundary. Ours
  * takes all that a store makes (boundaryFor, txnKeyFrom).
  */
+import { compareBytes } from "../../base/index.js";
 import { memcomparableScan } from "../../base/kernel/index.js";
 import { API_VERSION, keyModeOf } from "./api_version.js";
 import { keyToRaw, userKeyFrom } from "./key.js";
@@ -23,6 +24,12 @@ export function isEncodedKey(bytes: Uint8Array): boolean {
 export function boundaryFor(key: Uint8Array): Uint8Array {
   const end = memcomparableScan(key, 0, key.length, 0);
   return end < 0 ? key : key.subarray(0, end);
+}
+
+/** Returns the new boundaries, ascending, for keys inside a Region. Several keys can give the same one, or none. */
+export function boundariesIn(region: { readonly startKey: Uint8Array }, keys: readonly Uint8Array[]): Uint8Array[] {
+  const above = keys.map(boundaryFor).filter((key) => compareBytes(key, region.startKey) > 0);
+  return above.sort(compareBytes).filter((key, i) => compareBytes(above[i - 1] ?? region.startKey, key) < 0);
 }
 
 /** The encoding leaves so many bytes of a key as they are, and fills a shorter one with zeros. */

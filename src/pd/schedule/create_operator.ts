@@ -1,5 +1,6 @@
 /** Builds the operators that checkers, schedulers and people ask for. PURE. */
 import { err, ok } from "../../base/index.js";
+import { boundariesIn } from "../../format/codec/index.js";
 import { PEER_ROLE, type PeerInfo } from "../../format/region/index.js";
 import { inJointState, isLearner, type RegionInfo, storePeer } from "../core/index.js";
 import { type BuildOptions, type Built, buildOperator } from "./builder.js";
@@ -155,16 +156,20 @@ export function leaveJointOperator(context: FilterContext, region: RegionInfo): 
 }
 
 /**
- * Splits the region at `keys` (region keys inside it), or into halves by size if there are none.
+ * Splits the region at `wanted` (region keys inside it), or into halves by size if there are none.
  */
 export function splitRegionOperator(
   context: FilterContext,
   region: RegionInfo,
-  keys: readonly Uint8Array[],
+  wanted: readonly Uint8Array[],
   info: { readonly desc: string; readonly kind: "admin" | "split" },
 ): Built {
   if (region.leader === undefined) return err("the region has no leader");
   if (inJointState(region.meta.peers)) return err("the region is in a joint state");
+  const keys = boundariesIn(region.meta, wanted);
+  // The store would refuse, and the operator would keep repairs from the region until its time is up.
+  if (keys.length === 0 && wanted.length > 0)
+    return err("a split drops what follows an encoded key, and the region already starts at that key");
   const { startKey, endKey } = region.meta;
   const steps: OpStep[] = [{ kind: "split_region", startKey, endKey, keys }];
   const kinds: OperatorKind[] = [...new Set([info.kind, "split"] as const)];

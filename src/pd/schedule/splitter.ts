@@ -3,6 +3,7 @@
  * Source: pd pkg/schedule/splitter/region_splitter.go.
  */
 import { compareBytes } from "../../base/index.js";
+import { boundaryFor } from "../../format/codec/index.js";
 import type { RegionInfo } from "../core/index.js";
 import { splitRegionOperator } from "./create_operator.js";
 import type { OperatorController } from "./operator_controller.js";
@@ -31,10 +32,11 @@ export class RegionSplitter {
     return problems;
   }
 
-  /** Returns the regions that start at one of `keys`: what has been split. */
+  /** Returns the regions that start at the boundary for one of `keys`: what has been split. */
   found(keys: readonly Uint8Array[]): number[] {
     const { basic } = this.operators.context.cluster;
     const starts = keys
+      .map(boundaryFor)
       .map((key) => ({ key, region: basic.tree.search(key) }))
       .filter(({ key, region }) => region !== undefined && startsAt(region, key));
     return starts.map(({ region }) => (region as RegionInfo).meta.id);
@@ -43,13 +45,12 @@ export class RegionSplitter {
   private byRegion(keys: readonly Uint8Array[]): { region: RegionInfo; inside: Uint8Array[] }[] {
     const { basic } = this.operators.context.cluster;
     const groups = new Map<number, { region: RegionInfo; inside: Uint8Array[] }>();
-    for (const key of [...keys].sort(compareBytes)) {
+    for (const key of keys.map(boundaryFor).sort(compareBytes)) {
       const region = basic.tree.search(key);
       if (region === undefined || startsAt(region, key)) continue;
       const group = groups.get(region.meta.id) ?? { region, inside: [] };
       groups.set(region.meta.id, group);
-      const last = group.inside.at(-1);
-      if (last === undefined || compareBytes(last, key) !== 0) group.inside.push(key);
+      group.inside.push(key);
     }
     return [...groups.values()];
   }

@@ -1,7 +1,7 @@
 /** Turns split requests and PD's orders into admin commands of the region. */
-import { compareBytes, err } from "../../../base/index.js";
-import { boundaryFor } from "../../../format/codec/index.js";
-import { notLeader, type Region, type RegionOrder, refusal } from "../../../format/region/index.js";
+import { err } from "../../../base/index.js";
+import { boundariesIn } from "../../../format/codec/index.js";
+import { notLeader, type RegionOrder, refusal } from "../../../format/region/index.js";
 import type { PeerContext } from "../peer/context.js";
 import type { Peer } from "../peer/peer.js";
 import type { SplitRequest } from "../types/commands.js";
@@ -41,13 +41,6 @@ export function onSplitRequest(peer: Peer, ctx: PeerContext, request: SplitReque
   if (request.splitKeys.length === 0) ctx.splitCheck.halve(peer.region, request);
   else if (splitKeys.length > 0) ctx.pdTasks.askSplit(peer.region, peer.self, { ...request, splitKeys });
   else request.done(err(refusal(`region ${peer.regionId} cannot be split among the versions of its first key`)));
-}
-
-/** Returns the new boundaries for ascending keys inside a region. Several keys can give the same one. */
-function boundariesIn({ startKey }: Region, keys: readonly Uint8Array[]): Uint8Array[] {
-  const isNew = (key: Uint8Array, before = startKey): boolean =>
-    compareBytes(key, before) > 0 && compareBytes(key, startKey) > 0;
-  return keys.map(boundaryFor).filter((key, i, all) => isNew(key, all[i - 1]));
 }
 
 /** Whether a client gave no split keys; only PD may let the store choose them. */

@@ -1,6 +1,7 @@
 /** Placement rules obeyed: how replicas fit them, what the rule checker does, where leaders may go. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { keyFromRaw } from "../../../../src/format/codec/index.js";
 import { type Rule, ruleFromJson } from "../../../../src/pd/placement/index.js";
 import {
   fitRegion,
@@ -119,6 +120,14 @@ test("a region splits where other rules or labels begin", () => {
   const fixture = cluster(ANY3, { bordersIn: () => [border] });
   assert.match(checked(fixture, { peers: "1 2" }), /^rule-split-region {split: at 1 keys}/);
   assert.equal(fixture.orders[0]?.splitRegion?.keys, [border]);
+});
+
+test("a region is repaired although a rule begins where no store can split it", () => {
+  const startKey = keyFromRaw(Uint8Array.of(0, 1));
+  const fixture = cluster(ANY3, { bordersIn: () => [Uint8Array.of(...startKey, 7)] });
+  const region = fixture.region(1, { peers: "1 2" });
+  fixture.coordinator.checkers.check({ ...region, meta: { ...region.meta, startKey } });
+  assert.is(fixture.operators.get(1)?.desc, "add-rule-peer");
 });
 
 test("schedule=deny stops checkers and schedulers, not people", () => {

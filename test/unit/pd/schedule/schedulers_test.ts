@@ -1,6 +1,7 @@
 /** Schedulers on clusters set by hand: what is moved, and what is left. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { boundariesIn, keyFromRaw } from "../../../../src/format/codec/index.js";
 import type { StoreInfo } from "../../../../src/pd/core/index.js";
 import { SPLIT_REST_MS } from "../../../../src/pd/schedule/recent_splits.js";
 import { BalanceLeader, leaderTolerance } from "../../../../src/pd/schedule/schedulers/balance_leader.js";
@@ -275,6 +276,11 @@ test("splits on request: one operator a region, keys that are boundaries already
     ],
   );
   assert.equal(splitter.found(keys), [1]);
+});
+
+test("keys in any order give each of their boundaries once, and never the start of the region", () => {
+  const at = (key: number, ...rest: number[]) => Uint8Array.of(...keyFromRaw(Uint8Array.of(key)), ...rest);
+  assert.equal(boundariesIn({ startKey: at(1) }, [at(3, 9), at(1, 9), at(2), at(3, 8)]), [at(2), at(3)]);
 });
 
 test.run();
