@@ -36,7 +36,7 @@ import {
   JobTally,
   type PairSource,
   putJobsBack,
-  restoresSchedule,
+  queueOfSchedule,
   roleOf,
   takeJobsAway,
 } from "./undo_jobs.js";
@@ -124,7 +124,10 @@ function isSame(a: KeyChange, b: KeyChange): boolean {
   return haveSameEnd && a.value !== undefined && b.value !== undefined && equalBytes(a.value, b.value);
 }
 
-/** Jobs are not compared, but only tallied. `onChange` gets each difference, and the deletion of each present job. */
+/**
+ * Jobs are not compared, but only tallied. `onChange` gets each difference, the deletion of each present job, and each
+ * past schedule.
+ */
 async function compare(
   { isTxn, keys }: UndoOrder,
   { past, present }: Sides,
@@ -145,7 +148,11 @@ async function compare(
     if ((was ?? is) !== undefined) continue;
     const wanted = then !== undefined && (then.expiresTs === 0n || then.expiresTs > nowTs) ? then : undefined;
     const key = (wanted ?? now)?.key;
-    if (key === undefined || (wanted && now && isSame(wanted, now))) continue;
+    if (key === undefined) continue;
+    if (wanted && now && isSame(wanted, now)) {
+      if (isTxn && queueOfSchedule(wanted) !== undefined) await onChange(wanted);
+      continue;
+    }
     let action: UndoAction = now === undefined ? "restore" : "change";
     if (wanted === undefined) action = "delete";
     counts[action]++;
@@ -174,7 +181,7 @@ async function writeDifferences(
     written.pairs++;
     written.bytes += change.key.length + (change.value?.length ?? 0);
     progress.show(written, () => undefined);
-    if (order.isTxn && restoresSchedule(change)) schedules.push(change);
+    if (order.isTxn && queueOfSchedule(change) !== undefined) schedules.push(change);
     else await queue.put(change);
   });
   await queue.end();

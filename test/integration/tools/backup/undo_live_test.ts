@@ -139,6 +139,27 @@ test("a schedule that an undo brings back starts only when the other keys are ba
     assert.is(await seen, 6000);
   }));
 
+test("schedules rest during an undo, and are those of the target time after it", () =>
+  withStore({}, async ({ json }, ctl) => {
+    const [queue, records] = [json.queue("a"), { prefix: ["z"] }];
+    await json.batchPut(Array.from({ length: 6000 }, (_, id) => ({ key: ["z", id], value: id })));
+    const yearly = { cron: "0 0 1 1 *" };
+    await queue.schedule("kept", yearly, 1);
+    const at = await json.timestamp();
+    await Promise.all([queue.schedule("added", yearly, 1), json.deleteRange(records)]);
+    const watch = json.watch(records);
+    await watch.ready;
+    const undone = ctl("undo", "--at", `${at}`, "--yes");
+    const { value: first } = await watch.next();
+    await watch.return();
+    assert.match(await undone, "6000 to restore, 0 to change, 1 to delete");
+    assert.ok(first);
+    const schedules = { prefix: ["a", "job-schedule"] };
+    const meanwhile = await json.snapshot(first.timestamp);
+    assert.is(await meanwhile.count(schedules).finally(() => meanwhile.close()), 0);
+    assert.equal([await json.count(schedules), await json.count({ prefix: [...schedules.prefix, "kept"] })], [1, 1]);
+  }));
+
 test("each payment counts once, although workers are busy during the undo", () =>
   withStore({}, async ({ json }, ctl) => {
     const JOBS = 150;
