@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { EMPTY_BYTES, GIB, MIB } from "../../src/base/index.js";
+import { BUILD_ID, EMPTY_BYTES, GIB, MIB } from "../../src/base/index.js";
 import { fromBigInt, pdpb } from "../../src/format/pb/index.js";
 import { initialRegion, type PdReply, PEER_ROLE } from "../../src/format/region/index.js";
 import { PdClient } from "../../src/pd_client/index.js";
@@ -36,7 +36,7 @@ function must<T>(reply: PdReply<T>): T {
 }
 
 function storeOf(id: number) {
-  const about = { statusAddress: "", version: "8.5.0", gitHash: "", deployPath: "", labels: [] };
+  const about = { statusAddress: "", version: "8.5.0", gitHash: BUILD_ID, deployPath: "", labels: [] };
   return { id, address: `store-${id}.invalid:20160`, startTimestamp: 1, ...about };
 }
 

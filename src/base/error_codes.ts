@@ -357,7 +357,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Client:WatchUnsupported": {
     cause: "The stores have no change feed for a watch, or none for this kind of key.",
-    remedy: "Upgrade all stores to Rutile 0.3.0 or later; raw pairs also need API V2.",
+    remedy: "Use Rutile's stores; raw pairs also need API V2.",
   },
   "RUTILE:Client:LockLost": {
     cause: "A lock acquired with lock() was released, was not renewed in time, or has another holder.",

@@ -12,7 +12,7 @@ import type { FeedCall, FeedListener } from "./rpc/feed_call.js";
 /** Regions, stores and timestamps. */
 export type PdPort = Pick<PdClient, "getRegion" | "getPrevRegion" | "getStore" | "getTimestamps" | "close"> &
   /** Without them, the client holds back neither GC nor the removal of raw versions, and knows of no restore. */
-  Partial<Pick<PdClient, "updateServiceGcSafePoint" | "agreeOnCapabilities" | "getHistory">>;
+  Partial<Pick<PdClient, "updateServiceGcSafePoint" | "agreeOnFeeds" | "getHistory">>;
 
 /** The interface for sending requests to stores. */
 export interface StoreRpc {

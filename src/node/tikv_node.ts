@@ -20,7 +20,7 @@ import {
 import { assert, formatSize, Prng, reportedElsewhere } from "../base/index.js";
 import { type Kernels, loadKernels } from "../base/kernel/index.js";
 import { realTimers } from "../base/timers/index.js";
-import { type Engine, markExpiryFormat, openEngine, type ReadOnlyOptions } from "../engine/index.js";
+import { type Engine, openEngine, type ReadOnlyOptions } from "../engine/index.js";
 import { OWN_CALLER } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
@@ -172,12 +172,6 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
       ownTimestamp: () => running.store && options.ownTso?.timestampsAtOnce?.(1, running.store.storage.clusterId),
       newestIssued: () => running.store && options.ownTso?.newestIssued?.(running.store.storage.clusterId),
       snapFiles: openSnapFiles(readOnly ? "" : dataDir),
-      onCapabilityInUse: (capability) => {
-        const isOnDisk = engine.binding !== "memory" && !readOnly;
-        // Where PD refuses no store, the directory does: every version that opens this format has all lasting ones.
-        const raisesFormat = capability === "txn-expiry" || pd.admitsOldStores;
-        if (raisesFormat && isOnDisk) markExpiryFormat(join(dataDir, ENGINE_DIR));
-      },
       transport: (hooks) => raft.start(hooks).transport,
       checkLeader: {
         send: (...leaders) => raft.running?.checkLeader.send(...leaders),

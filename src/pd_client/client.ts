@@ -5,10 +5,11 @@
  * Nothing here waits for PD to start: a call that finds no leader says "unavailable" and the caller
  * decides how long to retry. Not here: region caches, the store's heartbeat schedule.
  */
-import { err, ok } from "../base/index.js";
+import { err, ok, whyTooOld } from "../base/index.js";
 import { methodInfo, toBigInt } from "../format/pb/index.js";
 import {
-  type CapabilityState,
+  type FeedQuestion,
+  type FeedTerms,
   idFromPb,
   type KnownRegion,
   type MarksAnswer,
@@ -25,9 +26,9 @@ import {
 } from "../format/region/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
 import { PdCaller } from "./caller.js";
-import { CapabilityCalls } from "./capabilities.js";
 import { converted, keyspaceInfo, storeMessage } from "./convert.js";
 import { isUnimplemented, unavailable } from "./failure.js";
+import { agreeOnFeeds } from "./feed_terms.js";
 import * as gc from "./gc.js";
 import { type OnRegionOrder, RegionHeartbeats, reportMinResolvedTs, storeHeartbeat } from "./heartbeat.js";
 import { exchangeMarks } from "./marks.js";
@@ -57,9 +58,8 @@ export class PdClient {
   private readonly tso: TsoClient;
   readonly recovery: RecoveryCalls;
   private readonly heartbeats: RegionHeartbeats;
-  private readonly capabilities: CapabilityCalls;
-  /** Whether this is the client of a store whose PD keeps no marks. Such a PD may admit stores of any version. */
-  private checksStores = false;
+  /** The stores that were logged as too old; at most all that PD knows. */
+  private readonly tooOldIds = new Set<number>();
 
   /** How it connects, for others that talk to the same cluster. */
   readonly tls: ClientTls | undefined;
@@ -73,7 +73,6 @@ export class PdClient {
     this.tso = new TsoClient(this.members, options);
     this.recovery = new RecoveryCalls(this.caller);
     this.heartbeats = new RegionHeartbeats(this.caller);
-    this.capabilities = new CapabilityCalls(this.caller);
   }
 
   /** Returns the cluster's id, as GetMembers reported it. */
@@ -117,25 +116,18 @@ export class PdClient {
     return reply.ok ? ok(undefined) : reply;
   }
 
-  /** Registers a store, or its new address, labels and version. */
+  /** Registers a store, or its new address, labels and version. Refused under a PD that is older than 0.7.0. */
   async putStore(store: StoreInfo): Promise<PdReply<void>> {
+    const terms = await this.agreeOnFeeds({});
+    if (!terms.ok) return terms;
     const message = storeMessage(store);
     const reply = await this.caller.call(PUT_STORE, (header) => ({ header, store: message }));
     return reply.ok ? ok(undefined) : reply;
   }
 
-  /**
-   * Returns what the members understand, after PD has taken `wanted` into use where all do. With
-   * `rawLossTs`, a store announces up to where it will remove the history of raw keys, and with
-   * `unloggedMs` for how long it may make writes that the change feed does not show.
-   */
-  agreeOnCapabilities(wanted: readonly string[], rawLossTs = 0n, unloggedMs = 0): Promise<PdReply<CapabilityState[]>> {
-    return this.capabilities.agree(wanted, rawLossTs, unloggedMs);
-  }
-
-  /** Whether the last agreement on capabilities was made under a PD that admits stores of any version. */
-  get admitsOldStores(): boolean {
-    return this.capabilities.isInEtcd;
+  /** Returns what stores owe to feeds; undefined under TiKV's PD, which keeps no such record. */
+  agreeOnFeeds(question: FeedQuestion): Promise<PdReply<FeedTerms | undefined>> {
+    return agreeOnFeeds(this.caller, question);
   }
 
   /** Returns how the continuous backup fares. Only Rutile's PD answers. */
@@ -152,17 +144,10 @@ export class PdClient {
     }));
   }
 
-  /**
-   * Reports what a store remembers, and returns PD's marks. TiKV's PD and older versions keep none, and refuse
-   * no store. A store asks before and after it registers, so this is where it then refuses itself if it is too old.
-   */
+  /** Reports what a store remembers, and returns PD's marks. TiKV's PD keeps none. */
   async exchangeMarks(report: MarksReport): Promise<PdReply<MarksAnswer>> {
     const reply = await exchangeMarks(this.caller, report);
-    if (reply.ok) this.checksStores = false;
-    if (reply.ok || !isUnimplemented(reply.error)) return reply;
-    this.checksStores = true;
-    const admitted = await this.capabilities.admitOwn(report.storeId, report.address);
-    return admitted.ok ? ok({ marks: NO_MARKS, generation: 0 }) : admitted;
+    return reply.ok || !isUnimplemented(reply.error) ? reply : ok({ marks: NO_MARKS, generation: 0 });
   }
 
   /** Returns a store; undefined if PD does not know it. */
@@ -206,7 +191,10 @@ export class PdClient {
     return region.getRegionById(this.caller, id, options);
   }
 
-  /** Returns where a store is; refused when PD does not know it, or has admitted it although it is too old. */
+  /**
+   * Returns where a store is; refused when PD does not know it. It is also refused for a store that is too old, so that
+   * nothing is sent there: TiKV's PD and a PD of 0.7.0 admit such a store.
+   */
   async getStoreAddress(id: number): Promise<PdReply<StoreAddress>> {
     const reply = await region.getStore(this.caller, id);
     if (!reply.ok) return reply;
@@ -219,9 +207,11 @@ export class PdClient {
         message: `store ${id} has not registered with this PD yet`,
       });
     }
-    if (this.checksStores && !reply.value.removed) {
-      const admitted = await this.capabilities.admitOther(reply.value);
-      if (!admitted.ok) return admitted;
+    const reason = reply.value.removed ? undefined : whyTooOld(reply.value);
+    if (reason !== undefined) {
+      if (!this.tooOldIds.has(id)) this.caller.options.log.warn("nothing is sent to a store", { store_id: id, reason });
+      this.tooOldIds.add(id);
+      return err({ kind: "refused", message: reason });
     }
     return ok({ address: reply.value.address, removed: reply.value.removed });
   }

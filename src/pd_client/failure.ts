@@ -24,7 +24,7 @@ export function isLeaderChange(failure: CallFailure): boolean {
   return failure.status === status.UNAVAILABLE || isLeaderless(failure);
 }
 
-/** Returns whether PD lacks the method, as TiKV's PD and older versions lack some. */
+/** Returns whether PD lacks the method, as TiKV's PD lacks some. */
 export function isUnimplemented({ grpcStatus }: PdFailure): boolean {
   return grpcStatus === status.UNIMPLEMENTED;
 }

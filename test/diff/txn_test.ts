@@ -10,7 +10,6 @@ import { type Kernels, loadKernels } from "../../src/base/kernel/index.js";
 import { type Engine, Miss, openMemoryEngine } from "../../src/engine/index.js";
 import { encodeLock, LAST_CHANGE_UNKNOWN, type Lock } from "../../src/format/codec/index.js";
 import { kvrpcpb } from "../../src/format/pb/index.js";
-import { capabilityFor } from "../../src/store/storage/txn/capabilities.js";
 import { requestBytes } from "../../src/store/storage/txn/check.js";
 import { commandOf, type ProcessContext, raisedMaxTs, type WriteResult } from "../../src/store/txn/index.js";
 import { CachedEngine } from "../support/engine/cached_engine.js";
@@ -81,7 +80,7 @@ function noting<T extends object>(target: T, reads: string[]): T {
 /** What admission reads of a request. */
 function admissionOf(request: ReturnType<typeof decoded>) {
   const keys = commandOf(request.kind).latchKeys({ request });
-  return [keys.map(toHex), raisedMaxTs(request), capabilityFor(request)];
+  return [keys.map(toHex), raisedMaxTs(request)];
 }
 
 /** Returns whether the kernels have run the message. */

@@ -19,10 +19,9 @@ import {
   clusterChange,
   EtcdStore,
   gcStateChanges,
-  keyPath,
+  keepsRawHistoryChange,
   loadGcState,
   rawLostTsChange,
-  recordChange,
   regionChange,
   storeChange,
 } from "../../pd/storage/index.js";
@@ -122,14 +121,14 @@ export async function rebuildWith(
   const lastId = ids.reduce((a, b) => Math.max(a, b)) + IDS_AHEAD;
   const usedMs = [highest("mvcc.max_ts"), safePoint].map((ts) => Number(tsPhysical(ts)));
   const untilMs = Math.max(nowMs, marks.timestampMs, ...usedMs) + TIMESTAMP_LEAP_MS;
-  const used = new Set(memories.flatMap(({ usedCapabilities = [] }) => usedCapabilities));
+  const keepsRawHistory = memories.some((memory) => memory.keepsRawHistory);
   const rawLostTs = memories.reduce((max, { rawLostTs: ts = 0n }) => (ts > max ? ts : max), 0n);
   await write({ clusterId, lastId, untilMs }, (kv) => {
     const gc = loadGcState(kv, clusterId);
     return [
       clusterChange({ id: clusterId, maxPeerCount: PD_DEFAULTS.schedule.maxReplicas }),
       ...gcStateChanges(clusterId, gc, { ...gc, gcSafePoint: safePoint, txnSafePoint: safePoint }),
-      ...[...used].map((name) => recordChange(keyPath.capabilityPrefix(clusterId), name, {})),
+      ...(keepsRawHistory ? [keepsRawHistoryChange(clusterId)] : []),
       rawLostTsChange(clusterId, rawLostTs),
       ...new EtcdStore(kv).skipTo(marks.etcdRevision + REVISION_LEAP),
       ...storeIds.map((id) => storeChange(clusterId, storeRecord(id, lost.includes(id), nowMs))),

@@ -41,6 +41,6 @@ export function forCaller(cause: unknown, lockName: string): unknown {
   }
   const isRefusal = cause instanceof ClientError && cause.code === "RUTILE:Client:Refused";
   if (!isRefusal || !cause.message.includes("a value that expires")) return cause;
-  const text = "lock() needs keys that expire, which TiKV and Rutile before 0.3.0 do not have";
-  return new ClientError(cause.code, text, { cause, remedy: "Use Rutile 0.3.0 or later." });
+  const text = "lock() needs keys that expire, which TiKV does not have";
+  return new ClientError(cause.code, text, { cause, remedy: "Use Rutile's stores." });
 }

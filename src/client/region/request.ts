@@ -4,7 +4,7 @@
  * keys again.
  */
 
-import { type Logger, logAssertion } from "../../base/index.js";
+import { CLUSTER_VERSION, type Logger, logAssertion } from "../../base/index.js";
 import { CLIENT_SOURCE, fromBigInt, kvrpcpb, type metapb, toSafeNumber } from "../../format/pb/index.js";
 import type { PeerInfo } from "../../format/region/index.js";
 import { ClientError, refusal, withLongKey } from "../errors.js";
@@ -145,10 +145,11 @@ export class RegionSender {
       if (made === RELOAD) return RELOAD;
       const body = made instanceof Promise ? await made : made;
       const context = this.#attempt(command, region, peer, attempts);
-      const isNamed = isRawWrite(command) && stores.has(peer.storeId, "write-ids");
+      const version = stores.versionOf(peer.storeId);
+      const isNamed = isRawWrite(command) && version >= CLUSTER_VERSION.first;
       const writeId = isNamed ? this.#writeIds.next() : undefined;
       const named = writeId === undefined ? { context, ...body } : { context, writeId, ...body };
-      const needsLatch = hasForCas(command) && !stores.has(peer.storeId, "swap-order");
+      const needsLatch = hasForCas(command) && version < CLUSTER_VERSION.swapOrder;
       const request = needsLatch ? { forCas: true, ...named } : named;
       const sentMs = writeId === undefined ? 0 : leaseTimeOf(time);
       const mostMs = op.leftMs();
@@ -211,11 +212,6 @@ export class RegionSender {
         context: kvrpcpb.Context.encode(made.context).finish(),
       };
     return made.route;
-  }
-
-  /** Whether the store of a route has a capability. */
-  understands({ storeId }: DirectRoute, capability: "link-txn" | "lock-read"): boolean {
-    return this.#deps.stores.has(storeId, capability);
   }
 
   /**

@@ -3,7 +3,7 @@
  * cluster's size.
  */
 
-import { type Logger, logAssertion, understands } from "../../base/index.js";
+import { CLUSTER_VERSION, clusterVersionIn, type Logger, logAssertion, OWN_CLUSTER_VERSION } from "../../base/index.js";
 import type { PdReply } from "../../format/region/index.js";
 import type { StoreRecord } from "../../pd_client/index.js";
 import type { PdPort } from "../ports.js";
@@ -15,14 +15,9 @@ const REFRESH_MS = 100;
 /** So often, a client looks whether a store of an older version has been upgraded. */
 const UPGRADE_CHECK_MS = 60_000;
 
-/** What a store understands, of the capabilities that concern a client. */
 interface StoreVersion {
-  readonly "write-ids": boolean;
-  readonly "swap-order": boolean;
-  readonly link: boolean;
-  readonly "link-txn": boolean;
-  readonly "lock-read": boolean;
-  /** When to ask again if it lacks something; never for TiKV. */
+  readonly version: number;
+  /** When to ask PD again. Never for a store of TiKV, or for one that is up to date. */
   checkMs: number;
 }
 
@@ -78,25 +73,25 @@ export class StoreCache {
     });
   }
 
-  /** Returns whether a store whose address is known has a capability. */
-  has(storeId: number, capability: Exclude<keyof StoreVersion, "checkMs">): boolean {
-    const version = this.#versions.get(storeId);
-    if (version === undefined || version[capability]) return version !== undefined;
-    if (Number.isFinite(version.checkMs) && version.checkMs < this.#nowMs()) {
-      version.checkMs = this.#nowMs() + UPGRADE_CHECK_MS;
+  /** Returns the CLUSTER_VERSION of a store, which is `none` until its address is known. */
+  versionOf(storeId: number): number {
+    const known = this.#versions.get(storeId);
+    if (known === undefined) return CLUSTER_VERSION.none;
+    if (Number.isFinite(known.checkMs) && known.checkMs < this.#nowMs()) {
+      known.checkMs = this.#nowMs() + UPGRADE_CHECK_MS;
       this.refresh(storeId);
     }
-    return false;
+    return known.version;
   }
 
   /** Returns the address of a store, if that is known and the store serves the link. */
   linkAddress(storeId: number): string | undefined {
-    return this.has(storeId, "link") ? this.#addresses.get(storeId) : undefined;
+    return this.versionOf(storeId) >= CLUSTER_VERSION.first ? this.#addresses.get(storeId) : undefined;
   }
 
   /** Whether a store that was asked for is not known to be Rutile's. */
   get hasForeign(): boolean {
-    return [...this.#versions.values()].some(({ checkMs }) => checkMs === Infinity);
+    return [...this.#versions.values()].some(({ version }) => version === CLUSTER_VERSION.none);
   }
 
   /** Removes a store's address: the next resolve() asks PD. */
@@ -105,14 +100,9 @@ export class StoreCache {
   }
 
   #noteVersion(storeId: number, buildId: string): void {
-    this.#versions.set(storeId, {
-      "write-ids": understands(buildId, "write-ids"),
-      "swap-order": understands(buildId, "swap-order"),
-      link: understands(buildId, "link"),
-      "link-txn": understands(buildId, "link-txn"),
-      "lock-read": understands(buildId, "lock-read"),
-      checkMs: /^rutile-/.test(buildId) ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity,
-    });
+    const version = clusterVersionIn(buildId);
+    const isBehind = version < OWN_CLUSTER_VERSION && buildId.startsWith("rutile-");
+    this.#versions.set(storeId, { version, checkMs: isBehind ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity });
   }
 
   #ask(storeId: number): Promise<PdReply<StoreRecord | undefined>> {

@@ -3,7 +3,6 @@
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import { ClientError, refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
-import { expiryUnsupported, refusesExpiry } from "./commit/expiry_support.js";
 import {
   AssertionFailedError,
   DeadlockError,
@@ -74,7 +73,6 @@ export function errorOf(error: kvrpcpb.KeyError, startTs: bigint, mode: KeyMode)
   }
   const tooEarly = TOO_EARLY.exec(error.abort);
   if (tooEarly !== null) return new GcTooEarlyError(startTs, BigInt(tooEarly[1] as string));
-  if (refusesExpiry(error.abort)) return expiryUnsupported(startTs);
   if (ABORTED.test(error.abort)) return new TxnAbortedError(startTs, error.abort);
   return other(error, startTs);
 }

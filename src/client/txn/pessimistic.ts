@@ -414,15 +414,12 @@ export class PessimisticLocks {
       (await locator.locate(left[0] as Uint8Array, op).then(() => leadingPart(context, wanted)));
     if (part === undefined) return undefined;
     const { route } = part;
-    const isCurrent = sender.understands(route, "lock-read");
-    const firstUnsupported = isCurrent ? -1 : wanted.findIndex((key) => this.shares(key));
-    const keys = wanted.slice(0, firstUnsupported < 0 ? part.count : Math.min(part.count, firstUnsupported));
-    if (keys.length === 0) return undefined;
+    const keys = wanted.slice(0, part.count);
     op.check();
     const waitMs = this.#waitMs(call, op);
     const body = kvrpcpb.PessimisticLockRequest.encode(this.#body(call, keys, waitMs)).finish();
     const lock = withContext(route, body);
-    const reads = isCurrent && keys.length === left.length ? call.reads : undefined;
+    const reads = keys.length === left.length ? call.reads : undefined;
     const [path, request] = reads ? [DIRECT.lockRead, packLockRead({ lock, reads })] : [DIRECT.lock, lock];
     // The store takes the locks even if the caller stops waiting. So if the caller may time out or abort, the request
     // gets its own deadline, and its locks are released afterwards.

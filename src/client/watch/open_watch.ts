@@ -7,18 +7,7 @@
  * again at its position when the reader has caught up.
  */
 import { setMaxListeners } from "node:events";
-import {
-  assert,
-  type Capability,
-  heldBackText,
-  logAssertion,
-  ok,
-  olderStoreIds,
-  reportedElsewhere,
-  rethrowAssertion,
-} from "../../base/index.js";
-import type { CapabilityState } from "../../format/region/index.js";
-import { isUnimplemented } from "../../pd_client/index.js";
+import { assert, logAssertion, ok, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
 import { untilAnswered } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { leaseTimeOf } from "../lease_time.js";
@@ -32,7 +21,6 @@ import { type FeedDeps, RangeFeed } from "./range_feed.js";
 import { runsOf, Timeline } from "./timeline.js";
 import { changeBytes, type WatchPlan, type WireChange } from "./types.js";
 
-const RAW_FEED: Capability = "raw-feed";
 const RAW_NEEDS_OWN_PD = "Use a current version of Rutile's PD, or open(), whose keys can be watched under any PD.";
 
 const SHARES = 3;
@@ -48,20 +36,6 @@ export interface WatchHooks {
 
 /** Converts a change to the form of a view. Throws Undecodable. */
 export type ChangeReader<T> = (change: WireChange) => T;
-
-/**
- * Throws WatchUnsupported if a store holds "raw-feed" back. It does not wait for PD to become certain, because the
- * client's other calls wait meanwhile. `states` is empty if PD knows no capabilities.
- */
-function checkRawFeed(states: readonly CapabilityState[]): void {
-  const state = states.find(({ name }) => name === RAW_FEED);
-  if (state === undefined) {
-    throw watchUnsupported("this PD cannot make stores keep the history of raw keys", RAW_NEEDS_OWN_PD);
-  }
-  if (state.isInUse || olderStoreIds(state).length === 0) return;
-  const unheard = " (PD runs on an old copy of its data, so this may be outdated until all stores have started)";
-  throw watchUnsupported(heldBackText(RAW_FEED, state) + (state.isUncertain ? unheard : ""));
-}
 
 export class OpenWatch {
   /** Resolves with the timestamp after which the watch reports changes, once it is subscribed. */
@@ -302,9 +276,10 @@ export class OpenWatch {
   #keepRawHistory(op: Backoffer): Promise<void> {
     const { pd } = this.#deps.parts;
     return untilAnswered(op, async () => {
-      const reply = await pd.agreeOnCapabilities?.([RAW_FEED]);
-      if (reply?.ok === true) checkRawFeed(reply.value);
-      else if (reply !== undefined && isUnimplemented(reply.error)) checkRawFeed([]);
+      const reply = await pd.agreeOnFeeds?.({ wantsRawHistory: true });
+      if (reply?.ok === true && reply.value?.keepsRawHistory !== true) {
+        throw watchUnsupported("this PD cannot make stores keep the history of raw keys", RAW_NEEDS_OWN_PD);
+      }
       return reply?.ok === false && reply.error.kind === "unavailable" ? reply : ok(undefined);
     });
   }

@@ -21,7 +21,6 @@ export * from "./array_key.js";
 export * from "./array_key_text.js";
 export * from "./boundary.js";
 export * from "./counter.js";
-export { isExpiringRecord } from "./expiring_record.js";
 export { EXPIRING_PUT, expiresTsAfter, hasExpired } from "./expiry.js";
 export * from "./internal_keys.js";
 export * from "./key.js";

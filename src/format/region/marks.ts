@@ -3,6 +3,7 @@
  * old copy of its data. PURE: values and their protobuf. The rules are in pd/id/roll_call.ts and
  * raftstore/shared/marks.ts.
  */
+import { RAW_FEED } from "../../base/index.js";
 import { fromBigInt, type rutilepb, toBigInt } from "../pb/index.js";
 import { laterRestore, NO_RESTORE, type RestoreTimes } from "./history.js";
 import { idFromPb } from "./proto.js";
@@ -53,9 +54,9 @@ export interface StoreMemory {
   /** Of all stores, regions and peers that the store has seen, removed ones included. */
   readonly highestId: number;
   readonly marks: Marks;
-  /** The lasting capabilities that the store knows to be in use. */
-  readonly usedCapabilities?: readonly string[];
-  /** The highest that PD has told; see CapabilityState. */
+  /** See FeedTerms. */
+  readonly keepsRawHistory?: boolean;
+  /** The highest that PD has told; see FeedTerms. */
   readonly rawLostTs?: bigint;
   /** Whether the store has examined all data that earlier versions wrote. Those drop the field when they start. */
   readonly isSurveyed?: boolean;
@@ -137,12 +138,12 @@ export function marksFromPb(marks: rutilepb.Marks | null): Marks {
 }
 
 export function storeMemoryToPb(memory: StoreMemory): rutilepb.IStoreMemory {
-  const { generation, highestId, marks, usedCapabilities = [], rawLostTs, isSurveyed } = memory;
+  const { generation, highestId, marks, keepsRawHistory, rawLostTs, isSurveyed } = memory;
   return {
     generation,
     highestId,
     marks: marksToPb(marks),
-    usedCapabilities: [...usedCapabilities],
+    usedCapabilities: keepsRawHistory ? [RAW_FEED] : [],
     ...(rawLostTs !== undefined && { rawLostTs: fromBigInt(rawLostTs) }),
     ...(isSurveyed && { isSurveyed }),
   };
@@ -156,7 +157,7 @@ export function storeMemoryFromPb(memory: rutilepb.StoreMemory | null): StoreMem
     generation: idFromPb(memory.generation),
     highestId: idFromPb(memory.highestId),
     marks: marksFromPb(memory.marks),
-    ...(memory.usedCapabilities.length > 0 && { usedCapabilities: memory.usedCapabilities }),
+    ...(memory.usedCapabilities.includes(RAW_FEED) && { keepsRawHistory: true }),
     ...(rawLostTs > 0n && { rawLostTs }),
     ...(memory.isSurveyed && { isSurveyed: true }),
   };

@@ -2,7 +2,7 @@
  * The messages between PD and the stores, as values. PD's scheduling, its client and raftstore share
  * these types. Not here: their conversion to pdpb and back (pd_client, pd/server/grpc).
  */
-import type { Lacking, Result } from "../../base/index.js";
+import type { Result } from "../../base/index.js";
 import type { PeerInfo, Region } from "./region.js";
 
 /**
@@ -133,15 +133,24 @@ export interface StoreAddress {
   readonly removed: boolean;
 }
 
-/** What PD knows about a capability; see base/capabilities.ts. */
-export interface CapabilityState extends Lacking {
-  readonly name: string;
-  /** PD refuses stores that lack it. */
-  readonly isInUse: boolean;
-  /** PD runs on an old copy, and a store that it has not heard may know of a use. */
-  readonly isUncertain?: boolean;
-  /** Of "raw-feed": up to this timestamp, history may have been removed before its first use. */
-  readonly rawLostTs?: bigint;
-  /** Of "backup-notices": a continuous backup runs, so stores must give them. */
-  readonly isDemanded?: boolean;
+/** What the stores owe to watches and to the continuous backup. PD keeps the record. */
+export interface FeedTerms {
+  /** Whether stores keep old versions and deletions of raw keys down to the GC safe point. It is never taken back. */
+  readonly keepsRawHistory: boolean;
+  /** PD runs on an old copy, and a store that it has not heard may know that the history is kept. */
+  readonly isUncertain: boolean;
+  /** Up to this timestamp, the history of raw keys may have been removed before it was kept. */
+  readonly rawLostTs: bigint;
+  /** A continuous backup runs, so stores must announce the writes that the change feed does not show. */
+  readonly demandsNotices: boolean;
+}
+
+/** What PD notes before it answers with the FeedTerms. */
+export interface FeedQuestion {
+  /** Stores are to keep the history of raw keys from now on. */
+  readonly wantsRawHistory?: boolean;
+  /** Unless the history is kept, the store will remove it up to this timestamp. */
+  readonly rawLossTs?: bigint;
+  /** For so long the store may make writes that the change feed does not show. */
+  readonly unloggedMs?: number;
 }

@@ -1,5 +1,4 @@
 export { BasicCluster, type RegionOutcome } from "./basic_cluster.js";
-export * from "./capabilities.js";
 export {
   COLUMN_MS,
   FLOW_KINDS,

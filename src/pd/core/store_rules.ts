@@ -9,6 +9,8 @@
  * later: of two processes with different start times that send heartbeats for one id, the one that
  * started earlier is refused.
  */
+
+import { whyTooOld } from "../../base/index.js";
 import type { Region } from "../../format/region/index.js";
 import {
   hasRegistered,
@@ -62,6 +64,12 @@ export function checkPutStore(store: StoreDescriptor, known: readonly StoreInfo[
     `${storeText(store)}, already registered by ${storeText(meta)}- if store ${meta.id} is gone ` +
     `for good, remove it first: ${wayOut(meta.id)}`;
   return { kind: "duplicate", message };
+}
+
+/** Returns the refusal of a store that is older than 0.7.0. */
+export function checkVersion(store: StoreDescriptor): Refusal | undefined {
+  const message = whyTooOld(store);
+  return message === undefined ? undefined : { kind: "invalid", message };
 }
 
 function hasAddress(meta: StoreDescriptor, address: string): boolean {
@@ -165,6 +173,9 @@ export function storeAfterHeartbeat(
   if (isRemoved(known.meta)) return TOMBSTONE;
   // The record was rebuilt from the store's data; the refusal makes the store register.
   if (!hasRegistered(known.meta)) return { kind: "unknown", message: `store ${id} must register again` };
+  // A store that was running before PD's upgrade registers again after this refusal, and ends when that is refused too.
+  const tooOld = checkVersion(known.meta);
+  if (tooOld !== undefined) return tooOld;
   if (stats.startTime !== 0 && stats.startTime < known.instanceStartTime) {
     const message =
       `duplicated store id: two processes send heartbeats as store ${id}, started at ` +

@@ -65,11 +65,11 @@ import {
   storeChange,
   storeRemoval,
 } from "../storage/index.js";
-import { ClusterCapabilities } from "./capabilities.js";
 import type { StoreProbe } from "./grpc/store_probe.js";
 import type { IdService } from "./id.js";
 import { MarkKeeper } from "./marks/keeper.js";
 import type { MeetHosts } from "./marks/removals.js";
+import { RawHistoryRecord } from "./raw_history.js";
 import { type RecoveryDeps, UnsafeRecovery } from "./recovery.js";
 import { StoreRegistry } from "./registry.js";
 import type { ConfigChanges } from "./scheduling/config.js";
@@ -128,7 +128,7 @@ export class RaftCluster {
   readonly basic = new BasicCluster();
   readonly recovery: UnsafeRecovery;
   readonly marks: MarkKeeper;
-  readonly capabilities: ClusterCapabilities;
+  readonly rawHistory: RawHistoryRecord;
   private readonly registry: StoreRegistry;
   private readonly deps: ClusterDeps;
   private meta: ClusterMeta | undefined;
@@ -168,15 +168,11 @@ export class RaftCluster {
       this.basic.putRegion(regionFromMeta(meta));
     });
     this.hasLoadedRegions = this.basic.regionCount > 0;
-    this.capabilities = new ClusterCapabilities(id, {
-      ...deps,
-      basic: this.basic,
-      mayHaveForgotten: () => this.marks.awaitsStores,
-    });
+    this.rawHistory = new RawHistoryRecord(id, { ...deps, mayHaveForgotten: () => this.marks.awaitsStores });
     this.marks = new MarkKeeper(id, {
       ...deps,
       basic: this.basic,
-      capabilities: this.capabilities,
+      rawHistory: this.rawHistory,
       save: (all) => this.save(all),
     });
     this.settings = new ConfigManager(kv, id, options.schedule, deps);

@@ -9,6 +9,7 @@ import {
   checkLocation,
   checkMove,
   checkPutStore,
+  checkVersion,
   displaceableBy,
   displacedStore,
   hasRegistered,
@@ -23,7 +24,6 @@ import {
 } from "../core/index.js";
 import type { Coordinator, ScheduleConfig } from "../schedule/index.js";
 import { type KvChange, storeChange } from "../storage/index.js";
-import type { ClusterCapabilities } from "./capabilities.js";
 import type { StoreProbe } from "./grpc/store_probe.js";
 import type { MarkKeeper } from "./marks/keeper.js";
 
@@ -33,7 +33,6 @@ const MOVE_TRIES_MAX = 3;
 interface RegistryCluster {
   readonly id: bigint;
   readonly basic: BasicCluster;
-  readonly capabilities: ClusterCapabilities;
   readonly config: ScheduleConfig;
   readonly coordinator: Coordinator;
   readonly marks: MarkKeeper;
@@ -149,7 +148,7 @@ export class StoreRegistry {
     const others = this.cluster.basic.getStores().filter((other) => !displaced.includes(other));
     return (
       checkPutStore(store, others) ??
-      this.cluster.capabilities.check(store) ??
+      checkVersion(store) ??
       (strictlyMatchLabel ? checkLocation(store, locationLabels) : undefined)
     );
   }

@@ -20,7 +20,7 @@ import type { ClientPortServices } from "./front.js";
 import { type PdGc, pdGc } from "./gc_control.js";
 import { GcManager } from "./gc_manager.js";
 import { GcReaders } from "./gc_readers.js";
-import { capabilityHandlers } from "./grpc/capabilities.js";
+import { feedTermHandlers } from "./grpc/feed_terms.js";
 import { HeartbeatStreams } from "./grpc/hb_streams.js";
 import { keyspaceHandlers, keyspaceStreams } from "./grpc/keyspace.js";
 import { marksHandlers } from "./grpc/marks.js";
@@ -144,7 +144,7 @@ function ownServicesOf(parts: TermParts): ClientPortServices["grpc"] {
   return [
     [pdName, { ...pdUnary, ...streams }],
     unary("rutilepb.Backups", backupHandlers(cluster, parts.backupLedger)),
-    unary("rutilepb.Capabilities", capabilityHandlers(cluster, parts.backupLedger)),
+    unary("rutilepb.Capabilities", feedTermHandlers(cluster, parts.backupLedger)),
     unary("rutilepb.PdMarks", marksHandlers(cluster, parts.messenger)),
     unary("rutilepb.Recovery", recoveryHandlers(cluster)),
     [keyspace, { ...lookUps, ...keyspaceStreams(cluster, keyspaces) }],

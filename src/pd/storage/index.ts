@@ -4,7 +4,7 @@ export * from "./endpoint/gc.js";
 export * from "./endpoint/generation.js";
 export { CLUSTER_ID_PATH, keyPath, MOVED_PATH } from "./endpoint/key_path.js";
 export * from "./endpoint/keyspace.js";
-export * from "./endpoint/raw_loss.js";
+export * from "./endpoint/raw_history.js";
 export * from "./endpoint/record.js";
 export * from "./endpoint/restore.js";
 export * from "./endpoint/tso.js";

@@ -109,8 +109,8 @@ const eventFeed: NeedOf = ({ deregister, endKey = EMPTY_BYTES, startKey = EMPTY_
 /** Its other requests concern only the subscriptions that the stream has already. */
 const watch: NeedOf = ({ subscribe }) => (subscribe ? reads(range)(subscribe) : "membership");
 
-/** A watch of raw keys asks for their history, as its subscription does anyway. Other uses are for stores. */
-const capabilities: NeedOf = ({ rawLossTs = 0, unloggedMs = 0, wanted = [] }) =>
+/** A watch of raw keys asks for their history, as its subscription does anyway. All else is for stores. */
+const feedTerms: NeedOf = ({ rawLossTs = 0, unloggedMs = 0, wanted = [] }) =>
   wanted.length === 1 && wanted[0] === "raw-feed" && toBigInt(rawLossTs) === 0n && unloggedMs === 0
     ? "membership"
     : onEverything("admin");
@@ -173,7 +173,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, NeedOf>>>> = {
   "cdcpb.ChangeData": { EventFeed: eventFeed, EventFeedV2: eventFeed },
   "rutilepb.ChangeFeed": { Watch: watch },
   "rutilepb.Backups": forMembers("Status"),
-  "rutilepb.Capabilities": { Agree: capabilities },
+  "rutilepb.Capabilities": { Agree: feedTerms },
   "pdpb.PD": {
     ...forMembers(`GetClusterInfo GetMembers Tso IsBootstrapped GetStore GetAllStores GetRegion
       GetPrevRegion GetRegionByID QueryRegion ScanRegions BatchScanRegions GetClusterConfig

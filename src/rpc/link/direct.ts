@@ -17,13 +17,12 @@ export const DIRECT = {
   write: "/link/Write",
   update: "/link/Update",
   stamp: "/link/Stamp",
-  /** The calls from here on need the capability "link-txn", as do reads and writes with keys in several Regions. */
   prewrite: "/link/Prewrite",
   /** The request is a kvrpcpb.CommitRequest, and the response a WriteResponse. */
   commit: "/link/Commit",
   /** A kvrpcpb.PessimisticLockRequest, whose keys are locked one after the other. */
   lock: "/link/Lock",
-  /** The same, and then a read at a new timestamp. It needs the capability "lock-read". */
+  /** The same, and then a read at a new timestamp. */
   lockRead: "/link/LockRead",
 } as const;
 

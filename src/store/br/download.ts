@@ -11,7 +11,6 @@ import {
   decodeRawValue,
   encodeWrite,
   isDataKey,
-  isExpiringRecord,
   keyModeOf,
   keyToRawVersioned,
   keyTs,
@@ -31,8 +30,6 @@ export interface Downloaded {
   /** Rewritten, with their timestamps. */
   readonly firstKey: Uint8Array;
   readonly lastKey: Uint8Array;
-  /** Whether a transactional value expires. */
-  readonly hasExpiry: boolean;
   /** Whether a key is not TiDB's: only TiDB's have the same form in every API version. */
   readonly hasOtherKeys: boolean;
   /** Whether a key could be one of open(), which may begin with the same letter as TiDB's. */
@@ -55,7 +52,6 @@ class EntryChecks {
     bytes: 0,
     firstKey: EMPTY_BYTES,
     lastKey: EMPTY_BYTES,
-    hasExpiry: false,
     hasOtherKeys: false,
     hasProgramKeys: false,
     newestRawTs: 0n,
@@ -94,16 +90,11 @@ class EntryChecks {
     if (isV2 || isRecord) keyToRawVersioned(key);
     if (isRecord) {
       const write = parseWrite(value);
-      found.hasExpiry ||= write.expiresTs !== 0n;
       if (rule.newTs === 0n) return withoutFence(write, value);
       const unmarked = { hasOverlappedRollback: false, gcFence: undefined };
       return encodeWrite({ ...write, ...unmarked, startTs: rule.newTs });
     }
-    if (keyModeOf(storeVersion, key) !== "raw") {
-      // A raw backup of cf write holds the records of transactions as they are.
-      found.hasExpiry ||= isExpiringRecord(cf, key, value);
-      return value;
-    }
+    if (keyModeOf(storeVersion, key) !== "raw") return value;
     decodeRawValue(storeVersion, value);
     if (isV2 && keyTs(key) > found.newestRawTs) found.newestRawTs = keyTs(key);
     return value;

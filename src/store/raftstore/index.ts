@@ -46,5 +46,5 @@ export {
 } from "./wire/codec.js";
 export type * from "./wire/message.js";
 export type * from "./wire/transport.js";
-export type { HeldBack } from "./workers/capabilities.js";
 export { realStatFs, type StatFs } from "./workers/disk.js";
+export type { HistoryRefusal } from "./workers/feed_terms.js";

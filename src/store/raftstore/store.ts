@@ -7,7 +7,6 @@
 
 import {
   assert,
-  type Capability,
   type Clock,
   EMPTY_BYTES,
   type Logger,
@@ -63,9 +62,9 @@ import type { PdPort, SchedulePort } from "./types/pd_port.js";
 import type { SnapshotManager } from "./types/snapshot.js";
 import { DiskWatchdog } from "./watchdog/watchdog.js";
 import type { RaftEvents, Transport } from "./wire/transport.js";
-import { StoreCapabilities } from "./workers/capabilities.js";
 import { Checkup } from "./workers/checkup.js";
 import { DiskMonitor, type StatFs } from "./workers/disk.js";
+import { StoreFeedTerms } from "./workers/feed_terms.js";
 import { Heartbeats } from "./workers/heartbeats.js";
 import { MarkReports } from "./workers/marks.js";
 import { bindPdTaskMetrics, PdTasks } from "./workers/pd_tasks.js";
@@ -93,11 +92,6 @@ export interface StoreDeps {
   readonly statFs: StatFs;
   /** Called when the store cannot continue: PD has removed it, or its disk is damaged. */
   readonly onFatal: (error: TikvError) => void;
-  /**
-   * Called when the store learns that the cluster uses a lasting capability, and before it uses that
-   * itself. While it throws, the store does not.
-   */
-  readonly onCapabilityInUse?: (capability: Capability) => void;
 }
 
 /** What a transport needs from its store. */
@@ -124,7 +118,7 @@ export class Store implements RegionRouter {
   readonly txnGuard: TxnGuard;
   readonly writeMemory: WriteMemory;
   private readonly startMs: number;
-  readonly capabilities: StoreCapabilities;
+  readonly feedTerms: StoreFeedTerms;
   readonly markReports: MarkReports;
   readonly snapshots: RegionSnapshots;
   viewStamp: bigint;
@@ -186,11 +180,7 @@ export class Store implements RegionRouter {
     this.gcSafePoint = new GcSafePoint(port);
     this.startMs = clock.monotonicMs();
     this.writeMemory = new WriteMemory(clock, this.startMs);
-    const capabilities = new StoreCapabilities(
-      { storeId: ident.storeId, intervalMs: options.pdStoreHeartbeatTickIntervalMs },
-      { pd, timers, marks, register: () => this.register(), onInUse: deps.onCapabilityInUse },
-    );
-    this.capabilities = capabilities;
+    this.feedTerms = new StoreFeedTerms(options.pdStoreHeartbeatTickIntervalMs, { pd, timers, marks });
     this.ticker = new Ticker(replication.raftBaseTickIntervalMs, { clock, timers }, () => this.tick());
     this.notices = new NeighbourNotices(timers, notify);
     this.beats = new Ticker(replication.storeLivenessTimeoutMs / BEATS_PER_TIMEOUT, deps, () => {
@@ -214,7 +204,7 @@ export class Store implements RegionRouter {
       writesCount: () => this.watchdog.submittedCount,
     });
     const newIds = this.markReports;
-    this.pdTasks = new PdTasks({ rightDerive }, { pd, logger, notify, capabilities, newIds });
+    this.pdTasks = new PdTasks({ rightDerive }, { pd, logger, notify, newIds });
     this.heartbeats = this.newHeartbeats();
     this.ctx = this.newContext();
     this.raft = newRaftSystem(this.ctx, {
@@ -225,8 +215,8 @@ export class Store implements RegionRouter {
     this.bindMetrics();
   }
 
-  get backupNotices(): StoreCapabilities {
-    return this.capabilities;
+  get backupNotices(): StoreFeedTerms {
+    return this.feedTerms;
   }
 
   get storeId(): number {
@@ -260,7 +250,7 @@ export class Store implements RegionRouter {
     this.pdTasks.start();
     this.heartbeats.start();
     this.markReports.start(this.options.pdStoreHeartbeatTickIntervalMs);
-    this.capabilities.start();
+    this.feedTerms.start();
     const { pd, timers } = this.deps;
     if (pd.recovery === undefined) return;
     const worker = new RecoveryWorker({ pd: pd.recovery, timers, ctx: this.ctx });
@@ -311,7 +301,7 @@ export class Store implements RegionRouter {
     this.ticker.stop();
     this.watchdog.stop();
     this.txnGuard.stop();
-    this.capabilities.stop();
+    this.feedTerms.stop();
     this.markReports.stop();
     this.peers.stop();
     this.raft.shutdown();
@@ -535,7 +525,6 @@ export class Store implements RegionRouter {
     };
     const liveness = new StoreLiveness({
       ...{ storeId: this.storeId, own, clock, logger, transport },
-      mayBegin: () => this.capabilities.allows("store-liveness"),
       regions: () => this.regions(),
       onFirstNeighbour: () => {
         this.ctx.grantedLease.update();
@@ -570,7 +559,6 @@ export class Store implements RegionRouter {
       prng,
       metrics: this.raftMetrics,
       disk: this.disk,
-      capabilities: this.capabilities,
       meta: this.meta,
       peers: this.peers,
       hibernated: new HibernatedPeers(notify),

@@ -79,8 +79,6 @@ export interface StartDeps {
   readonly signal: AbortSignal;
   /** PD refuses this store while it runs (removed, other cluster): end the process. */
   readonly onFatal: (error: TikvError) => void;
-  /** See StoreDeps. */
-  readonly onCapabilityInUse?: NonNullable<StoreDeps["onCapabilityInUse"]>;
   /** For tests; the default asks the operating system. */
   readonly statFs?: StatFs;
   /** For tests that stop after a step. */

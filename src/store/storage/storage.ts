@@ -52,7 +52,6 @@ import { SwapOrder } from "./raw/swap_order.js";
 import { TtlChecker, type TtlCheckerDeps } from "./raw/ttl_checker.js";
 import { TxnGate } from "./raw/txn_gate.js";
 import { RawWrites } from "./raw/write.js";
-import { guardingExpiry } from "./raw_expiry.js";
 import { ReadPool } from "./read_pool.js";
 import { regionAdmin } from "./region/admin.js";
 import { isStillLeader, wakeLeader } from "./region/own_reads.js";
@@ -311,8 +310,7 @@ export class RaftStorage implements Storage, BatchPath {
     const writes = new RawWrites(raw, latches, this.swaps, causalTs, router.writeMemory);
     const unlogged = new UnloggedWrites(deps);
     this.unlogged = unlogged;
-    const rawCalls = rawStorage(reads, rawOnly, writes, unlogged, format.versioned);
-    this.raw = guardingExpiry(rawCalls, options.apiVersion, router);
+    this.raw = rawStorage(reads, rawOnly, writes, unlogged, format.versioned);
     this.txn = new RaftTxnStorage(options, {
       ...deps,
       nextTurn,

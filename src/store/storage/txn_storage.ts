@@ -3,7 +3,6 @@
  * gRPC layer sees is types.ts.
  */
 
-import type { Capability } from "../../base/index.js";
 import {
   type Clock,
   compareBytes,
@@ -24,7 +23,6 @@ import { DELETION_ORDER } from "../jobs/index.js";
 import { openKernelScan, openVersionScan, type PointList } from "../mvcc/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import type { Crc64Pairs } from "../raw/index.js";
-import type { TxnRequest } from "../txn/index.js";
 import {
   ConcurrencyManager,
   commandOf,
@@ -62,7 +60,6 @@ import type { UnloggedWrites } from "./region/unlogged.js";
 import type { Reply } from "./request.js";
 import type { ScanRows } from "./scan_rows.js";
 import type { SlowCommands } from "./slow_commands.js";
-import { acquireCapability, capabilityFor } from "./txn/capabilities.js";
 import { checkTxnRange, textOfInvalid } from "./txn/check.js";
 import type { TxnDeps } from "./txn/deps.js";
 import { failed } from "./txn/errors.js";
@@ -328,16 +325,7 @@ export class RaftTxnStorage implements TxnStorage {
   ): Promise<TxnReply<ResultOf<K>>> {
     // Before the rollback runs: a writer that is still in the queue keeps a shared lock closed.
     if (request.kind === "pessimisticRollback") this.waits.withdraw(request);
-    const needed = this.awaitsCapability(request);
-    if (needed === undefined) return this.scheduler.run<K>(ctx, request, details);
-    return acquireCapability(this.deps.router, needed).then(
-      (heldBack) => heldBack ?? this.scheduler.run<K>(ctx, request, details),
-    );
-  }
-
-  awaitsCapability(request: TxnRequest): Capability | undefined {
-    const needed = capabilityFor(request);
-    return needed && this.deps.router.capabilities?.allows(needed) === false ? needed : undefined;
+    return this.scheduler.run<K>(ctx, request, details);
   }
 
   prepareFlashback(ctx: TxnContext, range: FlashbackRange, details: ExecDetails): Promise<TxnReply<undefined>> {

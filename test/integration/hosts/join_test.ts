@@ -14,8 +14,6 @@ import { open } from "../../../src/open/index.js";
 import { eventually } from "../../support/eventually.js";
 import { Application } from "../../support/hosts/application.js";
 import { etcdPresent, type Machine, Machines, startLine } from "../../support/hosts/machines.js";
-import { programOf } from "../../support/procedures/old_builds.js";
-import { ANY_STORE_PORTS, Rutile } from "../../support/process/rutile.js";
 
 const withEtcd = etcdPresent() ? test : test.skip;
 const scenario = (name: string, work: (machines: Machines) => Promise<void>): void =>
@@ -181,23 +179,5 @@ scenario("a first host that comes back empty, or as an old copy, serves no clust
   assert.match((await first.ended()).out, /belongs to cluster \d+.*start with --join/);
   await refused(first, first.line, /stays down while .*CONFLICT exists/);
 });
-
-const old = await programOf("b517c8b1");
-(old === undefined ? test.skip : withEtcd)("a version without hosts takes none, and refuses their directories", () =>
-  Machines.during(async (machines) => {
-    const [first, second] = [machines.at(1), machines.at(2)];
-    const startOld = ({ address, dir }: Machine): Rutile =>
-      new Rutile(["start", "--data-dir", join(dir, "data"), "--pd-addr", `${address}:2379`, ...ANY_STORE_PORTS], old);
-    const server = startOld(first);
-    await server.ready();
-    await refused(second, startLine(2), /does not accept hosts; upgrade it/).finally(() => server.stop());
-    await Promise.all([first.start(startLine(1)), second.start()]);
-    await machines.close();
-    for (const again of [first, second].map(startOld)) {
-      assert.is((await again.exited).code, 1);
-      assert.match(again.stderr, /etcd/);
-    }
-  }),
-);
 
 test.run();

@@ -1,5 +1,5 @@
 /**
- * Lives of hosts on real processes with real etcd, some of them of commit acddc42e. SEED=0..20 lives more.
+ * Lives of hosts on real processes with real etcd, some of them of 0.7.0. SEED=0..20 lives more.
  * @full
  * @timeout 1200
  * @cluster
@@ -11,7 +11,7 @@ import { etcdPresent, Machines } from "../../support/hosts/machines.js";
 import { programOf } from "../../support/procedures/old_builds.js";
 import { seedsFrom } from "../../support/seeds.js";
 
-const old = etcdPresent() ? await programOf("acddc42e") : undefined;
+const old = etcdPresent() ? await programOf("789c2482") : undefined;
 
 for (const seed of seedsFrom(0, 1)) {
   (old === undefined ? test.skip : test)(`the laws hold in life ${seed}`, () =>

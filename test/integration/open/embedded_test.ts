@@ -243,7 +243,7 @@ test("the calls that stores and GC make to PD work without gRPC", async () => {
     for (const ask of [
       () => pd.allocId(),
       () => pd.isBootstrapped(),
-      () => pd.agreeOnCapabilities([]),
+      () => pd.agreeOnFeeds({}),
       () => pd.getStoreAddress(storeId),
       () => pd.locateRegionById(region.id),
       () => pd.reportMinResolvedTs(storeId, ts),

@@ -1,6 +1,4 @@
-/** A store under TiKV's PD, as a proxy shows it: its capabilities, and backups. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+/** A store under TiKV's PD, as a proxy shows it: its features, and backups. */
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
@@ -59,9 +57,8 @@ const regionOf = (key: string) =>
     return region?.leader && { ...region, leader: region.leader };
   });
 
-test("Regions merge, and from then on older versions refuse the directory", async () => {
-  const { behind, store, tryCtl } = site;
-  const format = () => readFileSync(join(store.ready.data_dir, "db", "RUTILE_FORMAT"), "latin1").split("\n")[0];
+test("Regions merge", async () => {
+  const { behind, tryCtl } = site;
   // PD merges only Regions that have all their replicas.
   await site.ctl("config", "set", "replication.max-replicas=1");
   await eventually("a split", async () => {
@@ -70,13 +67,11 @@ test("Regions merge, and from then on older versions refuse the directory", asyn
     if (left.id === right.id) await mustAsk(behind, "POST", "v1/operators", body).catch(() => {});
     return left.id !== right.id;
   });
-  assert.is(format(), "rutile-engine-format 1");
   await eventually("a merge", async () => {
     const [left, right] = [await regionOf("a"), await regionOf("c")];
     if (left.id !== right.id) await tryCtl("operator", "add", "merge-region", `${left.id}`, `${right.id}`);
     return left.id === right.id;
   });
-  assert.is(format(), "rutile-engine-format 2");
 });
 
 test("a flashback closes a Region and opens it again", async () => {

@@ -1,21 +1,16 @@
 /** What stores and `rutile ctl` do in place of the services that TiKV's PD lacks. No store runs here. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { BUILD_ID, CAPABILITIES, LOGICAL_BITS, OWN_CAPABILITIES, utf8, utf8Decode } from "../../../src/base/index.js";
+import { BUILD_ID, LOGICAL_BITS } from "../../../src/base/index.js";
 import { fromBigInt } from "../../../src/format/pb/index.js";
-import { NO_MARKS, type PdReply } from "../../../src/format/region/index.js";
+import type { PdReply } from "../../../src/format/region/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { eventually } from "../../support/eventually.js";
 import { LogLines } from "../../support/log_lines.js";
 import { TikvPd } from "../../support/net/tikv_pd.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
-import { mustAsk } from "../../support/pd/http.js";
 import { PATIENT_MS } from "../../support/pd/retrying.js";
 
-const OLDEST = "";
-/** It understands all data, but learns of no use under this PD. */
-const WITHOUT_ANY_PD = BUILD_ID.replace("any-pd.", "");
 const TS = (1_700_000_000_000n << LOGICAL_BITS) + 1n;
 
 interface Site {
@@ -25,11 +20,9 @@ interface Site {
   readonly client: PdClient;
   readonly logs: LogLines;
   register(id: number, gitHash: string): Promise<unknown>;
-  /** Writes a key of the stores' account. */
-  put(path: string, value: string): Promise<unknown>;
 }
 
-async function withSite(work: (site: Site) => Promise<void>): Promise<void> {
+async function withSite(work: (site: Site) => Promise<void>, firstBuildId = BUILD_ID): Promise<void> {
   const behind = await startTestPd();
   const proxy = await TikvPd.before(behind.pd.address);
   const logs = new LogLines();
@@ -37,13 +30,9 @@ async function withSite(work: (site: Site) => Promise<void>): Promise<void> {
   const client = new PdClient({ endpoints: [proxy.address], log: logs, ...limits });
   const store = (id: number, gitHash: string) => testStore(id, `127.0.0.1:${id}`, { gitHash });
   const register = (id: number, gitHash: string) => behind.client.call("PutStore", { store: store(id, gitHash) });
-  const put = (path: string, value: string) => {
-    const key = utf8(`/pd/${behind.pd.clusterId}/rutile/${path}`);
-    return behind.client.callRaw("etcdserverpb.KV", "Put", { key, value: utf8(value) });
-  };
   try {
-    await behind.client.call("Bootstrap", { store: store(1, BUILD_ID), region: testRegion(1, 100, 101) });
-    await work({ behind, client, logs, proxy, put, register });
+    await behind.client.call("Bootstrap", { store: store(1, firstBuildId), region: testRegion(1, 100, 101) });
+    await work({ behind, client, logs, proxy, register });
   } finally {
     client.close();
     await proxy.close();
@@ -53,116 +42,24 @@ async function withSite(work: (site: Site) => Promise<void>): Promise<void> {
 
 const outcome = (reply: PdReply<unknown>): string => (reply.ok ? "ok" : `${reply.error.kind}: ${reply.error.message}`);
 
-async function stateOf(client: PdClient, name: string, wanted: string[]) {
-  const reply = await client.agreeOnCapabilities(wanted);
-  assert.is(outcome(reply), "ok");
-  return reply.ok ? reply.value.find((state) => state.name === name) : undefined;
-}
-
-/** Asks to use a capability. Returns whether it is in use, and the stores that lack it. */
-async function use(client: PdClient, name: string): Promise<unknown[]> {
-  const state = await stateOf(client, name, [name]);
-  return [state?.isInUse, ...(state?.lackingStoreIds ?? [])];
-}
-
-/** What a store does before and after it registers. */
-const announce = (client: PdClient) =>
-  client.exchangeMarks({ storeId: 1, address: "here:1", memory: { generation: 0, highestId: 1, marks: NO_MARKS } });
-
-/** Runs `work` once, after PD has listed the stores and before the client has that answer. */
-function afterListing(proxy: TikvPd, work: () => Promise<unknown>): void {
-  proxy.beforeAnswer = async (method) => {
-    if (method !== "GetAllStores") return;
-    proxy.beforeAnswer = undefined;
-    await work();
-  };
-}
-
-test("an older store holds every capability back until it is upgraded or a tombstone", () =>
-  withSite(async ({ behind, client, register }) => {
-    await register(2, OLDEST);
-    await register(3, WITHOUT_ANY_PD);
-    for (const name of OWN_CAPABILITIES.filter((it) => it !== "raw-feed"))
-      assert.equal(await use(client, name), [false, 2, 3], name);
-    await register(3, BUILD_ID);
-    assert.equal(await use(client, "merge"), [false, 2]);
-    await mustAsk(behind, "DELETE", "v1/store/2?force=true");
-    await eventually("the first use", async () => (await use(client, "merge"))[0] === true);
-    assert.is((await stateOf(client, "flashback", []))?.isInUse, false);
-  }));
-
-test("a store that joins during a first use is seen", () =>
-  withSite(async ({ client, proxy, register }) => {
-    afterListing(proxy, () => register(2, OLDEST));
-    assert.equal(await use(client, "merge"), [true, 2]);
-  }));
-
-test("a store that is too old for what is in use gets no address, and the log says so once", () =>
-  withSite(async ({ client, logs, register }) => {
-    const resolve = async (id: number) => outcome(await client.getStoreAddress(id));
-    assert.is(outcome(await announce(client)), "ok");
-    await register(2, OLDEST);
-    assert.is(await resolve(2), "ok", "nothing is in use");
-    await register(2, BUILD_ID);
-    await use(client, "merge");
-    await register(2, OLDEST);
-    for (const _ of [1, 2]) assert.match(await resolve(2), /^refused: store 2 .* too old .* has used merge:/);
-    const errors = logs.lines.filter(({ level }) => level === "error");
-    assert.equal(
-      errors.map(({ fields }) => fields.store_id),
-      [2],
-    );
-    await register(2, WITHOUT_ANY_PD);
-    assert.is(await resolve(2), "ok");
-  }));
-
-/** Keys and values that clusters have in their etcd, below /pd/CLUSTER_ID/rutile/. Add rows, but never change one. */
-const STORED_USES = [
-  ["capabilities/flashback", "{}"],
-  ["capabilities/merge", "{}"],
-  ["capabilities/shared-lock", "{}"],
-  ["capabilities/txn-expiry", "{}"],
-] as const;
-const LASTING = OWN_CAPABILITIES.filter((name) => CAPABILITIES[name].isLasting && name !== "raw-feed");
-
-test("the stored keys are read as the uses of the lasting capabilities", () =>
-  withSite(async ({ client, put }) => {
-    for (const [path, value] of STORED_USES) await put(path, value);
-    const reply = await client.agreeOnCapabilities([]);
-    assert.equal(reply.ok && reply.value.filter(({ isInUse }) => isInUse).map(({ name }) => name), LASTING);
-    assert.is(outcome(await announce(client)), "ok");
-  }));
-
-test("first uses write exactly the stored keys", () =>
-  withSite(async ({ behind, client }) => {
-    assert.is(outcome(await client.agreeOnCapabilities(LASTING)), "ok");
-    const folder = `/pd/${behind.pd.clusterId}/rutile`;
-    const range = { key: utf8(folder), rangeEnd: utf8(`${folder}0`) };
-    const { kvs } = await behind.client.callRaw("etcdserverpb.KV", "Range", range);
-    assert.equal(
-      kvs.map(({ key, value }) => [utf8Decode(key), utf8Decode(value)]),
-      STORED_USES.map(([path, value]) => [`${folder}/${path}`, value]),
-    );
-  }));
-
-test("a store refuses itself if a later version has used more", () =>
-  withSite(async ({ client, put }) => {
-    await put("capabilities/later", "{}");
-    assert.match(outcome(await announce(client)), /^refused: store 1 at here:1 .* has used later:/);
-  }));
-
-test("raw-feed stays off, because earlier versions have removed history without a record", () =>
+test("TiKV's PD keeps no terms for feeds, and that does not keep a store from registering", () =>
   withSite(async ({ client }) => {
-    assert.match(outcome(await client.agreeOnCapabilities(["raw-feed"])), /^refused/);
-    assert.is(await stateOf(client, "raw-feed", ["merge", "raw-feed"]), undefined);
+    assert.equal(await client.agreeOnFeeds({ wantsRawHistory: true }), { ok: true, value: undefined });
+    const about = { statusAddress: "", version: "8.5.0", startTimestamp: 1, deployPath: "", labels: [] };
+    assert.is(outcome(await client.putStore({ id: 2, address: "127.0.0.1:2", gitHash: BUILD_ID, ...about })), "ok");
   }));
 
-test("under a PD without an etcd API, a store starts without capabilities", () =>
-  withSite(async ({ client, proxy }) => {
-    proxy.hidden = /etcdserverpb/;
-    assert.match(outcome(await client.agreeOnCapabilities([])), /^refused: .*etcdserverpb/);
-    assert.is(outcome(await announce(client)), "ok");
-  }));
+test("a store that PD has admitted although it is too old gets no address, and the log says so once", () =>
+  withSite(async ({ client, logs, register }) => {
+    const resolve = async () => outcome(await client.getStoreAddress(1));
+    for (const _ of [1, 2]) assert.match(await resolve(), /^refused: store 1 .* before 0.7.0/);
+    assert.equal(
+      logs.lines.filter(({ level }) => level === "warn").map(({ fields }) => fields.store_id),
+      [1],
+    );
+    await register(1, BUILD_ID);
+    assert.is(await resolve(), "ok");
+  }, "rutile-0.6.0+merge"));
 
 test("barriers are the safe points of services, with exact timestamps", () =>
   withSite(async ({ behind, proxy }) => {

@@ -9,7 +9,7 @@ import { filesBelow, textOf } from "../../tidy/sources.js";
 /** What needs no test here, and why. */
 const EXEMPT: Readonly<Record<string, string>> = {
   Tasks: "each of its rows is a procedure",
-  Capabilities: "it describes no procedure",
+  "Cluster version": "it describes no procedure",
   "Stores of 0.1.0": "it names faults of that version",
   "Backups and exports": "it names limits of older versions",
   "open it from elsewhere while PD listens on loopback": "ssh does the work",

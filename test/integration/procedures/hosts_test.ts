@@ -46,7 +46,7 @@ const URL = /open\("(rutile:.*?)"\)/.exec(SET_UP)?.[1] as string;
 const SEED = seedOf(Date.now() % 1e6);
 const THINK_MS = 200;
 
-const old = etcdPresent() && tidbPresent() ? await programOf("b517c8b1") : undefined;
+const old = etcdPresent() && tidbPresent() ? await programOf("789c2482") : undefined;
 const story = new Story("hosts", old !== undefined);
 const { machines } = story;
 const [first, second, third] = STARTS.map((line) => machines.of(line)) as [Machine, Machine, Machine];

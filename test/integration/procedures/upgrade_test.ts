@@ -1,6 +1,6 @@
 /**
  * Rolling upgrades under load from the last release, with PD first and with the stores first. In between, stores of
- * both versions lead, send snapshots and are asked to merge.
+ * both versions lead, send snapshots and are asked to merge. A client of each version increments one key throughout.
  * @full
  * @timeout 1200
  * @cluster
@@ -8,9 +8,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { BUILD_ID } from "../../../src/base/index.js";
+import { sleep } from "../../../src/base/timers/index.js";
+import { connect } from "../../../src/client/index.js";
+import { open } from "../../../src/open/index.js";
 import { scrape } from "../../support/metrics/page.js";
-import { type Host, type Program, THIS_PROGRAM } from "../../support/procedures/host.js";
-import { programOf } from "../../support/procedures/old_builds.js";
+import { type Host, LIMIT_MS, type Program, THIS_PROGRAM } from "../../support/procedures/host.js";
+import { connectOf, openOf, programOf } from "../../support/procedures/old_builds.js";
 import { proceduresOn } from "../../support/procedures/procedure.js";
 import { Site, until } from "../../support/procedures/site.js";
 
@@ -21,6 +24,43 @@ const ALIVE = 'rutile_raftstore_neighbours{state="alive"}';
 const CHECK_INTERVAL = "raftstore.consistency-check-interval";
 /** As the manual says for a cluster without certificates. */
 const UPGRADED: Program = { ...THIS_PROGRAM, env: { RUTILE_INSECURE: "1" } };
+
+const PATIENT = { timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS, connectTimeoutMs: LIMIT_MS };
+const COUNTER = "c-counter";
+const THINK_MS = 100;
+
+interface Counting {
+  increment(key: string): Promise<unknown>;
+  readonly text: { get(key: string): Promise<string | undefined> };
+  close(): Promise<void>;
+}
+
+/** Runs `steps` while each client increments one key. Each must still work at the end, and no increment may be lost. */
+async function whileCounting(clients: readonly Counting[], steps: () => Promise<void>): Promise<void> {
+  let [acknowledged, unsure, isOver] = [0, 0, false];
+  const count = async (client: Counting): Promise<void> => {
+    for (; !isOver; await sleep(THINK_MS)) {
+      await client.increment(COUNTER).then(
+        () => acknowledged++,
+        (error) => (error.code === "RUTILE:Client:Undetermined" ? unsure++ : isOver || Promise.reject(error)),
+      );
+    }
+  };
+  const counting = Promise.all(clients.map(count));
+  try {
+    await Promise.race([steps(), counting]);
+    isOver = true;
+    await counting;
+    for (const client of clients) {
+      await client.increment(COUNTER);
+      const extra = Number(await client.text.get(COUNTER)) - ++acknowledged;
+      assert.ok(extra >= 0 && extra <= unsure, `${extra} beyond ${acknowledged} increments, ${unsure} undetermined`);
+    }
+  } finally {
+    isOver = true;
+    await Promise.all(clients.map((client) => client.close()));
+  }
+}
 
 async function upgrade(site: Site, store: Host): Promise<void> {
   await site.drainAndRestart(store, UPGRADED);
@@ -100,19 +140,22 @@ function pdFirst(old: Program): void {
     await site.start();
     await site.split(site.load.idleKey);
     const [first, second, third] = site.stores as [Host, Host, Host];
-    await site.pd.restart(UPGRADED);
-    first.settings[CHECK_INTERVAL] = '"300ms"';
-    await upgrade(site, first);
-    await workTogether(site, first, second);
-    // Marks keep regions awake.
-    delete first.settings[CHECK_INTERVAL];
-    await upgrade(site, first);
-    await upgrade(site, second);
+    const clients = [await connectOf(old), connect].map((it) => it({ pdEndpoints: site.endpoints, ...PATIENT }));
+    await whileCounting(await Promise.all(clients), async () => {
+      await site.pd.restart(UPGRADED);
+      first.settings[CHECK_INTERVAL] = '"300ms"';
+      await upgrade(site, first);
+      await workTogether(site, first, second);
+      // Marks keep regions awake.
+      delete first.settings[CHECK_INTERVAL];
+      await upgrade(site, first);
+      await upgrade(site, second);
 
-    await site.merge(await site.splitAnew());
-    await upgrade(site, third);
-    await usesEverything(site);
-    await goesBack(site, third, old);
+      await site.merge(await site.splitAnew());
+      await upgrade(site, third);
+      await usesEverything(site);
+      await goesBack(site, third, old);
+    });
   });
   suite.run();
 }
@@ -125,15 +168,17 @@ function storesFirst(old: Program): void {
     await site.start();
     await site.split(site.load.idleKey);
     const [first, second, third] = site.stores as [Host, Host, Host];
-    // What the old version has merged stays in the logs that the new one opens.
-    await site.merge(await site.splitAnew());
-    await upgrade(site, first);
-    await workTogether(site, first, second);
-    for (const store of [second, third]) await upgrade(site, store);
-    await site.check();
-    // The new PD learns from the records of the old one what the stores understand.
-    await site.pd.restart(UPGRADED);
-    await usesEverything(site);
+    const clients = [await openOf(old), open].map((it) => it(`rutile://${site.pd.address}`, PATIENT));
+    await whileCounting(await Promise.all(clients), async () => {
+      // What the old version has merged stays in the logs that the new one opens.
+      await site.merge(await site.splitAnew());
+      await upgrade(site, first);
+      await workTogether(site, first, second);
+      for (const store of [second, third]) await upgrade(site, store);
+      await site.check();
+      await site.pd.restart(UPGRADED);
+      await usesEverything(site);
+    });
   });
   suite.run();
 }

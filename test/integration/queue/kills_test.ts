@@ -131,9 +131,9 @@ test("on a directory, the jobs of a dead process come back at once, and those of
   });
 });
 
-const old = await programOf("acddc42e");
+const old = await programOf("789c2482");
 
-(old ? test : test.skip)("workers of acddc42e beside new ones lose no job, and hold no key for ever", () =>
+(old ? test : test.skip)("workers of 0.7.0 beside new ones lose no job, and hold no key for ever", () =>
   onStore({}, async ({ json }, cluster) => {
     const entry = pathToFileURL(join(old?.main ?? "", "../../open/index.js"));
     const handler = `async (job) => {

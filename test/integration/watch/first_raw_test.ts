@@ -2,16 +2,13 @@
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { BUILD_ID, ok } from "../../../src/base/index.js";
-import { ClientError, WatchTooOldError } from "../../../src/client/index.js";
+import { WatchTooOldError } from "../../../src/client/index.js";
 import { connect } from "../../../src/open/index.js";
-import { PdClient } from "../../../src/pd_client/index.js";
 import { CausalTs } from "../../../src/store/storage/raw/causal_ts.js";
 import { TtlChecker } from "../../../src/store/storage/raw/ttl_checker.js";
 import { RawHistory } from "../../../src/store/storage/region/raw_history.js";
 import { NO_DEADLINES, PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
-import { PATIENT_MS } from "../../support/pd/retrying.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { lineOf } from "../../support/watch/changes.js";
 
@@ -114,38 +111,5 @@ for (const hasPass of [true, false]) {
     }
   });
 }
-
-test("a watch is refused while an older store is a member, and begins once that store is upgraded", async () => {
-  const { cluster, stop } = await startTxnCluster({ config });
-  const db = await connect(cluster.pdEndpoints, OPTIONS);
-  const pd = new PdClient({ endpoints: cluster.pdEndpoints, requestTimeoutMs: PATIENT_MS });
-  const register = async (gitHash: string): Promise<void> => {
-    const store = { id: 900, address: "127.0.0.1:1", statusAddress: "", version: "8.5.0", labels: [], gitHash };
-    assert.ok((await pd.putStore({ ...store, startTimestamp: 0, deployPath: "" })).ok);
-  };
-  try {
-    await register("");
-    const error = await db.watch("k").ready.catch((thrown: unknown) => thrown);
-    assert.is(error instanceof ClientError && error.code, "RUTILE:Client:WatchUnsupported");
-    assert.match(String(error), "store 900 runs an older version of Rutile: upgrade or remove it");
-    // A PD on an old copy may not have heard of the upgrade yet.
-    const state = { name: "raw-feed", isInUse: false, lackingStoreIds: [900], unregisteredStoreIds: [] };
-    const { agreeOnCapabilities } = PdClient.prototype;
-    let asked = 0;
-    mock.method(PdClient.prototype, "agreeOnCapabilities", async function (this: PdClient, ...given: [string[]]) {
-      // Stores give further arguments.
-      const isFirst = given.length === 1 && ++asked === 1;
-      return isFirst ? ok([{ ...state, isUncertain: true }]) : agreeOnCapabilities.apply(this, given);
-    });
-    await register(BUILD_ID);
-    assert.match(await db.watch("k").ready.then(String, String), "PD runs on an old copy");
-    await db.watch("k").ready;
-  } finally {
-    mock.restoreAll();
-    pd.close();
-    await db.close();
-    await stop();
-  }
-});
 
 test.run();

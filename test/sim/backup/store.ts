@@ -1,5 +1,5 @@
 /** A model of a store's directory: all versions of its keys, its GC, its clock, and the records of its PD. */
-import { BUILD_ID, HOUR_MS, type Logger, NULL_LOGGER } from "../../../src/base/index.js";
+import { HOUR_MS, type Logger, NULL_LOGGER } from "../../../src/base/index.js";
 import { composeTs, tsPhysical } from "../../../src/format/codec/index.js";
 import { BACKUP_SERVICE_ID } from "../../../src/format/region/index.js";
 import { BackupLedger, type BackupRunner, type LedgerDeps } from "../../../src/pd/server/backup/ledger.js";
@@ -127,7 +127,7 @@ export class Store {
       clock: { nowMs: () => this.wallMs },
       cluster: {
         id: 1n,
-        basic: { getStores: () => Array(this.storeCount).fill({ meta: { gitHash: BUILD_ID } }) },
+        basic: { getStores: () => Array(this.storeCount).fill({ meta: {} }) },
       },
       gc: {
         nowSeconds: BigInt(Math.floor(this.wallMs / 1000)),

@@ -49,8 +49,8 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     direct_write_commits_in_past: "both paths answer alike",
     update_ignores_later_write: "an increment does not overwrite",
   }),
-  ...inFile("integration/pd/capabilities", {
-    old_store_understands_all: "PD orders no merge beside an old store",
+  ...inFile("integration/pd/cluster_version", {
+    too_old_store_joins: "a store before 0.7.0 is refused",
   }),
   ...inFile("integration/pd/election/lost_data", {
     empty_etcd_founds_cluster: "no PD founds a cluster in an emptied etcd",
@@ -91,9 +91,6 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   }),
   ...inFile("unit/store/raftstore/bootstrap", {
     old_store_registers: "a directory of an earlier generation",
-  }),
-  ...inFile("unit/store/raftstore/capabilities", {
-    merge_beside_old_store: "no merge or flashback enters a log beside an old store",
   }),
   ...inFile("unit/store/raftstore/liveness/failover", {
     all_stalled_are_gone: "a leader whose disk hangs",

@@ -56,16 +56,10 @@ export const OPERATION_BUGS: readonly Bug[] = [
     edits: [{ find: "provesLostLog(peer, raft)", replace: "false" }],
   },
   {
-    name: "merge_beside_old_store",
-    what: "a leader proposes what an old store cannot read",
-    file: "src/store/raftstore/fsm/propose.ts",
-    edits: [{ find: "if (heldBack !== undefined)", replace: "if (false)" }],
-  },
-  {
-    name: "old_store_understands_all",
-    what: "PD takes a store that names no capabilities for one that has them all",
-    file: "src/pd/core/capabilities.ts",
-    edits: [{ find: "!isRemoved(meta) && !understands(", replace: "false && !understands(" }],
+    name: "too_old_store_joins",
+    what: "PD admits a store that cannot read what the others write",
+    file: "src/pd/server/registry.ts",
+    edits: [{ find: "checkVersion(store) ??", replace: "" }],
   },
   {
     name: "empty_etcd_founds_cluster",

@@ -1,7 +1,8 @@
 /** A store's interface to PD: every call crosses the simulated network and may get no answer. */
 import { err, ok, toHex } from "../../../src/base/index.js";
 import type {
-  CapabilityState,
+  FeedQuestion,
+  FeedTerms,
   KnownRegion,
   PdReply,
   Region,
@@ -32,7 +33,7 @@ export class SimPdPort implements PdPort, SchedulePort {
   };
   /** Only the PD of a drawn cluster offers these. */
   readonly exchangeMarks?: NonNullable<PdPort["exchangeMarks"]>;
-  readonly agreeOnCapabilities?: NonNullable<SchedulePort["agreeOnCapabilities"]>;
+  readonly agreeOnFeeds?: NonNullable<SchedulePort["agreeOnFeeds"]>;
   private readonly isRecovering: () => boolean;
   private readonly incarnation: number;
   private readonly line: PdLine;
@@ -48,7 +49,7 @@ export class SimPdPort implements PdPort, SchedulePort {
     this.isRecovering = () => pds.some((pd) => pd.recovery?.isRunning);
     if (!isDrawn) return;
     this.exchangeMarks = (report) => this.line.call("marks", `${report.storeId}`, (pd) => pd.exchangeMarks(report));
-    this.agreeOnCapabilities = (wanted, rawLossTs) => agreeOver(this.line, wanted, rawLossTs);
+    this.agreeOnFeeds = (question) => agreeOver(this.line, question);
   }
 
   clusterId(): Promise<PdReply<bigint>> {
@@ -146,13 +147,11 @@ export class SimPdPort implements PdPort, SchedulePort {
   }
 }
 
-/** Asks PD about capabilities, for a store or a client. */
-export function agreeOver(
-  line: PdLine,
-  wanted: readonly string[],
-  rawLossTs?: bigint,
-): Promise<PdReply<CapabilityState[]>> {
-  return line.call("capabilities", wanted.join(), async (pd) =>
-    ok((await pd.running?.capabilities.agree(wanted, rawLossTs)) ?? []),
-  );
+/** Asks PD for the FeedTerms, for a store or a client. */
+export function agreeOver(line: PdLine, question: FeedQuestion): Promise<PdReply<FeedTerms | undefined>> {
+  const { wantsRawHistory = false, rawLossTs } = question;
+  return line.call("feeds", `${wantsRawHistory}`, async (pd) => {
+    const terms = await pd.running?.rawHistory.agree(wantsRawHistory, rawLossTs);
+    return ok(terms && { ...terms, demandsNotices: false });
+  });
 }

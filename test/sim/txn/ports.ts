@@ -97,7 +97,7 @@ function simClientPd({ host, network, pds, timestamps }: PortsDeps, buildId: str
       line.call("getPrevRegion", toHex(key), async (pd) => ok(located(pd.running?.basic.tree.searchPrev(key)))),
     getStore: (id) => line.call("getStore", `${id}`, async () => ok(storeRecord(Number(id), buildId))),
     getTimestamps: (count) => timestamps.watch(() => line.call("tso", `${count}`, (pd) => pd.timestamps(count))),
-    agreeOnCapabilities: (wanted) => agreeOver(line, wanted),
+    agreeOnFeeds: (question) => agreeOver(line, question),
     close: () => undefined,
   };
 }

@@ -116,7 +116,7 @@ export class ScriptedPd {
 
   private store(id: number): metapb.IStore {
     const address = this.cluster.addresses.get(id) as string;
-    return { id, address, state: metapb.StoreState.Up, version: "8.5.0" };
+    return { id, address, state: metapb.StoreState.Up, version: "8.5.0", gitHash: "a2c58c94" };
   }
 
   private handlers(): grpc.UntypedServiceImplementation {

@@ -39,8 +39,7 @@ export class RealLife {
   async live(): Promise<void> {
     const { machines, prng } = this;
     for (const number of this.numbers) {
-      // The older program founds nothing by the same line.
-      const isOld = !this.isSameLine && prng.ratio(1, 2);
+      const isOld = prng.ratio(1, 2);
       console.log(`host ${number} is ${isOld ? "old" : "new"}`);
       machines.at(number).program = isOld ? this.old : undefined;
       machines.at(number).launch(this.isSameLine ? sameLine(number) : startLine(number));

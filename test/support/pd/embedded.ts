@@ -8,7 +8,7 @@ import {
   type ServiceError,
   status,
 } from "@grpc/grpc-js";
-import { LOGICAL_BITS, NULL_METRICS, u64FromParts } from "../../../src/base/index.js";
+import { BUILD_ID, LOGICAL_BITS, NULL_METRICS, u64FromParts } from "../../../src/base/index.js";
 import { openEngine } from "../../../src/engine/index.js";
 import {
   fromBigInt,
@@ -238,7 +238,7 @@ export function tsOf(response: pdpb.TsoResponse | pdpb.GetMinTSResponse): bigint
 
 /** A store for requests, at `address`. */
 export function testStore(id: number, address: string, more: Partial<pdpb.IPutStoreRequest["store"]> = {}) {
-  return { id, address, version: "8.5.0", ...more };
+  return { id, address, version: "8.5.0", gitHash: BUILD_ID, ...more };
 }
 
 /** The first region for a Bootstrap of store `storeId`. */

@@ -5,6 +5,7 @@ import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { buildSync } from "esbuild";
+import type { connect } from "../../../src/client/index.js";
 import type { open } from "../../../src/open/index.js";
 import { ROOT, textOf } from "../../tidy/sources.js";
 import { cached } from "../cache.js";
@@ -14,10 +15,7 @@ import type { Program } from "./host.js";
 const MAIN = "build/js/src/cli/main.js";
 const ARCHIVE_BYTES_MAX = 256 << 20;
 
-/** These run their kernels as JavaScript twins, which later programs do not contain. */
-const WITH_TWINS = ["74b8804", "f8c8a979"];
-
-/** Builds without checking types, and if possible without WebAssembly: both take long. */
+/** Builds without checking types, which takes long. */
 function build(commit: string, folder: string, packages: string): void {
   const paths = ["package.json", "tsconfig.json", "asconfig.json", "assembly", "proto", "src"];
   const options = { cwd: ROOT, maxBuffer: ARCHIVE_BYTES_MAX };
@@ -25,11 +23,9 @@ function build(commit: string, folder: string, packages: string): void {
   execFileSync("tar", ["-x"], { cwd: folder, input: archive });
   symlinkSync(join(packages, "node_modules"), join(folder, "node_modules"));
   execFileSync(process.execPath, ["proto/build.mjs"], { cwd: folder });
-  if (!WITH_TWINS.includes(commit)) {
-    const compiler = ["node_modules/assemblyscript/bin/asc.js", "assembly/index.ts"];
-    const flags = ["--target", "release", "--outFile", "build/app/wasm/release.wasm"];
-    execFileSync(process.execPath, [...compiler, ...flags], { cwd: folder });
-  }
+  const compiler = ["node_modules/assemblyscript/bin/asc.js", "assembly/index.ts"];
+  const flags = ["--target", "release", "--outFile", "build/app/wasm/release.wasm"];
+  execFileSync(process.execPath, [...compiler, ...flags], { cwd: folder });
   const shared = {
     absWorkingDir: folder,
     outbase: ".",
@@ -66,4 +62,9 @@ export async function programOf(commit: string): Promise<Program | undefined> {
 /** Loads the `open` of a program into this process. */
 export async function openOf({ main }: Program): Promise<typeof open> {
   return (await import(pathToFileURL(join(main, "../../open/index.js")).href)).open;
+}
+
+/** Loads the `connect` of a program into this process. */
+export async function connectOf({ main }: Program): Promise<typeof connect> {
+  return (await import(pathToFileURL(join(main, "../../client/index.js")).href)).connect;
 }

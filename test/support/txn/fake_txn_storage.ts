@@ -80,8 +80,6 @@ export class FakeTxnStorage implements TxnStorage {
     return this.later(kind)(context, fields, details) as never;
   };
 
-  readonly awaitsCapability = (): undefined => undefined;
-
   /** Each get goes on alone, and each command of a group is recorded by itself. */
   readonly getMany = (): boolean => false;
   readonly scheduler: TxnStorage["scheduler"] = {

@@ -382,18 +382,18 @@ test("a store that is declared destroyed does not wait for the regions", async (
   assert.ok((await removalOnCopy(true)).isBuried());
 });
 
-test("an old copy denies no use of a capability while a store is silent, and learns it again", async () => {
+test("an old copy does not deny that raw history is kept while a store is silent, and learns it again", async () => {
   const world = await World.open(2);
   const [first, second] = [...world.stores.keys()] as [number, number];
   await world.start();
   const state = async () => {
-    const found = (await world.pd.capabilities.agree([])).find(({ name }) => name === "raw-feed");
-    return found?.isUncertain ? "uncertain" : found?.isInUse;
+    const found = await world.pd.rawHistory.agree(false);
+    return found.isUncertain ? "uncertain" : found.keepsRawHistory;
   };
   assert.is(await state(), false, "after an ordinary start");
   world.pd.marks.hear(first, { ...NO_MEMORY, marks: { ...NO_MEMORY.marks, idEnd: 1e6 } });
   assert.is(await state(), "uncertain");
-  world.pd.marks.hear(second, { ...NO_MEMORY, usedCapabilities: ["raw-feed"] });
+  world.pd.marks.hear(second, { ...NO_MEMORY, keepsRawHistory: true });
   assert.is(await state(), true);
   await world.start();
   assert.is(await state(), true);
@@ -403,13 +403,12 @@ test("a loss of raw history counts until the first feed, and an old copy learns 
   const world = await World.open(2);
   const [first, second] = [...world.stores.keys()] as [number, number];
   await world.start();
-  const lostAfter = async (lossTs: bigint) =>
-    (await world.pd.capabilities.agree([], lossTs)).find(({ name }) => name === "raw-feed")?.rawLostTs;
-  assert.equal([await lostAfter(0n), await lostAfter(20n), await lostAfter(10n)], [undefined, 20n, 20n]);
+  const lostAfter = async (lossTs: bigint) => (await world.pd.rawHistory.agree(false, lossTs)).rawLostTs;
+  assert.equal([await lostAfter(0n), await lostAfter(20n), await lostAfter(10n)], [0n, 20n, 20n]);
   await world.start();
   world.pd.marks.hear(first, { ...NO_MEMORY, marks: { ...NO_MEMORY.marks, idEnd: 1e6 } });
   assert.is(await lostAfter(50n), 20n, "an uncertain PD lets nothing be removed");
-  world.pd.marks.hear(second, { ...NO_MEMORY, usedCapabilities: ["raw-feed"], rawLostTs: 30n });
+  world.pd.marks.hear(second, { ...NO_MEMORY, keepsRawHistory: true, rawLostTs: 30n });
   assert.is(await lostAfter(50n), 30n);
 });
 

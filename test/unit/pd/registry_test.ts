@@ -1,7 +1,7 @@
 /** Stores that take each other's addresses, with a probe that says who runs where. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { BUILD_ID, buildIdIn, keyModeIn, NULL_LOGGER, Prng, understands } from "../../../src/base/index.js";
+import { BUILD_ID, buildIdIn, keyModeIn, NULL_LOGGER, Prng } from "../../../src/base/index.js";
 import { API_VERSION } from "../../../src/format/codec/index.js";
 import type { ProbeAnswer } from "../../../src/pd/core/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../src/pd/schedule/index.js";
@@ -101,10 +101,9 @@ test("no address goes to an empty store, a copy of a running one, or one declare
   assert.equal(world.saved, ["a", "b", "c"]);
 });
 
-test("a store names its key mode beside its capabilities; one of an older version names none", () => {
+test("a store names its key mode in its build id", () => {
   for (const [name, version] of Object.entries(API_VERSION)) {
     assert.is(keyModeIn(buildIdIn(version)), name);
-    assert.ok(understands(buildIdIn(version), "txn-expiry"), name);
   }
   assert.is(keyModeIn(BUILD_ID), undefined);
 });

@@ -2,7 +2,7 @@
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { NULL_LOGGER, Prng } from "../../../src/base/index.js";
+import { BUILD_ID, NULL_LOGGER, Prng } from "../../../src/base/index.js";
 import {
   initialRegion,
   type Region,
@@ -28,7 +28,7 @@ function storeInfo(id: number): StoreInfo {
     address: `s${id}:1`,
     statusAddress: "",
     version: "8.5.0",
-    gitHash: "",
+    gitHash: BUILD_ID,
     startTimestamp: 1,
     deployPath: "",
     labels: [],

@@ -1,27 +1,17 @@
 /**
- * Makes sure that a value never outlives its expiry because a store did not understand it. Older Rutile
- * stores refuse the ops that carry one. TiKV would take them for plain puts, so the client asks a store
+ * Makes sure that a value never outlives its expiry because a store did not understand it. TiKV
+ * would take the ops that carry one for plain puts, so the client asks a store
  * before it sends the first one. One answer holds for the cluster: TiKV and Rutile do not share one.
  */
-import { fromBigInt, kvrpcpb } from "../../../format/pb/index.js";
+import { fromBigInt } from "../../../format/pb/index.js";
 import type { ClientParts } from "../../connect.js";
 import { ClientError } from "../../errors.js";
 import type { Backoffer } from "../../region/backoff.js";
 
-const { InsertExpiring, PutExpiring } = kvrpcpb.Op;
-
-/** Whether the text of a refusal is that of an older Rutile store for an op with an expiry. */
-export function refusesExpiry(abort: string): boolean {
-  const op = Number(/^mismatch Op in prewrite mutations: (\d+)$/.exec(abort)?.[1]);
-  return op === PutExpiring || op === InsertExpiring;
-}
-
 /** Returns the error of a commit with an expiry that a store cannot keep. */
-export function expiryUnsupported(startTs: bigint): ClientError {
-  const message =
-    `transaction ${startTs} is not committed: it has a value that expires, which the ` +
-    "store does not support. The store is TiKV, or Rutile before 0.3.0";
-  const remedy = "Upgrade all members of a Rutile cluster, or write the value without ttlSeconds.";
+function expiryUnsupported(startTs: bigint): ClientError {
+  const message = `transaction ${startTs} is not committed: it has a value that expires, which the store does not support`;
+  const remedy = "Use Rutile's stores, or write the value without ttlSeconds.";
   return new ClientError("RUTILE:Client:Refused", message, { remedy });
 }
 

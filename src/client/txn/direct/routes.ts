@@ -35,7 +35,7 @@ export interface StorePart {
   readonly regions: Set<CachedRegion>;
 }
 
-/** Divides keys among stores. Returns undefined unless all Regions are cached, and all stores have "link-txn". */
+/** Divides keys among stores. Returns undefined unless all Regions are cached, and all stores take direct calls. */
 export function storeParts(context: TxnClientContext, keys: readonly Uint8Array[]): StorePart[] | undefined {
   if (keys.length === 0 || !mayCallDirect(context)) return undefined;
   const { locator, sender, time } = context.parts;
@@ -51,7 +51,7 @@ export function storeParts(context: TxnClientContext, keys: readonly Uint8Array[
       part = parts.find(({ route }) => route.storeId === storeId);
       if (part === undefined) {
         const route = sender.directRoute(region);
-        if (route === undefined || !sender.understands(route, "link-txn")) return undefined;
+        if (route === undefined) return undefined;
         part = { route, items: [], regions: new Set() };
         parts.push(part);
       }

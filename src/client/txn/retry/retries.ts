@@ -225,12 +225,11 @@ export class Retries {
   }
 
   /**
-   * Whether the store of `key` checks the unlocked keys of a retry for versions above its snapshot. TiKV and older
-   * versions check above start_ts, so there each write during the wait would be a conflict.
+   * Whether the store of `key` checks the unlocked keys of a retry for versions above its snapshot. TiKV
+   * checks above start_ts, so there each write during the wait would be a conflict.
    */
   #checksAboveSnapshot(key: Uint8Array): boolean {
-    const route = leadingPart(this.#context, [key])?.route;
-    return route !== undefined && this.#context.parts.sender.understands(route, "lock-read");
+    return leadingPart(this.#context, [key]) !== undefined;
   }
 
   async #keysIn(range: WireRange, limit: number, op: Backoffer): Promise<Uint8Array[]> {

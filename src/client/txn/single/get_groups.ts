@@ -2,7 +2,6 @@
 
 import { logAssertion } from "../../../base/index.js";
 import type { Backoffer } from "../../region/backoff.js";
-import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
 import { readDirect } from "../direct/calls.js";
 import { directRoute } from "../direct/routes.js";
@@ -24,8 +23,8 @@ interface GetGroup {
 export class GetGroups {
   readonly #context: TxnClientContext;
   readonly #getAlone: GetAlone;
-  /** The groups that have not left yet, by their store, or their route if that reads one Region at a time. */
-  readonly #groups = new Map<DirectRoute | number, GetGroup>();
+  /** The groups that have not left yet, by their store. */
+  readonly #groups = new Map<number, GetGroup>();
   #gets = 0;
 
   constructor(context: TxnClientContext, getAlone: GetAlone) {
@@ -38,12 +37,12 @@ export class GetGroups {
     const route = directRoute(this.#context, [key]);
     if (route === undefined || this.#gets >= WINDOW_CALLS) return undefined;
     const op = this.#context.newOp();
-    const target = this.#context.parts.sender.understands(route, "link-txn") ? route.storeId : route;
-    let group = this.#groups.get(target);
+    const { storeId } = route;
+    let group = this.#groups.get(storeId);
     if (group === undefined || group.keys.length >= this.#context.parts.sizes.fit(GROUP_MAX)) {
       group = { keys: [], ops: [], answers: [] };
-      this.#groups.set(target, group);
-      void this.#serve(target, group, op);
+      this.#groups.set(storeId, group);
+      void this.#serve(storeId, group, op);
     }
     const { answers, keys, ops } = group;
     this.#gets++;
@@ -53,9 +52,9 @@ export class GetGroups {
   }
 
   /** `op` belongs to the first get, which has the earliest deadline. If it ends, the others continue alone. */
-  async #serve(target: DirectRoute | number, { answers, keys, ops }: GetGroup, op: Backoffer): Promise<void> {
+  async #serve(storeId: number, { answers, keys, ops }: GetGroup, op: Backoffer): Promise<void> {
     await undefined;
-    this.#groups.delete(target);
+    this.#groups.delete(storeId);
     let values: readonly Value[] | undefined;
     try {
       values = (await readDirect(this.#context, keys, op))?.values;

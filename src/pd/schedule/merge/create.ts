@@ -3,9 +3,9 @@
  * target and then merges, that of the target holds it still. PURE.
  * Source: pd pkg/schedule/operator/create_operator.go CreateMergeRegionOperator.
  */
-import { err, heldBackText, ok } from "../../../base/index.js";
+import { err, ok } from "../../../base/index.js";
 import { onSameStores } from "../../../format/region/index.js";
-import { inJointState, learners, type RegionInfo, storesLacking } from "../../core/index.js";
+import { inJointState, learners, type RegionInfo } from "../../core/index.js";
 import type { Built } from "../builder.js";
 import { moveRegionOperator } from "../create_operator.js";
 import type { FilterContext } from "../filters.js";
@@ -19,8 +19,6 @@ export function mergeRegionsOperator(
   target: RegionInfo,
   info: { readonly desc: string; readonly kind: "admin" | "merge" },
 ): Built {
-  const lacking = storesLacking(context.cluster.basic.getStores(), "merge");
-  if (lacking.lackingStoreIds.length > 0) return err(heldBackText("merge", lacking));
   for (const { leader, meta } of [source, target]) {
     if (leader === undefined) return err(`region ${meta.id} has no leader`);
     if (inJointState(meta.peers)) return err(`region ${meta.id} is in a joint state`);

@@ -10,7 +10,7 @@
  */
 import { type Clock, LOGICAL_BITS, type Logger, rethrowAssertion } from "../../../base/index.js";
 import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
-import { isRemoved, storesLacking } from "../../core/index.js";
+import { isRemoved } from "../../core/index.js";
 import { isExpired } from "../../gc/index.js";
 import { type KeptSettings, type Kv, keyPath, loadRecords, recordChange } from "../../storage/index.js";
 import type { RaftCluster } from "../cluster.js";
@@ -82,8 +82,6 @@ export interface BackupRunner {
 export type LedgerView = Pick<Saved, "claims" | "recoveryId" | "target" | "windows" | keyof WriterMemory> & {
   /** From which continuous backup the cluster was restored. */
   readonly origin?: string | undefined;
-  /** The stores whose version gives no notices. */
-  readonly silentStoreIds: readonly number[];
   readonly lastId: number;
   readonly storeCount?: number;
 };
@@ -235,7 +233,6 @@ export class BackupLedger {
     return {
       ...{ claims, target, base, generation, restorableTs, origin: this.origin },
       windows: isOlder ? [unheard, ...windows] : windows,
-      silentStoreIds: storesLacking(stores, "backup-notices").lackingStoreIds,
       lastId: ids.lastGiven,
       recoveryId: this.saved.recoveryId,
       storeCount: stores.filter(({ meta }) => !isRemoved(meta)).length,

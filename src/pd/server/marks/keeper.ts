@@ -22,8 +22,8 @@ import {
   loadGenerations,
   loadTimestamp,
 } from "../../storage/index.js";
-import type { ClusterCapabilities } from "../capabilities.js";
 import type { IdService } from "../id.js";
+import type { RawHistoryRecord } from "../raw_history.js";
 import { RememberedRemovals, type RemovalDeps } from "./removals.js";
 
 /** What PD has besides ids that an old copy turns back. */
@@ -40,7 +40,7 @@ export interface MarkKeeperDeps extends RemovalDeps {
   readonly kv: Kv;
   readonly clock: Clock;
   readonly ids: IdService;
-  readonly capabilities: Pick<ClusterCapabilities, "adopt">;
+  readonly rawHistory: Pick<RawHistoryRecord, "adopt">;
 }
 
 export class MarkKeeper {
@@ -80,7 +80,7 @@ export class MarkKeeper {
     this.state = state;
   }
 
-  /** Whether the store has ever reported; one of an older version never does. */
+  /** Whether the store has ever reported; one of TiKV never does. */
   isReporter(storeId: number): boolean {
     return this.generations.has(storeId);
   }
@@ -95,7 +95,7 @@ export class MarkKeeper {
   }
 
   /** Takes what a store remembers, and moves PD's numbers beyond it. A removed store has no say. */
-  hear(storeId: number, { highestId, marks, usedCapabilities = [], rawLostTs = 0n }: StoreMemory): void {
+  hear(storeId: number, { highestId, marks, keepsRawHistory = false, rawLostTs = 0n }: StoreMemory): void {
     const { basic, ids, logger } = this.deps;
     const { rollCall } = this;
     const store = basic.getStore(storeId);
@@ -113,7 +113,7 @@ export class MarkKeeper {
       this.removals.note(storeId, marks.removedStoreIds);
     }
     this.removals.settle();
-    this.deps.capabilities.adopt(usedCapabilities, rawLostTs);
+    this.deps.rawHistory.adopt(keepsRawHistory, rawLostTs);
     this.passId(highestId);
     if (store !== undefined) rollCall.noteHeard(storeId);
   }
@@ -140,7 +140,7 @@ export class MarkKeeper {
   }
 
   /**
-   * Looks at the ids of a region that a store reports; stores of an older version say nothing else. It
+   * Looks at the ids of a region that a store reports; TiKV's stores say nothing else. It
    * also settles the roll call: scheduling follows, which cannot wait for a window of ids to be saved.
    */
   seeRegion(region: Region): void {

@@ -132,7 +132,7 @@ const FIXED: Readonly<Record<string, Fixed>> = {
 
 /** Items of PD that are refused with any value, and why. */
 export const UNSETTABLE = {
-  "cluster-version": "cluster-version cannot be set: PD learns from its members what they can do",
+  "cluster-version": "cluster-version cannot be set: PD learns the version of each store when it registers",
   "high-space-ratio": "high-space-ratio would have no effect: only low-space-ratio enters the score of a store",
   "key-type": "key-type would have no effect: to keep tables apart, set enable-cross-table-merge to false",
   "max-gap-reset-ts": "max-gap-reset-ts cannot be set: for a longer jump, give admin/reset-ts force-use-larger",

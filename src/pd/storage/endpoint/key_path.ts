@@ -1,6 +1,6 @@
 /**
  * Keys of PD's metadata. PERSISTED: PD's own paths, except for what PD keeps elsewhere in etcd or
- * does not have (txn safe point, global barriers, the GC leader, the last restore, capabilities, how long
+ * does not have (txn safe point, global barriers, the GC leader, the last restore, raw history, how long
  * timestamps are ahead on purpose), and for safe points of keyspaces.
  * Source: pd pkg/utils/keypath.
  */
@@ -37,7 +37,7 @@ export const keyPath = {
   restoring: (cluster: bigint) => `/pd/${cluster}/restoring`,
   gcLifeTime: (cluster: bigint) => `/pd/${cluster}/gc/life_time`,
   gcRestoredTs: (cluster: bigint) => `/pd/${cluster}/gc/restored_ts`,
-  capabilityPrefix: (cluster: bigint) => `/pd/${cluster}/capabilities/`,
+  keepsRawHistory: (cluster: bigint) => `/pd/${cluster}/capabilities/raw-feed`,
   rawLostTs: (cluster: bigint) => `/pd/${cluster}/raw_lost_ts`,
   backupPrefix: (cluster: bigint) => `/pd/${cluster}/backup/`,
   backupOriginPrefix: (cluster: bigint) => `/pd/${cluster}/backup_origin/`,

@@ -5,7 +5,7 @@
  * Source: tikv raftstore/store/fsm/peer.rs pre_propose_raft_command, propose_raft_command.
  */
 
-import { assert, type Capability, concatBytes, EMPTY_BYTES, err, ok } from "../../../base/index.js";
+import { assert, concatBytes, EMPTY_BYTES, err, ok } from "../../../base/index.js";
 import { BatchIndex } from "../../../engine/index.js";
 import {
   diskFull,
@@ -276,9 +276,6 @@ function checkAdminTiming(peer: Peer, ctx: PeerContext, command: AdminCommand): 
     return proposalInMergingMode(peer.regionId);
   }
   if (ctx.disk.refuses(true)) return diskFull(ctx.storeId, ctx.disk.reason?.());
-  const needed = capabilityFor(peer, command);
-  const heldBack = needed === undefined ? undefined : ctx.capabilities.heldBack(needed);
-  if (heldBack !== undefined) return refusal(heldBack.message);
   const view = leaderView(peer, ctx);
   switch (command.kind) {
     case "changePeer":
@@ -294,12 +291,6 @@ function checkAdminTiming(peer: Peer, ctx: PeerContext, command: AdminCommand): 
     default:
       return checkAppliedTerm(view);
   }
-}
-
-/** Returns what the replicas must understand if this command begins something that some may not. */
-function capabilityFor({ region }: Peer, { kind }: AdminCommand): Capability | undefined {
-  if (kind === "prepareMerge") return "merge";
-  return isFlashbackCommand({ kind }) && region.isInFlashback !== true ? "flashback" : undefined;
 }
 
 function isFlashbackCommand({ kind }: Pick<AdminCommand, "kind">): boolean {

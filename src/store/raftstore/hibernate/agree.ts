@@ -104,8 +104,7 @@ export function maybeHibernate(peer: Peer, ctx: PeerContext): void {
   const { hibernation: state } = peer;
   if (state.askedIndex !== undefined) answerLeader(peer, ctx, state.askedIndex);
   if (!peer.isLeader || peer.isHibernating) return;
-  const mayAsk = state.idleTicks >= idleTicksMin(peer, options) && ctx.capabilities.allows("hibernate");
-  if (mayAsk && leadsAtRest(peer, ctx)) {
+  if (state.idleTicks >= idleTicksMin(peer, options) && leadsAtRest(peer, ctx)) {
     // Without all answers, it asks again after an election timeout.
     state.idleTicks = options.raftElectionTimeoutTicks;
     state.undecided = new Set(partnersOf(peer).map(({ id }) => id));

@@ -19,8 +19,6 @@ export interface LivenessDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly transport: Transport;
-  /** Whether all members understand beats. */
-  mayBegin(): boolean;
   regions(): Iterable<Region>;
   /** Called once: from then on `tick` is due. A store that is alone needs no timer. */
   onFirstNeighbour(): void;
@@ -43,7 +41,7 @@ export class StoreLiveness {
 
   constructor(private readonly deps: LivenessDeps) {}
 
-  /** A store of an older version is neither alive nor gone. */
+  /** A store that has not been heard yet is neither alive nor gone. */
   isAlive(storeId: number): boolean {
     return this.neighbours.get(storeId)?.state === "alive";
   }
@@ -119,7 +117,7 @@ export class StoreLiveness {
     if (++this.ticks % FORGET_TICKS === 0) this.forgetStrangers();
     for (const neighbour of this.neighbours.values()) {
       if (neighbour.tick()) this.onChanged(neighbour);
-      if (neighbour.isBinding || this.deps.mayBegin()) this.send(neighbour);
+      this.send(neighbour);
     }
     this.deps.transport.flush();
     this.compareAilments();

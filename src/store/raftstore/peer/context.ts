@@ -22,7 +22,6 @@ import type { Notify, StoreMsg } from "../types/messages.js";
 import type { ReplicationOptions } from "../types/options.js";
 import type { RaftMessage } from "../wire/message.js";
 import type { RaftEvents, Transport } from "../wire/transport.js";
-import type { StoreCapabilities } from "../workers/capabilities.js";
 import type { DiskMonitor } from "../workers/disk.js";
 import type { Heartbeats } from "../workers/heartbeats.js";
 import type { PdTasks } from "../workers/pd_tasks.js";
@@ -76,7 +75,6 @@ export interface PeerContext {
   readonly prng: Prng;
   readonly metrics: RaftMetrics;
   readonly disk: Pick<DiskMonitor, "refuses"> & Partial<Pick<DiskMonitor, "reason">>;
-  readonly capabilities: Pick<StoreCapabilities, "allows" | "heldBack">;
   readonly meta: StoreMeta;
   readonly writeMemory: WriteMemory;
   readonly peers: PeerTable;

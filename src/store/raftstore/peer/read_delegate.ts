@@ -13,7 +13,7 @@ import type { TxnOnly } from "../shared/txn_only.js";
 import type { WriteMemory } from "../shared/write_memory.js";
 import type { WriteCommand } from "../types/commands.js";
 import type { OnMark, PeerMsg, WriteTap } from "../types/messages.js";
-import type { StoreCapabilities } from "../workers/capabilities.js";
+import type { StoreFeedTerms } from "../workers/feed_terms.js";
 import type { FlowCounter } from "./flow.js";
 
 export interface ReadDelegate extends PeerView {
@@ -70,10 +70,10 @@ export interface RegionRouter {
   readonly viewStamp: bigint;
   /** Whether the store is about to stop. */
   readonly isLeaving?: boolean;
-  /** What the other members understand. Absent where there are none. */
-  readonly capabilities?: Pick<StoreCapabilities, "allows" | "acquire" | "isInUse" | "rawLostTs">;
+  /** Whether the history of raw keys is kept. Absent where there is no PD. */
+  readonly feedTerms?: Pick<StoreFeedTerms, "keepRawHistory" | "isRawHistoryKept" | "rawLostTs">;
   /** For the writes that the change feed does not show. */
-  readonly backupNotices?: Pick<StoreCapabilities, "giveNotice" | "hasUnnoticed" | "owesNotices">;
+  readonly backupNotices?: Pick<StoreFeedTerms, "giveNotice" | "hasUnnoticed" | "owesNotices">;
   /**
    * Active peers with data, ordered by region id; a new array after a peer was created, destroyed
    * or changed.

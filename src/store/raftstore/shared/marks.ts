@@ -10,6 +10,7 @@ import type { Engine, Snapshot } from "../../../engine/index.js";
 import { STORE_MEMORY_KEY } from "../../../format/codec/index.js";
 import { rutilepb } from "../../../format/pb/index.js";
 import {
+  type FeedTerms,
   highestIdOf,
   type Marks,
   mergeMarks,
@@ -73,26 +74,14 @@ export class StoreMarks {
     this.write(true, done);
   }
 
-  hasUsed(capability: string): boolean {
-    return this.current.usedCapabilities?.includes(capability) === true;
-  }
-
-  /** Notes that a lasting capability is in use, so that neither a restart nor the loss of PD's data undoes that. */
-  noteUse(capability: string): void {
-    if (this.hasUsed(capability)) return;
-    const usedCapabilities = [...(this.current.usedCapabilities ?? []), capability];
-    this.current = { ...this.current, usedCapabilities };
-    this.write(true, () => {});
-  }
-
-  get rawLostTs(): bigint {
-    return this.current.rawLostTs ?? 0n;
-  }
-
-  /** Notes up to where the history of raw keys may be gone, for the same reason. */
-  noteRawLoss(rawLostTs: bigint): void {
-    if (rawLostTs <= this.rawLostTs) return;
-    this.current = { ...this.current, rawLostTs };
+  /** Notes PD's record of the history of raw keys, so that neither a restart nor the loss of PD's data undoes it. */
+  noteRawHistory({ keepsRawHistory, rawLostTs }: FeedTerms): void {
+    const news = {
+      ...(keepsRawHistory && this.current.keepsRawHistory !== true && { keepsRawHistory }),
+      ...(rawLostTs > (this.current.rawLostTs ?? 0n) && { rawLostTs }),
+    };
+    if (Object.keys(news).length === 0) return;
+    this.current = { ...this.current, ...news };
     this.write(true, () => {});
   }
 

@@ -3,7 +3,8 @@
  * must handle are returned; a rejected promise is a bug in the port.
  */
 import type {
-  CapabilityState,
+  FeedQuestion,
+  FeedTerms,
   KnownRegion,
   MarksAnswer,
   MarksReport,
@@ -33,17 +34,8 @@ export interface SchedulePort {
    * may never have received them. Absent where that cannot happen.
    */
   onReportsLost?(again: () => void): void;
-  /**
-   * Returns the state of each capability that PD understands, after it has taken `wanted` into use
-   * where all stores understand them too. Absent where all members are one program, as in a simulator.
-   * Unless "raw-feed" is in use, PD first notes that the history of raw keys up to `rawLossTs` will be removed.
-   * It also notes that the store may make writes for `unloggedMs` that the change feed does not show.
-   */
-  agreeOnCapabilities?(
-    wanted: readonly string[],
-    rawLossTs?: bigint,
-    unloggedMs?: number,
-  ): Promise<PdReply<readonly CapabilityState[]>>;
+  /** Resolves with undefined under a PD that keeps no such record. Absent in some simulators. */
+  agreeOnFeeds?(question: FeedQuestion): Promise<PdReply<FeedTerms | undefined>>;
   /** Absent: this PD has no unsafe recovery. */
   readonly recovery?: RecoveryPort;
 }

@@ -20,7 +20,6 @@ import type { SplitPart, SplitRequest } from "../types/commands.js";
 import type { Notify } from "../types/messages.js";
 import type { SchedulePort } from "../types/pd_port.js";
 import { emptyMessage } from "../wire/message.js";
-import type { StoreCapabilities } from "./capabilities.js";
 import type { MarkReports } from "./marks.js";
 
 export interface PdTaskDeps {
@@ -29,7 +28,6 @@ export interface PdTaskDeps {
   readonly notify: Notify;
   /** Refuses ids that PD hands out twice. Absent: all count as new. */
   readonly newIds?: Pick<MarkReports, "checkOrder" | "checkSplit">;
-  readonly capabilities: Pick<StoreCapabilities, "allows" | "acquire">;
 }
 
 /** Most splits that wait for ids from PD; further ones are answered ServerIsBusy. */
@@ -57,17 +55,12 @@ export class PdTasks {
 
   /** Starts to receive PD's orders. */
   start(): void {
-    const { capabilities, notify, pd } = this.deps;
+    const { notify, pd } = this.deps;
     pd.onOrder((order) => {
       if (this.stopped) return;
       this.counts.orders++;
       if (this.deps.newIds?.checkOrder(order) !== undefined) return;
-      const passOn = (): void => {
-        if (!this.stopped) notify(order.regionId, { kind: "order", order });
-      };
-      // Without PD's consent the peer refuses the merge, and logs why.
-      if (order.merge === undefined || capabilities.allows("merge")) passOn();
-      else void capabilities.acquire("merge").then(passOn);
+      notify(order.regionId, { kind: "order", order });
     });
   }
 

@@ -42,7 +42,7 @@ export class GroupedTxnWrites {
 
   /** Builds the commands. An invalid request goes to `alone`, which reports why. */
   gather(tables: TurnTables, alone: SlowRequest[]): void {
-    const { kernels, storage } = this.deps;
+    const { kernels } = this.deps;
     for (const { command, context } of this.taken) {
       const origin = tables.originOf(command);
       const isCommit = origin.cmd === CMD_KV_COMMIT;
@@ -51,7 +51,7 @@ export class GroupedTxnWrites {
       const block = TxnBlock.pack(kernels, message, isCommit);
       const packed = block && (isCommit ? packedCommit(block) : new PackedPrewrite(block, context.message));
       const request = packed ?? decode(message, isCommit);
-      if (request === undefined || storage.txn.awaitsCapability(request)) alone.push(tables.requestOf(command));
+      if (request === undefined) alone.push(tables.requestOf(command));
       else if (request.kind === "commit") this.add(this.commits, context, origin, request, encodeCommit);
       else this.add(this.prewrites, context, origin, request, encodePrewrite);
     }

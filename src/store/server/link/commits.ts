@@ -101,9 +101,7 @@ export class DirectCommits {
   }
 
   private prewrite(ctx: TxnContext, request: PrewriteRequest): Promise<TxnReply<PrewriteResult>> {
-    const { txn } = this.storage;
     const details = newExecDetails();
-    if (txn.awaitsCapability(request)) return txn.run<"prewrite">(ctx, request, details);
     return new Promise((answer, fail) => {
       this.groupOf(ctx).push({ request, details, answer, fail });
     });

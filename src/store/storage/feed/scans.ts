@@ -273,9 +273,9 @@ export class FeedScans {
    */
   private async prepareRaw({ checkpointTs, isWatch }: FeedRequest): Promise<RegionError | undefined> {
     const { causalTs, kv } = this.deps;
-    const heldBack = await kv.rawHistory.keep();
-    if (heldBack?.isPassing === true) return serverIsBusy(heldBack.message);
-    if (heldBack !== undefined && isWatch) return refusal(heldBack.message);
+    const refused = await kv.rawHistory.keep();
+    if (refused?.isPassing === true) return serverIsBusy(refused.message);
+    if (refused !== undefined && isWatch) return refusal(refused.message);
     const isFresh = causalTs.passedTs >= checkpointTs || (await causalTs.refresh());
     return isFresh ? undefined : serverIsBusy(NO_TIMESTAMP);
   }

@@ -23,7 +23,6 @@ import type { Caller, Reply } from "../request.js";
 import type { JobHost } from "../threads/file_jobs.js";
 import type { FileMetrics } from "../threads/file_metrics.js";
 import { FileThreads } from "../threads/files.js";
-import { acquireExpiry } from "./expiry.js";
 import { type LoadDeps, type LoadGuard, loadBatchBytes, passRawTs, writeLoad } from "./load_writer.js";
 
 /** What an import_sstpb.SSTMeta says of a file. */
@@ -66,7 +65,6 @@ function isWithin(found: Downloaded, checked: Downloaded): boolean {
     equalBytes(found.firstKey, checked.firstKey) &&
     compareBytes(found.lastKey, checked.lastKey) <= 0 &&
     found.newestRawTs <= checked.newestRawTs &&
-    (checked.hasExpiry || !found.hasExpiry) &&
     (checked.hasOtherKeys || !found.hasOtherKeys) &&
     (checked.hasProgramKeys || !found.hasProgramKeys)
   );
@@ -176,7 +174,7 @@ export class Downloads {
 
   private async write(header: RequestHeader, file: Kept, caller: Caller): Promise<Reply<Downloaded>> {
     const { download, found: checked } = file;
-    const prepared = await this.prepare(checked);
+    const prepared = await passRawTs(this.deps, checked.newestRawTs);
     if (!prepared.ok) return prepared;
     const changed = keyFailure(`${download.name} has changed since it was downloaded`);
     const underWay: Promise<void>[] = [];
@@ -200,12 +198,6 @@ export class Downloads {
     if (this.options.apiVersion !== API_VERSION.V1) return undefined;
     if (download.isRaw) return "obeys";
     return found.hasProgramKeys ? "raises" : undefined;
-  }
-
-  /** Makes the cluster ready for what a file holds. */
-  private async prepare({ hasExpiry, newestRawTs }: Downloaded): Promise<Reply<void>> {
-    const acquired = hasExpiry ? await acquireExpiry(this.deps.router) : ok(undefined);
-    return acquired.ok ? passRawTs(this.deps, newestRawTs) : acquired;
   }
 
   /** Reads a download in a thread; with `write`, it passes the entries on in batches. */

@@ -12,7 +12,6 @@ import type { FlashbackRange, FlashbackRequest } from "../../txn/index.js";
 import { ask } from "../region/admin.js";
 import type { UnloggedWrites } from "../region/unlogged.js";
 import type { TxnStorageError } from "../request.js";
-import { acquireCapability } from "./capabilities.js";
 import { failed, fromFailure, invalidRequest, txnRegionFailure } from "./errors.js";
 import type { ExecDetails, TxnContext, TxnReply, TxnStorage } from "./types.js";
 
@@ -54,10 +53,6 @@ export class Flashbacks {
 
   private async admin(ctx: TxnContext, command: AdminCommand): Promise<Done> {
     const header = { ...ctx, inFlashback: true } as const;
-    // A region that is closed already must be able to open again, whoever closed it.
-    const isClosed = this.router.delegate(ctx.regionId)?.region.isInFlashback === true;
-    const heldBack = isClosed ? undefined : await acquireCapability(this.router, "flashback");
-    if (heldBack !== undefined) return heldBack;
     const reply = await ask(
       this.router,
       ctx,

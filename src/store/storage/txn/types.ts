@@ -4,7 +4,7 @@
  * data. Reads raise max_ts, then check memory locks, then take their snapshot.
  */
 
-import type { Capability, KeyRange, Result } from "../../../base/index.js";
+import type { KeyRange, Result } from "../../../base/index.js";
 import type { CfName, FetchBound } from "../../../engine/index.js";
 import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
@@ -253,8 +253,6 @@ export interface TxnStorage {
     request: RequestOf<K>,
     details: ExecDetails,
   ): Promise<TxnReply<ResultOf<K>>>;
-  /** Returns what `run` must first acquire for a request. Only without that may it go to `scheduler`. */
-  awaitsCapability(request: RequestOf<GroupedKind>): Capability | undefined;
   readonly scheduler: GroupScheduler;
   /**
    * Returns the context in which a batch get, prewrite or commit may have these keys, whichever Regions of this store

@@ -78,10 +78,6 @@ export class TxnBlock {
     return (this.u32(TXN_FLAGS) & TXN_INSERTS) !== 0;
   }
 
-  get hasExpiries(): boolean {
-    return (this.u32(TXN_FLAGS) & TXN_EXPIRES) !== 0;
-  }
-
   get onlyDeletes(): boolean {
     const rows = this.u32(TXN_ROWS);
     return this.keys.every((_, i) => this.u32(rows + i * TXN_ROW_BYTES + TXN_ROW_TYPE) === WRITE_TYPE.delete);

@@ -1,5 +1,5 @@
 /** The cluster as the writer sees it: PD's ledger, the change feeds, and ordinary backups as bases. */
-import { type Capability, errorMessage, ToolError } from "../../../base/index.js";
+import { errorMessage, ToolError } from "../../../base/index.js";
 import { WatchTooOldError } from "../../../client/index.js";
 import { BACKUP_SERVICE_ID } from "../../../format/region/index.js";
 import type { LedgerView } from "../../../pd/index.js";
@@ -65,7 +65,7 @@ export class ClusterSource implements Source {
     const { config, pd } = this.session;
     const access = await ofPd(accessTo(pd, config));
     // Stores keep the history of raw keys only from then on.
-    if (access.mode === "V2") await ofPd(patiently(() => pd.agreeOnCapabilities(["raw-feed" satisfies Capability])));
+    if (access.mode === "V2") await ofPd(patiently(() => pd.agreeOnFeeds({ wantsRawHistory: true })));
     const parts = loggedParts(access, await ofPd(keyspacesOf(pd)));
     this.followed = { access, layout: JSON.stringify(parts) };
     return FeedTail.open(access, parts, since).catch((error: unknown) =>

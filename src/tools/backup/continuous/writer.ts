@@ -223,13 +223,11 @@ export class LogWriter {
     assert(next !== undefined || bytes === undefined, "collected changes are appended before progress is reported");
     if (next !== undefined) await this.append(following, { ...next, hasSeveralStores });
     await bases.onHead(log.head);
-    const [silent] = ledger.silentStoreIds;
-    const reason = `store ${silent} runs an older version, so only bases are taken; upgrade it`;
     const { restorableTs } = bases.state;
     tell({
       ...{ kind: "progress", restorableTs },
       currentTs: bases.state.reaches(log.head) ? toTs : restorableTs,
-      obstacle: silent === undefined ? bases.obstacle(log.head) : { reason, isFault: true },
+      obstacle: bases.obstacle(log.head),
     });
   }
 

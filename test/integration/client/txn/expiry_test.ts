@@ -7,7 +7,7 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, KeyExistsError, WriteConflictError } from "../../../../src/client/index.js";
 import { TS_MAX } from "../../../../src/format/codec/index.js";
-import { kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
+import { toBigInt } from "../../../../src/format/pb/index.js";
 import { finite } from "../../../support/client/ttl.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
@@ -183,23 +183,15 @@ function suiteOf(mode: "V1" | "V2") {
       const isRefused = async (pessimistic: boolean): Promise<void> => {
         const { code, message } = await failure(write(pessimistic));
         assert.is(code, "RUTILE:Client:Refused");
-        assert.match(message, /is not committed.*TiKV, or Rutile before 0.3.0/);
+        assert.match(message, /is not committed.*which the store does not support/);
       };
       // TiKV skips the field of the question, so its answer lacks the other one.
       wire.answer("Get", (response) => void Object.assign(response, { keepsExpiry: false }));
       await isRefused(false);
       await isRefused(true);
       assert.is(wire.sent("Prewrite"), 0);
-      // During an upgrade, a new store answers the question and an old one gets the prewrite.
-      wire.before = (command, request) => {
-        if (command === "Prewrite") Object.assign(request, { mutations: [{ op: 99, key: "aw==" }] });
-      };
-      wire.answer("Prewrite", ({ errors: [error] }) => {
-        if (error) error.abort = error.abort.replace("99", `${kvrpcpb.Op.PutExpiring}`);
-      });
-      await isRefused(false);
       assert.equal(await seen(client, "refused", ""), []);
-      wire.before = () => {};
+      wire.answer("Get", () => {});
       const asked = wire.sent("Get");
       await write(true);
       assert.is(wire.sent("Get"), asked, "a yes is remembered");

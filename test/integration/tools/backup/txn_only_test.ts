@@ -24,7 +24,7 @@ import { tmpDir } from "../../../support/tmp.js";
 
 const binding = bindingOfEnvironment();
 const check = bindingPresent(binding) ? test : test.skip;
-const older = await programOf("514c5127");
+const older = await programOf("2450ab72");
 const ENV = { RUTILE_ENGINE_BINDING: binding };
 const PATIENT = { connectTimeoutMs: 120_000, timeoutMs: 120_000 };
 

@@ -1,6 +1,6 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { HOUR_MS, MINUTE_MS } from "../../../../src/base/index.js";
+import { BUILD_ID, HOUR_MS, MINUTE_MS } from "../../../../src/base/index.js";
 import type { PeerInfo } from "../../../../src/format/region/index.js";
 import {
   buriedStore,
@@ -32,7 +32,7 @@ function store(id: number, address: string, more: Partial<StoreDescriptor> = {})
     version: "8.5.0",
     peerAddress: "",
     statusAddress: "",
-    gitHash: "",
+    gitHash: BUILD_ID,
     startTimestamp: 100n,
     deployPath: "",
     lastHeartbeat: 0n,

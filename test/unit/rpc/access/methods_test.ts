@@ -113,7 +113,7 @@ test("every field of bytes in a request to a store must lie inside the prefix", 
   }
 });
 
-test("a client may ask for the history of raw keys, and for no other capability", () => {
+test("a client may ask for the history of raw keys, and for nothing else", () => {
   const asks = (...wanted: string[]) => may("reader", "rutilepb.Capabilities", "Agree", { wanted });
   assert.equal([asks("raw-feed"), asks("merge"), asks("raw-feed", "merge")], [true, false, false]);
   const loss = { wanted: ["raw-feed"], rawLossTs: 1 };

@@ -36,7 +36,7 @@ export interface StepFacts {
   readonly toTs: bigint;
   /** The size of their keys and values; undefined if there are none. */
   readonly bytes: number | undefined;
-  readonly ledger: Pick<LedgerView, "lastId" | "silentStoreIds" | "windows">;
+  readonly ledger: Pick<LedgerView, "lastId" | "windows">;
   readonly pd: PdState;
   /**
    * Identifies a period in which the feed has delivered changes live, without a rescan of the stores. Undefined unless
@@ -149,8 +149,6 @@ export class LogState {
       fromTs: BigInt(fromTs),
       untilTs: BigInt(untilTs),
     }));
-    // These stores run a version that announces no windows, so they may have made unlogged writes at any time.
-    if (ledger.silentStoreIds.length > 0) known.unshift({ fromTs: 0n, untilTs: toTs + 1n });
     const fresh = known.filter(({ untilTs }) => untilTs > this.wholeSinceTs);
     const [first] = fresh;
     if (first === undefined) {

@@ -8,8 +8,8 @@ import { Peer } from "../../../../../src/store/raftstore/peer/peer.js";
 import { SLICE_ITEMS } from "../../../../../src/store/storage/slices.js";
 import { eventually } from "../../../../support/eventually.js";
 import { type FeedRig, withRig } from "../../../../support/feed/rig.js";
-import { Consent } from "../../../../support/pd/consenting_pd.js";
 import { FakePd } from "../../../../support/pd/fake_pd.js";
+import { PdFeedTerms } from "../../../../support/pd/feed_terms.js";
 import { dumpEngine } from "../../../../support/store/fixture.js";
 import { unary } from "../../../../support/store/tikv_server.js";
 
@@ -162,28 +162,24 @@ test("from the first subscription on, the TTL pass keeps history down to the GC 
 test("a store keeps history for the feeds of other stores, and while PD cannot say", () =>
   withRig({ storage }, async (rig) => {
     const { pd } = rig.served.fixture;
-    const consent = new Consent(pd);
+    const terms = new PdFeedTerms(pd);
     for (const value of ["1", null]) await write(rig, "r000a", value);
-    consent.failure = { kind: "unavailable", message: "no leader" };
+    terms.failure = { kind: "unavailable", message: "no leader" };
     await runTtlPass(rig);
     assert.equal(await rig.feed(RAW).scanned(), ["END serverIsBusy"]);
-    consent.failure = undefined;
-    await (pd as unknown as { agreeOnCapabilities(names: string[]): unknown }).agreeOnCapabilities(["raw-feed"]);
+    terms.failure = undefined;
+    await terms.record.agree(true);
     await runTtlPass(rig);
     assert.is(storedVersions(rig), 2);
   }));
 
-test("while an old store is a member, a watch is refused with the cause", () =>
+test("under TiKV's PD a watch is refused with the cause, and a feed of TiKV's kind begins", () =>
   withRig({ storage }, async (rig) => {
-    const consent = new Consent(rig.served.fixture.pd);
-    consent.register(4, "oldest");
+    new PdFeedTerms(rig.served.fixture.pd).failure = "tikv";
     const refused = rig.watch(0n, { isRaw: true });
     assert.equal(await refused.scanned(), ["END REGION_ERROR"]);
-    assert.match(refused.events[0]?.end?.regionError?.message ?? "", "store 4 runs an older version");
+    assert.match(refused.events[0]?.end?.regionError?.message ?? "", "use this version of Rutile's PD");
     await rig.liveFeed({ ...RAW, checkpointTs: fromBigInt(rig.ts()) });
-    consent.register(4, "this");
-    assert.equal(await rig.watch(0n, { isRaw: true }).scanned(), ["INITIALIZED"]);
-    assert.not.ok(consent.register(5, "oldest"));
   }));
 
 test.run();

@@ -73,11 +73,13 @@ test("the client asks for latches only on a store that needs them, such as TiKV"
   try {
     assert.equal(await flags(), [false, false, false, false]);
     const getStore = real.pd.getStore.bind(real.pd);
-    real.pd.getStore = async (id) => {
-      const reply = await getStore(id);
-      return reply.ok && reply.value ? ok({ ...reply.value, gitHash: "" }) : reply;
-    };
-    assert.equal(await flags(), [true, true, true, true]);
+    for (const gitHash of ["a2c58c94", "rutile-0.7.0+write-ids"]) {
+      real.pd.getStore = async (id) => {
+        const reply = await getStore(id);
+        return reply.ok && reply.value ? ok({ ...reply.value, gitHash }) : reply;
+      };
+      assert.equal(await flags(), [true, true, true, true], gitHash);
+    }
   } finally {
     real.rpc.close();
     real.pd.close();

@@ -12,7 +12,6 @@ import { type coprocessor, fromBigInt, kvrpcpb, toBigInt } from "../../../../../
 import { tipb } from "../../../../../src/format/pb/tipb/index.js";
 import { intRow, rowKey, tableScan } from "../../../../support/copr/plans.js";
 import { bindingPresent, openDiskEngine } from "../../../../support/engine/harness.js";
-import { Consent } from "../../../../support/pd/consenting_pd.js";
 import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 import { tmpDir } from "../../../../support/tmp.js";
@@ -180,7 +179,7 @@ test("long reads, which threads take over, agree too", async () => {
   await withStore(work, { engine, clock: REAL_CLOCK });
 });
 
-test("an expiry is refused beside an old store, and without its op; nothing is written", () =>
+test("an expiry is refused without its op; nothing is written", () =>
   withStore(async (served) => {
     const { context } = served;
     const client = served.connect();
@@ -197,11 +196,7 @@ test("an expiry is refused beside an old store, and without its op; nothing is w
       ];
       return answers.map((answer) => answer?.errors[0]?.abort ?? "");
     };
-    const consent = new Consent(served.fixture.pd);
-    consent.register(4, "oldest");
     const cases = [
-      [{ op: Op.PutExpiring, expiresTs: 50 }, /txn-expiry is off because store 4 runs an older/],
-      [{ op: Op.InsertExpiring, expiresTs: 50 }, /txn-expiry is off because store 4 runs an older/],
       [{ op: Op.PutExpiring }, /Op PutExpiring with expires_ts 0; .* need an expires_ts/],
       [{ op: Op.Put, expiresTs: 50 }, /Op Put with expires_ts 50; .* no other Op has one/],
       [{ op: Op.Del, expiresTs: 50 }, /Op Del with expires_ts 50/],
@@ -210,9 +205,6 @@ test("an expiry is refused beside an old store, and without its op; nothing is w
       for (const refusal of await refusals(mutation)) assert.match(refusal, text);
     }
     assert.equal((await unary(client, "KvScanLock", { context, maxVersion: 99 })).locks, []);
-    consent.register(4, "this");
-    await write(served, 0, 1, () => true);
-    assert.not.ok(consent.register(5, "oldest"));
   }));
 
 test.run();

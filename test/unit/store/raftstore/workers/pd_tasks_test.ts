@@ -53,8 +53,7 @@ function make(): TaskTest {
   const notify = (regionId: number, message: PeerMsg): void => {
     sent.push({ regionId, message });
   };
-  const capabilities = { allows: () => true, acquire: () => Promise.resolve(undefined) };
-  const deps = { pd, logger: NULL_LOGGER, notify, capabilities };
+  const deps = { pd, logger: NULL_LOGGER, notify };
   const tasks = new PdTasks({ rightDerive: true }, deps);
   return { pd, tasks, sent };
 }

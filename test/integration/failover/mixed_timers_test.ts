@@ -1,6 +1,6 @@
 /**
- * A leader is cut off from followers of another version or with other timers, while clients still reach it. Once
- * its successor has acknowledged a write, it must not answer a read. Timers are the defaults unless a case sets them.
+ * A leader is cut off from followers with other timers, while clients still reach it. Once its successor has
+ * acknowledged a write, it must not answer a read.
  * @full
  * @timeout 600
  * @cluster
@@ -12,19 +12,15 @@ import { Cluster } from "../../../bench/failover/support/cluster.js";
 import { utf8 } from "../../../src/base/index.js";
 import { type kvrpcpb, methodInfo } from "../../../src/format/pb/index.js";
 import { callUnary, type LocatedRegion, openChannel } from "../../../src/pd_client/index.js";
-import { type Host, LIMIT_MS, type Program, THIS_PROGRAM } from "../../support/procedures/host.js";
-import { programOf } from "../../support/procedures/old_builds.js";
+import { type Host, LIMIT_MS } from "../../support/procedures/host.js";
 import { until } from "../../support/procedures/site.js";
 import { requires } from "../../support/requires.js";
 
-/** The last commit whose leases rest on the election timeout alone. */
-const OLD = "b517c8b1";
 const RAW_GET = methodInfo("tikvpb.Tikv", "RawGet");
 const RAW_PUT = methodInfo("tikvpb.Tikv", "RawPut");
 /** For the read that must fail. A lease would answer it at once. */
 const REFUSAL_MS = 1000;
 const RENEW_MS = 100;
-const ALIVE = 'rutile_raftstore_neighbours{state="alive"}';
 
 /** Calls one peer of the only Region, whether it leads or not. */
 class Replica {
@@ -80,53 +76,19 @@ async function servesNoStaleRead(cluster: Cluster): Promise<void> {
   }
 }
 
-async function withCluster(
-  prepare: (store: Host, index: number) => void,
-  work: (cluster: Cluster) => Promise<void>,
-): Promise<void> {
+const onLinux = requires("Linux", () => process.platform === "linux") ? test : test.skip;
+
+onLinux("a leader beside followers with much shorter ticks serves no stale read", async () => {
+  const prepare = (store: Host, index: number): void => {
+    if (index > 0) store.settings["raftstore.raft-base-tick-interval"] = '"50ms"';
+  };
   const cluster = new Cluster({ hasCable: true, hasSinglePd: true, prepare });
   try {
     await cluster.start();
-    await work(cluster);
+    await servesNoStaleRead(cluster);
   } finally {
     await cluster.close();
   }
-}
-
-/** Waits until each of the three stores has beats from both others. */
-async function beatsFlow(cluster: Cluster): Promise<void> {
-  await until("the stores watch each other", async () => (await cluster.metric(ALIVE)) === 6);
-}
-
-const isLinux = requires("Linux", () => process.platform === "linux");
-const old = isLinux ? await programOf(OLD) : undefined;
-const onLinux = isLinux ? test : test.skip;
-const withOld = old === undefined ? test.skip : test;
-
-function oldAt(...indexes: number[]): (store: Host, index: number) => void {
-  return (store, index) => {
-    if (indexes.includes(index)) store.program = old as Program;
-  };
-}
-
-withOld("an old leader beside new followers serves no stale read", () => withCluster(oldAt(0), servesNoStaleRead));
-
-withOld("a new leader beside old followers serves no stale read", () => withCluster(oldAt(1, 2), servesNoStaleRead));
-
-onLinux("a leader beside followers with much shorter ticks serves no stale read", () =>
-  withCluster((store, index) => {
-    if (index > 0) store.settings["raftstore.raft-base-tick-interval"] = '"50ms"';
-  }, servesNoStaleRead),
-);
-
-withOld("the upgrade of the last store turns the capability on, and no read is stale then", () =>
-  withCluster(oldAt(0), async (cluster) => {
-    const last = cluster.stores[0] as Host;
-    assert.is(await cluster.metric(ALIVE), 0);
-    await last.restart(THIS_PROGRAM);
-    await beatsFlow(cluster);
-    await servesNoStaleRead(cluster);
-  }),
-);
+});
 
 test.run();

@@ -1,0 +1,31 @@
+/** The call rutilepb.Capabilities.Agree. Its answer also shows whether PD is older than 0.7.0. */
+import { BACKUP_NOTICES, err, FEATURES_OF_0_7, ok, RAW_FEED } from "../base/index.js";
+import { fromBigInt, methodInfo, toBigInt } from "../format/pb/index.js";
+import type { FeedQuestion, FeedTerms, PdReply } from "../format/region/index.js";
+import type { PdCaller } from "./caller.js";
+import { isUnimplemented } from "./failure.js";
+
+const AGREE = methodInfo("rutilepb.Capabilities", "Agree");
+
+const PD_TOO_OLD =
+  "PD runs a version of Rutile before 0.7.0, which is too old: stop all members, and start them on the same data " +
+  "directories with this version";
+
+/** See PdClient.agreeOnFeeds. */
+export async function agreeOnFeeds(caller: PdCaller, question: FeedQuestion): Promise<PdReply<FeedTerms | undefined>> {
+  const { wantsRawHistory, rawLossTs = 0n, unloggedMs = 0 } = question;
+  const body = { wanted: wantsRawHistory ? [RAW_FEED] : [], rawLossTs: fromBigInt(rawLossTs), unloggedMs };
+  const reply = await caller.call(AGREE, (header) => ({ header, ...body }));
+  if (!reply.ok) return isUnimplemented(reply.error) ? ok(undefined) : reply;
+  const states = new Map(reply.value.capabilities.map((state) => [state.name, state]));
+  const raw = states.get(RAW_FEED);
+  if (raw === undefined || !FEATURES_OF_0_7.every((name) => states.has(name))) {
+    return err({ kind: "refused", message: PD_TOO_OLD });
+  }
+  return ok({
+    keepsRawHistory: raw.isInUse,
+    isUncertain: raw.isUncertain,
+    rawLostTs: toBigInt(raw.rawLostTs),
+    demandsNotices: states.get(BACKUP_NOTICES)?.isDemanded === true,
+  });
+}
