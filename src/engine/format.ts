@@ -2,8 +2,8 @@
  * The marker file of a data directory. It names the on-disk format and the version that wrote it,
  * so that a directory of another format or program is refused before RocksDB touches it.
  *
- *   rutile-engine-format 1
- *   written-by 0.1.0
+ *   rutile-engine-format 2
+ *   written-by 0.7.0
  *
  * PERSISTED: the file's name and both lines.
  */
@@ -11,7 +11,7 @@
 import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { TikvError, VERSION } from "../base/index.js";
-import { makeDirectory, replaceFile, replaceFileSync, syncParentsLater } from "../base/os/index.js";
+import { makeDirectory, replaceFile, syncParentsLater } from "../base/os/index.js";
 
 const FORMAT_FILE = "RUTILE_FORMAT";
 /** CF prefixes in one RocksDB column family; CRC32c, table format 4, Snappy. */
@@ -28,35 +28,26 @@ export function prepareDirectory(path: string): void {
 }
 
 /**
- * Checks the marker of a locked directory, or writes that of a new one unless it `isReadOnly`. Throws
+ * Checks the marker of a locked directory, and gives it the newest format unless it `isReadOnly`. Throws
  * RUTILE:Engine:Format for a format that this version does not know, and for a RocksDB directory without a marker;
  * RUTILE:Engine:Corruption for a damaged marker; or what the file system throws.
  */
 export async function prepareMarker(path: string, isReadOnly = false): Promise<void> {
   const marker = readMarker(path);
   if (marker !== undefined) {
-    checkMarker(path, marker);
+    if (checkMarker(path, marker) === FORMAT_EXPIRY) return;
   } else if (existsSync(join(path, ROCKSDB_FILE))) {
     const what = `${path} holds a RocksDB database without ${FORMAT_FILE}`;
     throw new TikvError("RUTILE:Engine:Format", `${what}: Rutile did not write it, or that file is lost`);
-  } else if (!isReadOnly) {
-    // Not in this thread: it serves other databases, which a disk that hangs must not stop.
-    await syncParentsLater(path);
-    await replaceFile(join(path, FORMAT_FILE), markerOf(FORMAT_FIRST));
   }
+  if (isReadOnly) return;
+  // Not in this thread: it serves other databases, which a disk that hangs must not stop.
+  await syncParentsLater(path);
+  await replaceFile(join(path, FORMAT_FILE), `rutile-engine-format ${FORMAT_EXPIRY}\nwritten-by ${VERSION}\n`);
 }
 
-/**
- * Gives an open directory the format that older programs refuse, durably. A directory keeps the first
- * format until it needs this one, so that a store can go back to its earlier version. Throws what the
- * file system throws.
- */
-export function markExpiryFormat(path: string): void {
-  const isMarked = readMarker(path)?.startsWith(`rutile-engine-format ${FORMAT_EXPIRY}\n`);
-  if (isMarked !== true) replaceFileSync(join(path, FORMAT_FILE), markerOf(FORMAT_EXPIRY));
-}
-
-function checkMarker(path: string, marker: string): void {
+/** Returns the format. */
+function checkMarker(path: string, marker: string): number {
   const match = /^rutile-engine-format (\d+)\nwritten-by (\S+)\n$/.exec(marker);
   if (match === null) {
     const text = `${join(path, FORMAT_FILE)} is damaged: it does not name a format`;
@@ -69,6 +60,7 @@ function checkMarker(path: string, marker: string): void {
         `which supports formats ${FORMAT_FIRST} and ${FORMAT_EXPIRY}`,
     );
   }
+  return Number(match[1]);
 }
 
 function readMarker(path: string): string | undefined {
@@ -78,8 +70,4 @@ function readMarker(path: string): string | undefined {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;
   }
-}
-
-function markerOf(format: number): string {
-  return `rutile-engine-format ${format}\nwritten-by ${VERSION}\n`;
 }

@@ -21,7 +21,6 @@ export { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 export { DirectoryPathGuard } from "./directory/path_guard.js";
 export { ifReadersLeft } from "./directory/readers.js";
 export { noSpaceError } from "./disk_full.js";
-export { markExpiryFormat } from "./format.js";
 export { speedHint } from "./install_hint.js";
 export { loadLibrary } from "./koffi.js";
 export { librocksdbPresent } from "./librocksdb/api.js";

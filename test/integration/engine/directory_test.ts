@@ -61,6 +61,14 @@ function directoryTests(): void {
     assert.match(refused.message ?? "", /format 7, written by v9\.9\.9; this is v0\./);
   });
 
+  test("an open raises format 1 to format 2", async () => {
+    const path = join(root, "older");
+    mkdirSync(path);
+    writeFileSync(join(path, "RUTILE_FORMAT"), "rutile-engine-format 1\nwritten-by 0.1.0\n");
+    assert.is((await open(path)).code, undefined);
+    assert.match(readFileSync(join(path, "RUTILE_FORMAT"), "latin1"), /^rutile-engine-format 2\n/);
+  });
+
   test("a damaged marker and a database without one are refused", async () => {
     const path = join(root, "marker");
     assert.is((await open(path)).code, undefined);
