@@ -1,4 +1,4 @@
-/** Scans raw pairs for exports and backups, with extensions that other stores and older versions ignore. */
+/** Scans raw pairs for exports and backups, with extensions that TiKV's stores ignore. */
 
 import { assert } from "../base/index.js";
 import { toNumberSaturating, WITH_TTL_SOURCE } from "../format/pb/index.js";

@@ -63,7 +63,7 @@ export function whyNotKeyMode(mode: string, config: TikvConfig, given: ReadonlyS
   return `the cluster has the key mode ${mode}, but ${wrong} is ${config[wrong]}; ${advice}`;
 }
 
-/** Returns the mode that the stores have told PD; empty if there are none, or only older ones. */
+/** Returns the mode that the stores have told PD; empty if there are none, or only TiKV's. */
 async function modeOfStores({ advertisedAddress, clientTls: tls }: PdNode): Promise<string> {
   const pd = new PdClient({ endpoints: [advertisedAddress], tls });
   const stores = await pd.getAllStores().finally(() => pd.close());

@@ -44,7 +44,7 @@ export interface GcState {
   readonly barriers: readonly GcBarrier[];
 }
 
-/** Where the past of a cluster begins. PD of TiKV and of older versions answers 0n for both. */
+/** Where the past of a cluster begins. TiKV's PD answers 0n for both. */
 export interface History {
   /** When the cluster was bootstrapped; 0n if PD was rebuilt. */
   readonly createdTs: bigint;

@@ -70,7 +70,7 @@ export class GcReaders {
     const request = rutilepb.OldestReadRequest.encode({ pauseMs }).finish();
     const options = { tls: tls?.client, timeoutMs: CALL_TIMEOUT_MS, signal };
     const outcome = await send(address, OLDEST.path, request, options);
-    // A store of an older version notes no reads, so waiting would bring none to light.
+    // A store of TiKV notes no reads, so waiting would bring none to light.
     if (outcome === "unimplemented") return undefined;
     const answer = typeof outcome === "string" ? undefined : decoded(outcome);
     if (

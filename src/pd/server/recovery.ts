@@ -121,9 +121,6 @@ export class UnsafeRecovery {
     const missing = run.liveIds.filter((id) => !run.reports.has(id));
     this.end("Unsafe recovery failed: exceeds timeout; it can be started again", [
       `stores that have not reported: ${missing.join(", ") || "none"}`,
-      ...(missing.some((id) => this.deps.basic.getStore(id)?.meta.gitHash === "")
-        ? ["a store of an older version of Rutile may not know how to report: upgrade it first"]
-        : []),
       `regions that may still recover without help: ${run.undecided.join(", ") || "none"}`,
     ]);
   }

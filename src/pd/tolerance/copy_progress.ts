@@ -7,7 +7,7 @@ type SizedRegion = Pick<RegionInfo, "meta" | "downPeers" | "pendingPeers" | "sta
 /** The snapshots that a store is receiving or holds. */
 export interface Incoming {
   readonly incomingBytes?: number | undefined;
-  /** The part of them that it has written into its engine. An older store does not say. */
+  /** The part of them that it has written into its engine. */
   readonly appliedBytes?: number | undefined;
 }
 

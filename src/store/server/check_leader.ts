@@ -23,7 +23,7 @@ const TIMEOUT_MS = 1500;
 const REST_MS = 200;
 /** A store returns the `ts` of a request. For this one it returns its view stamp, unless it is older. */
 const ASKS_FOR_STAMP = U64_MAX;
-/** The `ts` of a store that is about to stop. An older store answers which of the leaders it follows. */
+/** The `ts` of a store that is about to stop. */
 const ASKS_FOR_SUCCESSOR = U64_MAX - 1n;
 /** The `ts` in the answer of a store that is about to stop too. */
 const IS_LEAVING = 0n;

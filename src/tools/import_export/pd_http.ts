@@ -50,7 +50,7 @@ export async function isOwnPd(pd: PdClient): Promise<boolean> {
 
 /** Returns the text for a request that TiKV's PD cannot serve. */
 export function needsOwnPd(what: string, instead: string): string {
-  return `${what} needs Rutile's PD, and this cluster runs TiKV's, or an early 0.1.0; ${instead}`;
+  return `${what} needs Rutile's PD, and this cluster runs TiKV's; ${instead}`;
 }
 
 /**

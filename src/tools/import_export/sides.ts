@@ -212,7 +212,7 @@ function batchesOfTxnPage(page: ExportPage): readonly DataPair[][] {
   );
 }
 
-/** A page that has met a lock is not encoded, nor is one of TiKV or of an older version. */
+/** A page that has met a lock is not encoded, nor is one of TiKV. */
 function blocksOfTxnPage(page: ExportPage): readonly Batch[] {
   return (page.encoded && blocksOf(page.encoded, page.prefixLength)) ?? batchesOfTxnPage(page);
 }

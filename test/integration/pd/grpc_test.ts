@@ -2,7 +2,7 @@
 import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../src/base/index.js";
+import { BUILD_ID, utf8 } from "../../../src/base/index.js";
 import { fromBigInt, grpc, keyspacepb, type metapb, methodsOf, pdpb, toBigInt } from "../../../src/format/pb/index.js";
 import { u64MapEntries } from "../../support/pb.js";
 import {
@@ -357,8 +357,8 @@ test("PutStore refuses: id 0, no store, the address of another store", () =>
     const taken = errorOf(await client.call("PutStore", { store: testStore(2, "127.0.0.1:1") }));
     assert.is(
       taken[1],
-      'duplicated store address: id:2 address:"127.0.0.1:1" version:"8.5.0" , ' +
-        'already registered by id:1 address:"127.0.0.1:1" version:"8.5.0" node_state:Serving ' +
+      `duplicated store address: id:2 address:"127.0.0.1:1" version:"8.5.0" git_hash:"${BUILD_ID}" , ` +
+        `already registered by id:1 address:"127.0.0.1:1" version:"8.5.0" git_hash:"${BUILD_ID}" node_state:Serving ` +
         "- if store 1 is gone for good, remove it first: `rutile ctl host remove ADDRESS` for a host " +
         "of `rutile start`, else `rutile ctl store delete 1 --shrink`",
     );

@@ -30,7 +30,6 @@ async function ask(
   const timer = startTimer(() => late.abort(), timeout * 1000);
   try {
     const answer = await askHttp(address, path, { ...request, signal: late.signal }, pd.tls);
-    if (answer.status === 404) return err("its version cannot change settings at runtime; upgrade it");
     return answer.ok ? ok(answer.text) : err(answer.text.trim());
   } catch (error) {
     rethrowAssertion(error);

@@ -165,7 +165,7 @@ export class StoreSurvey {
       return answer?.ok ? convert(JSON.parse(answer.text)) : undefined;
     } catch (error) {
       rethrowAssertion(error);
-      // As with a store of an older version, which lacks the path, PD's word counts.
+      // As with a store that does not answer, PD's word counts.
       return undefined;
     }
   }

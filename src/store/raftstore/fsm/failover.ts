@@ -39,7 +39,7 @@ export function admitsPreVote(peer: Peer, ctx: PeerContext, request: Message, st
 
 /**
  * Returns whether a peer would help to replace a lost leader as soon as it ever will. After a restart it refuses votes
- * until it has heard its leader and that leader's store. Beside an older version only the timeout ends that.
+ * until it has heard its leader and that leader's store.
  */
 export function isReadyToVote({ isHibernating, leaseTerms, rawNode }: Peer): boolean {
   return leaseTerms.watchesLeader || isHibernating || !rawNode.refusesFirstVotes;

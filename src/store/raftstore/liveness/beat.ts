@@ -12,7 +12,7 @@ export interface Beat {
   readonly timeoutMs: number;
   /** Whether the sender's disk hangs. */
   readonly isStalled: boolean;
-  /** Absent if the sender does not examine itself, as an older version. It is then neither well nor sick. */
+  /** Absent if the sender does not examine itself. It is then neither well nor sick. */
   readonly ailments?: Ailments | undefined;
   /** The receiver's process, as the sender has last heard it. The next two are stamps of that one. */
   readonly heardProcess: number;

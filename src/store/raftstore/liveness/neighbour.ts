@@ -29,7 +29,7 @@ export interface OwnProcess {
 }
 
 export class Neighbour {
-  /** "unknown": no beat has counted yet, or the store runs a version without beats. */
+  /** "unknown": no beat has counted yet. */
   private _state: "unknown" | "alive" | "gone" = "unknown";
   private _lapses = 0;
   /** The last beat that has arrived, and this store's ticks since. */

@@ -72,7 +72,7 @@ export class WriteMemory {
     }
   }
 
-  /** Notes writes whose ids are lost, because a leader of an older version has proposed them. */
+  /** Notes writes whose ids are lost, because a version before 0.7.0 has left them in the log. */
   onIdsDropped(): void {
     this.completeSinceMs = this.clock.monotonicMs();
   }

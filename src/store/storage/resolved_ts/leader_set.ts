@@ -16,7 +16,7 @@ import type { TsResolver } from "./resolver.js";
 
 /** The store of some followers. It has one question at a time, so none pile up while it is silent. */
 class FollowerStore {
-  /** Its stamp before it confirmed all leaders. A store of an older version has none. */
+  /** Its stamp before it confirmed all leaders. */
   private stamp: bigint | undefined;
   private last: Promise<unknown> = Promise.resolve();
   private next: Promise<boolean> | undefined;
