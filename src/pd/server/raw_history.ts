@@ -46,7 +46,7 @@ export class RawHistoryRecord {
     if (isKept) this.keep();
   }
 
-  /** With `wantsHistory`, the history is kept from now on. `lossTs` counts only if the answer lets the store remove it. */
+  /** With `wantsHistory`, the history is kept from now on. `lossTs` counts only if the store may remove it. */
   async agree(wantsHistory: boolean, lossTs = 0n): Promise<Omit<FeedTerms, "demandsNotices">> {
     const isUncertain = this.deps.mayHaveForgotten();
     if (wantsHistory) this.keep();

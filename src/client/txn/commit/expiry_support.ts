@@ -10,7 +10,8 @@ import type { Backoffer } from "../../region/backoff.js";
 
 /** Returns the error of a commit with an expiry that a store cannot keep. */
 function expiryUnsupported(startTs: bigint): ClientError {
-  const message = `transaction ${startTs} is not committed: it has a value that expires, which the store does not support`;
+  const cause = "it has a value that expires, which the store does not support";
+  const message = `transaction ${startTs} is not committed: ${cause}`;
   const remedy = "Use Rutile's stores, or write the value without ttlSeconds.";
   return new ClientError("RUTILE:Client:Refused", message, { remedy });
 }
