@@ -117,28 +117,24 @@ function toPart(what: string, given: unknown): KeyPart {
   throw invalidArgument(`${what}: a bigint in a key is limited to 255 bytes`);
 }
 
-function toParts(mode: KeyMode, what: string, key: ArrayKey): KeyPart[] {
-  if (mode.arrayKeys === undefined) {
-    const expected = `${BYTES_EXPECTED}; array keys need a client from open() or connect()`;
-    throw invalidArgument(invalidValueText(what, key, expected));
-  }
+function toParts(what: string, key: ArrayKey): KeyPart[] {
   return Array.from(key, (part, i) => toPart(`${what}[${i}]`, part));
 }
 
 /** Returns a copy of the bytes of a key or of an end of a range, which may be empty. */
-export function toKeyBytes(mode: KeyMode, what: string, key: KeyLike): Uint8Array {
-  return isArrayKey(key) ? encodeArrayKey(toParts(mode, what, key)) : toBytes(what, key);
+export function toKeyBytes(what: string, key: KeyLike): Uint8Array {
+  return isArrayKey(key) ? encodeArrayKey(toParts(what, key)) : toBytes(what, key);
 }
 
-function toPrefixRange(mode: KeyMode, prefix: KeyLike, startsWith?: BytesLike): WireRange {
+function toPrefixRange(prefix: KeyLike, startsWith?: BytesLike): WireRange {
   const stem = toBytes("startsWith", startsWith ?? "");
   if (isArrayKey(prefix) && isGiven(startsWith)) {
-    return arrayStemRange(toParts(mode, "prefix", prefix), typeof startsWith === "string" ? startsWith : stem);
+    return arrayStemRange(toParts("prefix", prefix), typeof startsWith === "string" ? startsWith : stem);
   }
   if (isArrayKey(prefix) && prefix.length > 0) {
-    return arrayPrefixRange(toParts(mode, "prefix", prefix));
+    return arrayPrefixRange(toParts("prefix", prefix));
   }
-  const start = concatBytes(toKeyBytes(mode, "prefix", prefix), stem);
+  const start = concatBytes(toKeyBytes("prefix", prefix), stem);
   return { start, end: prefixNext(start) };
 }
 
@@ -149,7 +145,7 @@ function toPrefixRange(mode: KeyMode, prefix: KeyLike, startsWith?: BytesLike): 
 export function givesArrays(mode: KeyMode, { end, prefix, start, startsWith }: KeyRange<KeyLike>): boolean {
   const bounds = [prefix, startsWith, start, end].filter(isGiven);
   if (bounds.some(isArrayKey)) return true;
-  return mode.arrayKeys === "found" && !bounds.some((bound) => typeof bound === "object");
+  return mode.findsArrays === true && !bounds.some((bound) => typeof bound === "object");
 }
 
 /** Returns the argument of expire() in seconds; 0: never. */
@@ -164,7 +160,7 @@ export function toExpirySeconds(seconds: number | null): number {
  * empty or far too long.
  */
 export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8Array {
-  const bytes = toKeyBytes(mode, what, key);
+  const bytes = toKeyBytes(what, key);
   if (bytes.length === 0) throw invalidArgument(`${what} is empty`);
   if (bytes.length > KEY_SIZE_MAX_BYTES) {
     throw invalidArgument(`${what} has ${bytes.length} bytes, more than ${KEY_SIZE_MAX_BYTES}: ${quoteKey(bytes)}`);
@@ -176,17 +172,17 @@ export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8A
  * Throws InvalidArgument for a bound that omits the parts of its prefix: it would select all of them, or nothing.
  * If either is an array, only a bound in bytes may lie outside the prefix.
  */
-function checkBound(mode: KeyMode, what: "start" | "end", range: KeyRange<KeyLike>): void {
+function checkBound(what: "start" | "end", range: KeyRange<KeyLike>): void {
   const { [what]: bound, prefix = "", startsWith } = range;
   if (!isSpelled(bound) || !(isArrayKey(bound) || isArrayKey(prefix))) return;
   // Among arrays, startsWith is about the next part, and the bound may differ there.
-  const { end, start } = toPrefixRange(mode, prefix, isArrayKey(bound) && isArrayKey(prefix) ? undefined : startsWith);
-  const key = toKeyBytes(mode, what, bound);
+  const { end, start } = toPrefixRange(prefix, isArrayKey(bound) && isArrayKey(prefix) ? undefined : startsWith);
+  const key = toKeyBytes(what, bound);
   if (keyInRange(key, start, end)) return;
   const shown =
     isArrayKey(prefix) && prefix.length === 0
       ? "[]"
-      : quoteKey(isArrayKey(prefix) ? toKeyBytes(mode, "prefix", prefix) : start);
+      : quoteKey(isArrayKey(prefix) ? toKeyBytes("prefix", prefix) : start);
   const fix = isArrayKey(bound) ? "repeat the parts of the prefix in it" : "pass an array with the parts of the prefix";
   throw invalidArgument(
     `${what}: ${quoteKey(key)} does not begin with the prefix ${shown}; a bound is a whole key, so ${fix}`,
@@ -200,12 +196,12 @@ function isSpelled(key: KeyLike | undefined): key is string | ArrayKey {
 /** Returns a range in request form: the keys of `[start, end)` that begin with `prefix`. */
 export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange {
   const { end, prefix, start, startsWith } = range;
-  checkBound(mode, "start", range);
-  checkBound(mode, "end", range);
-  let from = start === undefined ? EMPTY_BYTES : toKeyBytes(mode, "start", start);
-  let to = end === undefined ? EMPTY_BYTES : toKeyBytes(mode, "end", end);
+  checkBound("start", range);
+  checkBound("end", range);
+  let from = start === undefined ? EMPTY_BYTES : toKeyBytes("start", start);
+  let to = end === undefined ? EMPTY_BYTES : toKeyBytes("end", end);
   if (prefix !== undefined || isGiven(startsWith)) {
-    const { end: next, start: first } = toPrefixRange(mode, prefix === undefined ? "" : prefix, startsWith);
+    const { end: next, start: first } = toPrefixRange(prefix === undefined ? "" : prefix, startsWith);
     if (compareBytes(first, from) > 0) from = first;
     if (to.length === 0 || (next.length > 0 && compareBytes(next, to) < 0)) to = next;
   }
@@ -219,7 +215,7 @@ export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange 
 export function toReadRange(mode: KeyMode, options: ScanOptions<KeyLike>, reverse = false): WireRange {
   const { after, end, prefix = "", start, startsWith } = options;
   const range = toWireRange(mode, { prefix, startsWith, start: start ?? "", end: end ?? "" });
-  const last = toKeyBytes(mode, "after", after ?? "");
+  const last = toKeyBytes("after", after ?? "");
   if (last.length === 0) return range;
   const wire = mode.toWire(last);
   if (reverse) return { start: range.start, end: earlierEnd(range.end, wire) };

@@ -26,10 +26,10 @@ export interface KeyMode {
   /** keyspace_id of requests. */
   readonly keyspaceId: number;
   /**
-   * When keys come back as arrays: "asked" in a range that is given by arrays, "found" in any range that
-   * is not given in bytes. Without it, arrays are refused as keys.
+   * True if array keys are returned as arrays from any range that is not given in bytes. Otherwise they are returned as
+   * arrays only from a range that is given by arrays.
    */
-  readonly arrayKeys?: "asked" | "found";
+  readonly findsArrays?: boolean;
   /** True if ranges pass over the keys of queues and locks (txn/internal_keys.ts). */
   readonly hidesInternalKeys?: boolean;
   /** True if requests carry keys as the user gives them. */

@@ -20,7 +20,7 @@ import {
   TEXT,
 } from "../base/index.js";
 import type { KeyLike } from "../client/index.js";
-import { keyModeOf, toKeyBytes } from "../client/internal.js";
+import { toKeyBytes } from "../client/internal.js";
 import { ClusterError, type ClusterOptions } from "./options.js";
 import { REGION_ERROR_KINDS } from "./region_errors.js";
 import type { KeyOptions, LinkFilter, RequestFilter, SplitOptions } from "./types.js";
@@ -95,7 +95,7 @@ export function checkAll(what: string, given: unknown, kinds: OptionKinds): void
 /** Returns a copy of the bytes of a key. Throws ClusterError if it is no text, bytes or array. */
 export function keyBytes(key: KeyLike): Uint8Array {
   try {
-    return toKeyBytes({ arrayKeys: "asked", ...keyModeOf("V1", "raw", 0) }, "the key", key);
+    return toKeyBytes("the key", key);
   } catch (error) {
     rethrowAssertion(error);
     throw new ClusterError(errorMessage(error));

@@ -2,7 +2,6 @@
 import { logAssertion, numberFrom, optionsProblem } from "../../base/index.js";
 import { mapKey, toKeyBytes } from "../arguments.js";
 import { ClientError, invalidArgument } from "../errors.js";
-import type { KeyMode } from "../key_mode.js";
 import { CALL_KINDS } from "../options/kinds.js";
 import type { AcquireOptions, Lock } from "../options/lock.js";
 import { UNDO_WAIT_MS } from "../options/txn.js";
@@ -24,8 +23,8 @@ import { Waiter } from "./waiter.js";
 const NAME_BYTES_MAX = 1024;
 
 /** Throws InvalidArgument. */
-function toLockLayout(mode: KeyMode, name: KeyLike): LockLayout {
-  const bytes = toKeyBytes(mode, "the lock's name", name);
+function toLockLayout(name: KeyLike): LockLayout {
+  const bytes = toKeyBytes("the lock's name", name);
   if (bytes.length > 0 && bytes.length <= NAME_BYTES_MAX) return new LockLayout(bytes);
   throw invalidArgument(`the lock's name has ${bytes.length} bytes, expected 1 to ${NAME_BYTES_MAX}`);
 }
@@ -71,7 +70,7 @@ export class Locks {
 
   /** See Client.lock(). */
   async acquire(name: KeyLike, options: AcquireOptions): Promise<Lock> {
-    const keys = toLockLayout(this.#context.parts.mode, name);
+    const keys = toLockLayout(name);
     checkAcquireOptions(options);
     this.#checkOpen();
     if (this.#open.size >= this.#context.options.pendingMax) {

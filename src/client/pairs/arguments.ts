@@ -134,8 +134,7 @@ export function toDeletedRange(mode: KeyMode, range: SummedRange): WireRange {
   if ("startsWith" in range && !isGiven(startsWith)) {
     throw invalidArgument(invalidValueText("startsWith", startsWith, "a string or bytes, or omit the property"));
   }
-  const isBounded =
-    toKeyBytes(mode, "prefix", prefix).length + toKeyBytes(mode, "startsWith", startsWith ?? "").length > 0;
+  const isBounded = toKeyBytes("prefix", prefix).length + toKeyBytes("startsWith", startsWith ?? "").length > 0;
   if (!isBounded && start === undefined) {
     throw invalidArgument(
       "start is missing: deleteRange needs a prefix, or a start and an end; " +

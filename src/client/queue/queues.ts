@@ -49,7 +49,7 @@ export class Queues {
     if (toWireKey(mode, name, what).length > NAME_BYTES_MAX) {
       throw invalidArgument(`${what} has more than ${NAME_BYTES_MAX} bytes`);
     }
-    const parts = decodeArrayKey(toKeyBytes(mode, what, isArrayKey(name) ? name : [name as KeyPart]));
+    const parts = decodeArrayKey(toKeyBytes(what, isArrayKey(name) ? name : [name as KeyPart]));
     return new Jobs(new QueueLayout(parts as KeyPart[]), this.#common);
   }
 

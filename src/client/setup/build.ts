@@ -88,7 +88,7 @@ export function buildClient(connection: Connection, options: OptionsByKind, setu
   }
 
   const mode: KeyMode = {
-    arrayKeys: kind === "txn" ? "found" : "asked",
+    findsArrays: kind === "txn",
     hidesInternalKeys: options.txn.internalKeys !== true,
     ...keyModeOf(apiVersion, "txn", keyspaceId),
   };
@@ -158,7 +158,7 @@ function rawSide(
 ): RawSide {
   const { apiVersion, keyspaceId, spans } = connection;
   const { cf } = options;
-  const mode: KeyMode = { arrayKeys: "asked", ...keyModeOf(apiVersion, "raw", keyspaceId) };
+  const mode = keyModeOf(apiVersion, "raw", keyspaceId);
   // In API V2, both kinds of keys lie in the same regions and share the region cache. In the other versions, region
   // boundaries are encoded differently for each kind, so each kind needs its own cache.
   const parts = apiVersion === "V2" ? { ...txnParts, mode } : assembleParts({ ...connection, mode }, options, spans);

@@ -45,7 +45,7 @@ async function newUser(config = {}) {
   };
   const { openFeed } = real.rpc;
   const rpc = { ...wire.over(real.rpc), ...(openFeed && { openFeed: openFeed.bind(real.rpc) }) };
-  const mode = { ...real.mode, arrayKeys: "found" } as const;
+  const mode = { ...real.mode, findsArrays: true } as const;
   const transactions = new Transactions(assembleParts({ ...real, mode, rpc, time }, options), options);
   const locks = new Locks(transactions);
   const pass = (seconds: number): void => {

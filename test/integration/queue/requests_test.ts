@@ -29,9 +29,8 @@ async function onWire(
   const wire = new Wire();
   const openFeed = hasFeed && real.rpc.openFeed?.bind(real.rpc);
   const rpc = { ...wire.over(real.rpc), ...(openFeed && { openFeed }) };
-  const mode = { arrayKeys: "asked", ...real.mode } as const;
   const transactions = new Transactions(
-    assembleParts({ ...real, mode, rpc, time: { ...real.time, ...clocks } }, options),
+    assembleParts({ ...real, rpc, time: { ...real.time, ...clocks } }, options),
     options,
   );
   const queues = new Queues(transactions);

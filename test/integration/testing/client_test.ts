@@ -64,6 +64,11 @@ test("ticks are short unless the options have other timing in mind", () => {
   assert.is(tickMs({ config: { "raftstore.raft-store-max-leader-lease": "5s" } }), 1000);
 });
 
+test("rutile/testing exports only what a test needs", async () => {
+  const published = await import("../../../src/testing/index.js");
+  assert.equal(Object.keys(published), ["Cluster", "ClusterError", "REGION_ERROR_KINDS"]);
+});
+
 test("CommonJS can require both exports of the package", () => {
   const program = 'console.log(typeof require("rutile/testing").Cluster, typeof require("rutile/client").connect)';
   const options = { cwd: new URL("../../../../../", import.meta.url), encoding: "utf8" } as const;

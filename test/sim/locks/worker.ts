@@ -68,7 +68,7 @@ export class LockWorker implements StepWorker {
       // A small budget leaves the outcomes of many commits unknown.
       retryBudgetMs: prng.pick([100, 15_000]),
     };
-    const mode = { ...ports.mode, arrayKeys: "found" } as const;
+    const mode = { ...ports.mode, findsArrays: true } as const;
     this.spawn = () => {
       const { kill, presence, rpc } = mortals.spawn(withOpenFeed(ports.rpc, cluster, host));
       const transactions = new Transactions(assembleParts({ ...ports, mode, rpc, time }, options), options);

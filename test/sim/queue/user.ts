@@ -45,7 +45,7 @@ function newProcess(cluster: SimCluster, host: SimHost, prng: Prng, mortals: Mor
     timeoutMs,
     closeTimeoutMs: CLOSE_MS,
   };
-  const mode = { arrayKeys: "found", ...ports.mode } as const;
+  const mode = { findsArrays: true, ...ports.mode } as const;
   const transactions = new Transactions(assembleParts({ ...ports, mode, rpc }, options), options);
   const queues = new Queues(transactions, presence);
   const kill = (): void => {

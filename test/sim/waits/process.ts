@@ -45,7 +45,7 @@ export class ClientProcess {
       onLate: () => void cluster.lateRequests++,
     };
     const rpc = withOpenFeed(link ? faultyRpc(link, own, deps) : own, cluster, host);
-    const mode = { ...ports.mode, arrayKeys: "found" } as const;
+    const mode = { ...ports.mode, findsArrays: true } as const;
     const options = {
       ...TXN_CLIENT_DEFAULTS,
       pdEndpoints: [],
