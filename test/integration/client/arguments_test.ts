@@ -194,7 +194,7 @@ test("connect says what is wrong or unknown, at once", async () => {
   const cases: [unknown, RegExp][] = [
     [{ pdEndpoints: "10.0.0.1:2379" }, /pdEndpoints: given the string .*expected an array/],
     [{ pdEndpoints: [] }, /pdEndpoints is empty/],
-    [{ pdEndpoints: ["nonsense"] }, /pdEndpoints\[0\]: given the string "nonsense", expected "host:p/],
+    [{ pdEndpoints: ["host:port"] }, /pdEndpoints\[0\]: given the string "host:port", expected "host:p/],
     [{ pdEndpoints: ["10.0.0.1:2379", 5] }, /pdEndpoints\[1\]: given the number 5/],
     [{ endpoints: ["10.0.0.1:2379"] }, /"endpoints"; did you mean pdEndpoints\?/],
     [{ pdEndpoints: ["a:1"], apiVersion: "v2" }, /apiVersion: given the string "v2", expected "auto" or "V1"/],
@@ -206,7 +206,7 @@ test("connect says what is wrong or unknown, at once", async () => {
 
 test("one address of PD is enough beside others that are none", () =>
   withCluster(async ({ pd }) => {
-    const client = await connect({ pdEndpoints: ["", pd.address, "nonsense"], apiVersion: "V1" });
+    const client = await connect({ pdEndpoints: ["", pd.address, "host:port"], apiVersion: "V1" });
     await client.put("k", "v");
     await client.close();
   }));

@@ -12,7 +12,7 @@ async function withClient(use: (client: Client, pd: ScriptedPd) => Promise<void>
   cluster.addresses.set(1, "127.0.0.1:1");
   cluster.bootstrap();
   const pd = await ScriptedPd.start(cluster);
-  const client = await connect({ pdEndpoints: [pd.address], ...NO_DEADLINES });
+  const client = await connect({ pdEndpoints: [pd.address], apiVersion: "V1", ...NO_DEADLINES });
   try {
     await use(client, pd);
   } finally {
