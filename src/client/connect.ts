@@ -9,7 +9,6 @@ import { PORT_FULL_TEXT } from "../rpc/tls/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import { type KeyMode, keyModeOf } from "./key_mode.js";
 import { type ApiVersionName, CLIENT_DEFAULTS, type ClientOptions, FOR_BACKUPS } from "./options/client.js";
-import { checkEndpoints } from "./options/kinds.js";
 import type { ClientTime, PdPort, StoreRpc } from "./ports.js";
 import { awakeTime, REAL_TIME } from "./real_time.js";
 import { Backoffer, beforeEnd } from "./region/backoff.js";
@@ -127,7 +126,6 @@ export async function openConnection(
   approach?: Approach,
 ): Promise<Connection> {
   const { keyspace, link, log, pdEndpoints } = options;
-  checkEndpoints(pdEndpoints);
   const time = awakeTime();
   const op = newBackoffer(limits, time, limits.signal ? { signal: limits.signal } : {});
   const tls = openTls(options.tls, pdEndpoints);

@@ -1,4 +1,5 @@
 /** Connects a client: finds the cluster, or reports early why it cannot be reached. */
+
 import type { ErrorCode } from "../../base/index.js";
 import type { Client } from "../client.js";
 import { type Connection, type Linked, newBackoffer, openConnection } from "../connect.js";
@@ -11,6 +12,7 @@ import {
   type ConnectTarget,
   connectOptions,
 } from "../options/connect.js";
+import { checkEndpoints } from "../options/kinds.js";
 import { checkNoColumnFamily } from "../options/rules.js";
 import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
 import { REAL_TIME } from "../real_time.js";
@@ -40,6 +42,7 @@ export async function connectClient(config: ClientConfig, setup: ConnectSetup): 
   const { kind, link, stampsWrites = false, waitsForPd = false } = setup;
   const { connectTimeoutMs, signal } = config;
   const options = completeOptions(config);
+  checkEndpoints(config.pdEndpoints);
   if (kind === "txn") checkNoColumnFamily(config.cf);
   let connection: Connection;
   if (link !== undefined) {

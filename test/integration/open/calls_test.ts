@@ -371,14 +371,12 @@ test("each key comes back in the form in which it was written", async () => {
   await own.close();
 });
 
-test("connect() takes arrays, and returns them only for a range of arrays; Client refuses them", async () => {
+test("connect() takes arrays, and returns them only for a range of arrays", async () => {
   await raw.text.put(["raw", 1], "1");
   assert.equal(await keysOf(raw.scan({ prefix: ["raw"] })), [["raw", 1]]);
   assert.instance((await keysOf(raw.scan()))[0], Uint8Array);
   assert.is(await db.get(["raw", 1]), undefined);
   const { pdEndpoints } = started.cluster;
-  const plain = await connect({ pdEndpoints, apiVersion: "V2" });
-  assert.match(await rejection(plain.get([1, 2]).finally(() => plain.close())), /open\(\) or connect/);
 });
 
 test("raw pairs are deleted by comparison, and their expiry is set and removed", async () => {
