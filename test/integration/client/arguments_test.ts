@@ -1,5 +1,5 @@
 /**
- * What programs without types give to Client: bytes of any kind are stored whole, ranges are what
+ * What programs without types give to a client: bytes of any kind are stored whole, ranges are what
  * they say, and everything else is refused by name before anything is sent.
  */
 

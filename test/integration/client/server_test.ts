@@ -1,5 +1,5 @@
 /**
- * Client and `rutile ctl` against a real node: each API version, checksums compared with the client's
+ * The client and `rutile ctl` against a real node: each API version, checksums compared with the client's
  * own computation, races, and a node that restarts on other ports.
  *
  * @variants REQUEST_BATCH=on,off

@@ -1,5 +1,5 @@
 /**
- * Client against one real store: reads, writes, conflicts, scans over regions, modes of commit.
+ * The client against one real store: reads, writes, conflicts, scans over regions, modes of commit.
  *
  * @variants REQUEST_BATCH=on,off
  */

@@ -376,7 +376,6 @@ test("connect() takes arrays, and returns them only for a range of arrays", asyn
   assert.equal(await keysOf(raw.scan({ prefix: ["raw"] })), [["raw", 1]]);
   assert.instance((await keysOf(raw.scan()))[0], Uint8Array);
   assert.is(await db.get(["raw", 1]), undefined);
-  const { pdEndpoints } = started.cluster;
 });
 
 test("raw pairs are deleted by comparison, and their expiry is set and removed", async () => {

@@ -1,4 +1,4 @@
-/** Runs production's Client on a simulated machine, for workloads. */
+/** Runs the production client on a simulated machine, for workloads. */
 
 import { type Prng, utf8, utf8Decode } from "../../../src/base/index.js";
 import type { ClientPorts } from "../../../src/client/connect.js";

@@ -1,4 +1,4 @@
-/** Runs transactions of all workloads on simulated machines, with production's Client. */
+/** Runs transactions of all workloads on simulated machines, with the production client. */
 
 import type { Prng } from "../../../src/base/index.js";
 import type { Client } from "../../../src/client/index.js";

@@ -1,5 +1,5 @@
 /**
- * A real cluster in this process for tests of Client, and clients whose requests a test watches,
+ * A real cluster in this process for tests of transactions, and clients whose requests a test watches,
  * loses or answers itself.
  */
 

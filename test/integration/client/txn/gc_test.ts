@@ -1,5 +1,5 @@
 /**
- * Client and GC on a real cluster: what it reads stays while it reads, and what GC has passed is an
+ * The client and GC on a real cluster: what it reads stays while it reads, and what GC has passed is an
  * error, of the client's own and of the store's. The client's clock runs fast, so that the test need not
  * wait for its barrier.
  */

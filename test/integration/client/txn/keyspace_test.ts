@@ -1,5 +1,5 @@
 /**
- * Client on a store with API V2: keys live in a keyspace, and errors and scans name them without
+ * The client on a store with API V2: keys live in a keyspace, and errors and scans name them without
  * its prefix. Raw keys of the same name are other keys.
  */
 

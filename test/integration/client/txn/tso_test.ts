@@ -1,4 +1,4 @@
-/** How many transactions of a Client share one request for timestamps, against a scripted PD. */
+/** How many transactions of a client share one request for timestamps, against a scripted PD. */
 
 import { test } from "uvu";
 import * as assert from "uvu/assert";
