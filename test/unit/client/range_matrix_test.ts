@@ -121,7 +121,7 @@ async function check(
 
 for (const version of ["V1", "V2"] as const) {
   test(`${version}: scans, counts, deletions and watches`, async () => {
-    const mode: KeyMode = { arrayKeys: "found", ...keyModeOf(version, "txn", 1) };
+    const mode: KeyMode = { findsArrays: true, ...keyModeOf(version, "txn", 1) };
     const wires = KEYS.map((key) => mode.toWire(bytes(key)));
     const keysIn = ({ end, start }: KeyRange) => KEYS.filter((_, i) => keyInRange(wires[i] ?? EMPTY_BYTES, start, end));
     for (const range of ranges([undefined, "", "in", utf8("in")])) {
