@@ -13,6 +13,7 @@ import {
   importPairs,
   ProgressLine,
   patiently,
+  RepeatedKeys,
   savedTotals,
   type Totals,
   totalsText,
@@ -27,6 +28,7 @@ interface ImportFlags extends ColumnChoice {
   readonly format?: FormatName;
   /** False with --no-txn. */
   readonly txn?: boolean;
+  readonly lastWins?: boolean;
   readonly dryRun?: boolean;
 }
 
@@ -63,6 +65,9 @@ export function addImportCommand(ctl: Command, context: CtlContext): void {
     .option("--ttl-column <name>", "the column or JSON member with the TTL in seconds (default: ttl)")
     .addOption(rowAsJson.conflicts("valueColumn"))
     .option("--columns <names>", "the columns of a table without a header, such as key,value", namesOf)
+    .option("--quotes", "cells may be quoted, and span lines, also in a table with tabs or vertical bars")
+    .option("--no-quotes", "a quote is an ordinary character of a cell, as in the TSV of databases and awk")
+    .option("--last-wins", "of several rows with one key, keep the last (default: they are an error)")
     .option("--txn", "import all pairs as transactional keys (default: the kind that the file names, otherwise as put)")
     .option("--no-txn", "import all pairs as raw keys")
     .option("--no-ttl", "import pairs without their expiry")
@@ -76,10 +81,19 @@ function namesOf(list: string): string[] {
   return list.split(",");
 }
 
-function preparing(flags: ImportFlags, side: ImportSide, limits: ImportLimits): ImportPlan["prepare"] {
+function preparing(
+  flags: ImportFlags,
+  side: ImportSide,
+  limits: ImportLimits,
+  repeats: RepeatedKeys,
+): ImportPlan["prepare"] {
   return async (found) => {
     const pairs = await side.withKinds(flags.ttl === false ? found.map((pair) => ({ ...pair, expires: 0 })) : found);
-    for (const pair of pairs) checkPair(pair, pair.isTxn === true, limits);
+    for (const pair of pairs) {
+      checkPair(pair, pair.isTxn === true, limits);
+      // Only a binary export has no lines. It repeats no key, unless a flag joins its two kinds.
+      if (pair.line !== undefined || flags.txn !== undefined) repeats.see(pair);
+    }
     return pairs;
   };
 }
@@ -128,11 +142,12 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     if (isTxn) note(UNNAMED_NOTE);
     return isTxn;
   });
+  const repeats = new RepeatedKeys(flags.lastWins === true);
   const plan = { path, format: flags.format, columns: flags, saveMs: SAVE_MS, progress, note };
   const dryRun = async (pd: PdClient): Promise<Totals> => {
     const limits = await dryLimits(context, pd, side);
     hasCluster = limits.mode !== undefined;
-    const prepare = preparing(flags, side, limits);
+    const prepare = preparing(flags, side, limits, repeats);
     const check = (): Promise<Totals> => importPairs({ ...plan, prepare, identity: undefined, writer: undefined });
     return hasCluster ? side.writing(await context.patientOptions(), check) : check();
   };
@@ -141,12 +156,18 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     const cluster = await patiently(() => pd.clusterId());
     const { apiVersion, cf, keyspace } = config;
     const identity = JSON.stringify([`${cluster}`, apiVersion, keyspace, cf, Object.entries(flags).sort()]);
-    const prepare = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS));
+    const prepare = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS), repeats);
     const totals = await side.writing(config, (writer) => importPairs({ ...plan, prepare, identity, writer }));
     if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are skipped`);
     return totals;
   };
-  const totals = await context.usePd(flags.dryRun === true ? dryRun : write).finally(() => progress.end());
+  const rows = await context.usePd(flags.dryRun === true ? dryRun : write).finally(() => {
+    progress.end();
+    repeats.close();
+  });
+  if (repeats.replaced > 0)
+    note(`${repeats.replaced} of ${rows.pairs} rows are replaced by a later row with their key`);
+  const totals = repeats.without(rows);
   const { seconds } = progress;
   context.printOne(totalsText(totals, seconds), { ...savedTotals(totals), seconds });
 }

@@ -28,6 +28,7 @@ export { mustPd, PATIENCE_MS, patiently } from "./pd_retry.js";
 export { ProgressLine } from "./progress.js";
 export { confinedReader, type RangeBounds, RangeSet } from "./range_set.js";
 export { RegionShare } from "./region_share.js";
+export { RepeatedKeys } from "./repeated_keys.js";
 export {
   type KeyChange,
   type Reader,

@@ -132,6 +132,21 @@ test("API V2: sizes, flags for columns, and an expiry after the year 9999", asyn
   });
 });
 
+test("rows with one key are an error unless --last-wins is given, and the totals are those of the result", async () => {
+  await withCluster("V2", async (rig) => {
+    const { cluster, ctl } = rig;
+    await assertBoth(rig, "first,2,", ["--txn"], /: line 3: the key "?first"? is also at line 2; .* --last-wins/);
+    writeFileSync(file, "key,value,key_kind\na,raw,raw\nb,1,txn\na,2,txn\nb,333,txn\nb,44,txn\n");
+    const totalsOf = ({ out }: Ran): string => out.replace(/[\d.]+ s, |, timestamp.*/g, "");
+    const imported = await ctl("import", "--last-wins", file);
+    assert.match(imported.error, /^2 of 5 rows are replaced/);
+    assert.is(await (await cluster.client()).text.get("b"), "44");
+    assert.match(imported.out, /^3 pairs, 9 bytes/);
+    assert.is(totalsOf(imported), totalsOf(await ctl("export", `${file}.bin`)));
+    assert.match((await ctl("import", "--txn", `${file}.bin`)).error, /pair 2: the key "?a"? is also at pair 1/);
+  });
+});
+
 test("a refusal of a store gets its line too, where the import knew no limits", async () => {
   await withCluster("V1", async ({ client }) => {
     for (const row of [`${"k".repeat(400)},1,`, `b,${"v".repeat(30_000)},`, "b,1,600"]) {
@@ -150,7 +165,7 @@ test("a dry run without a cluster says so, and checks the default limits", async
   await once(mute, "listening");
   try {
     const pd = `127.0.0.1:${(mute.address() as AddressInfo).port}`;
-    writeFileSync(file, `key,value,ttl\na,1,600\n${"k".repeat(8193)},1\n`);
+    writeFileSync(file, `key,value,ttl\na,1,600\n${"k".repeat(8193)},1,\n`);
     const { code, error } = await runCtl("--pd", pd, "import", "--dry-run", file);
     assert.is(code, 1);
     assert.match(error, /^no cluster answers at .*\n.*key_kind.*\nerror: .*: line 3: the key .* limit of 8KiB/);

@@ -3,7 +3,7 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @full
  */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -114,6 +114,23 @@ ifPresent("a further database starts no thread", async () => {
     tmpDir("light"),
   );
   assert.is(await program.output(), "0");
+});
+
+ifPresent("a program and an export load no parser of an import", async () => {
+  const hooks = `export function resolve(name, context, next) {
+    if (/^(csv-parse|stream-json|stream-chain)/.test(name)) throw new Error("loads " + name);
+    return next(name, context);
+  }`;
+  const urlOf = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
+  const preload = urlOf(`import { register } from "node:module"; register(${JSON.stringify(urlOf(hooks))});`);
+  const run = (...args: string[]): string =>
+    spawnSync(process.execPath, ["--import", preload, ...args], { cwd: ROOT, encoding: "utf8" }).stderr;
+  const [dir, file] = [tmpDir("light"), join(tmpDir("light"), "pairs.csv")];
+  const code = `const db = await (await import("rutile")).open(process.argv[1], ${OPTIONS}); await db.close();`;
+  assert.is(run("--input-type=module", "-e", code, dir), "");
+  const ctl = ["build/app/src/cli/main.js", "ctl", "--data-dir", dir];
+  assert.not.match(run(...ctl, "export", file), /loads|error/);
+  assert.match(run(...ctl, "import", file), "loads csv-parse");
 });
 
 const onPosix = process.platform === "win32" ? test.skip : test;

@@ -22,6 +22,7 @@ function shown({ pairs, refusal }: Read): string {
 }
 
 const ETCD = '{"header":{"cluster_id":14841639068965178418,"revision":7}';
+const INCHES = 'key\tvalue\na\t"Cut o\nb\tCable\nc\t24"\n';
 const SHOP = "Shop list;\r\n\r\nArt;Name;Keep\r\n007;Tea;60\r\n";
 
 /** The name of a file, its content, its pairs, all of its notes, and the flags. */
@@ -40,6 +41,12 @@ const READ: readonly (readonly [string, Content, string, (readonly RegExp[])?, C
   ["a.csv", 'key,value\na,1\n\ufeff"value","key",ttl\n2,b,5\n', "a=1 b=2+5", [/line 3 repeats the head/]],
   ["a.csv", "key,value,key64,value64,expires\nkey,value,,,\n", "key=value"],
   ["a.tsv", "key\tvalue\na,b\t1,2\n", "a,b=1,2"],
+  ["a.tsv", INCHES, 'a="Cut o b=Cable c=24"', [], { quotes: false }],
+  ["a.tsv", INCHES, "a=Cut o\nb\tCable\nc\t24", [], { quotes: true }],
+  ["a.tsv", 'key\tvalue\na\t{"b":1}\nc\t24"\n', 'a={"b":1} c=24"'],
+  ["a.tsv", 'key\tvalue\na\t"1"\nb\t"2"\n', "a=1 b=2", [/^line 2: the quotes around .* --no-quotes$/]],
+  ["a.csv", 'key,value\na, "1,5"\nb, 2 \nc,"""3"" x"\n', 'a=1,5 b= 2  c="3" x'],
+  ["a.csv", "key,value\na,1\x002\n", "a=1\x002"],
   ["a.txt", "key|value\na|1\n", "a=1"],
   ["a.tsv.gz", gzipSync("key\tvalue\na\t1\n"), "a=1"],
   ["-", Buffer.concat([gzipSync("key,value\na,1\n"), gzipSync("b,2\n")]), "a=1 b=2"],
@@ -61,6 +68,7 @@ const READ: readonly (readonly [string, Content, string, (readonly RegExp[])?, C
     '{"key":"a","value":{ "id": 12345678901234567891, "n": [1.50, "x y\\"]"] }}',
     'a={"id":12345678901234567891,"n":[1.50,"x y\\"]"]}',
   ],
+  ["a.jsonl", '{"key":"a","value":"null","ttl":null}\r{"key":"b","value":["\\ud800"]}\r\n', 'a=null b=["\\ud800"]'],
   [
     "a.jsonl",
     '{"key":"a","value":"1","by":1}\n{"at":2,"by":1,"key":"b","value":"2","ttlSeconds":5}',
@@ -94,6 +102,7 @@ test("ordinary files are read, and what is not read is named once", async () => 
 });
 
 const latin1 = (text: string): Buffer => Buffer.from(text, "latin1");
+const NOT_TEXT = /^this is neither a text file nor a binary export; .* UTF-16 with a byte-order mark$/;
 const ZIP = `PK\x03\x04${"\0".repeat(26)}`;
 
 const REFUSED: readonly (readonly [string, Content, RegExp, ColumnChoice?])[] = [
@@ -103,30 +112,40 @@ const REFUSED: readonly (readonly [string, Content, RegExp, ColumnChoice?])[] = 
   ["a.csv", "key,a,a\n", /^line 1: the column "a" appears twice/, { rowAsJson: true }],
   ["a.csv", 'key,value,ttl\na,"1\n2",\nb,2,3.000\n', /^line 4: ttl is "3.000"/],
   ["a.csv", "key,value,ttl\na,1,0.5\n", /^line 2: ttl is "0.5"/],
-  ["a.csv", Buffer.from("key,value\na,1\nb,\ud800\n", "utf16le"), /^line 3: the text is not UTF/],
+  ["a.csv", Buffer.from("\ufeffkey,value\na,1\nb,\ud800\n", "utf16le"), /^line 3: the text is not UTF/],
   ["a.json", '[{"key":"a","value":1},{"value":1}]', /^line 1, item 2: no member key/],
   ["a.json", '[{"key":"a","value":1},\n', /^line 1: invalid JSON: the file ends before/],
-  ["a.json", '{"key":"a","value":1\n{"key":"b"}', /^line 1: invalid JSON: in line 2, found "\{"/],
+  ["a.json", '{"key":"a","value":1\n{"key":"b"}', /^line 1: invalid JSON near line 2: expected ','/],
   ["a.json", '{"key":{"a":1},"value":1}', /^line 1: key is an object/],
   ["a.json", `${ETCD},"kvs":[{"key":"YQ=="}`, /the file ends before/],
   ["a.gz", gzipSync("key,value\na,1\n").subarray(0, -6), /^this gzip file is damaged or truncated/],
-  ["a.gz", gzipSync(gzipSync("key,value\n")), /gzip within gzip/],
-  ["dump.rdb", latin1("REDIS0011\xfa\x09redis-ver"), /^this is a Redis dump/],
-  ["a.csv.gz", gzipSync(latin1("REDIS0009\xfe\0")), /^this is a Redis dump/],
-  ["a.aof", "*2\r\n$6\r\nSELECT\r\n", /Redis commands/],
-  ["a.csv", latin1(`${ZIP}[Content_Types].xml`), /Excel workbook \(xlsx\).*save the sheet as CSV/],
-  ["a.zip", latin1(`${ZIP}a.csv`), /zip archive.*unzip -p/],
-  ["a.xls", Buffer.from("d0cf11e0a1b11ae1", "hex"), /Excel workbook \(xls\)/],
-  ["a.bin", latin1("PAR1\x15\x04"), /Parquet/],
-  ["a.db", "SQLite format 3\0", /SQLite database/],
-  ["a.db", Buffer.from(`${"00".repeat(16)}edda0ced`, "hex"), /snapshot of etcd/],
-  ["a.tgz", gzipSync(`${"a.csv".padEnd(257, "\0")}ustar\0`), /tar archive/],
-  ["a.zst", Buffer.from("28b52ffd", "hex"), /zstd/],
-  ["a.csv", "<!DOCTYPE html>\n<html>", /HTML page/],
-  ["a.png", latin1("\x89PNG\r\n\x1a\n\0\0\0\rIHDR"), /neither a text file/],
+  ["a.gz", gzipSync(gzipSync("key,value\n")), NOT_TEXT],
+  ["a.csv", latin1(`${ZIP}[Content_Types].xml`), NOT_TEXT],
+  ["a.db", "SQLite format 3\0", NOT_TEXT],
+  ["a.tgz", gzipSync(`${"a.csv".padEnd(257, "\0")}ustar\0\nkey,value\na,1\n`), NOT_TEXT],
+  ["a.png", latin1("\x89PNG\r\n\x1a\n\0\0\0\rIHDR"), NOT_TEXT],
+  ["a.csv", Buffer.from("key,value\na,1\n", "utf16le"), NOT_TEXT],
+  ["a.jsonl", Buffer.from('{"key":"a","value":"1"}', "utf16le").swap16(), NOT_TEXT],
+  ["a.csv", "<!DOCTYPE html>\n<html>", /^line 1: no column key; the columns are "<!DOCTYPE html>"/],
+  [
+    "a.csv",
+    Buffer.concat([Buffer.from("key,value\r\na,\ufffd\r\n"), latin1("b,\xfc")]),
+    /^line 3: the text is not UTF-8/,
+  ],
+  ["a.tsv", INCHES, /^line 2: a quote opens a cell of several lines; .* --quotes; .* --no-quotes$/],
+  ["a.tsv", 'key\tvalue\na\t"Aurora" lamp\n', /^line 2: text follows the closing quote; .* --no-quotes$/],
+  ["a.tsv", 'a\t"Aurora" lamp\n', /^line 1: text follows the closing .* --no-quotes$/, { columns: ["key", "value"] }],
+  ["a.tsv", 'key\tvalue\n\na\t"cut\nb\t2\n', /^line 3: a quote is opened and never closed; .* --no-quotes$/],
+  ["a.tsv", 'key\tvalue\n"a\t24"\n', /^line 2: the row ends after 1 of 2 cells.* --no-quotes$/],
+  ["a.csv", 'key,value\na,"1\nb,2\nc,"3"\n', /^line 2: text follows the closing quote/],
+  ["a.csv", "key,value,ttl\na,1,60\nb,2", /^line 3: the row ends after 2 of 3 cells, and may be cut off/],
+  ["a.csv", "key,name,price\na,Te", /^line 2: the row ends after 2 of 3 cells/, { rowAsJson: true }],
+  ["a.csv", 'key,value\r\r\n\r\r\na,"1\r\n2"\r\r\nb\r\r\n', /^line 5: the row ends/],
+  ["a.jsonl", '{"key":"a","value":"1"}\r\r\n\r\r\n{"key":"b"}', /^line 3: no member value/],
+  ["a.jsonl", '{"key":"a","value":"1"}\nnul', /^line 2: invalid JSON/],
 ];
 
-test("a refusal names the line and the cause, or the kind of file", async () => {
+test("a refusal names the line and the cause", async () => {
   for (const [name, content, expected, choice] of REFUSED) {
     assert.match(shown(await read(name, content, choice)), expected);
   }
@@ -143,7 +162,7 @@ test("no control character of a file reaches a message or a note", async () => {
   for (const file of [...files, ...objects.map((content) => read("a.jsonl", content))]) {
     const { notes, refusal } = await file;
     const said = `${refusal ?? ""}${notes.join("")}`;
-    assert.match(said, "\\u001b");
+    assert.match(said, /\\u001b|invalid JSON/);
     assert.match(said, /^[ -~]*$/);
   }
 });
@@ -161,7 +180,7 @@ test("a record may be cut anywhere after the head of its file", async () => {
     `[${blank}{"key":"a\\"\\ud83d\\ude00","value":"1\\r\\n2"},{"key":"b","n":1e3,"value":"é"}]`,
   ];
   for (const text of texts) {
-    for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le")]) {
+    for (const bytes of [Buffer.from(text), Buffer.from(`\ufeff${text}`, "utf16le")]) {
       const chunks = async function* (): AsyncGenerator<Uint8Array> {
         yield bytes.subarray(0, -200);
         yield* chunksOf(bytes.subarray(-200), 1);

@@ -47,4 +47,30 @@ for (const [what, file, expected, readMibMax] of ENDLESS) {
   });
 }
 
+/** Prints how many repeats were found, and by how many MiB the memory has grown. */
+const REPEATS = `
+import { KeyTable } from "${new URL("../../../src/tools/import_export/key_table.js", import.meta.url)}";
+const [table, record] = [new KeyTable(1 << 18), Buffer.alloc(16)];
+const used = () => (gc(), gc(), process.memoryUsage().heapUsed + process.memoryUsage().arrayBuffers);
+const [before, keys] = [used(), 150_634];
+let repeats = 0;
+for (let row = 0; row < 171_075; row++) {
+  // The first keys ascend, and the repeats are spread over all of them.
+  const first = row < keys ? row : (row - keys) * 7;
+  record.writeUInt32LE(row);
+  const old = table.swap(first < 50_000 ? String(first).padStart(6, "0") : String(1e6 - first), record);
+  if (old?.readUInt32LE() !== (row < keys ? undefined : first)) throw new Error("row " + row);
+  if (old !== undefined) repeats++;
+}
+console.log(JSON.stringify([repeats, (used() - before) >> 20]));
+table.close();
+`;
+
+test("all repeats are found among more keys than fit into memory", async () => {
+  const { stdout } = await promisify(execFile)(process.execPath, ["--expose-gc", "--input-type=module", "-e", REPEATS]);
+  const [repeats, grownMib] = JSON.parse(stdout) as [number, number];
+  assert.is(repeats, 20_441);
+  assert.ok(grownMib <= 1, stdout);
+});
+
 test.run();

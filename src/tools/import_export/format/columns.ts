@@ -12,6 +12,8 @@ export interface ColumnChoice {
   readonly rowAsJson?: boolean | undefined;
   /** The names of the columns of a table that has no header. */
   readonly columns?: readonly string[] | undefined;
+  /** Whether the cells of a table may be quoted. Undefined: they may, but see `checkQuotes` in csv.ts. */
+  readonly quotes?: boolean | undefined;
   /** Whether the keys are the texts of arrays. */
   readonly array?: boolean | undefined;
   /** False: expiry times are not read. */

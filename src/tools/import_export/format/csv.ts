@@ -4,7 +4,7 @@
  * converters change are written as base64.
  */
 import { EMPTY_BYTES, utf8 } from "../../../base/index.js";
-import { CellReader } from "./cells.js";
+import { CellReader, inQuotes, NO_QUOTES_FIX, type Row } from "./cells.js";
 import {
   choosesColumns,
   type Layout,
@@ -35,7 +35,7 @@ const isPlain = (text: string): boolean => !UNSAFE.test(text);
 function cellOf(text: string | undefined): string {
   if (text === undefined) return "";
   const safe = FORMULA.test(text) ? `'${text}` : text;
-  return NEEDS_QUOTES.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+  return NEEDS_QUOTES.test(safe) ? inQuotes(safe) : safe;
 }
 
 function lineOf(pair: DataPair): string {
@@ -78,12 +78,24 @@ function namesOf(cells: readonly string[]): string[] {
 
 const isField = (name: string): boolean => (FIELDS as readonly string[]).includes(name);
 
+/** A byte-order mark in the middle of joined files hides the quotes of the first cell. */
+function unquoted(cells: readonly string[]): string[] {
+  return cells.map((cell) => cell.replace(/^\ufeff"(.*)"$/, "$1"));
+}
+
+/** Returns whether a row has nothing but separators, blanks, and quotes with nothing in them. */
+function isBlank({ cells, source }: Row): boolean {
+  return cells.every((cell) => cell === "" || (!/[!-\uffff]/.test(cell) && !source.includes(inQuotes(cell))));
+}
+
+/** Separators of files that databases and awk write without quoting, and spreadsheets with it. */
+const OFTEN_PLAIN = ["\t", "|"];
+
 /** Makes pairs of the records of a table. */
 class Rows {
   private header: Header | undefined;
 
   constructor(
-    private readonly reader: CellReader,
     private readonly separator: string,
     private readonly nowSeconds: number,
     private readonly options: ReadOptions,
@@ -92,16 +104,26 @@ class Rows {
     if (options.columns !== undefined) this.header = this.headerOf(options.columns);
   }
 
-  /** Adds the pair of the reader's record to `pairs`, unless the record is blank or a header. */
-  take(pairs: DataPair[]): void {
-    const { header, notes, reader } = this;
-    if (reader.isBlank) return;
-    reader.checkUtf8();
-    if (header === undefined) this.header = this.headerOf(reader.cells());
-    else if (this.isHeaderAgain(header)) {
-      this.header = this.headerOf(this.unquotedCells());
-      notes.once("header", `line ${reader.line} repeats the header; such lines are not imported as pairs`);
-    } else pairs.push(pairOf(this.fields(header), reader, this.nowSeconds, notes));
+  /** Adds the pair of a row to `pairs`, unless the row is blank or a header. */
+  take(row: Row, pairs: DataPair[]): void {
+    const { header, notes } = this;
+    if (isBlank(row)) return;
+    this.checkQuotes(row);
+    if (header === undefined) this.header = this.headerOf(row.cells);
+    else if (this.isHeaderAgain(header, row)) {
+      this.header = this.headerOf(unquoted(row.cells));
+      notes.once("header", `line ${row.line} repeats the header; such lines are not imported as pairs`);
+    } else pairs.push(pairOf(this.fields(header, row), row, this.nowSeconds, notes));
+  }
+
+  /** In a file without quoting, a cell that begins with a quote would take in all rows up to the next quote. */
+  private checkQuotes({ line, source }: Row): void {
+    if (this.options.quotes !== undefined || !OFTEN_PLAIN.includes(this.separator) || !source.includes('"')) return;
+    if (/[\r\n]/.test(source)) {
+      throw new DataError(`a quote opens a cell of several lines; if that is meant, pass --quotes; ${NO_QUOTES_FIX}`);
+    }
+    if (!source.split(this.separator).some((cell) => /^ *"/.test(cell))) return;
+    this.notes.once("quotes", `line ${line}: the quotes around a cell are removed; ${NO_QUOTES_FIX}`);
   }
 
   private headerOf(cells: readonly string[]): Header {
@@ -120,81 +142,76 @@ class Rows {
     return { names, layout, plain: names.map(plainName), kind };
   }
 
-  /** A byte-order mark in the middle of joined files hides the quotes of the first cell. */
-  private unquotedCells(): string[] {
-    return this.reader.cells().map((cell) => cell.replace(/^\ufeff"(.*)"$/, "$1"));
-  }
-
   /**
    * Files that were joined have the same header again, or another one made of our own fields. No row
    * of an export is taken for one, because each has an empty cell.
    */
-  private isHeaderAgain({ plain }: Header): boolean {
-    const first = this.reader.cell(0) ?? "";
+  private isHeaderAgain({ plain }: Header, row: Row): boolean {
+    const first = row.cells[0] ?? "";
     const name = plainName(first);
     if (name !== plain[0] && !isField(name) && !first.startsWith("\ufeff")) return false;
-    const cells = this.unquotedCells().map(plainName);
+    const cells = unquoted(row.cells).map(plainName);
     const names = namesOf(cells);
     if (names.length === plain.length && names.every((it, i) => it === plain[i])) return true;
     const isOurs = cells.every(isField) && new Set(cells).size === cells.length;
     return isOurs && missingIn(layoutOf(cells, this.options), this.options).length === 0;
   }
 
-  private fields({ kind, layout, names }: Header): Fields {
-    const { reader } = this;
-    for (let i = names.length; i < reader.count; i++) {
-      if (reader.cell(i)?.trim() === "") continue;
+  private fields({ kind, layout, names }: Header, { cells, source }: Row): Fields {
+    if (cells.length < names.length) {
+      const fix = `if it is complete, add a ${quoted(this.separator)} for each empty cell`;
+      const isQuoted = this.options.quotes === undefined && source.includes('"');
+      const problem = `the row ends after ${cells.length} of ${names.length} cells, and may be cut off`;
+      throw new DataError([problem, fix, ...(isQuoted ? [NO_QUOTES_FIX] : [])].join("; "));
+    }
+    for (let i = names.length; i < cells.length; i++) {
+      if (cells[i]?.trim() === "") continue;
       const quotes = `a cell that contains ${quoted(this.separator)} needs quotes around it`;
       throw new DataError(`cell ${i + 1} has no column in the header; ${quotes}`);
     }
     const fields: Fields = { isArray: this.options.array, key_kind: kind };
     for (const [field, index] of layout) {
-      const cell = reader.cell(index);
+      const cell = cells[index];
       if (cell !== undefined && cell !== "") fields[field] = textOf(cell);
     }
-    if (this.options.rowAsJson === true) fields.value = this.rowJson(names);
-    // An empty cell is an empty value, but a missing one is a mistake.
-    const hasCell = (layout.get("value") ?? reader.count) < reader.count;
-    if (hasCell && fields.value64 === undefined) fields.value ??= "";
+    if (this.options.rowAsJson === true) fields.value = rowJson(names, cells);
+    if (layout.has("value") && fields.value64 === undefined) fields.value ??= "";
     return fields;
   }
+}
 
-  /** Every cell stays text: 007 and 4,50 cannot be told from numbers. */
-  private rowJson(names: readonly string[]): string {
-    const members = names.map((name, i) => {
-      return `${JSON.stringify(name)}:${JSON.stringify(textOf(this.reader.cell(i) ?? ""))}`;
-    });
-    return `{${members.join(",")}}`;
-  }
+/** Every cell stays text: 007 and 4,50 cannot be told from numbers. */
+function rowJson(names: readonly string[], cells: readonly string[]): string {
+  const members = names.map((name, i) => `${JSON.stringify(name)}:${JSON.stringify(textOf(cells[i] ?? ""))}`);
+  return `{${members.join(",")}}`;
 }
 
 /** `nowSeconds`: from when `ttl` counts. */
 export function csvDecoder(nowSeconds: number, options: ReadOptions = {}): Decoder {
   return async function* decode(source) {
+    const { Parser } = await import("csv-parse");
     const file = await openText(source);
     try {
       const notes = new Notes(options.note);
-      const { dialect, line, offset, titles } = findTable(file, options);
+      const { dialect, line, offset, titles } = findTable(Parser, file, options);
       if (titles > 0) notes.say(`the header is on line ${line}; the lines above it are ignored`);
-      const reader = new CellReader(dialect, line);
-      const rows = new Rows(reader, dialect.separator, nowSeconds, options, notes);
+      const reader = new CellReader(Parser, dialect, line);
+      const rows = new Rows(dialect.separator, nowSeconds, options, notes);
+      let pairs: DataPair[] = [];
+      const read = (text?: string): void => {
+        for (const row of reader.read(text)) atPlace(row, () => rows.take(row, pairs));
+      };
       let from = offset;
-      for await (const chunk of file.chunks) {
-        const pairs: DataPair[] = [];
-        atPlace(reader, () => {
-          for (let at = reader.read(chunk, from); at >= 0; at = reader.read(chunk, at)) {
-            rows.take(pairs);
-          }
-        });
+      for await (const text of file.chunks) {
+        read(text.slice(from));
         from = 0;
+        // The parser holds the last row back. A short file is one batch, so that none of it is written if a row is bad.
+        if (file.isShort) continue;
         yield pairs;
+        pairs = [];
       }
-      const last: DataPair[] = [];
-      atPlace(reader, () => {
-        reader.end();
-        rows.take(last);
-      });
-      yield last;
+      read();
+      yield pairs;
     } finally {
       await file.close();
     }

@@ -1,9 +1,10 @@
 /** Finds the header of a table, and with it the separator. A title may stand above it. */
+import type { Parser } from "csv-parse";
 import { KIB } from "../../../base/index.js";
 import { CellReader, type Dialect } from "./cells.js";
 import { type ColumnChoice, layoutOf, missingIn, missingText } from "./columns.js";
 import { atPlace, DataError } from "./pair.js";
-import { HEAD_BYTES, type TextFile } from "./text.js";
+import { HEAD_BYTES, LINE_END, type TextFile } from "./text.js";
 
 const SEPARATORS = [",", ";", "\t", "|"] as const;
 /** What Excel writes above the header to name the separator. */
@@ -25,31 +26,38 @@ interface Candidate extends TableStart {
   readonly names: readonly string[];
 }
 
-/** Yields where the first lines that have text begin. */
-function* textLines({ head, lineEnd }: TextFile): Generator<Omit<TableStart, "dialect">> {
+interface TextLine extends Omit<TableStart, "dialect"> {
+  readonly text: string;
+}
+
+/** Yields the first lines that have text. */
+function* textLines({ head, isShort }: TextFile): Generator<TextLine> {
+  const lineEnd = new RegExp(LINE_END);
   let titles = 0;
   for (let [offset, line] = [0, 1]; offset < head.length && titles < SEARCHED_MAX; line++) {
-    const found = head.indexOf(lineEnd, offset);
-    const text = head.toString("utf8", offset, found < 0 ? head.length : found).trim();
+    const end = lineEnd.exec(head);
+    const text = head.slice(offset, end?.index);
     // A line whose end is not in sight is tried in any case, so that its limit is named.
-    const isCut = found < 0 && head.length >= HEAD_BYTES;
-    if (isCut || !(BLANK_LINE.test(text) || SEPARATOR_LINE.test(text))) {
-      yield { offset, line, titles: titles++ };
+    const isCut = end === null && !isShort;
+    if (isCut || !(BLANK_LINE.test(text) || SEPARATOR_LINE.test(text.trim()))) {
+      yield { offset, line, text, titles: titles++ };
     }
-    offset = found < 0 ? head.length : found + 1;
+    offset = end === null ? head.length : lineEnd.lastIndex;
   }
 }
 
-function candidateAt({ head, lineEnd }: TextFile, start: Omit<TableStart, "dialect">, separator: string): Candidate {
-  const reader = new CellReader({ separator, lineEnd, hasBlanks: false }, start.line);
-  atPlace(reader, () => {
-    if (reader.read(head, start.offset) >= 0) return;
-    if (head.length < HEAD_BYTES) return reader.end();
-    throw new DataError(`no header ends within the limit of ${HEAD_BYTES / KIB} KiB`);
-  });
-  const names = reader.cells();
-  const hasBlanks = names.length > 1 && names.slice(1).every((name) => name.startsWith(" "));
-  return { ...start, names, dialect: { separator, lineEnd, hasBlanks } };
+function candidateAt(Csv: typeof Parser, { head, isShort }: TextFile, start: TextLine, dialect: Dialect): Candidate {
+  const reader = new CellReader(Csv, dialect, start.line, true);
+  let [row] = reader.read(head.slice(start.offset));
+  if (row === undefined && isShort) [row] = reader.read();
+  if (row === undefined) throw new DataError(`no header ends within the limit of ${HEAD_BYTES / KIB} KiB`, start);
+  return { ...start, names: row.cells.map((cell) => cell.trim()), dialect };
+}
+
+function dialectOf({ text }: TextLine, separator: string, { quotes }: ColumnChoice): Dialect {
+  const [, ...later] = text.split(separator);
+  const hasBlanks = later.length > 0 && later.every((cell) => cell.startsWith(" "));
+  return { separator, hasBlanks, hasQuotes: quotes !== false };
 }
 
 /** Returns how near a line is to a header: by the fields that it names, then by its cells. */
@@ -60,14 +68,14 @@ function rankOf({ line, names }: Candidate, choice: ColumnChoice): [lacks: numbe
 }
 
 /** Throws DataError, which lists the columns of the line that looks most like a header. */
-export function findTable(file: TextFile, choice: ColumnChoice): TableStart {
+export function findTable(Csv: typeof Parser, file: TextFile, choice: ColumnChoice): TableStart {
   let best: { candidate: Candidate; lacks: number; cells: number } | undefined;
   let failure: DataError | undefined;
   for (const start of textLines(file)) {
     for (const separator of SEPARATORS) {
       let candidate: Candidate;
       try {
-        candidate = candidateAt(file, start, separator);
+        candidate = candidateAt(Csv, file, start, dialectOf(start, separator, choice));
       } catch (error) {
         // A title need not be valid CSV, nor a header with the wrong separator.
         if (!(error instanceof DataError)) throw error;
@@ -78,13 +86,14 @@ export function findTable(file: TextFile, choice: ColumnChoice): TableStart {
       const isBetter = best === undefined || lacks < best.lacks || (lacks === best.lacks && cells > best.cells);
       if (isBetter) best = { candidate, lacks, cells };
     }
+    // The first row of a file without a header is data, whose fault must not make another separator win.
+    if (choice.columns !== undefined && best?.cells !== 0 && failure !== undefined) throw failure;
     if (best?.lacks === 0) return best.candidate;
     // Without a header there is no title either: the first line is data.
     if (choice.columns !== undefined) break;
   }
   if (failure !== undefined && (best === undefined || best.cells < 2)) throw failure;
   if (best === undefined) throw new DataError("the file is empty; it should begin with key,value");
-  if (file.head.includes(0)) throw new DataError("this is neither a text file nor a binary export");
   const { line, names } = best.candidate;
   const [field = "key"] = missingIn(layoutOf(names, choice), choice);
   const fix = "a file without a header needs --columns, such as key,value";

@@ -1,7 +1,6 @@
 import { BINARY_DECODER, binaryEncoder, isBinaryExport } from "./binary.js";
 import { choosesColumns, type ReadOptions } from "./columns.js";
 import { csvDecoder, csvEncoder } from "./csv.js";
-import { checkNotForeign } from "./foreign.js";
 import { gunzipped, isGzip } from "./gzip.js";
 import { jsonlDecoder, jsonlEncoder } from "./jsonl.js";
 import { DataError, type Decoder, type Encoder } from "./pair.js";
@@ -70,7 +69,7 @@ function detectedFormat(path: string, head: Buffer): FormatName {
 
 /**
  * Returns a decoder for a file as a user brings it: packed with gzip or not, and in `format` or else
- * in the one that it is found to have. A well-known kind of file that is not read is refused by name.
+ * in the one that it is found to have.
  */
 export function fileDecoder(
   path: string,
@@ -83,7 +82,6 @@ export function fileDecoder(
     try {
       const file = isGzip(outer.head) ? await peek(gunzipped(outer.chunks)) : outer;
       try {
-        if (!isBinaryExport(file.head)) checkNotForeign(file.head, path);
         const found: Format = FORMATS[format ?? detectedFormat(path, file.head)];
         if (found === FORMATS.binary && choosesColumns(options)) {
           throw new DataError("a binary export has no columns to choose");

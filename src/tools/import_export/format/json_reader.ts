@@ -1,273 +1,221 @@
 /**
- * Finds the objects of a JSON file in one pass over chunks that may end anywhere: one after the
- * other, in an array, or in the member "kvs" that `etcdctl get -w json` prints. It checks the syntax
- * and builds no values, because JSON.parse needs forty times the size of a text of brackets, and
- * rounds large numbers. An object is kept as its text without white space.
+ * Collects the objects of a JSON file from the tokens of stream-json: one after the other, in an array, or in the
+ * member "kvs" that `etcdctl get -w json` prints. Members stay text, because JavaScript's values round large numbers,
+ * and need forty times the size of a text of brackets.
  */
-import { COLUMNS_MAX, DataError, quoted } from "./pair.js";
-import { RecordBuffer } from "./record_buffer.js";
-import { CR, LF } from "./text.js";
+import type { Token } from "stream-json/core/parser.js";
+import { errorMessage, KIB, rethrowAssertion } from "../../../base/index.js";
+import { COLUMNS_MAX, DataError, type Place, RECORD_BYTES_MAX, TOO_LONG } from "./pair.js";
+import { countLineEnds } from "./text.js";
 
 /** Most objects and arrays within each other. */
 const DEPTH_MAX = 1000;
-/** Longest number. */
-const WORD_MAX = 1000;
-
-const code = (char: string): number => char.charCodeAt(0);
-const QUOTE = code('"');
-const BACKSLASH = code("\\");
-const COMMA = code(",");
-const COLON = code(":");
-const OPEN_OBJECT = code("{");
-const OPEN_ARRAY = code("[");
-const BLANK = code(" ");
-const TAB = code("\t");
-/** "}" and "]" come so far after "{" and "[". */
-const TO_CLOSE = 2;
-/** The bytes of a byte-order mark, which files that were joined have between objects. */
-const MARK: readonly number[] = [0xef, 0xbb, 0xbf];
-
-const ESCAPED: ReadonlySet<number> = new Set([...'"\\/bfnrt'].map(code));
-const HEX_DIGITS: ReadonlySet<number> = new Set([..."0123456789abcdefABCDEF"].map(code));
-const IN_WORD = Array.from({ length: 256 }, (_, byte) => /[\w+.-]/.test(String.fromCharCode(byte)));
-const WORD = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
+/** Tokens and errors have no positions, so the parser gets the text in pieces that end with a line or an object. */
+const PIECE_END = /\}?([\r\n]+)|\}/g;
 const EXAMPLE = 'a pair looks like {"key":"a","value":"1"}';
 
-/** What comes next between tokens; "first" is after an opening bracket. */
-type Expected = "value" | "first value" | "name" | "first name" | "colon" | "comma";
-type Token = "none" | "text" | "escape" | "word";
+export interface Member {
+  readonly kind: "string" | "nested" | "literal";
+  /** A string without its quotes; anything else as JSON without white space. */
+  readonly text: string;
+}
 
-export class JsonReader {
-  /** The line on which the present object begins; between objects, the present line. */
-  line = 1;
-  /** The number of the present object in its array. */
-  item: number | undefined;
-  /** Whether the present object is one of etcd's. */
-  isEtcdPair = false;
-  private readonly record = new RecordBuffer();
-  /** The opening brackets around the present place. */
-  private readonly open: number[] = [];
-  /** How many of them lie outside of the present object; -1 between objects. */
-  private outside = -1;
-  /** For each member of the object, where its name and its value begin. */
-  private nameStarts: number[] = [];
-  private valueStarts: number[] = [];
-  private expected: Expected = "value";
-  private token: Token = "none";
-  private wordStart = 0;
-  private hexDigitsLeft = 0;
-  private presentLine = 1;
-  private items = 0;
-  private isAfterKvs = false;
+export interface JsonObject extends Place {
+  readonly names: string[];
+  readonly members: Member[];
+  readonly isEtcdPair: boolean;
+}
 
-  constructor(private readonly lineEnd: number) {}
+/** Returns the object as JSON without white space. */
+export function jsonOf({ members, names }: JsonObject): string {
+  const texts = members.map(({ kind, text }, i) => {
+    return `${JSON.stringify(names[i])}:${kind === "string" ? JSON.stringify(text) : text}`;
+  });
+  return `{${texts.join(",")}}`;
+}
 
-  /** Returns the names of the members of the object that is complete. */
-  names(): string[] {
-    return this.valueStarts.map((end, i) => this.unquoted(this.nameStarts[i] as number, end - 1));
+/** Returns whether an object begins like the output of etcdctl. */
+export function hasEtcdHeader({ item, members, names }: JsonObject): boolean {
+  return item === undefined && names[0] === "header" && members[0]?.text.startsWith('{"cluster_id":') === true;
+}
+
+/** A string of millions of parts. Joined with + alone, each part would keep 32 bytes of the heap. */
+class LongText {
+  private parts: Buffer[] = [];
+  private tail = "";
+
+  add(text: string): void {
+    this.tail += text;
+    if (this.tail.length < 64 * KIB) return;
+    // UTF-8 would replace a lone surrogate, which must be refused later.
+    this.parts.push(Buffer.from(this.tail, "utf16le"));
+    this.tail = "";
   }
 
-  kind(member: number): "null" | "nested" | "plain" {
-    const first = this.record.at(this.valueStarts[member] as number);
-    if (first === OPEN_OBJECT || first === OPEN_ARRAY) return "nested";
-    return first === code("n") ? "null" : "plain";
-  }
-
-  /** Returns a member: a text without its quotes, anything else as JSON. */
-  text(member: number): string {
-    const start = this.valueStarts[member] as number;
-    const end = (this.nameStarts[member + 1] ?? this.record.length) - 1;
-    return this.record.at(start) === QUOTE ? this.unquoted(start, end) : this.record.text(start, end);
-  }
-
-  whole(): string {
-    return this.record.text(0, this.record.length);
-  }
-
-  /** Returns whether the object is what etcdctl prints after its pairs, or without any. */
-  isEtcdRest(): boolean {
-    if (this.isAfterKvs) return true;
-    return this.hasEtcdHeader() && this.names().every((name) => /^(header|count|more)$/.test(name));
-  }
-
-  /**
-   * Reads `chunk` from an offset on. Returns the offset after the end of an object, or -1 if the chunk
-   * ends first. Throws DataError without a place.
-   */
-  read(chunk: Uint8Array, from: number): number {
-    this.record.reserve(chunk.length - from);
-    for (let at = from; at < chunk.length; at++) {
-      const byte = chunk[at] as number;
-      if (this.token === "text" || this.token === "escape") this.inText(byte);
-      else if (this.token === "word" && IN_WORD[byte] === true) this.inWord(byte);
-      else if (this.betweenTokens(byte)) {
-        this.record.checkLength();
-        this.record.checkUtf8();
-        return at + 1;
-      }
-    }
-    this.record.checkLength();
-    return -1;
-  }
-
-  /** Throws DataError if the file has ended within an object or an array. */
-  end(): void {
-    if (this.open.length > 0) throw this.noJson("the file ends before all brackets are closed", false);
-  }
-
-  private unquoted(start: number, end: number): string {
-    const text = this.record.text(start + 1, end - 1);
-    return text.includes("\\") ? (JSON.parse(this.record.text(start, end)) as string) : text;
-  }
-
-  private hasEtcdHeader(): boolean {
-    const start = '{"header":{"cluster_id":';
-    return this.item === undefined && this.record.text(0, start.length) === start;
-  }
-
-  private inText(byte: number): void {
-    if (this.token === "escape") this.inEscape(byte);
-    else if (byte === QUOTE) this.token = "none";
-    else if (byte === BACKSLASH) this.token = "escape";
-    else if (byte === LF || byte === CR) throw this.noJson("the line ends inside a string");
-    else if (byte < BLANK) throw this.noJson(`${shown(byte)} inside a string must be escaped`);
-    this.record.add(byte);
-  }
-
-  private inEscape(byte: number): void {
-    if (this.hexDigitsLeft > 0) {
-      if (!HEX_DIGITS.has(byte)) throw this.noJson("\\u needs four hex digits");
-      if (--this.hexDigitsLeft === 0) this.token = "text";
-    } else if (byte === code("u")) this.hexDigitsLeft = 4;
-    else if (ESCAPED.has(byte)) this.token = "text";
-    else throw this.noJson(`${shown(byte)} follows a backslash; a backslash is written \\\\`);
-  }
-
-  private inWord(byte: number): void {
-    this.record.add(byte);
-    if (this.record.length - this.wordStart <= WORD_MAX) return;
-    throw this.noJson(`a value without quotes is longer than the limit of ${WORD_MAX} bytes`);
-  }
-
-  private endWord(): void {
-    const { record, wordStart } = this;
-    this.token = "none";
-    const first = record.at(wordStart) as number;
-    // A text of millions of numbers is mostly one of single digits.
-    if (record.length === wordStart + 1 && first >= code("0") && first <= code("9")) return;
-    const word = record.text(wordStart, record.length);
-    if (!WORD.test(word)) throw this.noJson(`${quoted(word)} is not a number, and a string needs quotes`);
-  }
-
-  /** Returns whether the byte completes an object. */
-  private betweenTokens(byte: number): boolean {
-    if (this.token === "word") this.endWord();
-    if (byte === this.lineEnd) this.presentLine++;
-    if (byte === BLANK || byte === LF || byte === CR || byte === TAB) return false;
-    if (this.outside < 0) {
-      this.line = this.presentLine;
-      this.item = undefined;
-      this.record.length = 0;
-      if (this.open.length === 0 && MARK.includes(byte)) return false;
-    }
-    const { expected } = this;
-    const mayClose = expected === "comma" || expected === "first name" || expected === "first value";
-    if (mayClose && byte === (this.open.at(-1) as number) + TO_CLOSE) return this.close(byte);
-    if (expected === "value" || expected === "first value") this.beginValue(byte);
-    else if (expected === "comma") this.takeComma(byte);
-    else if (expected === "colon") this.takeColon(byte);
-    else this.beginName(byte);
-    this.record.add(byte);
-    return false;
-  }
-
-  private get isAtMembers(): boolean {
-    return this.outside >= 0 && this.open.length === this.outside + 1;
-  }
-
-  private takeComma(byte: number): void {
-    if (byte !== COMMA) throw this.unexpected(byte, "a comma or a closing bracket");
-    this.expected = this.open.at(-1) === OPEN_OBJECT ? "name" : "value";
-  }
-
-  private takeColon(byte: number): void {
-    if (byte !== COLON) throw this.unexpected(byte, "a colon");
-    if (this.isAtMembers) this.valueStarts.push(this.record.length + 1);
-    this.expected = "value";
-  }
-
-  private beginName(byte: number): void {
-    if (byte !== QUOTE) throw this.unexpected(byte, "a name in double quotes");
-    if (this.isAtMembers && this.nameStarts.push(this.record.length) > COLUMNS_MAX) {
-      throw new DataError(`the object has more than the limit of ${COLUMNS_MAX} members`);
-    }
-    this.token = "text";
-    this.expected = "colon";
-  }
-
-  private beginValue(byte: number): void {
-    if (this.outside < 0) {
-      if (byte === OPEN_OBJECT) this.beginObject(this.open.length);
-      else if (byte === OPEN_ARRAY && this.open.length === 0) this.items = 0;
-      else throw new DataError(`no JSON object begins with ${shown(byte)}; ${EXAMPLE}`);
-    } else if (byte === OPEN_ARRAY && this.isAtKvs()) {
-      this.outside = -1;
-      this.items = 0;
-    }
-    if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) {
-      if (this.open.push(byte) > DEPTH_MAX) {
-        throw new DataError(`the JSON is nested deeper than the limit of ${DEPTH_MAX} levels`);
-      }
-      this.expected = byte === OPEN_OBJECT ? "first name" : "first value";
-      return;
-    }
-    if (byte !== QUOTE && IN_WORD[byte] !== true) throw this.unexpected(byte, "a value");
-    this.token = byte === QUOTE ? "text" : "word";
-    this.wordStart = this.record.length;
-    this.expected = "comma";
-  }
-
-  private isAtKvs(): boolean {
-    const isSecond = this.open.length === 1 && this.valueStarts.length === 2 && !this.isAfterKvs;
-    return isSecond && this.hasEtcdHeader() && this.names()[1] === "kvs";
-  }
-
-  /** `outside`: 0 for an object by itself, 1 in an array, 2 in etcd's "kvs". */
-  private beginObject(outside: number): void {
-    this.outside = outside;
-    this.nameStarts = [];
-    this.valueStarts = [];
-    this.item = outside === 0 ? undefined : ++this.items;
-    this.isEtcdPair = outside === 2;
-    this.isAfterKvs = false;
-  }
-
-  private close(byte: number): boolean {
-    this.record.add(byte);
-    this.open.pop();
-    this.expected = this.open.length === 0 ? "value" : "comma";
-    if (this.open.length === this.outside) {
-      this.outside = -1;
-      return true;
-    }
-    // "kvs" has ended: the remaining members of the object around it are read as one object.
-    if (this.outside < 0 && this.open.length === 1) {
-      this.beginObject(0);
-      this.isAfterKvs = true;
-    }
-    return false;
-  }
-
-  private unexpected(byte: number, expected: string): DataError {
-    return this.noJson(`found ${shown(byte)}, expected ${expected}`);
-  }
-
-  private noJson(problem: string, namesLine = true): DataError {
-    const where = namesLine && this.presentLine !== this.line ? `in line ${this.presentLine}, ` : "";
-    return new DataError(`invalid JSON: ${where}${problem}`);
+  take(): string {
+    const { parts, tail } = this;
+    this.tail = "";
+    if (parts.length === 0) return tail;
+    this.parts = [];
+    return parts.map((part) => part.toString("utf16le")).join("") + tail;
   }
 }
 
-function shown(byte: number): string {
-  return byte < 0x80 ? quoted(String.fromCharCode(byte)) : `the byte 0x${byte.toString(16)}`;
+/** How each token without a value is spelled in JSON. */
+const SPELLED: Partial<Record<Token["name"], string>> = {
+  ...{ startObject: "{", endObject: "}", startArray: "[", endArray: "]" },
+  ...{ startKey: '"', endKey: '":', startString: '"', endString: '"' },
+  ...{ nullValue: "null", trueValue: "true", falseValue: "false" },
+};
+
+/** Returns the tokens that a text completes; without a text, the file has ended. */
+type Tokenizer = (text?: string) => readonly Token[];
+
+export class JsonReader {
+  /** The line of the last piece, and the line ends after it. */
+  private line = 1;
+  private lineEnds = 0;
+  /** Objects and arrays that are open. */
+  private depth = 0;
+  /** The object in progress, the depth of its members, and the characters that it has taken. */
+  private object: JsonObject | undefined;
+  private memberDepth = 0;
+  private length = 0;
+  /** The output of etcdctl, while the pairs in it are read. */
+  private outer: JsonObject | undefined;
+  private items = 0;
+  private readonly text = new LongText();
+  private needsComma = false;
+
+  private constructor(private readonly tokenize: Tokenizer) {}
+
+  /** Loads the library. */
+  static async open(): Promise<JsonReader> {
+    const { jsonParser } = await import("stream-json/core/parser.js");
+    const { isMany, none } = await import("stream-chain/defs.js");
+    const parse = jsonParser({ jsonStreaming: true, packValues: false, maxDepth: DEPTH_MAX });
+    return new JsonReader((text) => {
+      // The library's types leave out `none`, by which its own streams end the input.
+      const tokens = parse(text ?? (none as never));
+      return isMany(tokens) ? (tokens.values as Token[]) : [];
+    });
+  }
+
+  /** Yields the objects that `text` completes. Throws DataError with the place. */
+  *read(text: string): Generator<JsonObject> {
+    const pieceEnd = new RegExp(PIECE_END);
+    for (let from = 0; from < text.length; ) {
+      const end = pieceEnd.exec(text);
+      const piece = text.slice(from, end === null ? text.length : pieceEnd.lastIndex);
+      from += piece.length;
+      this.line += this.lineEnds;
+      this.lineEnds = countLineEnds(end?.[1] ?? "");
+      // Files that were joined have a byte-order mark between objects.
+      for (const token of this.tokensOf(this.depth === 0 && piece[0] === "\ufeff" ? piece.slice(1) : piece)) {
+        const complete = this.take(token);
+        if (complete !== undefined) yield complete;
+      }
+      this.length = this.object === undefined ? 0 : this.length + piece.length;
+      if (this.length > RECORD_BYTES_MAX) throw this.refusal(TOO_LONG);
+    }
+  }
+
+  /** Throws DataError if the file has ended within a value. */
+  end(): void {
+    if (this.depth > 0) throw this.refusal("invalid JSON: the file ends before all brackets are closed");
+    for (const token of this.tokensOf(undefined)) this.take(token);
+  }
+
+  private tokensOf(piece: string | undefined): readonly Token[] {
+    try {
+      return this.tokenize(piece);
+    } catch (error) {
+      rethrowAssertion(error);
+      if (error instanceof RangeError) {
+        throw this.refusal(`the JSON is nested deeper than the limit of ${DEPTH_MAX} levels`);
+      }
+      const problem = errorMessage(error)
+        .replace(/^Parser (cannot parse input:|has) /, "")
+        .replace(
+          "escaped characters",
+          "a string has a line end, a control character, or a backslash that is no escape",
+        );
+      // The parser may look a few characters ahead before it gives up.
+      const near = (this.object?.line ?? this.line) === this.line ? "" : ` near line ${this.line}`;
+      throw this.refusal(`invalid JSON${near}: ${problem}; ${EXAMPLE}`);
+    }
+  }
+
+  /** Returns the object that the token completes, if any. */
+  private take(token: Token): JsonObject | undefined {
+    const { depth, object } = this;
+    const { name } = token;
+    if (name === "startObject" || name === "startArray") this.depth++;
+    else if (name === "endObject" || name === "endArray") this.depth--;
+    if (object === undefined) this.takeBetweenObjects(name, depth);
+    else if (depth > this.memberDepth) this.takeNested(token, object);
+    else if (name !== "endObject") this.takeMember(token, object);
+    else {
+      this.object = undefined;
+      return object;
+    }
+    return undefined;
+  }
+
+  private takeBetweenObjects(name: Token["name"], depth: number): void {
+    if (name === "startObject") {
+      const item = depth === 0 ? undefined : ++this.items;
+      this.object = { line: this.line, item, names: [], members: [], isEtcdPair: this.outer !== undefined };
+      this.memberDepth = depth + 1;
+      this.length = 0;
+    } else if (name === "endArray") {
+      [this.object, this.outer, this.memberDepth, this.items] = [this.outer, undefined, 1, 0];
+    } else if (name !== "startArray" || depth > 0) throw this.refusal(`no JSON object begins here; ${EXAMPLE}`);
+  }
+
+  private takeMember(token: Token, object: JsonObject): void {
+    const { members, names } = object;
+    switch (token.name) {
+      case "stringChunk":
+      case "numberChunk":
+        this.text.add(token.value);
+        break;
+      case "endKey":
+        if (names.push(this.text.take()) <= COLUMNS_MAX) break;
+        throw this.refusal(`the object has more than the limit of ${COLUMNS_MAX} members`);
+      case "endString":
+      case "endNumber":
+        members.push({ kind: token.name === "endString" ? "string" : "literal", text: this.text.take() });
+        break;
+      case "nullValue":
+      case "trueValue":
+      case "falseValue":
+        members.push({ kind: "literal", text: String(token.value) });
+        break;
+      case "startArray":
+      case "startObject":
+        this.needsComma = false;
+        if (token.name === "startArray" && names.length === 2 && names[1] === "kvs" && hasEtcdHeader(object)) {
+          names.pop();
+          [this.object, this.outer] = [undefined, object];
+        } else this.takeNested(token, object);
+    }
+  }
+
+  /** Spells a token of a member that is an object or an array. */
+  private takeNested(token: Token, { members }: JsonObject): void {
+    const { name } = token;
+    if (name === "stringChunk") this.text.add(JSON.stringify(token.value).slice(1, -1));
+    else if (name === "numberChunk") this.text.add(token.value);
+    else {
+      const isEnd = name.startsWith("end");
+      this.text.add((this.needsComma && !isEnd ? "," : "") + (SPELLED[name] ?? ""));
+      this.needsComma = isEnd ? name !== "endKey" : !name.startsWith("start");
+      if (this.depth === this.memberDepth) members.push({ kind: "nested", text: this.text.take() });
+    }
+  }
+
+  private refusal(message: string): DataError {
+    return new DataError(message, this.object ?? { line: this.line });
+  }
 }

@@ -14,7 +14,7 @@ import {
 } from "./columns.js";
 import { checkFitsText, type Fields, keyFields, kindName, pairOf, textOrBase64 } from "./fields.js";
 import { jsonArrayOf, nestedKeyFields } from "./json_key.js";
-import { JsonReader } from "./json_reader.js";
+import { hasEtcdHeader, type JsonObject, JsonReader, jsonOf, type Member } from "./json_reader.js";
 import { Notes } from "./notes.js";
 import { oldExportMarker } from "./old_export.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
@@ -53,23 +53,21 @@ class Objects {
   private readonly notes: Notes;
 
   constructor(
-    private readonly reader: JsonReader,
     private readonly nowSeconds: number,
     private readonly options: ReadOptions,
   ) {
     this.notes = new Notes(options.note);
   }
 
-  /** Returns the pair of the reader's object; undefined for what etcdctl prints around pairs. */
-  take(): DataPair | undefined {
-    const { reader } = this;
-    const names = reader.names();
-    if (reader.isEtcdRest()) {
+  /** Returns the pair of an object; undefined for what etcdctl prints around pairs. */
+  take(object: JsonObject): DataPair | undefined {
+    const { names } = object;
+    if (hasEtcdHeader(object) && names.every((name) => /^(header|count|more)$/.test(name))) {
       if (names.includes("more")) this.notes.say("etcd has more keys than it printed: --limit truncated the output");
       return undefined;
     }
-    const fields = reader.isEtcdPair ? this.etcdFields(names) : this.fields(names);
-    return pairOf(fields, reader, this.nowSeconds, this.notes);
+    const fields = object.isEtcdPair ? this.etcdFields(object) : this.fields(object);
+    return pairOf(fields, object, this.nowSeconds, this.notes);
   }
 
   /** A member may be missing in some objects, so a mistyped name shows only at the end. */
@@ -79,10 +77,9 @@ class Objects {
     this.notes.say(`no object has the member ${quoted(ttlColumn)}, so no pair expires`);
   }
 
-  private etcdFields(names: readonly string[]): Fields {
-    const { notes, reader } = this;
-    const member = (name: string): string | undefined =>
-      names.includes(name) ? reader.text(names.indexOf(name)) : undefined;
+  private etcdFields({ members, names }: JsonObject): Fields {
+    const { notes } = this;
+    const member = (name: string): string | undefined => members[names.indexOf(name)]?.text;
     if (choosesColumns(this.options)) {
       throw new DataError("this is the JSON of etcdctl, which has no columns to choose");
     }
@@ -93,18 +90,18 @@ class Objects {
     return { key64: member("key"), value64: member("value") ?? "" };
   }
 
-  private fields(names: readonly string[]): Fields {
-    const { options, reader } = this;
+  private fields(object: JsonObject): Fields {
+    const { options } = this;
     const fields: Fields = { isArray: options.array };
-    const layout = this.layoutOf(names);
+    const layout = this.layoutOf(object.names);
     for (const [field, index] of layout) {
-      const kind = reader.kind(index);
-      if (kind === "null") continue;
-      if (kind === "plain" || field === "value") fields[field] = reader.text(index);
-      else if (field === "key") Object.assign(fields, nestedKeyFields(reader.text(index)));
+      const { kind, text } = object.members[index] as Member;
+      if (kind === "literal" && text === "null") continue;
+      if (kind !== "nested" || field === "value") fields[field] = text;
+      else if (field === "key") Object.assign(fields, nestedKeyFields(text));
       else throw new DataError(`${field} is an object or an array; only a key or a value may be one`);
     }
-    if (options.rowAsJson === true) fields.value = reader.whole();
+    if (options.rowAsJson === true) fields.value = jsonOf(object);
     // null beside value64 is a member that is not used; alone it is a value like any other.
     if (layout.has("value") && fields.value64 === undefined) fields.value ??= "null";
     return fields;
@@ -132,20 +129,18 @@ export function jsonlDecoder(nowSeconds: number, options: ReadOptions = {}): Dec
     const file = await openText(source);
     try {
       if (options.columns !== undefined) throw new DataError("--columns is for tables, not JSON");
-      const reader = new JsonReader(file.lineEnd);
-      const objects = new Objects(reader, nowSeconds, options);
-      const marked = oldExportMarker(file.head.toString());
-      for await (const chunk of file.chunks) {
+      const reader = await JsonReader.open();
+      const objects = new Objects(nowSeconds, options);
+      const marked = oldExportMarker(file.head);
+      for await (const text of file.chunks) {
         const pairs: DataPair[] = [];
-        atPlace(reader, () => {
-          for (let at = reader.read(chunk, 0); at >= 0; at = reader.read(chunk, at)) {
-            const pair = objects.take();
-            if (pair !== undefined) pairs.push(pair);
-          }
-        });
+        for (const object of reader.read(text)) {
+          const pair = atPlace(object, () => objects.take(object));
+          if (pair !== undefined) pairs.push(pair);
+        }
         yield marked(pairs);
       }
-      atPlace(reader, () => reader.end());
+      reader.end();
       objects.end();
     } finally {
       await file.close();

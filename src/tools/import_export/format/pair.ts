@@ -82,6 +82,7 @@ export function quoted(given: string | Uint8Array): string {
 
 /** Longest record that is read, bytes. */
 export const RECORD_BYTES_MAX = 64 * MIB;
+export const TOO_LONG = `the record is longer than the limit of ${RECORD_BYTES_MAX / MIB} MiB`;
 /** Most cells or members of a record; as many as a sheet of Excel has columns. */
 export const COLUMNS_MAX = 16_384;
 /** The latest expiry time that a file carries. Stores keep times up to 2^64. */

@@ -1,10 +1,19 @@
-/** Text files as people save them, as UTF-8: with a byte-order mark, in UTF-16, with any line end. */
+/** Text files as people save them: in UTF-8, or in the encoding that a byte-order mark names, with any line ends. */
+import { TextDecoder } from "node:util";
 import { KIB } from "../../../base/index.js";
+import { DataError } from "./pair.js";
 
-export const LF = 0x0a;
-export const CR = 0x0d;
-/** So much of a file's start decides what it is, how its lines end, and where its header is. */
+/** So much of a file's start decides what it is, and where its header is. */
 export const HEAD_BYTES = 256 * KIB;
+/** The longest comes first. Python's csv module writes CR CR LF on Windows, unless it gets newline="". */
+export const LINE_ENDS = ["\r\r\n", "\r\n", "\n", "\r"];
+export const LINE_END = new RegExp(LINE_ENDS.join("|"), "g");
+
+export function countLineEnds(text: string): number {
+  let count = 0;
+  for (LINE_END.lastIndex = 0; LINE_END.test(text); ) count++;
+  return count;
+}
 
 /** A file whose start can be looked at before it is read. */
 export interface Peeked {
@@ -33,73 +42,89 @@ export async function peek(source: AsyncIterable<Uint8Array>): Promise<Peeked> {
   return { head, chunks: chunks(), close: async () => rest.return?.() };
 }
 
-type Encoding = "utf-8" | "utf-16le" | "utf-16be";
+const MARKS: Readonly<Record<string, string>> = { fffe: "UTF-16LE", feff: "UTF-16BE" };
+const encodingOf = (head: Buffer): string => MARKS[head.toString("hex", 0, 2)] ?? "UTF-8";
 
-/** Returns the encoding that the first bytes show, and how long the mark is. */
-function encodingOf(head: Uint8Array): { readonly encoding: Encoding; readonly mark: number } {
-  const [a = 1, b = 1, c = 1] = head;
-  if (a === 0xef && b === 0xbb && c === 0xbf) return { encoding: "utf-8", mark: 3 };
-  if (a === 0xff && b === 0xfe) return { encoding: "utf-16le", mark: 2 };
-  if (a === 0xfe && b === 0xff) return { encoding: "utf-16be", mark: 2 };
-  // The first character is "{" or a letter: a zero beside it shows UTF-16.
-  if (a === 0) return { encoding: "utf-16be", mark: 0 };
-  return { encoding: b === 0 ? "utf-16le" : "utf-8", mark: 0 };
-}
-
-/** Stands for what is not valid UTF-16. It is no UTF-8 either, so its line is refused. */
-const INVALID = Uint8Array.of(0xff);
-const LONE_SURROGATE = /\p{Cs}/u;
-
-/** Returns a function that converts chunk after chunk; without a chunk it returns what is left. */
-function utf16Converter(isBigEndian: boolean): (chunk?: Uint8Array) => Uint8Array {
-  let left = Buffer.alloc(0);
-  return (chunk) => {
-    if (chunk === undefined) return INVALID.subarray(0, Math.min(1, left.length));
-    const bytes = Buffer.concat([left, chunk]);
-    let end = bytes.length - (bytes.length % 2);
-    const isHalfPair = ((bytes[end - (isBigEndian ? 2 : 1)] ?? 0) & 0xfc) === 0xd8;
-    if (isHalfPair) end -= 2;
-    left = bytes.subarray(end);
-    const units = bytes.subarray(0, end);
-    const text = (isBigEndian ? units.swap16() : units).toString("utf16le");
-    const parts = text.split(LONE_SURROGATE).flatMap((part) => [INVALID, Buffer.from(part)]);
-    return Buffer.concat(parts.slice(1));
-  };
-}
-
-/** Returns the start of a file as text, for a look at what it is. */
+/** Returns the start of a file as text, for a look at what it is. Invalid bytes are replaced. */
 export function headText(head: Buffer): string {
-  const { encoding, mark } = encodingOf(head);
-  const bytes = head.subarray(mark, 4 * KIB);
-  if (encoding === "utf-8") return bytes.toString();
-  return Buffer.from(utf16Converter(encoding === "utf-16be")(bytes)).toString();
+  return new TextDecoder(encodingOf(head)).decode(head.subarray(0, HEAD_BYTES), { stream: true });
 }
 
-/** Yields chunks as UTF-8, without a byte-order mark. */
-async function* utf8Chunks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const { chunks, close, head } = await peek(source);
-  const { encoding, mark } = encodingOf(head);
-  const convert = encoding === "utf-8" ? undefined : utf16Converter(encoding === "utf-16be");
-  let skipped = mark;
+/** Returns what `decoder` reads of `chunk` before the first invalid byte. */
+function validStart(decoder: TextDecoder, chunk: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < chunk.length; at++) {
+    const next = decoded(decoder, chunk.subarray(at, at + 1));
+    if (next === undefined) break;
+    text += next;
+  }
+  return text;
+}
+
+/** Returns undefined for invalid bytes. Without a chunk, the file has ended. */
+function decoded(decoder: TextDecoder, chunk?: Uint8Array): string | undefined {
   try {
-    for await (const chunk of chunks) {
-      const bytes = chunk.subarray(skipped);
-      skipped = 0;
-      yield convert?.(bytes) ?? bytes;
-    }
-    if (convert !== undefined) yield convert();
-  } finally {
-    await close();
+    return decoder.decode(chunk, { stream: chunk !== undefined });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ERR_ENCODING_INVALID_ENCODED_DATA") throw error;
+    return undefined;
   }
 }
 
-export interface TextFile extends Peeked {
-  /** The byte that ends a line: CR only in a file without any LF. */
-  readonly lineEnd: number;
+async function* textChunks(chunks: AsyncIterable<Uint8Array>, encoding: string): AsyncGenerator<string> {
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  // A decoder does not say where it failed, so a second one follows a chunk behind to find the place.
+  const follower = new TextDecoder(encoding, { fatal: true });
+  let line = 1;
+  let held = "";
+  const invalid = (before: string): DataError => {
+    const save = 'save the file as UTF-8 ("CSV UTF-8" in Excel, or iconv -f cp1252 -t utf-8)';
+    const message = `the text is not ${encoding}; ${save}, or provide these bytes as base64 in key64 or value64`;
+    return new DataError(message, { line: line + countLineEnds(held + before) });
+  };
+  for await (const chunk of chunks) {
+    const next = decoded(decoder, chunk);
+    if (next === undefined) throw invalid(validStart(follower, chunk));
+    decoded(follower, chunk);
+    const all = held + next;
+    held = /\r*$/.exec(all.slice(-2))?.[0] ?? "";
+    const text = all.slice(0, all.length - held.length);
+    line += countLineEnds(text);
+    yield text;
+  }
+  if (decoded(decoder) === undefined) throw invalid("");
+  yield held;
 }
 
-/** Opens a text file as UTF-8. Whoever reads a record checks that it is valid. */
+export interface TextFile extends Pick<Peeked, "close"> {
+  /** The text of the first HEAD_BYTES. */
+  readonly head: string;
+  /** Whether `head` is the whole file. */
+  readonly isShort: boolean;
+  /** The whole text without its mark; no line end is split. Throws DataError with the line of invalid bytes. */
+  readonly chunks: AsyncIterable<string>;
+}
+
+/**
+ * Archives, workbooks, databases and UTF-16 without a mark have a zero in their first line, or near invalid bytes.
+ * A zero alone may be part of a value.
+ */
+function isText(head: string): boolean {
+  const start = head.slice(0, KIB);
+  return !/^[^\r\n]*\0/.test(start) && !(start.includes("\0") && start.includes("\ufffd"));
+}
+
+const NOT_TEXT =
+  "this is neither a text file nor a binary export; unpack an archive, save a workbook or a table as CSV, " +
+  "and save text as UTF-8, or as UTF-16 with a byte-order mark";
+
+/** Throws DataError if the file is not text. */
 export async function openText(source: AsyncIterable<Uint8Array>): Promise<TextFile> {
-  const file = await peek(utf8Chunks(source));
-  return { ...file, lineEnd: !file.head.includes(LF) && file.head.includes(CR) ? CR : LF };
+  const { chunks, close, head } = await peek(source);
+  const text = headText(head);
+  if (!isText(text)) {
+    await close();
+    throw new DataError(NOT_TEXT);
+  }
+  return { head: text, isShort: head.length < HEAD_BYTES, chunks: textChunks(chunks, encodingOf(head)), close };
 }

@@ -1,0 +1,49 @@
+/** Finds the rows of an import that repeat a key. */
+import { latin1 } from "../../base/index.js";
+import { bytesOf, checksumOf } from "./batch.js";
+import { DataError, type DataPair, placeText, quoted, type Totals } from "./format/index.js";
+import { KeyTable, RECORD_BYTES } from "./key_table.js";
+
+export class RepeatedKeys {
+  /** Rows that a later row has replaced. */
+  replaced = 0;
+  private replacedBytes = 0;
+  private replacedChecksum = 0n;
+  private readonly table = new KeyTable();
+  /** What is kept of a row: its place for the message, or with `lastWins` its share of the totals. */
+  private readonly record = Buffer.alloc(RECORD_BYTES);
+
+  constructor(private readonly lastWins: boolean) {}
+
+  /** Takes the next pair, with the kind as which it is written. Throws DataError for a repeat, unless `lastWins`. */
+  see(pair: DataPair): void {
+    const { lastWins, record } = this;
+    record.writeDoubleLE(lastWins ? bytesOf([pair]) : (pair.line ?? 0), 0);
+    if (lastWins) record.writeBigUInt64LE(checksumOf([pair]), 8);
+    else record.writeDoubleLE(pair.item ?? 0, 8);
+    // Raw keys sort first, as they do in an export.
+    const old = this.table.swap((pair.isTxn === true ? "t" : "r") + latin1(pair.key), record);
+    if (old === undefined) return;
+    if (!lastWins) {
+      const first = placeText({ line: old.readDoubleLE(0) || undefined, item: old.readDoubleLE(8) || undefined });
+      const fix = "remove one of them, or pass --last-wins to keep the later one";
+      throw new DataError(`the key ${quoted(pair.key)} is also at ${first}; ${fix}`, pair);
+    }
+    this.replaced++;
+    this.replacedBytes += old.readDoubleLE(0);
+    this.replacedChecksum ^= old.readBigUInt64LE(8);
+  }
+
+  /** Returns the totals of all rows without the replaced ones, which an export of the result would print. */
+  without({ bytes, checksum, pairs }: Totals): Totals {
+    return {
+      pairs: pairs - this.replaced,
+      bytes: bytes - this.replacedBytes,
+      checksum: checksum ^ this.replacedChecksum,
+    };
+  }
+
+  close(): void {
+    this.table.close();
+  }
+}
