@@ -30,7 +30,7 @@ function setUp(storeIds: number[], kind: "unreachable" | "timeout") {
       const range = { startKey: EMPTY_BYTES, endKey: EMPTY_BYTES };
       return answer({ ...range, id: 1, version: 1, confVer: world.confVer, peers });
     },
-    getStore: async (id: number) => answer({ address: `${world.host}:${id}` }),
+    getStore: async (id: number) => answer({ address: `${world.host}:${id}`, gitHash: "" }),
   } as unknown as PdPort;
   const rpc: StoreRpc = {
     // As in production; with one peer there is no search.

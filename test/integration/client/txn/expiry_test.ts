@@ -192,6 +192,7 @@ function suiteOf(mode: "V1" | "V2") {
       assert.is(wire.sent("Prewrite"), 0);
       assert.equal(await seen(client, "refused", ""), []);
       wire.answer("Get", () => {});
+      await write(false);
       const asked = wire.sent("Get");
       await write(true);
       assert.is(wire.sent("Get"), asked, "a yes is remembered");
