@@ -72,7 +72,9 @@ export function encodeArrayKey(parts: readonly KeyPart[]): Uint8Array {
 /** Returns the range of an array that is not empty, and of all arrays that begin with its parts. */
 export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
   const start = tupleOf(parts);
-  return { start, end: concatBytes(start, ABOVE_PARTS) };
+  // Booleans are the characters & and ', with which strings begin too. No letter or digit is the code of a part.
+  const isBooleans = parts.length > 0 && parts.every((part) => typeof part === "boolean");
+  return { start, end: concatBytes(start, isBooleans ? ARRAY_KEYS.end : ABOVE_PARTS) };
 }
 
 /** Returns the range of the arrays that begin with `parts`, and go on with a text or bytes that begin with `stem`. */

@@ -84,6 +84,13 @@ test("a prefix does not hold a longer text", () => {
   }
 });
 
+test("a prefix of booleans does not hold the words that begin with their bytes", () => {
+  const [yes, no] = [arrayPrefixRange([true]), arrayPrefixRange([false])];
+  assert.not(keyInRange(Buffer.from("'tis"), yes.start, yes.end));
+  assert.not(keyInRange(Buffer.from("&amp;"), no.start, no.end));
+  assert.ok(keyInRange(encodeArrayKey([true, true]), yes.start, yes.end));
+});
+
 test("-0 is the key of 0", () => {
   assert.equal(encodeArrayKey([-0]), encodeArrayKey([0]));
 });
