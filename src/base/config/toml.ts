@@ -1,12 +1,11 @@
 /**
- * Reads a configuration file: bytes → values with the line of each key. Everything that is wrong
- * with the file itself (unreadable, too large, not UTF-8, not TOML, a key twice) is reported here;
- * validate.ts checks what the values mean. Not a hot path.
+ * Reads a configuration file. Everything that is wrong with the file itself (unreadable, too large, not UTF-8, not
+ * TOML) is reported here, with its line; validate.ts checks what the values mean, and names the key. Not a hot path.
  */
+import { isUtf8 } from "node:buffer";
 import { readFileSync, statSync } from "node:fs";
 import { parse, TomlError } from "smol-toml";
-import { errorMessage, MIB, rethrowAssertion, withoutClusterSecrets } from "../index.js";
-import { findKeyLines } from "./lines.js";
+import { errorMessage, MIB, rethrowAssertion, utf8Decode, withoutClusterSecrets } from "../index.js";
 import { isTable, type TomlValue } from "./schema.js";
 
 /** A configuration file larger than this is a mistake (a log, a database), not a configuration. */
@@ -29,8 +28,6 @@ export interface Problem {
 export interface TomlDocument {
   readonly file: string;
   readonly values: { readonly [key: string]: TomlValue };
-  /** Returns "file:line" of a dotted path; the line of its nearest named parent otherwise. */
-  where(path: string): string;
 }
 
 export type ReadResult =
@@ -57,52 +54,21 @@ export function readTomlFile(file: string): ReadResult {
     rethrowAssertion(error);
     return broken(file, `cannot be read: ${errorMessage(error)}`);
   }
-  let text: string;
-  try {
-    text = new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
-  } catch (error) {
-    rethrowAssertion(error);
-    const line = 1 + bytes.subarray(0, firstMalformed(bytes)).filter((byte) => byte === 10).length;
-    return broken(`${file}:${line}`, "has a character that is not UTF-8; save the file as UTF-8");
-  }
   // A lone CR ends lines in files of some editors.
-  return parseToml(text.replace(/\r(?!\n)/g, "\n"), file);
-}
-
-/** Editors and shells of Windows save UTF-16, with a mark in front or without; TOML has no NUL. */
-function encodingOf(bytes: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
-  const [first, second] = bytes;
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return "utf-16be";
-  return "utf-8";
-}
-
-/** Returns where the first sequence begins that is not UTF-8. */
-function firstMalformed(bytes: Uint8Array): number {
-  const decoder = new TextDecoder("utf-8", { fatal: true });
-  let at = 0;
-  try {
-    for (; at < bytes.length; at++) decoder.decode(bytes.subarray(at, at + 1), { stream: true });
-  } catch (error) {
-    rethrowAssertion(error);
-    return at;
-  }
-  return at;
+  const text = utf8Decode(bytes)
+    .replace(/^\uFEFF/, "")
+    .replace(/\r(?!\n)/g, "\n");
+  // TOML has no NUL, but UTF-16 is full of them.
+  if (isUtf8(bytes) && !bytes.includes(0)) return parseToml(text, file);
+  const line = 1 + text.split("\n").findIndex((it) => it.includes("\0") || it.includes("\uFFFD"));
+  return broken(`${file}:${line}`, "is not UTF-8 text; save the file as UTF-8");
 }
 
 /** Parses the text of a configuration; `file` is its name in problems. */
 export function parseToml(text: string, file: string): ReadResult {
-  const { lines, duplicates } = findKeyLines(text);
-  if (duplicates.length > 0) {
-    const problems = duplicates.map(({ path, line }) => ({
-      where: `${file}:${line}`,
-      text: `${path} is set twice, first on line ${lines.get(path)}`,
-    }));
-    return { ok: false, problems };
-  }
   try {
     const values = parse(text, { integersAsBigInt: true }) as { [key: string]: TomlValue };
-    return { ok: true, document: { file, values, where: (path) => placeOf(file, lines, path) } };
+    return { ok: true, document: { file, values } };
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     const line = text.split("\n")[error.line - 1] ?? "";
@@ -123,14 +89,6 @@ export function parseToml(text: string, file: string): ReadResult {
 
 function broken(where: string, text: string): ReadResult {
   return { ok: false, problems: [{ where, text }] };
-}
-
-function placeOf(file: string, lines: ReadonlyMap<string, number>, path: string): string {
-  for (let end = path.length; end > 0; end = path.lastIndexOf(".", end - 1)) {
-    const line = lines.get(path.slice(0, end));
-    if (line !== undefined) return `${file}:${line}`;
-  }
-  return file;
 }
 
 /** Returns a value as TOML text, cut to 80 characters; for "given …" in problems. */

@@ -29,7 +29,7 @@ export interface Validated<F extends Fields> {
   /** Fatal ones, in document order, flags last. */
   readonly problems: readonly Problem[];
   readonly warnings: readonly Problem[];
-  /** Returns where a key was set, for problems that other parts find: "f.toml:3", "--addr". */
+  /** Returns where a key was set, for problems that other parts find: "f.toml", "--addr". */
   where(key: string): string;
 }
 
@@ -56,14 +56,13 @@ class Validation {
     }
   }
 
-  table(document: TomlDocument, table: { readonly [key: string]: TomlValue }, prefix: string): void {
+  table(table: TomlDocument["values"], prefix: string, where: string): void {
     for (const [name, value] of Object.entries(table)) {
       const key = `${prefix}${name}`;
-      const where = document.where(key);
       if (Object.hasOwn(this._fields, key)) this.set(key, value, where);
       else if (this.unused.has(key)) this.warn(key, value, where);
       else if (isTable(value) && (this.sections.has(key) || Object.keys(value).length > 0)) {
-        this.table(document, value, `${key}.`);
+        this.table(value, `${key}.`, where);
       } else this.unknown(key, value, where);
     }
   }
@@ -115,7 +114,7 @@ export function validate<F extends Fields>(
 ): Validated<F> & { readonly unused: readonly UnusedKey[] } {
   const validation = new Validation(fields, otherKeys);
   const { document, flags } = sources;
-  if (document !== undefined) validation.table(document, document.values, "");
+  if (document !== undefined) validation.table(document.values, "", document.file);
   for (const { flag, key, value } of flags ?? []) validation.set(key, value, flag);
   const values: Record<string, unknown> = {};
   for (const [key, field] of Object.entries(fields)) {

@@ -50,7 +50,7 @@ test("each key, from a file and from a variable, which wins", () => {
         unmet(role, `${key} = ${idle}`),
         unmet(role, `${key} = ${asking}`, { [name]: idle }),
       ];
-      const places = roles.includes(role) ? [`${file}:1`, name] : ["", ""];
+      const places = roles.includes(role) ? [file, name] : ["", ""];
       assert.equal(found, [...places, "", ""], `${key} for ${role}`);
     }
   }
@@ -60,7 +60,7 @@ test("Rutile's own keys meet some demands", () => {
   for (const way of ['join = "http://a:1"', 'etcd.endpoints = ["e:1"]'])
     assert.is(unmet("pd", `initial-cluster-state = "existing"\n${way}`), "", way);
   const tls = '[security]\nca-path = "a"\ncert-path = "c"\nkey-path = "k"\n';
-  assert.equal([unmet("pd", tls), unmet("start", tls)], [`${file}:2`, ""]);
+  assert.equal([unmet("pd", tls), unmet("start", tls)], [file, ""]);
   assert.is(unmet("pd", `${tls}cacert-path = "a"`), "");
 });
 

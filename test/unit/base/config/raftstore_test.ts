@@ -96,7 +96,7 @@ const BAD: readonly (readonly [string, readonly string[], readonly string[]])[] 
     "a lease as long as the election timeout",
     ['raftstore.raft-base-tick-interval = "100ms"', 'raftstore.raft-store-max-leader-lease = "1s"'],
     [
-      "f.toml:2: raftstore.raft-store-max-leader-lease: given 1s, expected at most 900ms: " +
+      "f.toml: raftstore.raft-store-max-leader-lease: given 1s, expected at most 900ms: " +
         "raftstore.raft-election-timeout-ticks minus one, times raftstore.raft-base-tick-interval",
     ],
   ],
@@ -118,7 +118,7 @@ const BAD: readonly (readonly [string, readonly string[], readonly string[]])[] 
     [
       "default: raftstore.raft-election-timeout-ticks: given 10, expected more than " +
         "raftstore.raft-heartbeat-ticks, which is 11",
-      "f.toml:2: raftstore.raft-store-max-leader-lease: given 10s, expected at most 9s: " +
+      "f.toml: raftstore.raft-store-max-leader-lease: given 10s, expected at most 9s: " +
         "raftstore.raft-election-timeout-ticks minus one, times raftstore.raft-base-tick-interval",
       "default: coprocessor.region-split-keys: given 2560000, expected at most " +
         "coprocessor.region-max-keys, which is 1",
@@ -128,7 +128,7 @@ const BAD: readonly (readonly [string, readonly string[], readonly string[]])[] 
     "a Region that is too large before it can be split",
     ['coprocessor.region-split-size = "2MiB"', 'coprocessor.region-max-size = "1MiB"'],
     [
-      "f.toml:1: coprocessor.region-split-size: given 2MiB, expected at most " +
+      "f.toml: coprocessor.region-split-size: given 2MiB, expected at most " +
         "coprocessor.region-max-size, which is 1MiB",
     ],
   ],
@@ -140,11 +140,11 @@ const BAD: readonly (readonly [string, readonly string[], readonly string[]])[] 
       'raftstore.max-leader-missing-duration = "4s"',
     ],
     [
-      "f.toml:1: raftstore.peer-stale-state-check-interval: given 10s, expected at least twice " +
+      "f.toml: raftstore.peer-stale-state-check-interval: given 10s, expected at least twice " +
         "the election timeout, 20s",
-      "f.toml:1: raftstore.peer-stale-state-check-interval: given 10s, expected at most " +
+      "f.toml: raftstore.peer-stale-state-check-interval: given 10s, expected at most " +
         "raftstore.abnormal-leader-missing-duration, which is 5s",
-      "f.toml:2: raftstore.abnormal-leader-missing-duration: given 5s, expected at most " +
+      "f.toml: raftstore.abnormal-leader-missing-duration: given 5s, expected at most " +
         "raftstore.max-leader-missing-duration, which is 4s",
     ],
   ],

@@ -53,7 +53,7 @@ test("a wrong value is one line: where, which key, what was given, what may be",
         const lines = problemsOf(fields, key, value);
         assert.is(lines.length, 1, `${key} = ${value}: ${lines.join("; ")}`);
         const [line = ""] = lines;
-        assert.ok(line.startsWith(`f.toml:1: ${key}: given `), line);
+        assert.ok(line.startsWith(`f.toml: ${key}: given `), line);
         assert.match(line, /, expected ./);
       }
     }
@@ -87,7 +87,7 @@ test("flow control's soft limit is not above the hard one", async () => {
   assert.ok(read.ok);
   const checked = validate(TIKV_FIELDS, { document: read.document }, []);
   assert.equal(checkTikv(checked).map(formatProblem), [
-    "f.toml:1: storage.flow-control.soft-pending-compaction-bytes-limit: must not be greater than " +
+    "f.toml: storage.flow-control.soft-pending-compaction-bytes-limit: must not be greater than " +
       "hard-pending-compaction-bytes-limit in the same section",
   ]);
 });
