@@ -1,6 +1,8 @@
 /**
  * The destination of log lines: stderr, or a file that is renamed when it is full. A failing disk or
  * a slow reader loses log lines, nothing else.
+ *
+ * The package rotating-file-stream does not fit: it loses the last lines before an exit, and refuses a pipe.
  */
 import { close, constants, fstatSync, openSync, readdirSync, renameSync, statSync, unlinkSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";

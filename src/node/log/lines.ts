@@ -1,6 +1,9 @@
 /**
  * Writes lines to a descriptor without waiting for its reader. A line is written at once if it can be, so that the
  * last ones before a crash are kept. Otherwise it waits in a bounded queue, and beyond that it is dropped and counted.
+ *
+ * `pino.destination` does not fit: it cannot drop a line whose write has failed, and by default it waits for a stalled
+ * reader without a limit, in a write or at the exit.
  */
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import { MIB } from "../../base/index.js";

@@ -1,6 +1,9 @@
 /**
  * Makes certificates, which Node's crypto can read but not write: an authority, and certificates for
  * servers and clients that it signs. Keys are EC P-256. Source: RFC 5280.
+ *
+ * Every client with a secret does this at its start, so it cannot use @peculiar/x509, which takes 95 ms to load and
+ * needs additions to `globalThis` and `Reflect`.
  */
 import {
   createHash,
