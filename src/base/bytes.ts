@@ -127,13 +127,9 @@ export function utf8Decode(bytes: Uint8Array): string {
   return decoder.decode(bytes);
 }
 
-const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
-
 /** Returns lower-case hex. */
 export function toHex(bytes: Uint8Array): string {
-  let out = "";
-  for (let i = 0; i < bytes.length; i++) out += HEX[bytes[i] as number];
-  return out;
+  return Buffer.from(bytes).toString("hex");
 }
 
 /** Returns the bytes of an even-length hex string; throws RangeError on anything else. */
@@ -141,9 +137,8 @@ export function fromHex(text: string): Uint8Array {
   if (text.length % 2 !== 0 || /[^0-9a-fA-F]/.test(text)) {
     throw new RangeError(`not a hex string: ${text}`);
   }
-  const out = new Uint8Array(text.length / 2);
-  for (let i = 0; i < out.length; i++) out[i] = Number.parseInt(text.slice(2 * i, 2 * i + 2), 16);
-  return out;
+  // A short Buffer is a view of a shared pool.
+  return new Uint8Array(Buffer.from(text, "hex"));
 }
 
 /** Returns the bytes that somebody typed: UTF-8, or what follows 0x as hex. Throws RangeError. */

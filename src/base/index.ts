@@ -5,7 +5,6 @@ export * from "./assert.js";
 export * from "./bytes.js";
 export * from "./clock.js";
 export * from "./cluster_version.js";
-export * from "./collections/heap.js";
 export * from "./collections/recent_map.js";
 export * from "./collections/sorted.js";
 export * from "./collections/span_index.js";

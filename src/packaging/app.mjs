@@ -13,7 +13,7 @@ import { copyFile, mkdir, readdir, readFile, rm, utimes, writeFile } from "node:
 import { dirname, join, relative } from "node:path";
 import { build } from "esbuild";
 import { joinedPackages, licensesOf } from "./joined.mjs";
-import { LAZY_FILES, LAZY_IMPORTS } from "./lazy.mjs";
+import { LAZY_FILES, lazyImports } from "./lazy.mjs";
 import { THREAD_SCRIPTS, threadFiles } from "./threads.mjs";
 
 const ROOT = join(import.meta.dirname, "../..");
@@ -98,7 +98,7 @@ const joined = await build({
   platform: "node",
   target: "node20",
   metafile: true,
-  plugins: [LAZY_IMPORTS, OWN_URL, joinedPackages()],
+  plugins: [lazyImports(), OWN_URL, joinedPackages()],
   logLevel: "warning",
 });
 

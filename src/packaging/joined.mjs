@@ -10,7 +10,7 @@ const ASSERT = "module.exports = (holds, message) => { if (!holds) throw new Err
 
 /** Returns the plugin for esbuild that leaves all packages outside, except for these and `others`. */
 export function joinedPackages(...others) {
-  const joined = new RegExp(`^(${["#pb", "fdb-tuple", "long", "protobufjs", ...others].join("|")})(/|$)`);
+  const joined = new RegExp(`^(${["#pb", "denque", "fdb-tuple", "long", "protobufjs", ...others].join("|")})(/|$)`);
   return {
     name: "joined",
     setup({ onLoad, onResolve }) {

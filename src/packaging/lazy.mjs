@@ -16,6 +16,8 @@ const LAZY = {
   "@grpc/grpc-js": ["Client", "Metadata", "Server", "ServerCredentials", "ServerInterceptingCall", "credentials"],
   cborg: ["encode", "Token", "Tokenizer", "Type"],
   croner: ["Cron", "CronPattern"],
+  "fastest-levenshtein": ["distance"],
+  "heap-js": ["Heap"],
   "node:child_process": ["execFile", "spawn", "spawnSync"],
   "node:http": ["createServer", "request"],
   "node:http2": ["connect", "constants", "createSecureServer", "createServer"],
@@ -66,11 +68,12 @@ function moduleOf(from) {
   ].join("\n");
 }
 
-/** The plugin for esbuild. */
-export const LAZY_IMPORTS = {
+/** Returns the plugin for esbuild. It leaves alone the packages that a bundle needs `atOnce`. */
+export const lazyImports = (...atOnce) => ({
   name: "lazy",
   setup({ onLoad, onResolve }) {
-    const filter = new RegExp(`^(stand-in|${Object.keys(LAZY).join("|")})$`);
+    const names = Object.keys(LAZY).filter((name) => !atOnce.includes(name));
+    const filter = new RegExp(`^(stand-in|${names.join("|")})$`);
     onResolve({ filter }, ({ path }) => ({ path, namespace: "lazy" }));
     onResolve({ filter: /^#lazy$/ }, ({ path }) => ({ path, external: true }));
     onResolve({ filter: /\/s3_sdk\.js$/ }, () => ({ path: "s3_sdk", namespace: "lazy-s3" }));
@@ -82,7 +85,7 @@ export const LAZY_IMPORTS = {
       resolveDir: import.meta.dirname,
     }));
   },
-};
+});
 
 const license = readFileSync(new URL(`../../node_modules/${CONVERTED}/LICENSE`, import.meta.url), "utf8");
 const converted = await build({

@@ -9,7 +9,7 @@ import { createHash } from "node:crypto";
 import { basename, join, relative } from "node:path";
 import { build } from "esbuild";
 import { joinedPackages, licensesOf } from "./joined.mjs";
-import { LAZY_IMPORTS } from "./lazy.mjs";
+import { lazyImports } from "./lazy.mjs";
 
 export const THREAD_SCRIPTS = ["engine/rocksdb/worker", "node/thread/main"];
 
@@ -55,7 +55,13 @@ export async function threadFiles({ modules, out, ownUrl, root }) {
       minifyWhitespace: true,
       lineLimit: 200,
       metafile: true,
-      plugins: [LAZY_IMPORTS, ownUrl, joinedPackages("hysnappy", "prom-client"), NO_QUERIES, ONLY_USED],
+      plugins: [
+        lazyImports("heap-js"),
+        ownUrl,
+        joinedPackages("heap-js", "hysnappy", "prom-client"),
+        NO_QUERIES,
+        ONLY_USED,
+      ],
     });
     const code = inAscii(`(function(require,__fileUrl){"use strict";${outputFiles[0].text}});\n`);
     const licenses = inAscii(licensesOf(root, metafile)).replace(/^.*$/gm, (line) => `// ${line}`);

@@ -1,4 +1,7 @@
-/** A map with a bound: beyond it, the entry that was set longest ago is forgotten. */
+/**
+ * A map with a bound: beyond it, the entry that was set longest ago is forgotten. Every client has some, and lru-cache
+ * would add 4 ms to its start.
+ */
 
 export class RecentMap<K, V> {
   /** Invariant: the order of insertion is that of the last `set`. */

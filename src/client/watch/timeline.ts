@@ -9,7 +9,8 @@
  * Invariants: everything up to `position` has been released exactly once. Nothing that has arrived with a timestamp up
  * to `horizon` has been dropped. The timeline never releases beyond its horizon.
  */
-import { assert, keyInRange, MinHeap } from "../../base/index.js";
+import { Heap } from "heap-js";
+import { assert, keyInRange } from "../../base/index.js";
 import { composeTs, TS_MAX } from "../../format/codec/index.js";
 import type { WireRange } from "../key_mode.js";
 import type { PackRun } from "./types.js";
@@ -46,7 +47,7 @@ function wireChangeOf({ change, isExpiry, ts }: Entry): WireChange {
 
 export class Timeline {
   readonly #bytesMax: number;
-  #entries = new MinHeap(compareEntries);
+  #entries = new Heap(compareEntries);
   /** The current expiry of each key. Any other expiry entry of that key is obsolete. */
   readonly #expiries = new Map<string, Entry>();
   #bytes = 0;
@@ -101,7 +102,7 @@ export class Timeline {
     const upTo = resolvedTs < this.#horizon ? resolvedTs : this.#horizon;
     const released: WireChange[] = [];
     if (upTo <= this.#position) return released;
-    while ((this.#entries.peek()?.ts ?? TS_MAX) <= upTo && this.#entries.size > 0) {
+    while ((this.#entries.peek()?.ts ?? TS_MAX) <= upTo && this.#entries.length > 0) {
       const entry = this.#entries.pop() as Entry;
       this.#bytes -= changeBytes(entry.change);
       if (this.#isObsolete(entry)) continue;
@@ -159,13 +160,14 @@ export class Timeline {
 
   /** Keeps the entries that `isKept` accepts, unless they are obsolete. */
   #retain(isKept: (entry: Entry) => boolean): void {
-    this.#entries.retain((entry) => {
+    const kept = this.#entries.toArray().filter((entry) => {
       const isObsolete = this.#isObsolete(entry);
       if (!isObsolete && isKept(entry)) return true;
       if (entry.isExpiry && !isObsolete) this.#expiries.delete(entry.change.name);
       this.#bytes -= changeBytes(entry.change);
       return false;
     });
+    this.#entries.init(kept);
   }
 
   /**
@@ -173,7 +175,7 @@ export class Timeline {
    */
   #keepBound(): void {
     if (this.#bytes <= this.#shedAtBytes) return;
-    const kept = new MinHeap(compareEntries);
+    const kept = new Heap(compareEntries);
     let [bytes, lastTs] = [0, 0n];
     for (let next = this.#entries.peek(); next !== undefined; next = this.#entries.peek()) {
       const isObsolete = this.#isObsolete(next);

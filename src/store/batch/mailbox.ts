@@ -4,8 +4,9 @@
  * and events that came meanwhile. Not here: addresses (router.ts). Hot path.
  * Source: tikv components/batch-system/src/mailbox.rs.
  */
+
+import Denque from "denque";
 import { assert } from "../../base/index.js";
-import { Fifo } from "./fifo.js";
 import { type Fsm, FsmState } from "./fsm.js";
 
 /** "full": over notify-capacity, answer ServerIsBusy. "closed": the FSM is gone or going. */
@@ -91,7 +92,7 @@ export class Mailbox<F extends Fsm, M> {
   private readonly options: MailboxOptions<F, M>;
   private readonly state = new FsmState();
   private readonly slot: Slot<F, M>;
-  private readonly queue = new Fifo<M>();
+  private readonly queue = new Denque<M>();
   /** An event other than a message has come; kept until the FSM's next poll begins. */
   private resumed = false;
 
@@ -186,6 +187,8 @@ export class Mailbox<F extends Fsm, M> {
   }
 
   private free(): void {
-    this.options.onDrop(this.slot.fsm, this.queue.drain());
+    const dropped = this.queue.toArray();
+    this.queue.clear();
+    this.options.onDrop(this.slot.fsm, dropped);
   }
 }

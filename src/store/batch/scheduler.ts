@@ -3,14 +3,15 @@
  * its own: ownership lets an FSM be in at most one queue, once. Hot path.
  * Source: tikv components/batch-system/src/{scheduler,batch}.rs.
  */
+
+import Denque from "denque";
 import { assert, type Clock } from "../../base/index.js";
-import { Fifo } from "./fifo.js";
 import type { Fsm, Priority } from "./fsm.js";
 import type { Slot } from "./mailbox.js";
 
 /** N, M: normal FSMs and their messages; C, K: the control FSM and its. */
 export class FsmScheduler<N extends Fsm, M, C extends Fsm, K> {
-  private readonly lanes = { normal: new Fifo<Slot<N, M>>(), low: new Fifo<Slot<N, M>>() };
+  private readonly lanes = { normal: new Denque<Slot<N, M>>(), low: new Denque<Slot<N, M>>() };
   private control: Slot<C, K> | undefined;
 
   /** `wake` is called whenever something became ready in a lane. */

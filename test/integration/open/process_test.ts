@@ -105,7 +105,7 @@ once("a program that opens a directory loads no gRPC and no SDK for S3", async (
     console.log(Object.keys(createRequire(import.meta.url).cache).join());`;
   const loaded = await new UserProgram(program, tmpDir("open")).output();
   assert.match(loaded, /app.lazy.index/);
-  assert.not.match(loaded, /node_modules.(@grpc|pino|re2js)|lazy.s3/);
+  assert.not.match(loaded, /node_modules.(@grpc|fastest-levenshtein|heap-js|pino|re2js)|lazy.s3/);
 });
 
 once("a program that opens only URLs loads no server code", async () => {

@@ -17,7 +17,7 @@ const binding = bindingOfEnvironment();
 const ifPresent = bindingPresent(binding) ? test : test.skip;
 const OPTIONS = JSON.stringify({ config: { "engine.binding": binding } });
 
-const PACKAGES = ["@grpc/grpc-js", "pino", "re2js"];
+const PACKAGES = ["@grpc/grpc-js", "fastest-levenshtein", "pino", "re2js"];
 
 /** Runs the stores' thread, and prints the packages and the rare types of messages that it compiles. */
 const WATCHED_THREAD = `

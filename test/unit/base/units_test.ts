@@ -2,14 +2,7 @@
 import fc from "fast-check";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import {
-  editDistance,
-  formatDuration,
-  formatSize,
-  nearestName,
-  parseDuration,
-  parseSize,
-} from "../../../src/base/index.js";
+import { formatDuration, formatSize, nearestName, parseDuration, parseSize } from "../../../src/base/index.js";
 
 const test = suite("units");
 
@@ -75,16 +68,10 @@ test("every duration and size of whole units survives a round trip", () => {
   fc.assert(fc.property(whole, (bytes) => parseSize(formatSize(bytes)) === bytes));
 });
 
-test("edit distance counts a swap of neighbours as one", () => {
-  assert.is(editDistance("threshold", "treshold"), 1);
-  assert.is(editDistance("addr", "adrd"), 1);
-  assert.is(editDistance("", "abc"), 3);
-  assert.is(editDistance("same", "same"), 0);
-});
-
 test("the nearest name is found, a far one is not", () => {
   assert.is(nearestName("server.adr", ["server.addr", "server.labels"]), "server.addr");
   assert.is(nearestName("SERVER.STATUS_ADDR", ["server.status-addr"]), "server.status-addr");
+  assert.is(nearestName("adrd", ["name", "addr"]), "addr");
   assert.is(nearestName("zzzzzz", ["server.addr"]), undefined);
   assert.is(nearestName("timeout_ms", ["limit", "timeoutMs"]), "timeoutMs");
   assert.is(nearestName("ttl", ["limit", "ttlSeconds"]), "ttlSeconds");

@@ -4,7 +4,8 @@
  * the disk (services.ts).
  * Source: etcd server/lease/lessor.go.
  */
-import { assert, type Clock, EMPTY_BYTES, MinHeap } from "../../../base/index.js";
+import { Heap } from "heap-js";
+import { assert, type Clock, EMPTY_BYTES } from "../../../base/index.js";
 import { type EtcdLease, type EtcdStore, type Kv, leaseChange, loadLeases } from "../../storage/index.js";
 import type { KvWriter } from "../kv_writer.js";
 import { REFUSAL } from "./refusals.js";
@@ -42,7 +43,7 @@ export class Lessor {
    * When leases end. The entry of a renewed lease is corrected when it is reached; that of a revoked
    * one is dropped then, or earlier if there are many.
    */
-  private readonly ends = new MinHeap<{ readonly lease: Lease; readonly endMs: number }>((a, b) => a.endMs - b.endMs);
+  private readonly ends = new Heap<{ readonly lease: Lease; readonly endMs: number }>((a, b) => a.endMs - b.endMs);
 
   constructor(private readonly deps: LessorDeps) {
     for (const lease of loadLeases(deps.kv)) this.begin(lease);
@@ -125,8 +126,8 @@ export class Lessor {
     const lease = { id, ttlSeconds, endMs: this.endOf({ id, ttlSeconds }) };
     this.leases.set(id, lease);
     this.ends.push({ lease, endMs: lease.endMs });
-    if (this.ends.size > 2 * this.leases.size + ENDS_PER_TICK) {
-      this.ends.retain((end) => this.isAlive(end.lease));
+    if (this.ends.length > 2 * this.leases.size + ENDS_PER_TICK) {
+      this.ends.init(this.ends.toArray().filter((end) => this.isAlive(end.lease)));
     }
   }
 

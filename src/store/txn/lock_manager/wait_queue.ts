@@ -10,7 +10,8 @@
  * the lock instead of the rest. Requests that arrive in between found a newer lock and stay:
  * `legacyWakeUpIndex` tells them apart.
  */
-import { AssertionError, assert, MinHeap, toHex } from "../../../base/index.js";
+import { Heap } from "heap-js";
+import { AssertionError, assert, toHex } from "../../../base/index.js";
 
 /** A place in a queue. */
 export interface QueueEntry {
@@ -46,7 +47,7 @@ interface Place<E> {
 interface KeyQueue<E> {
   readonly id: string;
   readonly waiting: Map<E, Place<E>>;
-  readonly heap: MinHeap<Place<E>>;
+  readonly heap: Heap<Place<E>>;
   legacyWakeUpIndex: number;
   reason: WakeReason;
   /** undefined = no delayed wake-up is due. */
@@ -87,7 +88,7 @@ export class LockWaitQueues<E extends QueueEntry> {
     let queue = this.queues.get(id);
     if (queue === undefined) {
       const start = { legacyWakeUpIndex: 0, reason: NO_REASON, delayedAtMs: undefined };
-      queue = { id, waiting: new Map(), heap: new MinHeap(comparePlaces), ...start };
+      queue = { id, waiting: new Map(), heap: new Heap<Place<E>>(comparePlaces), ...start };
       this.queues.set(id, queue);
     }
     const { legacyWakeUpIndex } = queue;
@@ -101,7 +102,7 @@ export class LockWaitQueues<E extends QueueEntry> {
     const queue = this.queues.get(toHex(entry.key));
     assert(queue?.waiting.delete(entry) === true, "an entry that waits is in the queue");
     const { heap, waiting } = queue;
-    if (heap.size > GONE_MAX + 2 * waiting.size) heap.retain((place) => isWaiting(queue, place));
+    if (heap.length > GONE_MAX + 2 * waiting.size) heap.init(heap.toArray().filter((place) => isWaiting(queue, place)));
     this.dropIfEmpty(queue);
   }
 

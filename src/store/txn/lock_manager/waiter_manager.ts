@@ -8,7 +8,8 @@
  * edges, one to each holder of the lock, are removed when it ends. An edge that closed a cycle was
  * never added to the graph.
  */
-import { assert, compareBytes, fingerprint64, MinHeap, toHex } from "../../../base/index.js";
+import { Heap } from "heap-js";
+import { assert, compareBytes, fingerprint64, toHex } from "../../../base/index.js";
 import { keyToRaw, LOCK_TYPE, type Lock, tsPhysical } from "../../../format/codec/index.js";
 import { holderOf, holdersOf, type ReleasedLock } from "../../mvcc/index.js";
 import type { LockInfo, TxnError, WaitForEntry } from "../errors.js";
@@ -85,7 +86,7 @@ export class LockManager {
   private readonly digests = new Map<string, Waiter>();
   /** By the hex of the encoded key. */
   private readonly contested = new Map<string, Contested>();
-  private readonly dues = new MinHeap<Due>(compareDue);
+  private readonly dues = new Heap<Due>(compareDue);
   private readonly queues: LockWaitQueues<Waiter>;
   private nextToken: LockWaitToken = 1;
 
@@ -292,8 +293,8 @@ export class LockManager {
     this.queues.push(waiter);
     const { dues } = this;
     dues.push({ atMs: deadlineMs, waiter });
-    if (dues.size > STALE_DUE_MAX + 3 * this.waiters.size) {
-      dues.retain((due) => "queueId" in due || this.waiters.has(due.waiter.token));
+    if (dues.length > STALE_DUE_MAX + 3 * this.waiters.size) {
+      dues.init(dues.toArray().filter((due) => "queueId" in due || this.waiters.has(due.waiter.token)));
     }
     return waiter;
   }

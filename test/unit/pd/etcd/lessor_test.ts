@@ -87,8 +87,8 @@ test("leases that are granted and revoked leave nothing behind; too many are ref
     lessor.grant(1n, 1_000_000n);
     lessor.revoke(1n);
   }
-  const { ends } = lessor as unknown as { ends: { size: number } };
-  assert.ok(ends.size <= 2 * ENDS_PER_TICK, `${ends.size}`);
+  const { ends } = lessor as unknown as { ends: { length: number } };
+  assert.ok(ends.length <= 2 * ENDS_PER_TICK, `${ends.length}`);
   for (let id = 1n; id <= BigInt(TEST_LEASES_MAX); id++) lessor.grant(id, 60n);
   assert.throws(() => lessor.grant(0n, 60n), /database space exceeded/);
 });

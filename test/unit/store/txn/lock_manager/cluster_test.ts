@@ -3,9 +3,11 @@
  * lead on the move; transactions that lock keys in any order and give up only in a deadlock. All of
  * them must get through, and where messages take no time, each deadlock that is told must be one.
  */
+
+import { Heap } from "heap-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { MinHeap, Prng } from "../../../../../src/base/index.js";
+import { Prng } from "../../../../../src/base/index.js";
 import {
   type DeadlockFound,
   type DeadlockRequest,
@@ -57,7 +59,7 @@ class Cluster {
   private order = 0;
   private leader = 0;
   private readonly prng: Prng;
-  private readonly events = new MinHeap<Event>((a, b) => a.at - b.at || a.order - b.order);
+  private readonly events = new Heap<Event>((a, b) => a.at - b.at || a.order - b.order);
   readonly stores: Store[];
   /** Key → start_ts of who holds it. */
   readonly holders = new Map<string, number>();
