@@ -8,14 +8,7 @@ import { type ServiceName, serviceDefinition } from "../../format/pb/index.js";
 import { accessInterceptor, gatedListener, guardedListener } from "../../rpc/access/index.js";
 import { directRead } from "../../rpc/grpc/index.js";
 import { LINK_SERVICE } from "../../rpc/link/index.js";
-import {
-  admitUrlAuthority,
-  type FrontDeps,
-  grpcInjector,
-  HTTP1_DEFAULTS,
-  http1Injector,
-  listenFront,
-} from "../../rpc/net/index.js";
+import { type FrontDeps, grpcInjector, HTTP1_DEFAULTS, http1Injector, listenFront } from "../../rpc/net/index.js";
 import type { PdDeps } from "./deps.js";
 import { unaryService } from "./grpc/unary.js";
 import { withLogLevel } from "./http/log_level.js";
@@ -76,10 +69,7 @@ export async function openClientPort(
   });
   const front = await listenFront(
     { host, port, connectionsMax: limits.connectionsMax, sniffTimeoutMs: limits.sniffTimeoutMs },
-    {
-      h2: (socket) => admitUrlAuthority(socket, limits.concurrentStreams, grpc.inject),
-      http1: http.inject,
-    },
+    { h2: grpc.inject, http1: http.inject },
     deps,
   );
   return {

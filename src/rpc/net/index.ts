@@ -14,5 +14,4 @@ export { forbid, HTTP1_DEFAULTS, http1Injector, readBody } from "./http1.js";
 export { pacedWrite } from "./paced_write.js";
 export { refuseUser, type UserGate } from "./refusals.js";
 export { isCertified, peerName, type ServerTls } from "./tls_acceptor.js";
-export { admitUrlAuthority } from "./url_authority.js";
 export { isFromOtherSite, isOwnHost, webGuard } from "./web_guard.js";

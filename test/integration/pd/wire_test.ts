@@ -60,18 +60,16 @@ test("TLS, random bytes and half a preface are closed and do no harm", async () 
   }
 });
 
-test("a client may connect long before its first call, and one that acknowledges nothing is cut", async () => {
+test("a client may connect long before its first call", async () => {
   // The wait below is longer than this PD waits for a first byte.
   const strict = await startTestPd({ limits: { sniffTimeoutMs: 1000 } });
   const early = await FrameClient.open(strict.port);
-  const silent = await FrameClient.open(strict.port, { silent: true });
   await new Promise((resolve) => setTimeout(resolve, 1500));
   await early.request(1, MEMBERS);
   await early.send(FRAME.DATA, FLAG.END_STREAM, 1, grpcMessage(new Uint8Array()));
   await eventually("an answer", () => early.of(FRAME.HEADERS, 1).length > 0);
   assert.ok(early.dataBytes > 0);
   early.destroy();
-  await eventually("the end of the silent client", () => silent.closed);
   await strict.stop();
 });
 
