@@ -1,5 +1,5 @@
 /** `client.pd`: the calls that read from PD, retried like the client's own operations. */
-import { err } from "../base/index.js";
+import { err, invalidValueText } from "../base/index.js";
 import type { PdReply } from "../format/region/index.js";
 import type { CallOptions, PdClient } from "../pd_client/index.js";
 import { newBackoffer } from "./connect.js";
@@ -48,15 +48,18 @@ export function publishedPd(
       }
     }
   };
+  // An id of another type would be reported as an id that PD does not know.
+  const byId = async <T>(id: number, ask: () => Promise<PdReply<T>>): Promise<PdReply<T>> =>
+    typeof id === "number" ? ask() : err({ kind: "refused", message: invalidValueText("the id", id, "a number") });
   return {
     clusterId: () => retry(() => pd.clusterId()),
     getMembers: () => retry(() => pd.getMembers()),
     getClusterConfig: () => retry(() => pd.getClusterConfig()),
-    getStore: (id, options) => retry((attempt) => pd.getStore(id, attempt), options),
+    getStore: (id, options) => byId(id, () => retry((attempt) => pd.getStore(id, attempt), options)),
     getAllStores: (withTombstones, options) => retry((attempt) => pd.getAllStores(withTombstones, attempt), options),
     getRegion: (key, options) => retry((attempt) => pd.getRegion(key, attempt), options),
     getPrevRegion: (key, options) => retry((attempt) => pd.getPrevRegion(key, attempt), options),
-    getRegionById: (id) => retry(() => pd.getRegionById(id)),
+    getRegionById: (id) => byId(id, () => retry(() => pd.getRegionById(id))),
     scanRegions: (start, end, limit, options) =>
       retry((attempt) => pd.scanRegions(start, end, limit, attempt), options),
     loadKeyspace: (name) => retry(() => pd.loadKeyspace(name)),

@@ -47,6 +47,8 @@ test("the client of raw keys has the ids of the cluster, and needs no store to c
     const id = cluster.stores[0]?.id as number;
     const store = await raw.pd.getStore(id);
     assert.is(store.ok && store.value?.id, id);
+    const refused = await raw.pd.getStore(BigInt(id) as never);
+    assert.is(refused.ok || refused.error.message, `the id: given the bigint ${id}n, expected a number`);
     await raw.close();
     assert.is(await codeOf(raw.put("k", "late")), "RUTILE:Client:Closed");
     await cluster.kill(0);
