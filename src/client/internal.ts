@@ -16,6 +16,7 @@ export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options
 export { CLIENT_DEFAULTS, FOR_BACKUPS } from "./options/client.js";
 export { type ClientConfig, connectOptions } from "./options/connect.js";
 export { CALL_KINDS, CONNECT_OPTIONS, checkClientOptions } from "./options/kinds.js";
+export { checkNoColumnFamily } from "./options/rules.js";
 export { parseTarget } from "./options/target.js";
 export { toWireTtl } from "./options/ttl.js";
 export type { ClientTime } from "./ports.js";

@@ -1,7 +1,7 @@
 /** Decides whether an import writes a pair as a raw or a transactional key: by the flags, the file, or the cluster. */
 import { equalBytes } from "../../base/index.js";
 import type { Client, Snapshot } from "../../client/index.js";
-import type { ClientConfig } from "../../client/internal.js";
+import { type ClientConfig, checkNoColumnFamily } from "../../client/internal.js";
 import {
   DataError,
   type DataPair,
@@ -87,11 +87,11 @@ export class ImportSide {
   }
 
   /** Runs `work` with the writer of this import. */
-  writing<T>(config: ClientConfig, work: (writer: Writer) => Promise<T>): Promise<T> {
-    // With --txn, the client of transactions refuses a column family.
-    const txnConfig = this.given === true ? config : { ...config, cf: "" };
+  async writing<T>(config: ClientConfig, work: (writer: Writer) => Promise<T>): Promise<T> {
+    // Without --txn, the column family is that of the file's raw keys.
+    if (this.given === true) checkNoColumnFamily(config.cf);
     return withClient(config, (raw) =>
-      withClient(txnConfig, (txn) => {
+      withClient({ ...config, cf: "" }, (txn) => {
         this.client = txn;
         const txnWriter = liveTxnWriter(txn, () => this.lockKeys++);
         return work(either(rawWriter(raw), txnWriter));

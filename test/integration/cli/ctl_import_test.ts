@@ -99,6 +99,12 @@ test("API V1: sizes of both kinds of keys, no TTLs, and flags that do not fit", 
     await assertBoth(rig, "a,1,600", ["--no-txn"], /: line 3: .* TTL is not enabled.*--no-ttl/);
     await assertBoth(rig, "a,1,600", ["--no-txn", "--no-ttl"]);
     await assertBoth(rig, "a,1,", ["--no-txn", "--cf", "none"], /InvalidCf/);
+    await assertBoth(
+      rig,
+      "a,1,",
+      ["--txn", "--cf", "write"],
+      /^error: --cf: transactions cannot use the column family/,
+    );
   });
 });
 
