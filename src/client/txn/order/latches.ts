@@ -92,9 +92,8 @@ export class KeyLatches {
     span: KeySpan,
     work: () => T | Promise<T>,
     wait = (ready: Promise<unknown>): Promise<unknown> => ready,
-    queued?: QueuedCall,
   ): Promise<T> {
-    const { leave, ready } = this.enter(span, queued);
+    const { leave, ready } = this.enter(span);
     try {
       if (ready !== undefined) await wait(ready);
       return await work();
