@@ -19,7 +19,7 @@ import type { ScheduleConfig } from "./config.js";
 export interface Placement {
   /** Returns the rules of a region; undefined where `replication.*` alone decides. */
   rulesOf(meta: Region): readonly Rule[] | undefined;
-  /** Returns the keys inside of a region at which other rules or labels begin. */
+  /** Returns the keys inside of a region at which other rules or labels begin, in any order. */
   bordersIn(meta: Region): readonly Uint8Array[];
   /** Returns whether a range holds keys of several keyspaces. */
   spansKeyspaces(range: Pick<Region, "startKey" | "endKey">): boolean;

@@ -8,7 +8,7 @@ import type { KeyspaceManager } from "../keyspace_manager.js";
 import type { LabelManager } from "./label_manager.js";
 import type { PlacementManager } from "./placement_manager.js";
 
-/** Keys at which one operator splits. */
+/** One operator splits at up to so many borders of rules, and as many of labels. */
 const BORDERS_MAX = 64;
 
 /** Returns whether a rule only repeats `replication.*`, as that of a cluster without policies does. */
@@ -35,8 +35,8 @@ export class PlacementView implements Placement {
   bordersIn(meta: Region): readonly Uint8Array[] {
     const { enablePlacementRules } = this.cluster.config;
     const ranges = enablePlacementRules ? this.rules.rules.ranges : [];
-    const found = bordersWithin(ranges, meta, BORDERS_MAX);
-    return found.length > 0 ? found : bordersWithin(this.labels.segments, meta, BORDERS_MAX);
+    // A border at which no store can split stays, and must not hide those of the other kind.
+    return [...bordersWithin(ranges, meta, BORDERS_MAX), ...bordersWithin(this.labels.segments, meta, BORDERS_MAX)];
   }
 
   spansKeyspaces(range: Pick<Region, "startKey" | "endKey">): boolean {

@@ -3,6 +3,7 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { fromHex, toHex } from "../../../../src/base/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../../support/pd/embedded.js";
 import { type AnyJson, ask, mustAsk } from "../../../support/pd/http.js";
@@ -183,6 +184,25 @@ test("the scheduler obeys: a rule moves a replica, a label stops that", async ()
     });
     assert.is(added.changePeers?.[0]?.type, 2);
     assert.is(await mustAsk(pd, "GET", "v1/regions/replicated?startKey=&endKey="), "INPROGRESS");
+  } finally {
+    leader.end();
+    await pd.stop();
+  }
+});
+
+test("a region splits where a label begins, although it cannot where a rule begins", async () => {
+  const pd = await startTestPd();
+  const leader = new PdLeader(pd);
+  try {
+    await startStores(pd, 3);
+    const peers = [1, 2, 3].map((storeId) => ({ id: 100 + storeId, storeId }));
+    await leader.report({ id: 2, confVer: 5, version: 2, peers, leader: 1, startKey: fromHex(START) });
+    const rule = { group_id: "g", id: "r", role: "voter", count: 3, start_key: `${START}07`, end_key: "" };
+    await mustAsk(pd, "POST", "v1/config/rule", rule);
+    const label = { ...labelRule("l"), data: [{ start_key: END, end_key: "" }] };
+    await mustAsk(pd, "POST", "v1/config/region-label/rule", label);
+    const { splitRegion } = await leader.order("a split", (order) => order.splitRegion !== undefined);
+    assert.equal(splitRegion?.keys.map(toHex), [END]);
   } finally {
     leader.end();
     await pd.stop();
