@@ -35,7 +35,7 @@ import {
   deletionOf,
   JobTally,
   type PairSource,
-  putJobsBack,
+  putQueuesBack,
   queueOfSchedule,
   roleOf,
   takeJobsAway,
@@ -173,7 +173,7 @@ async function writeDifferences(
   const { count, isQuiet, present } = order.isTxn
     ? await takeJobsAway(order.keys, nowTs, sides.present, sides.readAnew, writer)
     : { count: 0, isQuiet: true, present: sides.present };
-  if (!isQuiet) order.note("new jobs keep arriving, and the undo may overwrite what they write meanwhile");
+  if (!isQuiet) order.note("new jobs or schedules keep arriving, and the undo may overwrite what jobs write meanwhile");
   const queue = new ImportQueue(writer);
   const written = { pairs: 0, bytes: 0, checksum: 0n };
   const schedules: KeyChange[] = [];
@@ -185,10 +185,7 @@ async function writeDifferences(
     else await queue.put(change);
   });
   await queue.end();
-  if (jobSpan !== undefined) await putJobsBack(sides.past(jobSpan), writer);
-  const last = new ImportQueue(writer);
-  for (const schedule of schedules) await last.put(schedule);
-  await last.end();
+  await putQueuesBack(jobSpan && sides.past(jobSpan), schedules, writer);
   return { ...found, jobs: { ...found.jobs, present: count } };
 }
 

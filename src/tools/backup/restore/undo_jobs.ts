@@ -5,7 +5,14 @@
  */
 import { compareBytes, type KeyRange, ToolError } from "../../../base/index.js";
 import { isRetryable } from "../../../client/index.js";
-import { type CarriedJob, carried, isLockKey, queueRecordOf, stampOf } from "../../../client/internal.js";
+import {
+  type CarriedJob,
+  carried,
+  isLockKey,
+  queueRecordOf,
+  restingSchedule,
+  stampOf,
+} from "../../../client/internal.js";
 import { arrayPrefixRange } from "../../../format/codec/index.js";
 import { ImportQueue, type KeyChange, type RangeSet, type Writer } from "../../import_export/index.js";
 import { joined, type NamedChange } from "./past.js";
@@ -116,7 +123,7 @@ export async function takeJobsAway(
 }
 
 /** Requeues the jobs among `pairs`, and notifies workers of each in the transaction that puts it. */
-export async function putJobsBack(pairs: AsyncIterable<NamedChange>, writer: Writer<KeyChange>): Promise<void> {
+async function putJobsBack(pairs: AsyncIterable<NamedChange>, writer: Writer<KeyChange>): Promise<void> {
   const write = (jobs: readonly CarriedJob[]): Promise<void> =>
     writer.write(
       jobs.flatMap(({ notification, key, value }) => [{ key, value, expiresTs: 0n }, deletionOf(notification)]),
@@ -127,4 +134,24 @@ export async function putJobsBack(pairs: AsyncIterable<NamedChange>, writer: Wri
     if (typeof job === "object") await queue.put(job);
   }
   await queue.end();
+}
+
+/**
+ * Restores the jobs among `jobs`, and the schedules. A job may change or remove a schedule, so those come first. But
+ * they rest until all jobs are back, because a schedule with a key must find the job that has it.
+ */
+export async function putQueuesBack(
+  jobs: AsyncIterable<NamedChange> | undefined,
+  schedules: readonly KeyChange[],
+  writer: Writer<KeyChange>,
+): Promise<void> {
+  const writeSchedules = async (changeOf: (resting: Uint8Array) => Partial<KeyChange>): Promise<void> => {
+    const queue = new ImportQueue(writer);
+    for (const schedule of schedules)
+      await queue.put({ ...schedule, ...(schedule.value && changeOf(restingSchedule(schedule.value))) });
+    await queue.end();
+  };
+  await writeSchedules((value) => ({ value }));
+  if (jobs !== undefined) await putJobsBack(jobs, writer);
+  await writeSchedules((replaces) => ({ replaces }));
 }

@@ -160,6 +160,29 @@ test("schedules rest during an undo, and are those of the target time after it",
     assert.equal([await json.count(schedules), await json.count({ prefix: [...schedules.prefix, "kept"] })], [1, 1]);
   }));
 
+test("a job that an undo brings back can remove a schedule, and keeps its key from a schedule that is due", () =>
+  withStore({}, async ({ json }, ctl) => {
+    const [bills, cancels, polls] = [json.queue("bills"), json.queue<string>("cancels"), json.queue("z")];
+    await bills.schedule("ann", { cron: "0 0 1 1 *" }, 1);
+    await cancels.add("ann");
+    // These keep the undo busy after the first job is back, and before the last one is.
+    await json.transaction(async (txn) => {
+      for (let id = 0; id < 3000; id++) await json.queue("more").add(id, { txn });
+    });
+    await polls.add(1, { key: "poll", delayMs: 3_600_000 });
+    await polls.schedule("often", { cron: "* * * * * *", key: "poll" }, 1);
+    const at = await json.timestamp();
+    await cancels.clear();
+    let polled = 0;
+    polls.work(() => void polled++);
+    const removed = new Promise((resolve) => cancels.work(async ({ value }) => resolve(await bills.unschedule(value))));
+    await ctl("undo", "--at", `${at}`, "--yes");
+    assert.equal([await removed, await bills.schedules()], [true, []]);
+    const ended = Date.now();
+    await eventually("the schedule runs", async () => Number((await polls.schedules())[0]?.nextAt) > ended + 1000);
+    assert.equal([polled, await polls.counts()], [0, { ...IDLE, delayed: 1 }]);
+  }));
+
 test("each payment counts once, although workers are busy during the undo", () =>
   withStore({}, async ({ json }, ctl) => {
     const JOBS = 150;
