@@ -26,7 +26,9 @@ export async function proxyFor(origin: string): Promise<URL | undefined> {
   // As for curl and Go, "example.com" in NO_PROXY covers its subdomains. The library needs a leading dot for that.
   const labels = new URL(origin).host.split(".");
   const domains = labels.map((_, i) => `https://${labels.slice(i).join(".")}`);
-  if (domains.some((domain) => URL.canParse(domain) && sdk.getProxyForUrl(domain) === "")) return undefined;
+  // The end of an IP address is no domain: a URL would read the "127.0.1" of 10.127.0.1 as 127.0.0.1.
+  const isDomain = (url: string): boolean => URL.canParse(url) && new URL(url).origin === url;
+  if (domains.some((domain) => isDomain(domain) && sdk.getProxyForUrl(domain) === "")) return undefined;
   const text = given.includes("://") ? given : `http://${given}`;
   if (/^https?:/i.test(text) && URL.canParse(text)) return new URL(text);
   // The variable is not quoted, because it may hold a password.

@@ -212,11 +212,11 @@ test("an upload that is refused before its end leaves no connection", () =>
 
 test("a domain in NO_PROXY covers its subdomains, with or without a leading dot", async () => {
   const { env } = process;
-  process.env = { https_proxy: "127.0.0.1:1", no_proxy: "a.test,.b.test,c.test:9000" };
+  process.env = { https_proxy: "127.0.0.1:1", no_proxy: "a.test,.b.test,c.test:9000,127.0.0.1" };
   try {
-    for (const host of ["a.test", "bucket.s3.a.test:9000", "s3.b.test", "s3.c.test:9000"])
+    for (const host of ["a.test", "bucket.s3.a.test:9000", "s3.b.test", "s3.c.test:9000", "127.0.0.1:9000"])
       assert.is(await proxyFor(`https://${host}`), undefined, host);
-    for (const host of ["data.test", "a.test.other", "s3.c.test", "other.test.", "[::1]:9000"])
+    for (const host of ["data.test", "a.test.other", "s3.c.test", "other.test.", "[::1]:9000", "10.127.0.1"])
       assert.is((await proxyFor(`https://${host}`))?.host, "127.0.0.1:1", host);
   } finally {
     process.env = env;
