@@ -3,6 +3,7 @@ import { gzipSync } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { ColumnChoice } from "../../../src/tools/import_export/format/index.js";
+import { COLUMNS_MAX } from "../../../src/tools/import_export/format/pair.js";
 import { HEAD_BYTES } from "../../../src/tools/import_export/format/text.js";
 import { chunksOf, NOW, type Read, readFileAs } from "../../support/client/files.js";
 import { testPrng } from "../../support/seeds.js";
@@ -46,6 +47,11 @@ const READ: readonly (readonly [string, Content, string, (readonly RegExp[])?, C
   ["a.tsv", 'key\tvalue\na\t{"b":1}\nc\t24"\n', 'a={"b":1} c=24"'],
   ["a.tsv", 'key\tvalue\na\t"1"\nb\t"2"\n', "a=1 b=2", [/^line 2: the quotes around .* --no-quotes$/]],
   ["a.csv", 'key,value\na, "1,5"\nb, 2 \nc,"""3"" x"\n', 'a=1,5 b= 2  c="3" x'],
+  ["a.csv", 'key,value\na, "x,"\nb,2\nc, "y"\n', "a=x, b=2 c=y"],
+  ["a.csv", 'key,value\n a , "1,5"\n24", "1\n2" \n"c" ,\u00a03\t\n', ' a =1,5 24"=1\n2 c=\u00a03\t'],
+  ["a.csv", "key, value\na,   1\nb,\u30002\n", "a=  1 b=\u30002"],
+  ["a.txt", 'key| value\n  \na| "1"\n', "a=1", [/^line 3: the quotes around/]],
+  ["a.csv", `key,value\na,1${",".repeat(COLUMNS_MAX - 2)}\n`, "a=1"],
   ["a.csv", "key,value\na,1\x002\n", "a=1\x002"],
   ["a.txt", "key|value\na|1\n", "a=1"],
   ["a.tsv.gz", gzipSync("key\tvalue\na\t1\n"), "a=1"],
@@ -138,6 +144,10 @@ const REFUSED: readonly (readonly [string, Content, RegExp, ColumnChoice?])[] = 
   ["a.tsv", 'key\tvalue\n\na\t"cut\nb\t2\n', /^line 3: a quote is opened and never closed; .* --no-quotes$/],
   ["a.tsv", 'key\tvalue\n"a\t24"\n', /^line 2: the row ends after 1 of 2 cells.* --no-quotes$/],
   ["a.csv", 'key,value\na,"1\nb,2\nc,"3"\n', /^line 2: text follows the closing quote/],
+  ["a.csv", 'key,value\n \na,"" "\n"\n', /^line 3: text follows the closing quote/],
+  ["a.csv", `key,value\na,1${",".repeat(COLUMNS_MAX - 1)}\n`, /^line 2: .* limit of 16384 cells/],
+  ["a.csv", `key,value\na,1${',"b"'.repeat(COLUMNS_MAX)}\n`, /^line 2: .* limit of 16384 cells/],
+  ["a.csv", `key,value${",".repeat(COLUMNS_MAX)}\n`, /^line 1: .* limit of 16384 cells/],
   ["a.csv", "key,value,ttl\na,1,60\nb,2", /^line 3: the row ends after 2 of 3 cells, and may be cut off/],
   ["a.csv", "key,name,price\na,Te", /^line 2: the row ends after 2 of 3 cells/, { rowAsJson: true }],
   ["a.csv", 'key,value\r\r\n\r\r\na,"1\r\n2"\r\r\nb\r\r\n', /^line 5: the row ends/],

@@ -31,9 +31,9 @@ const ENDLESS: readonly (readonly [string, readonly string[], RegExp, number])[]
   ["deep JSON", ["a.jsonl", '{"key":"a","value":', "["], /^line 1: .* limit of 1000 levels/, 1],
   ["wide JSON", ["a.json", '[{"value":[', "[],"], /^line 1, item 1: .* limit of 64 MiB/, 65],
   ["many members", ["a.jsonl", "{", '"":0,'], /^line 1: .* limit of 16384 members/, 1],
-  ["a line of commas", ["a.csv", "key,value\n", ","], /^line 2: .* limit of 16384 cells/, 1],
-  ["a header of commas", ["a.csv", "", ","], /^line 1: .* limit of 16384 cells/, 1],
-  ["an open quote", ["a.csv", 'key,value\na,"', '\n""x'], /^line 2: .*64 MiB: a quote is op/, 90],
+  ["a line of commas", ["a.csv", "key,value\n", ","], /^line 2: .* limit of 64 MiB$/, 65],
+  ["a header of commas", ["a.csv", "", ","], /^line 1: .* limit of 256 KiB/, 1],
+  ["an open quote", ["a.csv", 'key,value\na,"', '\n""x'], /^line 2: .*64 MiB: perhaps a quote is op/, 90],
   ["a gzip bomb", ["a.jsonl.gz", "", "\n"], /limit of 200 times/, 1],
 ];
 

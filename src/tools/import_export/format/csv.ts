@@ -78,11 +78,6 @@ function namesOf(cells: readonly string[]): string[] {
 
 const isField = (name: string): boolean => (FIELDS as readonly string[]).includes(name);
 
-/** A byte-order mark in the middle of joined files hides the quotes of the first cell. */
-function unquoted(cells: readonly string[]): string[] {
-  return cells.map((cell) => cell.replace(/^\ufeff"(.*)"$/, "$1"));
-}
-
 /** Returns whether a row has nothing but separators, blanks, and quotes with nothing in them. */
 function isBlank({ cells, source }: Row): boolean {
   return cells.every((cell) => cell === "" || (!/[!-\uffff]/.test(cell) && !source.includes(inQuotes(cell))));
@@ -111,7 +106,7 @@ class Rows {
     this.checkQuotes(row);
     if (header === undefined) this.header = this.headerOf(row.cells);
     else if (this.isHeaderAgain(header, row)) {
-      this.header = this.headerOf(unquoted(row.cells));
+      this.header = this.headerOf(row.cells);
       notes.once("header", `line ${row.line} repeats the header; such lines are not imported as pairs`);
     } else pairs.push(pairOf(this.fields(header, row), row, this.nowSeconds, notes));
   }
@@ -122,7 +117,7 @@ class Rows {
     if (/[\r\n]/.test(source)) {
       throw new DataError(`a quote opens a cell of several lines; if that is meant, pass --quotes; ${NO_QUOTES_FIX}`);
     }
-    if (!source.split(this.separator).some((cell) => /^ *"/.test(cell))) return;
+    if (!source.split(this.separator).some((cell) => /^\s*"/.test(cell))) return;
     this.notes.once("quotes", `line ${line}: the quotes around a cell are removed; ${NO_QUOTES_FIX}`);
   }
 
@@ -147,10 +142,9 @@ class Rows {
    * of an export is taken for one, because each has an empty cell.
    */
   private isHeaderAgain({ plain }: Header, row: Row): boolean {
-    const first = row.cells[0] ?? "";
-    const name = plainName(first);
-    if (name !== plain[0] && !isField(name) && !first.startsWith("\ufeff")) return false;
-    const cells = unquoted(row.cells).map(plainName);
+    const name = plainName(row.cells[0] ?? "");
+    if (name !== plain[0] && !isField(name)) return false;
+    const cells = row.cells.map(plainName);
     const names = namesOf(cells);
     if (names.length === plain.length && names.every((it, i) => it === plain[i])) return true;
     const isOurs = cells.every(isField) && new Set(cells).size === cells.length;
@@ -193,24 +187,24 @@ export function csvDecoder(nowSeconds: number, options: ReadOptions = {}): Decod
     const file = await openText(source);
     try {
       const notes = new Notes(options.note);
-      const { dialect, line, offset, titles } = findTable(Parser, file, options);
+      const { dialect, line, offset, titles } = await findTable(Parser, file, options);
       if (titles > 0) notes.say(`the header is on line ${line}; the lines above it are ignored`);
       const reader = new CellReader(Parser, dialect, line);
       const rows = new Rows(dialect.separator, nowSeconds, options, notes);
       let pairs: DataPair[] = [];
-      const read = (text?: string): void => {
-        for (const row of reader.read(text)) atPlace(row, () => rows.take(row, pairs));
+      const read = async (text?: string): Promise<void> => {
+        for (const row of await reader.read(text)) atPlace(row, () => rows.take(row, pairs));
       };
       let from = offset;
       for await (const text of file.chunks) {
-        read(text.slice(from));
+        await read(text.slice(from));
         from = 0;
         // The parser holds the last row back. A short file is one batch, so that none of it is written if a row is bad.
         if (file.isShort) continue;
         yield pairs;
         pairs = [];
       }
-      read();
+      await read();
       yield pairs;
     } finally {
       await file.close();

@@ -46,10 +46,15 @@ function* textLines({ head, isShort }: TextFile): Generator<TextLine> {
   }
 }
 
-function candidateAt(Csv: typeof Parser, { head, isShort }: TextFile, start: TextLine, dialect: Dialect): Candidate {
+async function candidateAt(
+  Csv: typeof Parser,
+  { head, isShort }: TextFile,
+  start: TextLine,
+  dialect: Dialect,
+): Promise<Candidate> {
   const reader = new CellReader(Csv, dialect, start.line, true);
-  let [row] = reader.read(head.slice(start.offset));
-  if (row === undefined && isShort) [row] = reader.read();
+  let [row] = await reader.read(head.slice(start.offset));
+  if (row === undefined && isShort) [row] = await reader.read();
   if (row === undefined) throw new DataError(`no header ends within the limit of ${HEAD_BYTES / KIB} KiB`, start);
   return { ...start, names: row.cells.map((cell) => cell.trim()), dialect };
 }
@@ -68,14 +73,14 @@ function rankOf({ line, names }: Candidate, choice: ColumnChoice): [lacks: numbe
 }
 
 /** Throws DataError, which lists the columns of the line that looks most like a header. */
-export function findTable(Csv: typeof Parser, file: TextFile, choice: ColumnChoice): TableStart {
+export async function findTable(Csv: typeof Parser, file: TextFile, choice: ColumnChoice): Promise<TableStart> {
   let best: { candidate: Candidate; lacks: number; cells: number } | undefined;
   let failure: DataError | undefined;
   for (const start of textLines(file)) {
     for (const separator of SEPARATORS) {
       let candidate: Candidate;
       try {
-        candidate = candidateAt(Csv, file, start, dialectOf(start, separator, choice));
+        candidate = await candidateAt(Csv, file, start, dialectOf(start, separator, choice));
       } catch (error) {
         // A title need not be valid CSV, nor a header with the wrong separator.
         if (!(error instanceof DataError)) throw error;
