@@ -21,7 +21,7 @@ export function registerPd(program: Command): void {
 }
 
 async function pd(command: Command): Promise<void> {
-  const config = prepare(command, "pd");
+  const config = await prepare(command, "pd");
   if (config === undefined) return;
   const { movePdToEtcd, runPd } = await import("../node/index.js");
   if (command.getOptionValue("moveToEtcd") !== true) return runPd(config, runOptions(command));

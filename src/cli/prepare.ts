@@ -23,7 +23,6 @@ import { errorMessage, rethrowAssertion, withoutSecrets } from "../base/index.js
 import { shellWord } from "../base/os/index.js";
 import { backupLocation, readBackupKey } from "../engine/external_storage/index.js";
 import type { RunOptions } from "../node/index.js";
-import { readSecrets } from "../rpc/tls/index.js";
 import { EXIT, exitFailed, exitRemoved } from "./exit.js";
 import { type FlagSet, type GeneralFlags, keyFlagValues } from "./flags.js";
 import { readyBlock } from "./ready_block.js";
@@ -33,12 +32,12 @@ import { readyBlock } from "./ready_block.js";
  * defaults, checked the configuration, or found problems (exit code 1). `flagSet` names the command
  * whose flags it has; `moreFlags` are values of flags that set keys in their own way.
  */
-export function prepare<R extends Role>(
+export async function prepare<R extends Role>(
   command: Command,
   role: R,
   flagSet: FlagSet = role,
   moreFlags: readonly FlagValue[] = [],
-): Loaded<R> | undefined {
+): Promise<Loaded<R> | undefined> {
   const flags: GeneralFlags = command.opts();
   if (flags.printDefaultConfig) {
     const fields = ROLE_FIELDS[role];
@@ -65,7 +64,7 @@ export function prepare<R extends Role>(
   }
   if (flags.configCheck) {
     const { values } = loaded.config as Loaded<Role>;
-    const problems = [...secretProblems(values), ...backupProblems(values)];
+    const problems = [...(await secretProblems(values)), ...backupProblems(values)];
     for (const problem of problems) console.error(`rutile: ${problem}`);
     if (problems.length > 0) {
       process.exitCode = EXIT.failed;
@@ -103,9 +102,10 @@ function problemOf(prefix: string, check: () => unknown): string[] {
 }
 
 /** Returns what a start would refuse about the secret. Its file may exist only on the member's machine. */
-function secretProblems(values: PdConfig | TikvConfig): string[] {
+async function secretProblems(values: PdConfig | TikvConfig): Promise<string[]> {
   const tls = tlsPaths(values);
   if (tls === undefined || !(tls.files.secret || existsSync(tls.files.secretFile ?? ""))) return [];
+  const { readSecrets } = await import("../rpc/tls/index.js");
   return problemOf("", () => readSecrets(tls.files, tls.names.secret));
 }
 

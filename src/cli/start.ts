@@ -25,7 +25,7 @@ export function registerStart(program: Command): void {
 }
 
 async function start(command: Command): Promise<void> {
-  const config = prepare(command, "start");
+  const config = await prepare(command, "start");
   if (config === undefined) return;
   const flags: GeneralFlags = command.opts();
   const { runStart } = await import("../node/index.js");

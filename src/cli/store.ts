@@ -21,7 +21,7 @@ export function registerStore(program: Command): void {
 }
 
 async function store(command: Command): Promise<void> {
-  const config = prepare(command, "store");
+  const config = await prepare(command, "store");
   if (config === undefined) return;
   const { runStore } = await import("../node/index.js");
   await runStore(config, runOptions(command));

@@ -85,7 +85,7 @@ async function up(command: Command): Promise<void> {
   const flags: UpFlags = command.opts();
   const labels = flags.labels.map((value) => ({ flag: "--labels", key: "server.labels", value }));
   const tlsDir = flags.tls === true ? certificateDir(flags) : undefined;
-  const config = prepare(command, "start", "up", [...labels, ...tlsValues(tlsDir)]);
+  const config = await prepare(command, "start", "up", [...labels, ...tlsValues(tlsDir)]);
   if (config === undefined) return;
   const inMemory = flags.memory === true || config.values["engine.binding"] === "memory";
   const options: UpOptions = {
