@@ -54,7 +54,6 @@ export const TXN_ROW_FLAGS = 36;
 export const TXN_ASSERTS_EXIST = 1;
 export const TXN_ASSERTS_NOT_EXIST = 2;
 export const TXN_INSERTS = 4;
-export const TXN_EXPIRES = 8;
 /** The transaction must hold a pessimistic lock on the key. */
 export const TXN_MUST_HOLD = 16;
 export const TXN_IS_PRIMARY = 32;

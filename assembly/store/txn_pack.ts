@@ -12,7 +12,6 @@ import {
   TXN_ACTIONS,
   TXN_COUNT,
   TXN_DECLINED,
-  TXN_EXPIRES,
   TXN_FLAGS,
   TXN_FOR_UPDATE_TS,
   TXN_HEADER_BYTES,
@@ -130,7 +129,6 @@ function readMutation(block: usize, row: usize, key: usize, end: usize): bool {
   const puts = expires || op == OP_PUT || op == OP_INSERT;
   if (!puts && op != OP_DELETE && op != OP_LOCK) return false;
   if (!puts) setSlice(row + TXN_ROW_VALUE, 0, 0);
-  if (expires) flags |= TXN_EXPIRES;
   if (op == OP_INSERT || op == OP_INSERT_EXPIRING) flags |= TXN_INSERTS;
   store<u32>(row, puts ? WRITE_PUT : op == OP_DELETE ? WRITE_DELETE : WRITE_LOCK, TXN_ROW_TYPE);
   store<u32>(row, flags, TXN_ROW_FLAGS);

@@ -9,7 +9,6 @@ import {
   TXN_ACTIONS,
   TXN_COUNT,
   TXN_DECLINED,
-  TXN_EXPIRES,
   TXN_FLAGS,
   TXN_HEADER_BYTES,
   TXN_INSERTS,
@@ -96,7 +95,7 @@ export class TxnBlock {
   /** Whether key number `index` is put or deleted, whatever it has held. */
   overwrites(index: number): boolean {
     const row = this.u32(TXN_ROWS) + index * TXN_ROW_BYTES;
-    const conditions = this.u32(row + TXN_ROW_FLAGS) & ~(TXN_EXPIRES | TXN_IS_PRIMARY);
+    const conditions = this.u32(row + TXN_ROW_FLAGS) & ~TXN_IS_PRIMARY;
     return conditions === 0 && this.u32(row + TXN_ROW_TYPE) !== WRITE_TYPE.lock;
   }
 
