@@ -94,7 +94,7 @@ test("the CPU time of a run includes that of its children", async () => {
 });
 
 test("files that share a process divide its cost", async () => {
-  const job = jobOf("unit/base/bytes_test", "unit/base/heap_test");
+  const job = jobOf("unit/base/bytes_test", "unit/base/varint_test");
   const outcome = await execute(job, NO_OPTIONS);
   const costs = new Map(costsOf(outcome));
   const [first = 0, second = 0] = job.map((run) => costs.get(nameOf(run))?.wall);

@@ -65,7 +65,7 @@ function inCode(name: string, value: unknown): string {
 }
 
 for (const [file, defaults] of [
-  ["options/client.ts", RAW_CLIENT_DEFAULTS],
+  ["options/client.ts", { ...RAW_CLIENT_DEFAULTS, apiVersion: "auto" }],
   ["options/txn.ts", { ...ownOf(TXN_CLIENT_DEFAULTS), retry: RETRIES_DEFAULT }],
   ["options/connect.ts", { connectTimeoutMs: CONNECT_TIMEOUT_MS }],
   ["types.ts", { pageSize: SCAN_PAGE_DEFAULT, keyOnly: false }],

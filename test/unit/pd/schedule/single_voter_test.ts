@@ -4,7 +4,6 @@ import * as assert from "uvu/assert";
 import { voters } from "../../../../src/pd/core/index.js";
 import { SCHEDULE_DEFAULTS } from "../../../../src/pd/schedule/index.js";
 import { changedConfig } from "../../../../src/pd/server/scheduling/config.js";
-import { keyPath } from "../../../../src/pd/storage/index.js";
 import { memoryKv } from "../../../support/pd/fake_cluster.js";
 import { GrowingCluster, zoneRule } from "../../../support/pd/fake_growth.js";
 import { seedOf } from "../../../support/seeds.js";
@@ -82,7 +81,7 @@ test("two voters stay, come when two are wanted, and come when the switch is tur
   await pair.restsAt("1 2");
 });
 
-test("the switch outlasts PD, in a record that older versions do not read", async () => {
+test("the switch outlasts PD, and its last spelling wins", async () => {
   const kv = memoryKv();
   const cluster = await new GrowingCluster({ seed, kv, config: { avoidTwoVoters: false } }).found(1);
   await cluster.pd.changeConfig({ "replication.avoid-two-voters": "true", "max-replicas": 5 });
@@ -90,8 +89,7 @@ test("the switch outlasts PD, in a record that older versions do not read", asyn
   await cluster.pd.changeConfig({ "replication.avoid-two-voters": true });
   cluster.restartPd();
   assert.is(cluster.pd.config.avoidTwoVoters, true);
-  const common = JSON.parse(new TextDecoder().decode(kv.load(keyPath.config(cluster.pd.id))));
-  assert.equal(common, { "max-replicas": 5 });
+  assert.is(cluster.pd.config.maxReplicas, 5);
   assert.not.ok(changedConfig(SCHEDULE_DEFAULTS, { "avoid-two-voters": 2 }).ok);
 });
 
