@@ -207,6 +207,9 @@ export function checkBootstrap(
   const forCluster = `for bootstrap ${clusterId}`;
   if (store === undefined) return `missing store meta ${forCluster}`;
   if (store.id === 0) return "invalid zero store id";
+  // The first Region would lie on a store that may never register, and no other store could serve it.
+  const tooOld = whyTooOld(store);
+  if (tooOld !== undefined) return tooOld;
   if (region === undefined) return `missing region meta ${forCluster}`;
   if (region.startKey.length > 0 || region.endKey.length > 0) {
     return `invalid first region key range, must all be empty ${forCluster}`;

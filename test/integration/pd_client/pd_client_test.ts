@@ -10,6 +10,7 @@ import type { PdPort, SchedulePort } from "../../../src/store/raftstore/index.js
 import { FakeCluster } from "../../support/client/fake_cluster.js";
 import { ScriptedPd } from "../../support/client/scripted_pd.js";
 import { eventually } from "../../support/eventually.js";
+import { LogLines } from "../../support/log_lines.js";
 import { Cable } from "../../support/net/cable.js";
 
 const CLUSTER_ID = 0xfedc_ba98_7654_3210n;
@@ -150,6 +151,21 @@ test("bootstrap is never sent twice", () =>
     assert.is(failure(await client.bootstrap({ ...store, ...rest }, first)), "unavailable: gone");
     assert.is(pd.count("Bootstrap"), 1);
   }));
+
+test("a store that PD has admitted although it is too old gets no address, and the log says so once", () => {
+  const log = new LogLines();
+  const body = async (pd: ScriptedPd, client: PdClient): Promise<void> => {
+    pd.gitHash = "rutile-0.6.0+merge";
+    for (const _ of [1, 2]) assert.match(failure(await client.getStoreAddress(1)), /^refused: store 1 .* before 0.7.0/);
+    assert.equal(
+      log.lines.filter(({ level }) => level === "warn").map(({ fields }) => fields.store_id),
+      [1],
+    );
+    pd.gitHash = "rutile-0.7.0+merge";
+    assert.ok((await client.getStoreAddress(1)).ok);
+  };
+  return withPd(body, { log });
+});
 
 test("PD's words decide the kind of a failure", () =>
   withPd(async (pd, client) => {

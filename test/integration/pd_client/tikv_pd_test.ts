@@ -6,7 +6,6 @@ import { fromBigInt } from "../../../src/format/pb/index.js";
 import type { PdReply } from "../../../src/format/region/index.js";
 import { PdClient } from "../../../src/pd_client/index.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { LogLines } from "../../support/log_lines.js";
 import { TikvPd } from "../../support/net/tikv_pd.js";
 import { startTestPd, type TestPd, testRegion, testStore } from "../../support/pd/embedded.js";
 import { PATIENT_MS } from "../../support/pd/retrying.js";
@@ -18,21 +17,19 @@ interface Site {
   readonly proxy: TikvPd;
   /** That of store 1. */
   readonly client: PdClient;
-  readonly logs: LogLines;
   register(id: number, gitHash: string): Promise<unknown>;
 }
 
-async function withSite(work: (site: Site) => Promise<void>, firstBuildId = BUILD_ID): Promise<void> {
+async function withSite(work: (site: Site) => Promise<void>): Promise<void> {
   const behind = await startTestPd();
   const proxy = await TikvPd.before(behind.pd.address);
-  const logs = new LogLines();
   const limits = { requestTimeoutMs: PATIENT_MS, memberTimeoutMs: PATIENT_MS };
-  const client = new PdClient({ endpoints: [proxy.address], log: logs, ...limits });
+  const client = new PdClient({ endpoints: [proxy.address], ...limits });
   const store = (id: number, gitHash: string) => testStore(id, `127.0.0.1:${id}`, { gitHash });
   const register = (id: number, gitHash: string) => behind.client.call("PutStore", { store: store(id, gitHash) });
   try {
-    await behind.client.call("Bootstrap", { store: store(1, firstBuildId), region: testRegion(1, 100, 101) });
-    await work({ behind, client, logs, proxy, register });
+    await behind.client.call("Bootstrap", { store: store(1, BUILD_ID), region: testRegion(1, 100, 101) });
+    await work({ behind, client, proxy, register });
   } finally {
     client.close();
     await proxy.close();
@@ -48,18 +45,6 @@ test("TiKV's PD keeps no terms for feeds, and that does not keep a store from re
     const about = { statusAddress: "", version: "8.5.0", startTimestamp: 1, deployPath: "", labels: [] };
     assert.is(outcome(await client.putStore({ id: 2, address: "127.0.0.1:2", gitHash: BUILD_ID, ...about })), "ok");
   }));
-
-test("a store that PD has admitted although it is too old gets no address, and the log says so once", () =>
-  withSite(async ({ client, logs, register }) => {
-    const resolve = async () => outcome(await client.getStoreAddress(1));
-    for (const _ of [1, 2]) assert.match(await resolve(), /^refused: store 1 .* before 0.7.0/);
-    assert.equal(
-      logs.lines.filter(({ level }) => level === "warn").map(({ fields }) => fields.store_id),
-      [1],
-    );
-    await register(1, BUILD_ID);
-    assert.is(await resolve(), "ok");
-  }, "rutile-0.6.0+merge"));
 
 test("barriers are the safe points of services, with exact timestamps", () =>
   withSite(async ({ behind, proxy }) => {

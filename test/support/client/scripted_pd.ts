@@ -12,6 +12,8 @@ type Unary<Req> = (request: Req) => object;
 type Script = () => { code: grpc.status; details: string } | pdpb.IError | undefined;
 
 export class ScriptedPd {
+  /** Of every store; at first TiKV's. */
+  gitHash = "a2c58c94";
   readonly cluster: FakeCluster;
   readonly calls = new Map<string, number>();
   /** A function per method, whose result replaces the answer. */
@@ -116,7 +118,7 @@ export class ScriptedPd {
 
   private store(id: number): metapb.IStore {
     const address = this.cluster.addresses.get(id) as string;
-    return { id, address, state: metapb.StoreState.Up, version: "8.5.0", gitHash: "a2c58c94" };
+    return { id, address, state: metapb.StoreState.Up, version: "8.5.0", gitHash: this.gitHash };
   }
 
   private handlers(): grpc.UntypedServiceImplementation {
