@@ -67,11 +67,12 @@ import {
   CONTEXT,
   entryOf,
   groupOf,
+  IGNORED,
   KEYS,
   kindOf,
   placedTag,
   NUMBER,
-  SMALL,
+  UNSET,
 } from "./batch_commands_table";
 import { isSame } from "../base/bytes";
 import { high, low, pos, readLength, readTag, readVarint, seek, skipField } from "./protobuf";
@@ -213,8 +214,8 @@ function decodeField(params: usize, row: usize, tag: u32, kind: u32, end: usize)
   const slot = row + BATCH_COMMAND_FIELDS + <usize>(tag & ~7);
   if (kind >= NUMBER) {
     if (!readVarint(end)) return BATCH_STATUS_MALFORMED;
-    if (kind != NUMBER && (high != 0 || low > <u32>(kind == SMALL ? 127 : 0))) return ALONE;
-    storeVarint(slot);
+    if (kind != NUMBER && (high != 0 || low > <u32>(kind == UNSET ? 0 : 127))) return ALONE;
+    if (kind != IGNORED) storeVarint(slot);
     return BATCH_STATUS_OK;
   }
   if (!readLength(end)) return BATCH_STATUS_MALFORMED;

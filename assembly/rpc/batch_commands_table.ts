@@ -35,6 +35,8 @@ export const PAIRS: u32 = 5;
 export const NUMBER: u32 = 8;
 export const SMALL: u32 = 9;
 export const UNSET: u32 = 10;
+/** A flag without effect. It is not stored, because its place may be that of a TTL. */
+export const IGNORED: u32 = 11;
 
 /** Returns the group of a command and what its fields are, from field 1 on; see `entry`. */
 export function entryOf(cmd: u32): u64 {
@@ -44,13 +46,13 @@ export function entryOf(cmd: u32): u64 {
     case CMD_RAW_BATCH_GET: // keys, cf
       return entry(BATCH_GROUP_RAW_READS, CONTEXT, KEYS, CF);
     case CMD_RAW_PUT: // key, value, cf, ttl, for_cas
-      return rawWrite(BYTES, BYTES, CF, NUMBER, UNSET);
+      return rawWrite(BYTES, BYTES, CF, NUMBER, IGNORED);
     case CMD_RAW_BATCH_PUT: // pairs, cf, a deprecated ttl without effect, for_cas
-      return rawWrite(PAIRS, CF, NUMBER, UNSET);
+      return rawWrite(PAIRS, CF, NUMBER, IGNORED);
     case CMD_RAW_DELETE: // key, cf, for_cas
-      return rawWrite(BYTES, CF, UNSET);
+      return rawWrite(BYTES, CF, IGNORED);
     case CMD_RAW_BATCH_DELETE: // keys, cf, for_cas
-      return rawWrite(KEYS, CF, UNSET);
+      return rawWrite(KEYS, CF, IGNORED);
     case CMD_KV_GET: // key, version, need_commit_ts, need_expiry (see `placedTag`)
       return entry(BATCH_GROUP_TXN_READS, CONTEXT, BYTES, NUMBER, UNSET, SMALL);
     case CMD_KV_COMMIT:

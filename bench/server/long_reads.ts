@@ -28,7 +28,7 @@ async function measure(context: BenchContext, series: string, readThreadAfterMs:
       value,
       ttl: 0n,
     }));
-    await raw.batchPut(ctx, "", pairs, false);
+    await raw.batchPut(ctx, "", pairs);
   }
   const reads = {
     checksum: () => raw.checksum(ctx, [ALL]),

@@ -11,11 +11,11 @@ export const CLUSTER_VERSION = {
   none: 0,
   /** Rutile 0.7.0, the oldest release that may be a member. */
   first: 1,
-  /** Raw writes are ordered with swaps without `for_cas`, which is slow. */
+  /** Raw writes are ordered with swaps, also without `for_cas`. */
   swapOrder: 2,
 } as const;
 
-export const OWN_CLUSTER_VERSION = CLUSTER_VERSION.swapOrder;
+const OWN_CLUSTER_VERSION = CLUSTER_VERSION.swapOrder;
 
 /**
  * PERSISTED: members of 0.7.0 look for these names in a store's build id and in PD's answer to Agree. Without them,

@@ -99,7 +99,7 @@ function rawRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrar
     fc.record({ RawGet: fc.record({ context, key, cf }) }),
     fc.record({ RawBatchGet: fc.record({ context, keys: fc.array(key, many), cf }) }),
     fc.record({
-      RawPut: fc.record({ context, key, value: key, cf, ttl: wire64, forCas: seldom, writeId }),
+      RawPut: fc.record({ context, key, value: key, cf, ttl: wire64, forCas: fc.boolean(), writeId }),
     }),
     fc.record({
       RawBatchPut: fc.record({
@@ -107,18 +107,18 @@ function rawRequest(context: fc.Arbitrary<kvrpcpb.IContext | null>): fc.Arbitrar
         pairs: fc.array(pair, many),
         cf,
         ttl: wire64,
-        forCas: seldom,
+        forCas: fc.boolean(),
         ttls: fc.array(wire64, { maxLength: 2 }),
         writeId,
       }),
     }),
-    fc.record({ RawDelete: fc.record({ context, key, cf, forCas: seldom, writeId }) }),
+    fc.record({ RawDelete: fc.record({ context, key, cf, forCas: fc.boolean(), writeId }) }),
     fc.record({
       RawBatchDelete: fc.record({
         context,
         keys: fc.array(key, many),
         cf,
-        forCas: seldom,
+        forCas: fc.boolean(),
         writeId,
       }),
     }),
@@ -296,8 +296,8 @@ type AnyRequest = Partial<kvrpcpb.RawBatchPutRequest & kvrpcpb.PrewriteRequest &
 
 /** Whether a request has something that only the slow path knows. */
 function isUnusual(request: AnyRequest): boolean {
-  const { cf: name = "", context, forCas, needCommitTs, ttls = [] } = request;
-  if (context == null || forCas || needCommitTs || ttls.length > 0) return true;
+  const { cf: name = "", context, needCommitTs, ttls = [] } = request;
+  if (context == null || needCommitTs || ttls.length > 0) return true;
   return name !== "" && name !== "default";
 }
 

@@ -4,7 +4,7 @@
  * keys again.
  */
 
-import { CLUSTER_VERSION, type Logger, logAssertion } from "../../base/index.js";
+import { type Logger, logAssertion } from "../../base/index.js";
 import { CLIENT_SOURCE, fromBigInt, kvrpcpb, type metapb, toSafeNumber } from "../../format/pb/index.js";
 import type { PeerInfo } from "../../format/region/index.js";
 import { ClientError, refusal, withLongKey } from "../errors.js";
@@ -145,12 +145,11 @@ export class RegionSender {
       if (made === RELOAD) return RELOAD;
       const body = made instanceof Promise ? await made : made;
       const context = this.#attempt(command, region, peer, attempts);
-      const version = stores.versionOf(peer.storeId);
-      const isNamed = isRawWrite(command) && version >= CLUSTER_VERSION.first;
+      const isNamed = isRawWrite(command) && stores.isRutile(peer.storeId);
       const writeId = isNamed ? this.#writeIds.next() : undefined;
       const named = writeId === undefined ? { context, ...body } : { context, writeId, ...body };
-      const needsLatch = hasForCas(command) && version < CLUSTER_VERSION.swapOrder;
-      const request = needsLatch ? { forCas: true, ...named } : named;
+      // TiKV and 0.7.0 need the flag. Every store gets it, because one may go back to 0.7.0 without our notice.
+      const request = hasForCas(command) ? { forCas: true, ...named } : named;
       const sentMs = writeId === undefined ? 0 : leaseTimeOf(time);
       const mostMs = op.leftMs();
       const timeoutMs = Math.min(requestTimeoutMs, mostMs);

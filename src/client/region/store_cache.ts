@@ -3,7 +3,7 @@
  * cluster's size.
  */
 
-import { CLUSTER_VERSION, clusterVersionIn, type Logger, logAssertion, OWN_CLUSTER_VERSION } from "../../base/index.js";
+import { CLUSTER_VERSION, clusterVersionIn, type Logger, logAssertion } from "../../base/index.js";
 import type { PdReply } from "../../format/region/index.js";
 import type { StoreRecord } from "../../pd_client/index.js";
 import type { PdPort } from "../ports.js";
@@ -12,12 +12,12 @@ import { onPdFailure } from "./locator.js";
 
 /** The least time between two questions about a store for which no call waits. */
 const REFRESH_MS = 100;
-/** So often, a client looks whether a store of an older version has been upgraded. */
+/** So often, a client looks whether a store that is too old has come back with a new version. */
 const UPGRADE_CHECK_MS = 60_000;
 
 interface StoreVersion {
-  readonly version: number;
-  /** When to ask PD again. Never for a store of TiKV, or for one that is up to date. */
+  readonly isRutile: boolean;
+  /** When to ask PD again. Never for a store of TiKV, or for one that is not too old. */
   checkMs: number;
 }
 
@@ -73,25 +73,25 @@ export class StoreCache {
     });
   }
 
-  /** Returns the CLUSTER_VERSION of a store, which is `none` until its address is known. */
-  versionOf(storeId: number): number {
+  /** Returns whether a store is known to run Rutile 0.7.0 or later. */
+  isRutile(storeId: number): boolean {
     const known = this.#versions.get(storeId);
-    if (known === undefined) return CLUSTER_VERSION.none;
+    if (known === undefined) return false;
     if (Number.isFinite(known.checkMs) && known.checkMs < this.#nowMs()) {
       known.checkMs = this.#nowMs() + UPGRADE_CHECK_MS;
       this.refresh(storeId);
     }
-    return known.version;
+    return known.isRutile;
   }
 
   /** Returns the address of a store, if that is known and the store serves the link. */
   linkAddress(storeId: number): string | undefined {
-    return this.versionOf(storeId) >= CLUSTER_VERSION.first ? this.#addresses.get(storeId) : undefined;
+    return this.isRutile(storeId) ? this.#addresses.get(storeId) : undefined;
   }
 
   /** Whether a store that was asked for is not known to be Rutile's. */
   get hasForeign(): boolean {
-    return [...this.#versions.values()].some(({ version }) => version === CLUSTER_VERSION.none);
+    return [...this.#versions.values()].some(({ isRutile }) => !isRutile);
   }
 
   /** Removes a store's address: the next resolve() asks PD. */
@@ -100,9 +100,9 @@ export class StoreCache {
   }
 
   #noteVersion(storeId: number, buildId: string): void {
-    const version = clusterVersionIn(buildId);
-    const isBehind = version < OWN_CLUSTER_VERSION && buildId.startsWith("rutile-");
-    this.#versions.set(storeId, { version, checkMs: isBehind ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity });
+    const isRutile = clusterVersionIn(buildId) >= CLUSTER_VERSION.first;
+    const isBehind = !isRutile && buildId.startsWith("rutile-");
+    this.#versions.set(storeId, { isRutile, checkMs: isBehind ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity });
   }
 
   #ask(storeId: number): Promise<PdReply<StoreRecord | undefined>> {

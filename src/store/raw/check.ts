@@ -22,7 +22,6 @@ export type RawCommand =
   | "raw_batch_delete"
   | "raw_delete_range"
   | "raw_compare_and_swap"
-  | "raw_atomic_store"
   | "raw_checksum";
 
 export interface VersionCheck {

@@ -55,9 +55,9 @@ export function rawBatchGet(
 }
 
 export async function rawPut(storage: Storage, request: kvrpcpb.RawPutRequest): Promise<kvrpcpb.IRawPutResponse> {
-  const { key, value, cf, forCas } = request;
+  const { key, value, cf } = request;
   const pair: RawPair = { key, value, ttl: toBigInt(request.ttl) };
-  return done(await storage.raw.put(writeContext(request), cf, pair, forCas));
+  return done(await storage.raw.put(writeContext(request), cf, pair));
 }
 
 /**
@@ -68,7 +68,7 @@ export async function rawBatchPut(
   storage: Storage,
   request: kvrpcpb.RawBatchPutRequest,
 ): Promise<kvrpcpb.IRawBatchPutResponse> {
-  const { pairs, ttls, cf, forCas } = request;
+  const { pairs, ttls, cf } = request;
   if (ttls.length > 1 && ttls.length !== pairs.length) {
     return { error: "The length of ttls does not equal to the length of pairs" };
   }
@@ -78,23 +78,23 @@ export async function rawBatchPut(
     const ttl = ttls.length > 1 ? ttls[index] : undefined;
     return { key, value, ttl: ttl === undefined ? sharedTtl : toBigInt(ttl) };
   });
-  return done(await storage.raw.batchPut(writeContext(request), cf, rawPairs, forCas));
+  return done(await storage.raw.batchPut(writeContext(request), cf, rawPairs));
 }
 
 export async function rawDelete(
   storage: Storage,
   request: kvrpcpb.RawDeleteRequest,
 ): Promise<kvrpcpb.IRawDeleteResponse> {
-  const { key, cf, forCas } = request;
-  return done(await storage.raw.delete(writeContext(request), cf, key, forCas));
+  const { key, cf } = request;
+  return done(await storage.raw.delete(writeContext(request), cf, key));
 }
 
 export async function rawBatchDelete(
   storage: Storage,
   request: kvrpcpb.RawBatchDeleteRequest,
 ): Promise<kvrpcpb.IRawBatchDeleteResponse> {
-  const { keys, cf, forCas } = request;
-  return done(await storage.raw.batchDelete(writeContext(request), cf, keys, forCas));
+  const { keys, cf } = request;
+  return done(await storage.raw.batchDelete(writeContext(request), cf, keys));
 }
 
 export async function rawDeleteRange(

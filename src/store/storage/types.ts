@@ -40,10 +40,10 @@ export interface RawStorage {
   batchGet(ctx: RequestContext, cf: string, keys: readonly Uint8Array[]): ReadReply<KvPair[]>;
   /** Seconds left, 0n = no TTL, undefined = no such key. */
   getKeyTtl(ctx: RequestContext, cf: string, key: Uint8Array): ReadReply<bigint | undefined>;
-  put(ctx: RequestContext, cf: string, pair: RawPair, forCas: boolean): Promise<Reply<void>>;
-  batchPut(ctx: RequestContext, cf: string, pairs: readonly RawPair[], forCas: boolean): Promise<Reply<void>>;
-  delete(ctx: RequestContext, cf: string, key: Uint8Array, forCas: boolean): Promise<Reply<void>>;
-  batchDelete(ctx: RequestContext, cf: string, keys: readonly Uint8Array[], forCas: boolean): Promise<Reply<void>>;
+  put(ctx: RequestContext, cf: string, pair: RawPair): Promise<Reply<void>>;
+  batchPut(ctx: RequestContext, cf: string, pairs: readonly RawPair[]): Promise<Reply<void>>;
+  delete(ctx: RequestContext, cf: string, key: Uint8Array): Promise<Reply<void>>;
+  batchDelete(ctx: RequestContext, cf: string, keys: readonly Uint8Array[]): Promise<Reply<void>>;
   deleteRange(ctx: RequestContext, cf: string, startKey: Uint8Array, endKey: Uint8Array): Promise<Reply<void>>;
   /** Keeps the attempt at a write of `key` from taking effect from now on, and says whether it has. */
   closeWrite(ctx: RequestContext, key: Uint8Array, id: Uint8Array): Promise<Reply<WriteFate>>;

@@ -86,7 +86,7 @@ const ALONE: number = -2;
 /** Rows that are searched for an equal context: the commands of several regions alternate. */
 const CONTEXTS_SEARCHED: number = 16;
 
-const VARINTS = ["number", "small", "unset"] as const;
+const VARINTS = ["number", "small", "unset", "ignored"] as const;
 type Kind = (typeof VARINTS)[number] | "context" | "bytes" | "cf" | "keys" | "pairs" | undefined;
 
 /** A line of assembly/rpc/batch_commands_table.ts: the group, then what each field is. */
@@ -106,10 +106,10 @@ function rawWrite(...fields: Kind[]): Entry {
 const TABLE: Readonly<Record<number, Entry>> = {
   [CMD_RAW_GET]: [BATCH_GROUP_RAW_READS, "context", "bytes", "cf"],
   [CMD_RAW_BATCH_GET]: [BATCH_GROUP_RAW_READS, "context", "keys", "cf"],
-  [CMD_RAW_PUT]: rawWrite("bytes", "bytes", "cf", "number", "unset"),
-  [CMD_RAW_BATCH_PUT]: rawWrite("pairs", "cf", "number", "unset"),
-  [CMD_RAW_DELETE]: rawWrite("bytes", "cf", "unset"),
-  [CMD_RAW_BATCH_DELETE]: rawWrite("keys", "cf", "unset"),
+  [CMD_RAW_PUT]: rawWrite("bytes", "bytes", "cf", "number", "ignored"),
+  [CMD_RAW_BATCH_PUT]: rawWrite("pairs", "cf", "number", "ignored"),
+  [CMD_RAW_DELETE]: rawWrite("bytes", "cf", "ignored"),
+  [CMD_RAW_BATCH_DELETE]: rawWrite("keys", "cf", "ignored"),
   [CMD_KV_GET]: [BATCH_GROUP_TXN_READS, "context", "bytes", "number", "unset", "small"],
   [CMD_KV_COMMIT]: [BATCH_GROUP_TXN_WRITES, "context"],
   [CMD_KV_PREWRITE]: [BATCH_GROUP_TXN_WRITES, "context"],
@@ -245,8 +245,8 @@ function decodeField(params: number, row: number, tag: number, kind: Kind, end: 
   const slot = row + BATCH_COMMAND_FIELDS + (tag & ~7);
   if (isVarint) {
     if (!readVarint(end)) return BATCH_STATUS_MALFORMED;
-    if (kind !== "number" && (high !== 0 || low > (kind === "small" ? 127 : 0))) return ALONE;
-    storeVarint(slot);
+    if (kind !== "number" && (high !== 0 || low > (kind === "unset" ? 0 : 127))) return ALONE;
+    if (kind !== "ignored") storeVarint(slot);
     return BATCH_STATUS_OK;
   }
   if (!readLength(end)) return BATCH_STATUS_MALFORMED;

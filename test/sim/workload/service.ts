@@ -43,10 +43,10 @@ export async function serveKv(storage: Storage, request: KvRequest): Promise<KvR
     }
     case "put": {
       const pair = { key, value: encoder.encode(operation.value), ttl: 0n };
-      return replyOf(await raw.put(ctx, CF, pair, true), nothing);
+      return replyOf(await raw.put(ctx, CF, pair), nothing);
     }
     case "delete":
-      return replyOf(await raw.delete(ctx, CF, key, true), nothing);
+      return replyOf(await raw.delete(ctx, CF, key), nothing);
     case "cas": {
       const previous = operation.expect === null ? undefined : encoder.encode(operation.expect);
       const value = encoder.encode(operation.value);

@@ -42,7 +42,7 @@ async function fill(path: string, pd: FakePd, from: number, end: number): Promis
   const engine = await fixtureEngine(path, "rocksdb");
   const { store, ctx } = await startFixture({ engine, pd });
   for (const [cf, key, value] of FIXTURE_DATA.slice(from, end)) {
-    await store.storage.raw.put(ctx, cf, { key: utf8(key), value: utf8(value), ttl: 0n }, false);
+    await store.storage.raw.put(ctx, cf, { key: utf8(key), value: utf8(value), ttl: 0n });
   }
   await store.stop();
   if (end === TABLE_COUNT) await engine.compact();

@@ -8,8 +8,8 @@ import type { FakeClock } from "../time/fake_clock.js";
 import type { Fixture } from "./fixture.js";
 
 export type Command =
-  | { readonly type: "put"; readonly keys: number[]; readonly ttl: number; readonly cas: boolean }
-  | { readonly type: "delete"; readonly keys: number[]; readonly cas: boolean }
+  | { readonly type: "put"; readonly keys: number[]; readonly ttl: number }
+  | { readonly type: "delete"; readonly keys: number[] }
   | { readonly type: "deleteRange"; readonly start: number; readonly end: number }
   | { readonly type: "get"; readonly keys: number[] }
   | { readonly type: "ttl"; readonly key: number }
@@ -42,8 +42,8 @@ const commandOf = (type: string, fields: Record<string, fc.Arbitrary<unknown>>) 
 
 /** Any command; fifty of them meet most states of twelve keys. */
 export const anyCommand: fc.Arbitrary<Command> = fc.oneof(
-  { weight: 5, arbitrary: commandOf("put", { keys, ttl, cas: fc.boolean() }) },
-  commandOf("delete", { keys, cas: fc.boolean() }),
+  { weight: 5, arbitrary: commandOf("put", { keys, ttl }) },
+  commandOf("delete", { keys }),
   commandOf("deleteRange", { start: bound, end: bound }),
   { weight: 2, arbitrary: commandOf("get", { keys }) },
   commandOf("ttl", { key: keyNumber }),
@@ -153,14 +153,14 @@ export class ModelRun {
         const [single] = pairs;
         must(
           pairs.length === 1 && single !== undefined
-            ? await raw.put(ctx, "", single, command.cas)
-            : await raw.batchPut(ctx, "", pairs, command.cas),
+            ? await raw.put(ctx, "", single)
+            : await raw.batchPut(ctx, "", pairs),
         );
         return;
       }
       case "delete":
         for (const key of command.keys) this.model.entries.delete(key);
-        must(await raw.batchDelete(ctx, "", command.keys.map(at), command.cas));
+        must(await raw.batchDelete(ctx, "", command.keys.map(at)));
         return;
       case "deleteRange":
         if (command.start >= command.end) return;

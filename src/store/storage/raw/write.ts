@@ -62,13 +62,7 @@ export class RawWrites {
     private readonly memory: RegionRouter["writeMemory"],
   ) {}
 
-  async put(
-    ctx: RequestContext,
-    cf: string,
-    pairs: readonly RawPair[],
-    options: { readonly command: RawCommand; readonly forCas: boolean },
-  ): Promise<Reply<void>> {
-    const command = options.forCas ? "raw_atomic_store" : options.command;
+  async put(ctx: RequestContext, cf: string, pairs: readonly RawPair[], command: RawCommand): Promise<Reply<void>> {
     const checked = this.checkForm(command, ctx, cf, pairs.map(keyOf));
     if (!checked.ok) return checked;
     if (!this.deps.format.ttlEnabled && pairs.some((pair) => pair.ttl !== 0n)) {
@@ -89,9 +83,8 @@ export class RawWrites {
     ctx: RequestContext,
     cf: string,
     keys: readonly Uint8Array[],
-    options: { readonly command: RawCommand; readonly forCas: boolean },
+    command: RawCommand,
   ): Promise<Reply<void>> {
-    const command = options.forCas ? "raw_atomic_store" : options.command;
     const checked = this.checkForm(command, ctx, cf, keys);
     if (!checked.ok) return checked;
     const changes = (from: number, to: number): Change[] =>

@@ -51,7 +51,7 @@ if (present) {
       value: utf8(`v${i}`),
       ttl: 0n,
     }));
-    assert.ok((await store.storage.raw.batchPut(ctx, "", pairs, false)).ok);
+    assert.ok((await store.storage.raw.batchPut(ctx, "", pairs)).ok);
     const range = { startKey: utf8(""), endKey: utf8("") };
     const scans = Array.from({ length: 100 }, (_, i) =>
       i % 4 === 0

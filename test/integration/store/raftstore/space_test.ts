@@ -66,13 +66,13 @@ class Store {
     for (let at = 0; at < ids.length; at += step) {
       const part = ids.slice(at, at + step);
       const pairs = part.map((i) => ({ key: keyOf(i), value: randomBytes(valueBytes), ttl }));
-      assert.ok((await store.storage.raw.batchPut(ctx, "", pairs, false)).ok);
+      assert.ok((await store.storage.raw.batchPut(ctx, "", pairs)).ok);
     }
   }
 
   async delete(ids: readonly number[]): Promise<void> {
     const { ctx, store } = this.fixture;
-    assert.ok((await store.storage.raw.batchDelete(ctx, "", ids.map(keyOf), false)).ok);
+    assert.ok((await store.storage.raw.batchDelete(ctx, "", ids.map(keyOf))).ok);
   }
 
   async deleteAll(): Promise<void> {

@@ -49,7 +49,7 @@ if (binding === "rocksdb" || requires("librocksdb", librocksdbPresent)) {
       const got = await store.storage.raw.get(ctx, cf, utf8(key));
       assert.is(got.ok && got.value && utf8Decode(got.value), value, `${cf} ${key}`);
     }
-    await store.storage.raw.put(ctx, "", { key: utf8("new"), value: utf8("1"), ttl: 0n }, false);
+    await store.storage.raw.put(ctx, "", { key: utf8("new"), value: utf8("1"), ttl: 0n });
     await store.stop();
     await engine.close();
   });

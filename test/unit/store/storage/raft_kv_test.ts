@@ -100,7 +100,7 @@ const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 test("under the lease a read answers in its turn; without it, it asks the log", async () => {
   await withRegions(async ({ storage, regions, left, ctx }) => {
-    assert.ok((await storage.raw.put(ctx, "", pair("k", "1"), false)).ok);
+    assert.ok((await storage.raw.put(ctx, "", pair("k", "1"))).ok);
     const local = storage.raw.get(ctx, "", KEY);
     assert.not.instance(local, Promise);
     left.hasLease = false;
@@ -121,7 +121,7 @@ test("a read sees what its answer finds, not what was there when it asked", asyn
   await withRegions(async ({ storage, regions, left, ctx }) => {
     left.hasLease = false;
     regions.holds = true;
-    const put = storage.raw.put(ctx, "", pair("k", "1"), false);
+    const put = storage.raw.put(ctx, "", pair("k", "1"));
     const read = storage.raw.get(ctx, "", KEY);
     const scan = storage.raw.scan(ctx, "", scanAll);
     await turn();
@@ -136,12 +136,12 @@ test("a read sees what its answer finds, not what was there when it asked", asyn
 
 test("a follower: NotLeader with a hint, replica reads by the log, stale reads at once", async () => {
   await withRegions(async ({ storage, regions, left, ctx }) => {
-    await storage.raw.put(ctx, "", pair("k", "1"), false);
+    await storage.raw.put(ctx, "", pair("k", "1"));
     regions.depose(left);
     for (const reply of [
       await storage.raw.get(ctx, "", KEY),
-      await storage.raw.put(ctx, "", pair("k", "2"), false),
-      await storage.raw.put({ ...ctx, replicaRead: true }, "", pair("k", "2"), false),
+      await storage.raw.put(ctx, "", pair("k", "2")),
+      await storage.raw.put({ ...ctx, replicaRead: true }, "", pair("k", "2")),
       await storage.raw.scan(ctx, "", scanAll),
       await storage.raw.compareAndSwap(
         { ...ctx, replicaRead: true, staleRead: true },
@@ -181,7 +181,7 @@ test("a follower: NotLeader with a hint, replica reads by the log, stale reads a
 
 test("a region that changes while a read waits is checked again", async () => {
   await withRegions(async ({ storage, regions, left, ctx }) => {
-    await storage.raw.put(ctx, "", pair("k", "1"), false);
+    await storage.raw.put(ctx, "", pair("k", "1"));
     left.hasLease = false;
     regions.holds = true;
     const read = storage.raw.get(ctx, "", KEY);
@@ -204,15 +204,15 @@ test("what a peer cannot take: busy, or not found", async () => {
   await withRegions(
     async ({ storage, regions, left, ctx }) => {
       regions.sendResult = "full";
-      const busy = errorOf(await storage.raw.put(ctx, "", pair("k", "1"), false));
+      const busy = errorOf(await storage.raw.put(ctx, "", pair("k", "1")));
       assert.is(busy.kind === "serverIsBusy" && busy.reason, "raftstore is busy");
       left.hasLease = false;
       assert.is(errorOf(await storage.raw.get(ctx, "", KEY)).kind, "serverIsBusy");
       regions.sendResult = "closed";
       assert.is(errorOf(await storage.raw.get(ctx, "", KEY)).kind, "regionNotFound");
-      assert.is(errorOf(await storage.raw.put(ctx, "", pair("k", "1"), false)).kind, "regionNotFound");
+      assert.is(errorOf(await storage.raw.put(ctx, "", pair("k", "1"))).kind, "regionNotFound");
       regions.sendResult = "sent";
-      assert.ok((await storage.raw.put(ctx, "", pair("k", "1"), false)).ok, "the quota was given back");
+      assert.ok((await storage.raw.put(ctx, "", pair("k", "1"))).ok, "the quota was given back");
     },
     { schedulerPendingWriteThresholdBytes: 20 },
   );
@@ -225,7 +225,7 @@ for (const [steps, outcome] of [
 ] as const) {
   test(`CAS, ${steps === 3 ? "a new leader" : `${steps} terms later`}: ${outcome}`, async () => {
     await withRegions(async ({ storage, regions, left, ctx }) => {
-      await storage.raw.put(ctx, "", pair("k", "1"), false);
+      await storage.raw.put(ctx, "", pair("k", "1"));
       regions.holds = true;
       const cas = storage.raw.compareAndSwap(ctx, "", KEY, utf8("1"), utf8("2"), 0n, false);
       await turn();
@@ -256,8 +256,8 @@ test("CAS without a lease reads by the log, and still one of two wins", async ()
 test("scans, ranges and keys end at the region's bounds", async () => {
   await withRegions(async ({ storage, regions, left, right, ctx }) => {
     const rightCtx = regions.context(right);
-    for (const key of ["a", "l"]) await storage.raw.put(ctx, "", pair(key, "1"), false);
-    for (const key of ["m", "z"]) await storage.raw.put(rightCtx, "", pair(key, "1"), false);
+    for (const key of ["a", "l"]) await storage.raw.put(ctx, "", pair(key, "1"));
+    for (const key of ["m", "z"]) await storage.raw.put(rightCtx, "", pair(key, "1"));
     const keysOf = async (context: RequestContext, more: object): Promise<string> => {
       const reply = await storage.raw.scan(context, "", { ...scanAll, ...more });
       return reply.ok ? reply.value.map(({ key }) => utf8Decode(key)).join("") : errorOf(reply).kind;
@@ -271,7 +271,7 @@ test("scans, ranges and keys end at the region's bounds", async () => {
     assert.is(await keysOf(ctx, down), "keyNotInRegion");
     const sum = await storage.raw.checksum(ctx, [{ startKey: utf8("a"), endKey: utf8("zz") }]);
     assert.is(sum.ok && sum.value.totalKvs, 2n);
-    const outside = await storage.raw.put(ctx, "", pair("m", "1"), false);
+    const outside = await storage.raw.put(ctx, "", pair("m", "1"));
     assert.is(errorOf(outside).kind, "keyNotInRegion");
     const batch = await storage.raw.batchGet(ctx, "", [utf8("a"), utf8("z")]);
     assert.is(errorOf(batch).kind, "keyNotInRegion");
@@ -286,13 +286,13 @@ test("scans, ranges and keys end at the region's bounds", async () => {
 test("without cheap range deletes, other writes pass between the slices of a large one", async () => {
   await withRegions(async ({ storage, ctx }) => {
     const pairs = Array.from({ length: 7000 }, (_, i) => pair(`k${1000 + i}`, "v"));
-    await storage.raw.batchPut(ctx, "", [pair("a", "v"), ...pairs, pair("l", "v")], false);
+    await storage.raw.batchPut(ctx, "", [pair("a", "v"), ...pairs, pair("l", "v")]);
     const has = async (key: string): Promise<boolean> => {
       const reply = await storage.raw.get(ctx, "", utf8(key));
       return reply.ok && reply.value !== undefined;
     };
     const deleted = storage.raw.deleteRange(ctx, "", utf8("b"), utf8("l"));
-    assert.ok((await storage.raw.put(ctx, "", pair("k1000", "later"), false)).ok);
+    assert.ok((await storage.raw.put(ctx, "", pair("k1000", "later"))).ok);
     assert.ok(await has("k7999"), "the put has not waited for the whole range");
     assert.ok((await deleted).ok);
     const sum = await storage.raw.checksum(ctx, [{ startKey: utf8("a"), endKey: utf8("m") }]);
@@ -304,7 +304,7 @@ test("without cheap range deletes, other writes pass between the slices of a lar
 test("a snapshot keeps the bounds that its region had", async () => {
   await withRegions(async ({ storage, left, ctx }) => {
     const pairs = Array.from({ length: 600 }, (_, i) => pair(`k${1000 + i}`, "v"));
-    await storage.raw.batchPut(ctx, "", pairs, false);
+    await storage.raw.batchPut(ctx, "", pairs);
     const scan = storage.raw.batchScan(
       ctx,
       "",
@@ -325,19 +325,19 @@ test("the TTL pass: the leader deletes through the log, beside writes of other r
   await withRegions(
     async ({ storage, regions, left, right, clock, ctx }) => {
       const rightCtx = regions.context(right);
-      await storage.raw.put(ctx, "", pair("a", "old", 1n), false);
-      await storage.raw.put(rightCtx, "", pair("z", "old", 1n), false);
+      await storage.raw.put(ctx, "", pair("a", "old", 1n));
+      await storage.raw.put(rightCtx, "", pair("z", "old", 1n));
       clock.advance(1000);
       regions.depose(right);
       regions.holds = true;
       const writes = regions.sent.length;
-      const early = storage.raw.put(ctx, "", pair("b", "1"), false);
+      const early = storage.raw.put(ctx, "", pair("b", "1"));
       const pass = storage.ttlChecker.runOnce();
       await turn();
       // Its read is a step of the next turn.
       await turn();
       // The pass waits for the write of its region; a later one waits for the pass.
-      const late = storage.raw.put(ctx, "", pair("a", "new"), false);
+      const late = storage.raw.put(ctx, "", pair("a", "new"));
       await turn();
       assert.is(regions.sent.length, writes + 1, "the barrier holds");
       regions.deliver();
@@ -421,7 +421,7 @@ for (const rightDerive of [true, false]) {
         assert.is(await told(1), "2 11 10");
         assert.is(await told(2), "2 11", "one split behind");
         assert.is(await told(4), "2", "a client that is ahead learns nothing");
-        assert.is(errorOf(await storage.raw.put(ctx, "", pair("k", "1"), false)).kind, "epochNotMatch");
+        assert.is(errorOf(await storage.raw.put(ctx, "", pair("k", "1"))).kind, "epochNotMatch");
         right.region = { ...right.region, version: 9 };
         assert.is(await told(0, regions.context(right)), rightDerive ? "3 2 11 10" : "3");
       },
@@ -465,13 +465,13 @@ test("ReadIndex: by the leader's log, or by a follower's question", async () => 
 test("an engine that lags: writes wait or are refused, deletes go on, a stop answers them", async () => {
   await withRegions(async ({ storage, regions, timers, press, ctx }) => {
     storage.start();
-    const put = (key: string, bytes = 1) => storage.raw.put(ctx, "", pair(key, "v".repeat(bytes)), false);
+    const put = (key: string, bytes = 1) => storage.raw.put(ctx, "", pair(key, "v".repeat(bytes)));
     press({ ...NO_PRESSURE, level0Files: 21 });
     timers.advance(1000);
     for (let i = 0; i < 40; i++) timers.advance(1000);
     const quarter = 16 * 1024;
     const sent = regions.sent.length;
-    const writes = [put("a", quarter), put("b", quarter), storage.raw.delete(ctx, "", KEY, false)];
+    const writes = [put("a", quarter), put("b", quarter), storage.raw.delete(ctx, "", KEY)];
     await turn();
     assert.is(regions.sent.length - sent, 2, "b waits for its time, the delete does not");
     timers.advance(1000);
@@ -479,7 +479,7 @@ test("an engine that lags: writes wait or are refused, deletes go on, a stop ans
     press({ ...NO_PRESSURE, pendingCompactionBytes: 2 ** 40 });
     timers.advance(1000);
     assert.is(errorOf(await put("c")).kind, "serverIsBusy");
-    assert.ok((await storage.raw.delete(ctx, "", KEY, false)).ok);
+    assert.ok((await storage.raw.delete(ctx, "", KEY)).ok);
     press({ ...NO_PRESSURE, level0Files: 21 });
     timers.advance(1000);
     const held = [put("d", quarter), put("e")];
@@ -496,12 +496,12 @@ test("in API V2, a delete waits behind an older version that flow control delays
     async ({ storage, regions, timers, press, right }) => {
       storage.start();
       const ctx = { ...regions.context(right), apiVersion: 2 };
-      const put = (key: string) => storage.raw.put(ctx, "", pair(key, "v".repeat(16 * 1024)), false);
+      const put = (key: string) => storage.raw.put(ctx, "", pair(key, "v".repeat(16 * 1024)));
       press({ ...NO_PRESSURE, level0Files: 21 });
       timers.advance(41_000);
       assert.ok((await put("ra")).ok);
       const sent = regions.sent.length;
-      const writes = [put("rb"), storage.raw.delete(ctx, "", utf8("rb"), false)];
+      const writes = [put("rb"), storage.raw.delete(ctx, "", utf8("rb"))];
       await turn();
       assert.equal([regions.sent.length - sent, storage.running], [0, 2]);
       timers.advance(1000);

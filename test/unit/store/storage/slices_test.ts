@@ -20,9 +20,9 @@ async function filled(apiVersion: 0 | 1 | 2, rounds: number): Promise<Fixture> {
     value: valueAt(i),
     ttl: 0n,
   }));
-  for (let round = 0; round < rounds; round++) await raw.batchPut(fixture.ctx, "", all, false);
+  for (let round = 0; round < rounds; round++) await raw.batchPut(fixture.ctx, "", all);
   const dead = all.filter((_, i) => i % 7 === 0).map(({ key }) => key);
-  await raw.batchDelete(fixture.ctx, "", dead, false);
+  await raw.batchDelete(fixture.ctx, "", dead);
   return fixture;
 }
 
@@ -118,7 +118,7 @@ test("a long scan yields, and does not see what is written while it runs", async
     value: utf8("old"),
     ttl: 0n,
   }));
-  await raw.batchPut(fixture.ctx, "", pairs, false);
+  await raw.batchPut(fixture.ctx, "", pairs);
   let turns = 0;
   let running = true;
   const scanning = scan(fixture, {}).finally(() => {
@@ -128,7 +128,6 @@ test("a long scan yields, and does not see what is written while it runs", async
     fixture.ctx,
     "",
     pairs.map((pair) => ({ ...pair, value: utf8("new") })),
-    false,
   );
   while (running) {
     turns++;

@@ -10,7 +10,7 @@ const pair = (key: string, value: string) => ({ key: utf8(key), value: utf8(valu
 
 test("a first start serves raw commands and tells PD", async () => {
   const { store, pd, ctx } = await startFixture();
-  assert.equal(await store.storage.raw.put(ctx, "", pair("a", "1"), false), {
+  assert.equal(await store.storage.raw.put(ctx, "", pair("a", "1")), {
     ok: true,
     value: undefined,
   });
@@ -23,7 +23,7 @@ test("a first start serves raw commands and tells PD", async () => {
 
 test("a second start finds its identity, region and data", async () => {
   const first = await startFixture();
-  await first.store.storage.raw.put(first.ctx, "", pair("a", "1"), false);
+  await first.store.storage.raw.put(first.ctx, "", pair("a", "1"));
   await first.store.stop();
   const { engine, pd } = first;
   const ids = pd.calls.filter((call) => call === "allocId").length;
@@ -70,14 +70,14 @@ test("a store that joins a bootstrapped cluster starts without a region", async 
 test("a stopped store refuses with TiKV's words and leaves the engine closable", async () => {
   const { store, ctx, engine } = await startFixture();
   await store.stop();
-  const refused = await store.storage.raw.put(ctx, "", pair("a", "1"), false);
+  const refused = await store.storage.raw.put(ctx, "", pair("a", "1"));
   assert.is(!refused.ok && refused.error.type === "region" && refused.error.error.message, "TiKV is Closing");
   await engine.close();
 });
 
 test("a region without a quorum does not hold up the stop; what waits is answered", async () => {
   const { store, ctx, engine, pd } = await startFixture();
-  const put = () => store.storage.raw.put(ctx, "", pair("a", "1"), false);
+  const put = () => store.storage.raw.put(ctx, "", pair("a", "1"));
   assert.ok((await put()).ok);
   await eventually("PD knows the region", () => pd.regionHeartbeats.length > 0);
   const [region] = store.regions();

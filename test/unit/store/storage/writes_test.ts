@@ -33,7 +33,7 @@ test("over the pending-write threshold the answer is ServerIsBusy, and later wri
   await withStore({ storage }, async ({ store, ctx }) => {
     const { raw } = store.storage;
     const value = "v".repeat(600);
-    const replies = await Promise.all(["a", "b", "c", "d"].map((key) => raw.put(ctx, "", pair(key, value), false)));
+    const replies = await Promise.all(["a", "b", "c", "d"].map((key) => raw.put(ctx, "", pair(key, value))));
     // 600 are under way when the second asks: it is let in, as in TiKV; the third is not.
     assert.equal(
       replies.map((reply) => reply.ok),
@@ -45,7 +45,7 @@ test("over the pending-write threshold the answer is ServerIsBusy, and later wri
       reason: "scheduler is busy",
       backoffMs: 0,
     });
-    assert.ok((await raw.put(ctx, "", pair("c", value), false)).ok);
+    assert.ok((await raw.put(ctx, "", pair("c", value))).ok);
     const refused = await raw.get(ctx, "", utf8("d"));
     assert.ok(refused.ok && refused.value === undefined, "a refused write leaves nothing");
   });
@@ -54,9 +54,7 @@ test("over the pending-write threshold the answer is ServerIsBusy, and later wri
 test("writes that arrive while one syncs share the next sync", async () => {
   await withStore({}, async ({ store, ctx, engine }) => {
     const before = engine.stats();
-    const writes = Array.from({ length: 100 }, (_, i) =>
-      store.storage.raw.put(ctx, "", pair(`k${i}`, "v"), i % 2 === 0),
-    );
+    const writes = Array.from({ length: 100 }, (_, i) => store.storage.raw.put(ctx, "", pair(`k${i}`, "v")));
     await Promise.all(writes);
     const after = engine.stats();
     // One entry of the log holds many, and applying them is one batch.
@@ -68,7 +66,7 @@ test("writes that arrive while one syncs share the next sync", async () => {
 test("an answered write is synced, and is there at once", async () => {
   await withStore({}, async ({ store, ctx, engine }) => {
     const { syncs } = engine.stats();
-    await store.storage.raw.put(ctx, "", pair("a", "1"), false);
+    await store.storage.raw.put(ctx, "", pair("a", "1"));
     assert.is(engine.stats().syncs, syncs + 1);
     const got = await store.storage.raw.get(ctx, "", utf8("a"));
     assert.is(got.ok && got.value && utf8Decode(got.value), "1");
@@ -106,7 +104,7 @@ test("puts marked for CAS wait for a CAS on their key", async () => {
     const key = utf8("k");
     const [cas, put] = await Promise.all([
       raw.compareAndSwap(ctx, "", key, undefined, utf8("cas"), 0n, false),
-      raw.put(ctx, "", pair("k", "put"), true),
+      raw.put(ctx, "", pair("k", "put")),
     ]);
     assert.ok(cas.ok && cas.value.swapped && put.ok);
     const got = await raw.get(ctx, "", key);
@@ -121,10 +119,10 @@ test("a full disk refuses puts, lets deletes pass, and heals without a restart",
   const storage = { reserveSpaceBytes: 100 };
   await withStore({ storage, clock, deps, dataDir: "/data" }, async ({ store, ctx }) => {
     const { raw, batch } = store.storage;
-    assert.ok((await raw.put(ctx, "", pair("a", "1"), false)).ok, "almost full still writes");
+    assert.ok((await raw.put(ctx, "", pair("a", "1"))).ok, "almost full still writes");
     available = 50;
     clock.ms += 1000;
-    const full = regionErrorOf(await raw.put(ctx, "", pair("b", "1"), false));
+    const full = regionErrorOf(await raw.put(ctx, "", pair("b", "1")));
     assert.equal(full, {
       kind: "diskFull",
       message:
@@ -138,13 +136,13 @@ test("a full disk refuses puts, lets deletes pass, and heals without a restart",
     const view = batch.region(Number(ctx.regionId)) as RegionView;
     assert.is(regionErrorOf(await batch.writeBytes(view, bytes.bytes())).kind, "diskFull");
     assert.ok((await raw.get(ctx, "", utf8("a"))).ok);
-    assert.ok((await raw.delete(ctx, "", utf8("a"), false)).ok);
+    assert.ok((await raw.delete(ctx, "", utf8("a"))).ok);
     available = 10;
     clock.ms += 1000;
-    assert.is(regionErrorOf(await raw.delete(ctx, "", utf8("a"), false)).kind, "diskFull");
+    assert.is(regionErrorOf(await raw.delete(ctx, "", utf8("a"))).kind, "diskFull");
     available = 500;
     clock.ms += 1000;
-    assert.ok((await raw.put(ctx, "", pair("b", "1"), false)).ok);
+    assert.ok((await raw.put(ctx, "", pair("b", "1"))).ok);
   });
 });
 
@@ -174,7 +172,7 @@ test("unsafe destroy range: TiKV's bounds, all data CFs, no region checks", asyn
     const { raw } = store.storage;
     for (const cf of ["default", "lock", "write"]) {
       for (const key of ["a", "b", "c", "d"]) {
-        await raw.put(ctx, cf, { key: utf8(`${key}0`), value: utf8("v"), ttl: 0n }, false);
+        await raw.put(ctx, cf, { key: utf8(`${key}0`), value: utf8("v"), ttl: 0n });
       }
     }
     assert.ok((await store.storage.unsafeDestroyRange(utf8("b"), utf8("d"))).ok);
@@ -198,13 +196,13 @@ test("unsafe destroy range: TiKV's bounds, all data CFs, no region checks", asyn
 test("V2 without timestamps from PD: busy, then well", async () => {
   await withStore({ storage: { apiVersion: 2 } }, async ({ store, ctx, pd }) => {
     pd.answers.set("getTimestamps", { kind: "unavailable", message: "no leader" });
-    const refused = await store.storage.raw.put(ctx, "", pair("ra", "1"), false);
+    const refused = await store.storage.raw.put(ctx, "", pair("ra", "1"));
     const error = regionErrorOf(refused);
     assert.is(error.kind === "serverIsBusy" && error.reason, "causal timestamp: no leader");
     pd.answers.clear();
-    assert.ok((await store.storage.raw.put(ctx, "", pair("ra", "1"), false)).ok);
+    assert.ok((await store.storage.raw.put(ctx, "", pair("ra", "1"))).ok);
     const calls = pd.calls.filter((call) => call === "getTimestamps").length;
-    await Promise.all(Array.from({ length: 100 }, (_, i) => store.storage.raw.put(ctx, "", pair("ra", `${i}`), false)));
+    await Promise.all(Array.from({ length: 100 }, (_, i) => store.storage.raw.put(ctx, "", pair("ra", `${i}`))));
     assert.is(pd.calls.filter((call) => call === "getTimestamps").length, calls);
     const got = await store.storage.raw.get(ctx, "", utf8("ra"));
     assert.equal(got.ok && got.value, utf8("99"));
@@ -213,7 +211,7 @@ test("V2 without timestamps from PD: busy, then well", async () => {
 
 test("stop answers the writes under way", async () => {
   const { store, ctx, engine } = await startFixture();
-  const writes = Array.from({ length: 50 }, (_, i) => store.storage.raw.put(ctx, "", pair(`k${i}`, "v"), i % 3 === 0));
+  const writes = Array.from({ length: 50 }, (_, i) => store.storage.raw.put(ctx, "", pair(`k${i}`, "v")));
   await store.stop();
   const replies = await Promise.all(writes);
   for (const reply of replies) {

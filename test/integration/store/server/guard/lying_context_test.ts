@@ -53,14 +53,14 @@ test("20,000 lying contexts through the storage: no write is accepted, the data 
   const { store, engine, ctx } = await startFixture();
   const { raw } = store.storage;
   const key = utf8("k");
-  await raw.put(ctx, "", { key, value: utf8("true"), ttl: 0n }, false);
+  await raw.put(ctx, "", { key, value: utf8("true"), ttl: 0n });
   const before = contentOf(engine);
   const kinds = new Map<string, number>();
   const pair = { key, value: utf8("lie"), ttl: 0n };
   const writes = [
-    (lie: RequestContext) => raw.put(lie, "", pair, false),
-    (lie: RequestContext) => raw.delete(lie, "", key, false),
-    (lie: RequestContext) => raw.batchPut(lie, "", [pair], false),
+    (lie: RequestContext) => raw.put(lie, "", pair),
+    (lie: RequestContext) => raw.delete(lie, "", key),
+    (lie: RequestContext) => raw.batchPut(lie, "", [pair]),
     (lie: RequestContext) => raw.deleteRange(lie, "", utf8("a"), utf8("z")),
     (lie: RequestContext) => raw.compareAndSwap(lie, "", key, utf8("true"), utf8("lie"), 0n, false),
   ];

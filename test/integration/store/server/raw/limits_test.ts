@@ -34,7 +34,7 @@ async function fill(served: Served, count: number, value: Uint8Array): Promise<v
       value,
       ttl: 0n,
     }));
-    assert.ok((await raw.batchPut(served.fixture.ctx, "", pairs, false)).ok);
+    assert.ok((await raw.batchPut(served.fixture.ctx, "", pairs)).ok);
   }
 }
 

@@ -1,7 +1,6 @@
 /** No swap undoes an acknowledged raw write. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ok } from "../../../../../src/base/index.js";
 import { assembleParts, connectParts } from "../../../../../src/client/connect.js";
 import { type Client, connect } from "../../../../../src/client/index.js";
 import { RAW_CLIENT_DEFAULTS } from "../../../../../src/client/options/client.js";
@@ -56,7 +55,7 @@ for (const [mode, config] of Object.entries(MODES)) {
   });
 }
 
-test("the client asks for latches only on a store that needs them, such as TiKV", async () => {
+test("the client sets for_cas for every store, because one may go back to 0.7.0", async () => {
   const { cluster, stop } = await startTxnCluster();
   const options = { ...RAW_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints: cluster.pdEndpoints };
   const real = await connectParts(options, "raw");
@@ -71,15 +70,7 @@ test("the client asks for latches only on a store that needs them, such as TiKV"
     return wire.requests.map(({ request }) => "forCas" in request && request.forCas);
   };
   try {
-    assert.equal(await flags(), [false, false, false, false]);
-    const getStore = real.pd.getStore.bind(real.pd);
-    for (const gitHash of ["a2c58c94", "rutile-0.7.0+write-ids"]) {
-      real.pd.getStore = async (id) => {
-        const reply = await getStore(id);
-        return reply.ok && reply.value ? ok({ ...reply.value, gitHash }) : reply;
-      };
-      assert.equal(await flags(), [true, true, true, true], gitHash);
-    }
+    assert.equal(await flags(), [true, true, true, true]);
   } finally {
     real.rpc.close();
     real.pd.close();

@@ -33,7 +33,7 @@ async function put(store: Fixture["store"], key: string, value: string): Promise
   for (let attempt = 0; attempt < 100; attempt++) {
     const ctx = contextOf(regionOf(store, key), 1);
     const pair = { key: utf8(key), value: utf8(value), ttl: 0n };
-    const reply = await store.storage.raw.put(ctx, "", pair, false);
+    const reply = await store.storage.raw.put(ctx, "", pair);
     if (reply.ok) return;
     const { type } = reply.error;
     assert.is(type, "region", `the store refuses ${key} by ${type}`);

@@ -24,7 +24,7 @@ test("the first heartbeats carry size, flow, interval and start time", async () 
   assert.is(stats?.available, 700);
   assert.is(stats?.startTime, 1_700_000_000);
   assert.equal(stats?.interval, { start: 1_700_000_000, end: 1_700_000_000 });
-  await store.storage.raw.put(ctx, "", { key: utf8("a"), value: utf8("1"), ttl: 0n }, false);
+  await store.storage.raw.put(ctx, "", { key: utf8("a"), value: utf8("1"), ttl: 0n });
   await store.stop();
   await engine.close();
 });

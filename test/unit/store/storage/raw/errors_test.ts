@@ -25,11 +25,10 @@ const COMMANDS: Readonly<Record<string, Call>> = {
   raw_get: (raw, ctx, cf) => raw.get(ctx, cf, KEY),
   raw_batch_get: (raw, ctx, cf) => raw.batchGet(ctx, cf, [KEY]),
   raw_get_key_ttl: (raw, ctx, cf) => raw.getKeyTtl(ctx, cf, KEY),
-  raw_put: (raw, ctx, cf) => raw.put(ctx, cf, pair(KEY), false),
-  raw_batch_put: (raw, ctx, cf) => raw.batchPut(ctx, cf, [pair(KEY)], false),
-  raw_atomic_store: (raw, ctx, cf) => raw.put(ctx, cf, pair(KEY), true),
-  raw_delete: (raw, ctx, cf) => raw.delete(ctx, cf, KEY, false),
-  raw_batch_delete: (raw, ctx, cf) => raw.batchDelete(ctx, cf, [KEY], false),
+  raw_put: (raw, ctx, cf) => raw.put(ctx, cf, pair(KEY)),
+  raw_batch_put: (raw, ctx, cf) => raw.batchPut(ctx, cf, [pair(KEY)]),
+  raw_delete: (raw, ctx, cf) => raw.delete(ctx, cf, KEY),
+  raw_batch_delete: (raw, ctx, cf) => raw.batchDelete(ctx, cf, [KEY]),
   raw_delete_range: (raw, ctx, cf) => raw.deleteRange(ctx, cf, RANGE.startKey, RANGE.endKey),
   raw_scan: (raw, ctx, cf) => raw.scan(ctx, cf, SCAN),
   raw_batch_scan: (raw, ctx, cf) => raw.batchScan(ctx, cf, [RANGE], 10, { keyOnly: false, reverse: false }),
@@ -118,9 +117,9 @@ test("every command with a CF: reads meet the region first, writes the CF", asyn
 test("a TTL where there is none", async () => {
   await withStore({ apiVersion: API_VERSION.V1 }, async (raw, ctx) => {
     const text = "ttl is not enabled, but get put request with ttl";
-    assert.is(show(errorOf(await raw.put(ctx, "", pair(KEY, 1n), false))), text);
-    assert.is(show(errorOf(await raw.put(ctx, "", pair(KEY, 1n), true))), text);
-    assert.is(show(errorOf(await raw.batchPut(ctx, "", [pair(KEY), pair(KEY, 1n)], false))), text);
+    assert.is(show(errorOf(await raw.put(ctx, "", pair(KEY, 1n)))), text);
+    assert.is(show(errorOf(await raw.put(ctx, "", pair(KEY, 1n)))), text);
+    assert.is(show(errorOf(await raw.batchPut(ctx, "", [pair(KEY), pair(KEY, 1n)]))), text);
     const cas = await raw.compareAndSwap(ctx, "", KEY, undefined, utf8("v"), 1n, false);
     assert.is(show(errorOf(cas)), text);
     assert.is(show(errorOf(await raw.getKeyTtl(ctx, "", KEY))), "get ttl on non-ttl store");
@@ -131,11 +130,11 @@ test("keys: the longest one fits, one byte more does not; the empty key is a key
   await withStore({ maxKeySizeBytes: 16 }, async (raw, ctx) => {
     const long = new Uint8Array(17);
     const text = "max key size exceeded, size: 17, limit: 16";
-    assert.ok((await raw.put(ctx, "", pair(new Uint8Array(16)), false)).ok);
-    assert.is(show(errorOf(await raw.put(ctx, "", pair(long), false))), text);
-    assert.is(show(errorOf(await raw.batchDelete(ctx, "", [KEY, long], false))), text);
+    assert.ok((await raw.put(ctx, "", pair(new Uint8Array(16)))).ok);
+    assert.is(show(errorOf(await raw.put(ctx, "", pair(long)))), text);
+    assert.is(show(errorOf(await raw.batchDelete(ctx, "", [KEY, long]))), text);
     assert.is(show(errorOf(await raw.deleteRange(ctx, "", KEY, long))), text);
-    assert.ok((await raw.put(ctx, "", pair(new Uint8Array(0)), false)).ok);
+    assert.ok((await raw.put(ctx, "", pair(new Uint8Array(0)))).ok);
     const empty = await raw.get(ctx, "", new Uint8Array(0));
     assert.equal(empty.ok && empty.value, utf8("v"));
   });
@@ -144,7 +143,7 @@ test("keys: the longest one fits, one byte more does not; the empty key is a key
 test("a command larger than a raft entry", async () => {
   await withStore({ raftEntryMaxSizeBytes: 1000, schedulerPendingWriteThresholdBytes: 10_000 }, async (raw, ctx) => {
     const large = { key: KEY, value: new Uint8Array(1000), ttl: 0n };
-    const error = errorOf(await raw.put(ctx, "", large, false));
+    const error = errorOf(await raw.put(ctx, "", large));
     assert.is(show(error), "region: raftEntryTooLarge");
     assert.match(
       error.type === "region" ? error.error.message : "",
@@ -155,7 +154,7 @@ test("a command larger than a raft entry", async () => {
 
 test("ranges: an inverted scan is empty, an inverted delete range is refused", async () => {
   await withStore({}, async (raw, ctx) => {
-    await raw.put(ctx, "", pair(KEY), false);
+    await raw.put(ctx, "", pair(KEY));
     const scan = await raw.scan(ctx, "", { ...SCAN, startKey: utf8("z"), endKey: utf8("a") });
     assert.equal(scan, { ok: true, value: [] });
     const same = await raw.scan(ctx, "", { ...SCAN, startKey: KEY, endKey: KEY });
@@ -173,7 +172,7 @@ test("ranges: an inverted scan is empty, an inverted delete range is refused", a
 test("open ends reach the last key; a reverse scan from the empty key is empty", async () => {
   await withStore({}, async (raw, ctx) => {
     const last = Uint8Array.of(0xff, 0xff);
-    await raw.put(ctx, "", pair(last), false);
+    await raw.put(ctx, "", pair(last));
     const open = { ...SCAN, startKey: utf8(""), endKey: utf8("") };
     const forward = await raw.scan(ctx, "", open);
     assert.is(forward.ok && forward.value.length, 1);
@@ -191,7 +190,7 @@ test("open ends reach the last key; a reverse scan from the empty key is empty",
 test("V1 keeps its column families apart", async () => {
   await withStore({}, async (raw, ctx) => {
     for (const cf of ["", "lock", "write"]) {
-      await raw.put(ctx, cf, { key: KEY, value: utf8(`in ${cf}`), ttl: 0n }, false);
+      await raw.put(ctx, cf, { key: KEY, value: utf8(`in ${cf}`), ttl: 0n });
     }
     for (const [cf, value] of [
       ["default", "in "],

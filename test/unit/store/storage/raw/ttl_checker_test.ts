@@ -76,7 +76,7 @@ for (const apiVersion of [1, 2] as const) {
       const pairs = Array.from({ length: 1000 }, (_, i) =>
         pair(`rk${String(i).padStart(4, "0")}`, "v", i % 3 === 0 ? 0n : BigInt(i % 3) * 10n),
       );
-      await store.storage.raw.batchPut(ctx, "", pairs, false);
+      await store.storage.raw.batchPut(ctx, "", pairs);
       await runPass(store);
       assert.is(dataCount(fixture), 1000);
       clock.advance(10_000);
@@ -96,10 +96,10 @@ for (const apiVersion of [1, 2] as const) {
       async ({ store, ctx }, clock) => {
         const { raw } = store.storage;
         for (let round = 0; round < 24; round++) {
-          await raw.put(ctx, "", pair("rk", "old", 1n), false);
+          await raw.put(ctx, "", pair("rk", "old", 1n));
           clock.advance(1000);
           // The put comes before the pass, or at different moments of it; plain or for CAS.
-          const put = (): Promise<unknown> => raw.put(ctx, "", pair("rk", "new", 0n), round % 2 === 0);
+          const put = (): Promise<unknown> => raw.put(ctx, "", pair("rk", "new", 0n));
           const early = round % 3 === 0 ? put() : undefined;
           const pass = runPass(store);
           for (let i = 0; i < round % 8; i++) await Promise.resolve();
@@ -118,9 +118,9 @@ test("mode 2: old versions and tombstones go, the newest value stays", async () 
     const { store, ctx } = fixture;
     const { raw } = store.storage;
     for (let i = 0; i < 10; i++) {
-      await raw.batchPut(ctx, "", [pair("ra", `${i}`, 0n), pair("rb", `${i}`, 0n)], false);
+      await raw.batchPut(ctx, "", [pair("ra", `${i}`, 0n), pair("rb", `${i}`, 0n)]);
     }
-    await raw.delete(ctx, "", utf8("rb"), false);
+    await raw.delete(ctx, "", utf8("rb"));
     assert.is(dataCount(fixture), 21);
     await runPass(store);
     assert.is(dataCount(fixture), 1);
@@ -135,7 +135,7 @@ test("mode 2: timestamps that are ahead of the clock cost no value its life", as
   await withStore(2, async (fixture) => {
     const { store, ctx, pd } = fixture;
     const { raw } = store.storage;
-    for (const value of ["old", "new"]) await raw.put(ctx, "", pair("ra", value, 5n), false);
+    for (const value of ["old", "new"]) await raw.put(ctx, "", pair("ra", value, 5n));
     pd.nextTs = composeTs(BigInt(new FakeClock().nowMs() + 30_000), 0n);
     await runPass(store);
     const got = await raw.get(ctx, "", utf8("ra"));
@@ -148,9 +148,9 @@ test("mode 2: a key with more versions than a slice never shows an old one", asy
   await withStore(2, async (fixture, clock) => {
     const { store, ctx } = fixture;
     const { raw } = store.storage;
-    const writes = Array.from({ length: 600 }, (_, i) => raw.put(ctx, "", pair("ra", `${i}`, 0n), false));
+    const writes = Array.from({ length: 600 }, (_, i) => raw.put(ctx, "", pair("ra", `${i}`, 0n)));
     await Promise.all(writes);
-    await raw.put(ctx, "", pair("ra", "last", 1n), false);
+    await raw.put(ctx, "", pair("ra", "last", 1n));
     clock.advance(1000);
     for (let round = 0; round < 4; round++) {
       let running = true;
@@ -174,11 +174,11 @@ test("mode 1: the pass gets its moment under steady writes", async () => {
     async (fixture, clock) => {
       const { store, ctx } = fixture;
       const { raw } = store.storage;
-      await raw.put(ctx, "", pair("rk", "old", 1n), false);
+      await raw.put(ctx, "", pair("rk", "old", 1n));
       clock.advance(1000);
       let running = true;
       const writers = ["ra", "rb", "rc"].map(async (key) => {
-        while (running) assert.ok((await raw.put(ctx, "", pair(key, "v", 0n), false)).ok);
+        while (running) assert.ok((await raw.put(ctx, "", pair(key, "v", 0n))).ok);
       });
       let passed = false;
       const pass = runPass(store).then(() => {
@@ -200,11 +200,11 @@ test("mode 1: passes that are asked for together do not meet in a region", async
     async (fixture, clock) => {
       const { store, ctx } = fixture;
       const pairs = Array.from({ length: 1000 }, (_, i) => pair(`rk${i}`, "v", 1n));
-      await store.storage.raw.batchPut(ctx, "", pairs, false);
+      await store.storage.raw.batchPut(ctx, "", pairs);
       clock.advance(1000);
       const passes: Promise<unknown>[] = [];
       for (let i = 0; i < 20; i++) {
-        passes.push(store.storage.raw.put(ctx, "", pair("ra", "v", 1n), false), runPass(store));
+        passes.push(store.storage.raw.put(ctx, "", pair("ra", "v", 1n)), runPass(store));
         clock.advance(1000);
         await new Promise((resolve) => setImmediate(resolve));
       }
@@ -222,7 +222,7 @@ test("the pass runs by itself after the interval", async () => {
     storage: { apiVersion: 1, ttlCheckPollIntervalMs: 5 },
     clock,
   });
-  await fixture.store.storage.raw.put(fixture.ctx, "", pair("k", "v", 1n), false);
+  await fixture.store.storage.raw.put(fixture.ctx, "", pair("k", "v", 1n));
   clock.advance(1000);
   await eventually("the expired key is removed", () => dataCount(fixture) === 0);
   await fixture.store.stop();
@@ -243,7 +243,7 @@ test("the pass is due an interval after the last one, and goes on at its stored 
     await fixture.store.storage.runDuePasses();
     return dataCount(fixture);
   };
-  const put = (key: string) => fixture.store.storage.raw.put(fixture.ctx, "", pair(key, "v", 1n), false);
+  const put = (key: string) => fixture.store.storage.raw.put(fixture.ctx, "", pair(key, "v", 1n));
   await put("a");
   assert.equal([await leftAfter(7), await leftAfter(7)], [1, 0]);
   assert.is(toHex(engine.get("raft", recordKey) as Uint8Array), toHex(stamp()));

@@ -81,9 +81,9 @@ function openStore(engine: Engine, pd: FakePd) {
   const ctx = () => ({ ...regions.context(peer), apiVersion: 2 });
   return {
     ...{ regions, peer, storage, ctx, timers },
-    putForASecond: (key: string, value: string) => raw.put(ctx(), "", { ...pair(key, value), ttl: 1n }, false),
-    put: (key: string, value: string) => raw.put(ctx(), "", pair(key, value), false),
-    delete: (key: string) => raw.delete(ctx(), "", utf8(key), false),
+    putForASecond: (key: string, value: string) => raw.put(ctx(), "", { ...pair(key, value), ttl: 1n }),
+    put: (key: string, value: string) => raw.put(ctx(), "", pair(key, value)),
+    delete: (key: string) => raw.delete(ctx(), "", utf8(key)),
     swap: (key: string, from: string | undefined, to: string) =>
       raw.compareAndSwap(ctx(), "", utf8(key), from === undefined ? from : utf8(from), utf8(to), 0n, false),
     get: async (key: string) => {
@@ -226,7 +226,7 @@ test("a delete does not overtake a long batch, so the TTL pass may take its tomb
   await withStores(async ({ a, engine }) => {
     await a.put("rk", "first");
     const pairs = longBatch("rk", "rz");
-    const batch = a.storage.raw.batchPut(a.ctx(), "", pairs, false);
+    const batch = a.storage.raw.batchPut(a.ctx(), "", pairs);
     assert.ok((await a.delete("rk")).ok);
     assert.is(await a.get("rz"), "v");
     await Promise.all([batch, a.storage.ttlChecker.runOnce()]);
@@ -238,7 +238,7 @@ test("a delete does not overtake a long batch, so the TTL pass may take its tomb
 test("a long batch that is refused at its end lets the writes behind it go on, in order", async () => {
   await withStores(async ({ a }) => {
     a.peer.region = { ...a.peer.region, endKey: keyFromRaw(utf8("rm")) };
-    const batch = a.storage.raw.batchPut(a.ctx(), "", longBatch("rk", "rz"), false);
+    const batch = a.storage.raw.batchPut(a.ctx(), "", longBatch("rk", "rz"));
     const replies = await Promise.all([batch, a.put("rk", "1"), a.put("rz", "2"), a.put("rk", "3")]);
     assert.equal(replies.map(outcomeOf), ["keyNotInRegion", "ok", "keyNotInRegion", "ok"]);
     assert.is(await a.get("rk"), "3");
