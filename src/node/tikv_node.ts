@@ -176,7 +176,6 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
       checkLeader: {
         send: (...leaders) => raft.running?.checkLeader.send(...leaders),
         sendSleepers: (...list) => raft.running?.checkLeader.sendSleepers(...list),
-        takesSleepers: (storeId) => raft.running?.checkLeader.takesSleepers(storeId) === true,
         viewStampOf: async (storeId) => raft.running?.checkLeader.viewStampOf(storeId),
         ask: async (...leaders) => raft.running?.checkLeader.ask(...leaders) ?? [],
       },

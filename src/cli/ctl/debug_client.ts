@@ -33,7 +33,7 @@ export class DebugClient {
     throw new ToolError(`store ${store}: ${reply.error.message}`);
   }
 
-  /** As `ask`, but returns undefined if the store's version lacks the method. */
+  /** As `ask`, but returns undefined if the store lacks the method, as TiKV does. */
   async askIfKnown<Q, R>(
     store: StoreName,
     method: MethodInfo<Q, unknown, never, R>,

@@ -88,8 +88,7 @@ export class HostSurvey {
       });
     return all.map((surveyed) => {
       const { links, report } = surveyed;
-      // An older version does not report its member's revision.
-      const isCopied = report.wallMs === undefined || (report.revision ?? 0) >= revision;
+      const isCopied = (report.revision ?? 0) >= revision;
       return {
         host: hostOf(report.host.address),
         clockGapMs: clockOf(surveyed).map((ms) => clockGapMs(ms, ofVoters))[0] ?? 0,

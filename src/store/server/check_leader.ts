@@ -21,7 +21,7 @@ const REGIONS_PER_CALL = 4096;
 const TIMEOUT_MS = 1500;
 /** After a failure a store is not asked for so long, or each change of a watched key would dial it. */
 const REST_MS = 200;
-/** A store returns the `ts` of a request. For this one it returns its view stamp, unless it is older. */
+/** A store returns the `ts` of a request. For this one it returns its view stamp. */
 const ASKS_FOR_STAMP = U64_MAX;
 /** The `ts` of a store that is about to stop. */
 const ASKS_FOR_SUCCESSOR = U64_MAX - 1n;
@@ -57,6 +57,7 @@ export function checkLeader(
   return {
     ts: told,
     regions: storage.applyLeaderInfos(regions.map(leaderInfo)),
+    // Without it, a leader of 0.7.0 sends a promise for each sleeping Region.
     takesSleepers: true,
   };
 }
@@ -88,7 +89,6 @@ interface Route {
   address?: string;
   channel?: Client | undefined;
   restsUntilMs: number;
-  takesSleepers?: boolean;
 }
 
 type Answer = kvrpcpb.CheckLeaderResponse | "away" | "silent";
@@ -128,12 +128,7 @@ export class CheckLeaderClient implements CheckLeaderPort {
   async viewStampOf(storeId: number): Promise<bigint | undefined> {
     if (!(await this.mayAsk(storeId))) return undefined;
     const answer = await this.call(storeId, { ts: fromBigInt(ASKS_FOR_STAMP) });
-    const stamp = typeof answer === "string" ? undefined : toBigInt(answer.ts);
-    return stamp === ASKS_FOR_STAMP ? undefined : stamp;
-  }
-
-  takesSleepers(storeId: number): boolean {
-    return this.routes.get(storeId)?.takesSleepers === true;
+    return typeof answer === "string" ? undefined : toBigInt(answer.ts);
   }
 
   sendSleepers(storeId: number, sleepers: Uint8Array, safeTs: bigint): void {
@@ -191,10 +186,7 @@ export class CheckLeaderClient implements CheckLeaderPort {
     const { channel } = route;
     const method = methodInfo("tikvpb.Tikv", "CheckLeader");
     const reply = await callUnary(channel, method, request, TIMEOUT_MS);
-    if (reply.ok) {
-      route.takesSleepers = reply.value.takesSleepers;
-      return reply.value;
-    }
+    if (reply.ok) return reply.value;
     logger.debug("check leader was not answered", { store_id: storeId, err: reply.error.message });
     const isSilent = reply.error.status === status.DEADLINE_EXCEEDED;
     if (route.channel === channel) {

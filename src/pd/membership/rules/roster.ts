@@ -80,7 +80,7 @@ export interface MemberAssignment {
   readonly isVoter: boolean;
 }
 
-/** The status that hosts exchange in a Meet call. Older versions leave out all that is optional. */
+/** The status that hosts exchange in a Meet call. */
 export interface HostReport {
   readonly host: HostRecord;
   readonly roster: Roster;

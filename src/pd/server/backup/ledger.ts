@@ -44,7 +44,7 @@ type Saved = {
   readonly isWanted?: boolean;
 } & WriterMemory;
 
-/** What the writer leaves for the next one. PD reads only the timestamp. An older PD keeps all of it unread. */
+/** What the writer leaves for the next one. PD reads only the timestamp. */
 export type WriterMemory = {
   /** The newest point in time that could be restored. */
   readonly restorableTs?: string | undefined;
@@ -153,7 +153,7 @@ export class BackupLedger {
     return this.runner !== undefined || this.canGoOn;
   }
 
-  /** Whether this PD does not run a backup that has not been turned off. Older versions leave only their barrier. */
+  /** Whether this PD does not run a backup that has not been turned off. Version 0.7.0 leaves only its barrier. */
   get isOrphaned(): boolean {
     const { gc } = this.deps;
     const barrier = gc.unsettled.barriers.find(({ id }) => id === BACKUP_SERVICE_ID);

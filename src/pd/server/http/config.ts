@@ -62,7 +62,7 @@ function changeSection(section: ConfigSection): Handle {
 /** Rutile's own: a backup must tell what lasts from what is temporary or belongs to single stores. */
 function layers({ cluster, kept, nowMs, storeSettings }: HttpDeps): Answer {
   const { permanent, temporary } = cluster.settings.layers();
-  // It belongs to the hosts, not to the data, and an older PD would refuse a backup that has it.
+  // It belongs to the hosts, not to the data, so a backup leaves it out.
   const { "avoid-two-voters": _, ...replication } = configSection(permanent, "replication");
   return ok({
     permanent: {

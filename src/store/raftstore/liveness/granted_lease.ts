@@ -14,7 +14,7 @@ import type { EnginePort } from "../types/engine_port.js";
 
 /** PERSISTED: the record is a number of ms, big-endian. */
 const RECORD_BYTES = 4;
-/** Granted until a record is durable. Not 0: older versions send that, and a leader reads it as "no limit". */
+/** Granted until a record is durable. Not 0: a leader of 0.7.0 reads that as "no limit". */
 const NO_LEASE_MS = 1;
 
 export class GrantedLease {

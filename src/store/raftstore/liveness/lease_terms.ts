@@ -1,8 +1,7 @@
 /**
  * What peers tell each other about leases, and what a follower remembers of it. Pure.
  *
- * PERSISTED: other stores read these fields. Raft does not use them in such messages, so older versions
- * send 0 and ignore what they get.
+ * PERSISTED: other stores read these fields. Raft does not use them in such messages.
  *
  *   Append, Heartbeat   rejectHint   the leader's term: "my lease needs your store's support"
  *   RequestPreVote      rejectHint   the last term in which the sender has said so: "that lease is over"

@@ -96,10 +96,9 @@ export class Neighbour {
     return this._leaseMaxMs;
   }
 
-  /** Notes the lease that a peer there has granted with its answer. An older version says 0. */
+  /** Notes the lease that a peer there has granted with its answer. */
   onLeaseGranted(leaseMs: number): void {
-    this._leaseMaxMs = leaseMs === 0 ? Number.POSITIVE_INFINITY : leaseMs;
-    if (leaseMs === 0 && this._state === "gone") this._state = "unknown";
+    this._leaseMaxMs = leaseMs;
   }
 
   /** Returns until when it backs a lease whose heartbeats left at `startMs`. */

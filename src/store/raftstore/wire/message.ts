@@ -29,7 +29,6 @@ export const EXTRA_WIRE = {
   checkStalePeerResponse: 3,
   hibernateRequest: 4,
   hibernateResponse: 5,
-  // Not 8, which older versions take for proof that the leaders of their sleeping regions still lead.
   beat: 7,
 } as const;
 export type ExtraMessageKind = (typeof EXTRA_MESSAGE)[keyof typeof EXTRA_MESSAGE];

@@ -17,10 +17,8 @@ export interface CheckLeaderPort {
   send(storeId: number, regions: readonly LeaderInfo[]): void;
   /** Resolves with the regions whose replica there follows that leader; none without an answer. */
   ask(storeId: number, regions: readonly LeaderInfo[]): Promise<readonly number[]>;
-  /** Resolves with RegionRouter.viewStamp of that store; undefined if it does not tell. */
+  /** Resolves with RegionRouter.viewStamp of that store; undefined without an answer. */
   viewStampOf(storeId: number): Promise<bigint | undefined>;
-  /** Whether the last answer of that store has said that it reads what `sendSleepers` sends. */
-  takesSleepers?(storeId: number): boolean;
   /** As `send`, for a list of sleepers.ts. */
   sendSleepers?(storeId: number, list: Uint8Array, safeTs: bigint): void;
 }

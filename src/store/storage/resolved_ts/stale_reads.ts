@@ -43,7 +43,7 @@ export interface AdvanceDeps {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly progress: ReadProgress;
-  readonly port: Pick<CheckLeaderPort, "send" | "sendSleepers" | "takesSleepers">;
+  readonly port: Pick<CheckLeaderPort, "send" | "sendSleepers">;
   readonly clock: Clock;
   readonly metrics: Pick<ResolvedTsMetrics, "onFail" | "onScan" | "onSent">;
   /** Returns the largest timestamp that PD has issued, if PD runs in this process and leads. */
@@ -191,7 +191,7 @@ export class AdvanceTsWorker {
     // Check the list again after the wait: a leader may have woken and applied a prewrite, whose lock is then no longer
     // in memory. From that check to the promise, nothing may be awaited.
     if (list === undefined || !(await set.allLead()) || !list.isUnchanged) return false;
-    if (![...list.byStore.keys()].every((storeId) => port.takesSleepers?.(storeId))) return false;
+    if (list.byStore.size > 0 && port.sendSleepers === undefined) return false;
     // A prewrite holds its memory lock before its proposal wakes the leader, so hibernation does not rule one out. One
     // check of the whole key space usually saves the check of each region.
     const isFree = (start: Uint8Array, end: Uint8Array): boolean =>

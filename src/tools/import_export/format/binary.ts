@@ -41,7 +41,7 @@ const BATCH_PAIRS = 4096;
 const pack = promisify<Uint8Array, ZlibOptions, Buffer>(deflateRaw);
 const unpack = promisify<Uint8Array, ZlibOptions, Buffer>(inflateRaw);
 
-/** Older versions read no block with such a pair. */
+/** Such a pair is too large for a packed block. */
 function isLargePair({ key, value }: DataPair): boolean {
   return key.length + value.length > PACKED_PAIR_BYTES_MAX;
 }

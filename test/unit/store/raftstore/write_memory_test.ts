@@ -43,7 +43,7 @@ test("the memory does not claim the time of what it has dropped", () => {
   assert.ok(memory.fateOf(id(SERIES_MAX), ALL, KEY).isApplied);
 });
 
-test("a snapshot shortens the memory of its keys, and a leader of an older version that of all", () => {
+test("a snapshot shortens the memory of its keys, and an entry without ids that of all", () => {
   const { clock, memory } = started();
   const known = (): number[] => [LOW, HIGH].map((span) => memory.fateOf(id(1), span, span.startKey).knownMs);
   memory.onSnapshot(LOW, 60);

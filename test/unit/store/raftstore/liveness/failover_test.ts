@@ -265,7 +265,7 @@ test("a lease does not come back with the support of its followers", async () =>
   assert.ok(peerOn(cluster, 1).isLeader && cluster.store(2).live.liveness.isAlive(1));
 });
 
-test("nobody votes early against a leader that has gone back to a version without beats", async () => {
+test("nobody votes early against a leader whose lease needs no support", async () => {
   const cluster = await led();
   cluster.filter = (from, _to, { message }) => {
     if (from === 1 && message?.type === MessageType.Heartbeat) message.rejectHint = 0;
@@ -274,27 +274,6 @@ test("nobody votes early against a leader that has gone back to a version withou
   await pass(cluster, 2000);
   cluster.store(1).crash();
   assert.ok((await gapOf(cluster)) >= 8000);
-});
-
-test("followers that have gone back to a version without beats keep their leader, and can take over", async () => {
-  const cluster = await led();
-  cluster.filter = (_from, _to, { extra, message }) => {
-    if (message?.type === MessageType.HeartbeatResponse) message.index = 0;
-    if (message !== undefined && !message.reject) message.rejectHint = 0;
-    return extra !== "beat";
-  };
-  await pass(cluster, 30_000);
-  const before = terms(cluster);
-  await pass(cluster, 30_000);
-  assert.equal(terms(cluster), before);
-  const leader = cluster.stores.find((store) => store.peer(2)?.isLeader);
-  assert.ok(leader);
-  const heir = peerOn(cluster, 1 + (leader.id % 3));
-  const answers = cluster.read(leader);
-  await cluster.settle();
-  cluster.admin(leader, 2, { kind: "transferLeader", peer: heir.self });
-  await cluster.settle();
-  assert.equal([outcomes(answers), heir.isLeader], ["ok", true]);
 });
 
 test("followers with shorter timers shorten the lease", async () => {

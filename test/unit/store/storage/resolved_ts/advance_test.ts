@@ -190,7 +190,7 @@ test("a leader that hibernates promises only when a majority confirms it", async
   assert.equal(safe(), [1000n, 2000n], "an answer about another term does not count");
 });
 
-test("many sleeping leaders share one promise, unless one has changed, has a lock, or a store is old", async () => {
+test("many sleeping leaders share one promise, unless one has changed or has a lock", async () => {
   const made = await parts();
   const { engine, left, progress, regions, resolver, right, told, worker } = made;
   const batch = engine.newWriteBatch();
@@ -204,9 +204,7 @@ test("many sleeping leaders share one promise, unless one has changed, has a loc
   made.onAsked = (infos) => infos.map(({ regionId }) => regionId);
   const followers = new ReadProgress();
   const behind = { regionId: 2, applied: 19 };
-  let isNew = true;
   Object.assign(resolver.deps.port, {
-    takesSleepers: () => isNew,
     sendSleepers: (_: number, list: Uint8Array, ts: bigint) =>
       takeSleepers(list, ts, followers, {
         delegate: (id) => (id === 2 ? (behind as ReadDelegate) : regions.delegate(id)),
@@ -221,13 +219,10 @@ test("many sleeping leaders share one promise, unless one has changed, has a loc
   assert.equal([await isApart(1000n), await isApart(2000n)], [true, false]);
   assert.equal([progress.safeTs(left), followers.safeTs(right), followers.safeTs(behind)], [2000n, 2000n, 0n]);
   assert.is(followers.safeTs(left), 2000n, "once it has applied as far");
-  isNew = false;
-  assert.ok(await isApart(3000n));
-  isNew = true;
   made.stamp = 2n;
   made.onAsked = () => [];
   await isApart(4000n);
-  assert.equal([progress.safeTs(left), followers.safeTs(right)], [3000n, 2000n], "nobody follows");
+  assert.equal([progress.safeTs(left), followers.safeTs(right)], [2000n, 2000n], "nobody follows");
   made.onAsked = (infos) => infos.map(({ regionId }) => regionId);
   await lock(engine, "a", LOCK_TYPE.put, 4500n);
   left.applied++;
