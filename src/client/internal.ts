@@ -20,7 +20,7 @@ export { checkNoColumnFamily } from "./options/rules.js";
 export { parseTarget } from "./options/target.js";
 export { toWireTtl } from "./options/ttl.js";
 export type { ClientTime } from "./ports.js";
-export { type CarriedJob, carried, restingSchedule } from "./queue/carried.js";
+export { type CarriedJob, carried } from "./queue/carried.js";
 export { findQueues } from "./queue/catalog.js";
 export { stampOf } from "./queue/layout.js";
 export { unlessRawRefused } from "./raw/ranges.js";

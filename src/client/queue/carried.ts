@@ -5,7 +5,7 @@
 import type { KeyRange } from "../../base/index.js";
 import { arrayPrefixRange } from "../../format/codec/index.js";
 import { queueRecordOf } from "../records/recognize.js";
-import { decodeJob, decodeSchedule, encodeJob, encodeSchedule, QueueLayout } from "./layout.js";
+import { decodeJob, encodeJob, QueueLayout } from "./layout.js";
 
 /** A job that waits or runs. A failed one is a pair like any other. */
 export interface CarriedJob {
@@ -38,9 +38,4 @@ export function carried(key: Uint8Array, value: Uint8Array): CarriedJob | "lease
   // The attempt that the claim counted is undone. The job's place is deterministic and unique.
   const place = `${first}r${Number(last).toString(36).padStart(7, "0")}`;
   return waiting(0, place, encodeJob({ ...job, attempts: Math.max(0, job.attempts - 1) }));
-}
-
-/** Returns a stored schedule without its next time, so that it adds no job. */
-export function restingSchedule(stored: Uint8Array): Uint8Array {
-  return encodeSchedule({ ...decodeSchedule(stored), nextMs: undefined });
 }

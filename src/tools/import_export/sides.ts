@@ -1,6 +1,6 @@
 /** The two sides of a cluster that data are read from and written to: raw pairs, and transactions. */
 
-import { EMPTY_BYTES, equalBytes, MIB, reportedElsewhere, TikvError, ToolError } from "../../base/index.js";
+import { MIB, reportedElsewhere, TikvError, ToolError } from "../../base/index.js";
 import { EXPORT_BLOCK_BYTES, EXPORT_BLOCK_PAIRS } from "../../base/kernel/index.js";
 import type { Client, KeyRange, KvPair, Snapshot } from "../../client/index.js";
 import type { ClientConfig } from "../../client/internal.js";
@@ -27,8 +27,6 @@ export interface KeyChange {
   readonly value: Uint8Array | undefined;
   /** The value is gone from this timestamp on; 0n: never. */
   readonly expiresTs: bigint;
-  /** Of a transactional key: the change is left out unless the key has this value. */
-  readonly replaces?: Uint8Array;
 }
 
 export interface Writer<P = DataPair> {
@@ -300,11 +298,10 @@ export function txnChangeWriter(client: Client): Writer<KeyChange> {
   const write = async (changes: readonly KeyChange[]): Promise<void> => {
     const { adoptWrite } = await internal;
     await client.transaction(async (txn) => {
-      const apply = async ({ expiresTs, key, replaces, value }: KeyChange): Promise<void> => {
-        if (replaces !== undefined && !equalBytes((await txn.get(key)) ?? EMPTY_BYTES, replaces)) return;
-        adoptWrite(txn, key, hasExpired({ expiresTs }, txn.startTs) ? undefined : value, expiresTs);
-      };
-      await Promise.all(changes.map(apply));
+      for (const change of changes) {
+        const value = hasExpired(change, txn.startTs) ? undefined : change.value;
+        adoptWrite(txn, change.key, value, change.expiresTs);
+      }
     });
   };
   return { most: TXN_WRITE, expired: 0, write: halving(write) };

@@ -185,7 +185,7 @@ async function writeDifferences(
     else await queue.put(change);
   });
   await queue.end();
-  await putQueuesBack(jobSpan && sides.past(jobSpan), schedules, writer);
+  await putQueuesBack(schedules, jobSpan && sides.past(jobSpan), writer);
   return { ...found, jobs: { ...found.jobs, present: count } };
 }
 

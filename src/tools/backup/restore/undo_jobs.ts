@@ -3,16 +3,9 @@
  * So all jobs and schedules are deleted before the other keys are reverted, and those of the target time are restored
  * last.
  */
-import { compareBytes, type KeyRange, ToolError } from "../../../base/index.js";
+import { compareBytes, type KeyRange, MIB, ToolError } from "../../../base/index.js";
 import { isRetryable } from "../../../client/index.js";
-import {
-  type CarriedJob,
-  carried,
-  isLockKey,
-  queueRecordOf,
-  restingSchedule,
-  stampOf,
-} from "../../../client/internal.js";
+import { type CarriedJob, carried, isLockKey, queueRecordOf, stampOf } from "../../../client/internal.js";
 import { arrayPrefixRange } from "../../../format/codec/index.js";
 import { ImportQueue, type KeyChange, type RangeSet, type Writer } from "../../import_export/index.js";
 import { joined, type NamedChange } from "./past.js";
@@ -24,6 +17,8 @@ export type PairSource = (keys: RangeSet) => AsyncIterable<NamedChange>;
 const PASSES_MAX = 100;
 /** A new job may be the successor of an old one. After this many passes, a program is taken to keep adding. */
 const PASSES_FOR_NEW = 20;
+/** Bounds the memory of a transaction that restores queues. A job has two keys. */
+const QUEUES_WRITE = { pairs: 50_000, bytes: 16 * MIB, writes: 1 };
 
 export const deletionOf = (key: Uint8Array): KeyChange => ({
   key,
@@ -122,36 +117,22 @@ export async function takeJobsAway(
   throw new ToolError("workers keep moving the jobs in the range; stop them, and run the same command again");
 }
 
-/** Requeues the jobs among `pairs`, and notifies workers of each in the transaction that puts it. */
-async function putJobsBack(pairs: AsyncIterable<NamedChange>, writer: Writer<KeyChange>): Promise<void> {
-  const write = (jobs: readonly CarriedJob[]): Promise<void> =>
-    writer.write(
-      jobs.flatMap(({ notification, key, value }) => [{ key, value, expiresTs: 0n }, deletionOf(notification)]),
-    );
-  const queue = new ImportQueue<CarriedJob>({ ...writer, write });
-  for await (const pair of pairs) {
-    const job = roleOf(pair);
-    if (typeof job === "object") await queue.put(job);
-  }
-  await queue.end();
-}
-
 /**
- * Restores the jobs among `jobs`, and the schedules. A job may change or remove a schedule, so those come first. But
- * they rest until all jobs are back, because a schedule with a key must find the job that has it.
+ * Restores the schedules, and requeues the jobs among `pairs`. A job starts at once, and may change any schedule or
+ * job, so they share one transaction. What does not fit follows in order, which keeps a notification behind its job.
  */
 export async function putQueuesBack(
-  jobs: AsyncIterable<NamedChange> | undefined,
   schedules: readonly KeyChange[],
+  pairs: AsyncIterable<NamedChange> | undefined,
   writer: Writer<KeyChange>,
 ): Promise<void> {
-  const writeSchedules = async (changeOf: (resting: Uint8Array) => Partial<KeyChange>): Promise<void> => {
-    const queue = new ImportQueue(writer);
-    for (const schedule of schedules)
-      await queue.put({ ...schedule, ...(schedule.value && changeOf(restingSchedule(schedule.value))) });
-    await queue.end();
-  };
-  await writeSchedules((value) => ({ value }));
-  if (jobs !== undefined) await putJobsBack(jobs, writer);
-  await writeSchedules((replaces) => ({ replaces }));
+  const queue = new ImportQueue({ ...writer, most: QUEUES_WRITE });
+  for (const schedule of schedules) await queue.put(schedule);
+  for await (const pair of pairs ?? []) {
+    const job = roleOf(pair);
+    if (typeof job !== "object") continue;
+    await queue.put({ key: job.key, value: job.value, expiresTs: 0n });
+    await queue.put(deletionOf(job.notification));
+  }
+  await queue.end();
 }

@@ -183,6 +183,31 @@ test("a job that an undo brings back can remove a schedule, and keeps its key fr
     assert.equal([polled, await polls.counts()], [0, { ...IDLE, delayed: 1 }]);
   }));
 
+test("a job that an undo brings back finds the other jobs, and the occurrence that a schedule owes", () =>
+  withStore({}, async ({ json }, ctl) => {
+    const [bills, changes, reminders] = [json.queue("bills"), json.queue("changes"), json.queue("z")];
+    await changes.add(1);
+    // These lie between the job and the one that it cancels.
+    await json.transaction(async (txn) => {
+      for (let id = 0; id < 3000; id++) await json.queue("more").add(id, { txn });
+    });
+    await reminders.add(1, { key: "ann", delayMs: 3_600_000 });
+    await bills.schedule("ann", { cron: "* * * * * *" }, 1);
+    const [owed] = await bills.schedules();
+    const at = await json.timestamp();
+    await changes.clear();
+    await sleep(1000);
+    const changed = new Promise((resolve) =>
+      changes.work(() =>
+        resolve(Promise.all([bills.schedule("ann", { cron: "0 0 1 1 *" }, 2), reminders.cancel({ key: "ann" })])),
+      ),
+    );
+    await ctl("undo", "--at", `${at}`, "--yes");
+    await changed;
+    const [bill] = await bills.schedules();
+    assert.equal([bill?.value, bill?.nextAt, await reminders.counts()], [2, owed?.nextAt, IDLE]);
+  }));
+
 test("each payment counts once, although workers are busy during the undo", () =>
   withStore({}, async ({ json }, ctl) => {
     const JOBS = 150;
