@@ -6,7 +6,7 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import { type Server, ServerCredentials } from "@grpc/grpc-js";
-import { startTimer, TIMER_MAX_MS } from "../../base/timers/index.js";
+import { startAwakeTimer, startTimer, TIMER_MAX_MS } from "../../base/timers/index.js";
 import { newestHttp2Server, raiseResetLimit, streamsRequests } from "../grpc/index.js";
 import { connectionName, PROCESS_CONNECTIONS } from "./connection_budget.js";
 import { LINK_DEFAULTS, type LinkOptions } from "./grpc_link.js";
@@ -26,6 +26,8 @@ export interface GrpcInjector {
 
 /** Milliseconds that connections may take to close once their calls are cut. */
 const CUT_MS = 500;
+/** Milliseconds within which a client must acknowledge the server's SETTINGS. Node would wait for ever. */
+const SETTINGS_ACK_MS = 10_000;
 
 const TIMEOUT_HEADER = "grpc-timeout";
 const TIMEOUT = /^(\d{1,8})([HMS])$/;
@@ -56,6 +58,8 @@ export function grpcInjector(server: Server, options: LinkOptions = LINK_DEFAULT
   http2.on("session", (session) => {
     const name = connectionName(session.socket);
     session.once("stream", () => PROCESS_CONNECTIONS.markUsed(name));
+    const { stop } = startAwakeTimer(() => session.destroy(), SETTINGS_ACK_MS);
+    session.once("localSettings", stop).once("close", stop);
   });
   /** Sockets that were handed over and are still open. */
   const sockets = new Set<Socket>();

@@ -60,11 +60,14 @@ test("TLS, random bytes and half a preface are closed and do no harm", async () 
   }
 });
 
-test("a client may connect long before its first call", async () => {
+test("a client may connect long before its first call, and one that acknowledges nothing is cut", async () => {
   // The wait below is longer than this PD waits for a first byte.
   const strict = await startTestPd({ limits: { sniffTimeoutMs: 1000 } });
   const early = await FrameClient.open(strict.port);
-  await new Promise((resolve) => setTimeout(resolve, 1500));
+  const silent = await FrameClient.open(strict.port, { silent: true });
+  const halfPreface = connect(strict.port, "127.0.0.1").on("error", () => {});
+  halfPreface.resume().write("PRI * HTTP/2.0\r\n");
+  await eventually("the end of the silent clients", () => silent.closed && halfPreface.closed);
   await early.request(1, MEMBERS);
   await early.send(FRAME.DATA, FLAG.END_STREAM, 1, grpcMessage(new Uint8Array()));
   await eventually("an answer", () => early.of(FRAME.HEADERS, 1).length > 0);
