@@ -89,12 +89,11 @@ function preparing(
 ): ImportPlan["prepare"] {
   return async (found) => {
     const pairs = await side.withKinds(flags.ttl === false ? found.map((pair) => ({ ...pair, expires: 0 })) : found);
-    for (const pair of pairs) {
+    return pairs.map((pair) => {
       checkPair(pair, pair.isTxn === true, limits);
       // Only a binary export has no lines. It repeats no key, unless a flag joins its two kinds.
-      if (pair.line !== undefined || flags.txn !== undefined) repeats.see(pair);
-    }
-    return pairs;
+      return pair.line !== undefined || flags.txn !== undefined ? repeats.see(pair) : pair;
+    });
   };
 }
 

@@ -15,15 +15,18 @@ export class RepeatedKeys {
 
   constructor(private readonly lastWins: boolean) {}
 
-  /** Takes the next pair, with the kind as which it is written. Throws DataError for a repeat, unless `lastWins`. */
-  see(pair: DataPair): void {
+  /**
+   * Takes the next pair, with the kind as which it is written, and returns the pair to write. Throws DataError for a
+   * repeat, unless `lastWins`.
+   */
+  see(pair: DataPair): DataPair {
     const { lastWins, record } = this;
     record.writeDoubleLE(lastWins ? bytesOf([pair]) : (pair.line ?? 0), 0);
     if (lastWins) record.writeBigUInt64LE(checksumOf([pair]), 8);
     else record.writeDoubleLE(pair.item ?? 0, 8);
     // Raw keys sort first, as they do in an export.
     const old = this.table.swap((pair.isTxn === true ? "t" : "r") + latin1(pair.key), record);
-    if (old === undefined) return;
+    if (old === undefined) return pair;
     if (!lastWins) {
       const first = placeText({ line: old.readDoubleLE(0) || undefined, item: old.readDoubleLE(8) || undefined });
       const fix = "remove one of them, or pass --last-wins to keep the later one";
@@ -32,6 +35,7 @@ export class RepeatedKeys {
     this.replaced++;
     this.replacedBytes += old.readDoubleLE(0);
     this.replacedChecksum ^= old.readBigUInt64LE(8);
+    return { ...pair, isUpdate: true };
   }
 
   /** Returns the totals of all rows without the replaced ones, which an export of the result would print. */

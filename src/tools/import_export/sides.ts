@@ -175,9 +175,10 @@ async function untilDetermined(write: () => Promise<void>): Promise<void> {
 /** Returns a writer of raw pairs; it leaves out those that have expired. */
 export function rawWriter(client: Client): Writer {
   let expired = 0;
-  const write = (pairs: readonly DataPair[]): Promise<void> => {
+  const write = async (pairs: readonly DataPair[]): Promise<void> => {
     const now = nowSeconds();
-    const alive = pairs.filter(({ expires }) => expires === 0 || expires > now);
+    const isAlive = ({ expires }: DataPair): boolean => expires === 0 || expires > now;
+    const alive = pairs.filter(isAlive);
     expired += pairs.length - alive.length;
     const ttlOf = (expires: number): number => (expires === 0 ? Infinity : expires - now);
     const puts = alive.map(({ expires, key, value }) => ({
@@ -185,7 +186,9 @@ export function rawWriter(client: Client): Writer {
       value,
       ttlSeconds: ttlOf(expires),
     }));
-    return untilDetermined(() => client.batchPut(puts));
+    await untilDetermined(() => client.batchPut(puts));
+    const gone = pairs.filter((pair) => pair.isUpdate === true && !isAlive(pair)).map(({ key }) => key);
+    if (gone.length > 0) await untilDetermined(() => client.batchDelete(gone));
   };
   return {
     most: { pairs: BATCH_PAIRS, bytes: BATCH_BYTES, writes: RAW_WRITES },
@@ -257,10 +260,11 @@ export function txnWriter(client: Client): Writer {
     const { adoptWrite } = await internal;
     const leftOut = await client.transaction(async (txn) => {
       let gone = 0;
-      for (const { expires, key, value } of pairs) {
+      for (const { expires, isUpdate, key, value } of pairs) {
         const expiresTs = expires === 0 ? 0n : tsOfSeconds(expires);
-        if (hasExpired({ expiresTs }, txn.startTs)) gone++;
-        else adoptWrite(txn, key, value, expiresTs);
+        const isGone = hasExpired({ expiresTs }, txn.startTs);
+        if (isGone) gone++;
+        if (!isGone || isUpdate === true) adoptWrite(txn, key, isGone ? undefined : value, expiresTs);
       }
       return gone;
     });
@@ -281,10 +285,8 @@ export function rawChangeWriter(client: Client): Writer<KeyChange> {
   const write = async (changes: readonly KeyChange[]): Promise<void> => {
     const [puts, gone]: [DataPair[], Uint8Array[]] = [[], []];
     for (const { expiresTs, key, value } of changes) {
-      const expires = secondsOfTs(expiresTs);
-      // The writer of pairs looks at the clock a moment later, and would leave the old value.
-      if (value === undefined || (expires !== 0 && expires <= nowSeconds() + 1)) gone.push(key);
-      if (value !== undefined) puts.push({ key, value, expires });
+      if (value === undefined) gone.push(key);
+      else puts.push({ key, value, expires: secondsOfTs(expiresTs), isUpdate: true });
     }
     await untilDetermined(() => client.batchDelete(gone));
     await pairs.write(puts);

@@ -153,6 +153,17 @@ test("rows with one key are an error unless --last-wins is given, and the totals
   });
 });
 
+test("with --last-wins, an expired row removes the earlier row's value, in its batch or in another", async () => {
+  await withCluster("V2", async ({ ctl }) => {
+    // Each change of the kind ends a batch.
+    const rows = ["far,old,,txn", "far,old,,raw", "kept,1,,raw"];
+    for (const kind of ["txn", "raw"]) rows.push(`near,old,,${kind}`, `near,new,1,${kind}`, `far,new,1,${kind}`);
+    writeFileSync(file, `key,value,expires,key_kind\n${rows.join("\n")}\n`);
+    assert.match((await ctl("import", "--last-wins", file)).error, /4 of the pairs have expired/);
+    assert.match((await ctl("export", `${file}.left.bin`)).out, /^1 pairs, 5 bytes/);
+  });
+});
+
 test("a refusal of a store gets its line too, where the import knew no limits", async () => {
   await withCluster("V1", async ({ client }) => {
     for (const row of [`${"k".repeat(400)},1,`, `b,${"v".repeat(30_000)},`, "b,1,600"]) {
