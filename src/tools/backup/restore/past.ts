@@ -12,9 +12,13 @@ export interface NamedChange extends KeyChange {
   readonly name: string;
 }
 
-export function namedPair(pair: DataPair): NamedChange {
-  const { expires, key, value } = pair;
-  return { name: latin1(pair.key), key, value, expiresTs: tsOfSeconds(expires) };
+/** Copies the bytes. An undo holds pairs that lie far apart, and a view would keep the whole page or block of each. */
+export function namedChange({ expiresTs, key, value }: KeyChange): NamedChange {
+  return { name: latin1(key), key: new Uint8Array(key), value: value && new Uint8Array(value), expiresTs };
+}
+
+export function namedPair({ expires, key, value }: DataPair): NamedChange {
+  return namedChange({ key, value, expiresTs: tsOfSeconds(expires) });
 }
 
 /** Yields what two sorted streams have for each key. */
@@ -65,17 +69,11 @@ async function* newestChanges(
     let [bytes, until]: [number, string | undefined] = [0, undefined];
     await eachLogged(point, ({ changes, part: own }) => {
       if (partName(own) !== partName(part)) return;
-      for (const { expiresTs, key, value } of changes) {
-        if (!keys.has(key)) continue;
-        const name = latin1(key);
+      for (const logged of changes) {
+        if (!keys.has(logged.key)) continue;
+        const change = namedChange(logged);
+        const { name } = change;
         if (name < first || (until !== undefined && name >= until)) continue;
-        // Copies, because a view keeps its whole block.
-        const change = {
-          name,
-          key: new Uint8Array(key),
-          value: value && new Uint8Array(value),
-          expiresTs,
-        };
         const known = held.get(name);
         bytes += bytesOf(change) - (known === undefined ? 0 : bytesOf(known));
         held.set(name, change);

@@ -5,9 +5,9 @@
  */
 
 import { createHash } from "node:crypto";
-import { equalBytes, latin1, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
+import { equalBytes, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
 import { retry } from "../../../base/timers/index.js";
-import { GcTooEarlyError } from "../../../client/index.js";
+import { GcTooEarlyError, type Snapshot } from "../../../client/index.js";
 import { connectTool, scanWithExpiry } from "../../../client/internal.js";
 import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
 import type { GcBarrier } from "../../../pd_client/index.js";
@@ -27,7 +27,7 @@ import {
 import type { Session } from "../snapshot/backup.js";
 import type { Part } from "../snapshot/manifest.js";
 import { type Access, accessTo, changingPart, configOf, readingPart } from "../snapshot/parts.js";
-import { joined, namedPair, pastPairs } from "./past.js";
+import { joined, namedChange, namedPair, pastPairs } from "./past.js";
 import type { RestorePoint } from "./point.js";
 import { checkMode } from "./restore.js";
 import type { KeySelection } from "./selection.js";
@@ -93,6 +93,12 @@ interface Sides {
   readonly readAnew: () => Promise<PairSource>;
 }
 
+export function pairSourceOf(snapshot: Snapshot): PairSource {
+  return async function* (keys) {
+    for await (const pair of keys.read((range) => scanWithExpiry(snapshot, range, PAGE))) yield namedChange(pair);
+  };
+}
+
 /** Runs `work` with a function that opens a snapshot, by default the latest. Raw keys have no other. */
 function reading<T>(
   access: Access,
@@ -107,15 +113,7 @@ function reading<T>(
       return work(async () => pairs);
     });
   }
-  return withClient(configOf(access, part), (client) =>
-    work(async (at) => {
-      const snapshot = await snapshotAt(client, at);
-      return async function* (keys) {
-        for await (const pair of keys.read((range) => scanWithExpiry(snapshot, range, PAGE)))
-          yield { name: latin1(pair.key), ...pair };
-      };
-    }),
-  );
+  return withClient(configOf(access, part), (client) => work(async (at) => pairSourceOf(await snapshotAt(client, at))));
 }
 
 /** A base keeps expiries in whole seconds. */

@@ -12,8 +12,9 @@ import { connect } from "../../../../src/client/index.js";
 import { encodeJob, idOf, QueueLayout } from "../../../../src/client/queue/layout.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import type { NamedChange } from "../../../../src/tools/backup/restore/past.js";
-import { takeJobsAway } from "../../../../src/tools/backup/restore/undo_jobs.js";
-import { RangeSet } from "../../../../src/tools/import_export/index.js";
+import { pairSourceOf } from "../../../../src/tools/backup/restore/undo.js";
+import { putQueuesBack, takeJobsAway } from "../../../../src/tools/backup/restore/undo_jobs.js";
+import { type KeyChange, RangeSet } from "../../../../src/tools/import_export/index.js";
 import { backedUp, type Config, done, pairsOf, reaches } from "../../../support/backup/moments.js";
 import { eventually } from "../../../support/eventually.js";
 import { KEY_MODES } from "../../../support/key_modes.js";
@@ -206,6 +207,21 @@ test("a job that an undo brings back finds the other jobs, and the occurrence th
     await changed;
     const [bill] = await bills.schedules();
     assert.equal([bill?.value, bill?.nextAt, await reminders.counts()], [2, owed?.nextAt, IDLE]);
+  }));
+
+test("the jobs that an undo holds do not keep the records between them in memory", () =>
+  withStore({}, async (db) => {
+    const PHOTO_BYTES = 200_000;
+    for (let id = 0; id < 5; id++) {
+      await db.json.queue(["user", id, "mails"]).add(id);
+      await db.put(["user", id, "photo"], new Uint8Array(PHOTO_BYTES));
+    }
+    const written: KeyChange[] = [];
+    const write = async (changes: readonly KeyChange[]): Promise<void> => void written.push(...changes);
+    const writer = { most: { pairs: 1, bytes: 1, writes: 1 }, expired: 0, write };
+    await putQueuesBack([], pairSourceOf(await db.snapshot())(new RangeSet([{}])), writer);
+    const held = written.flatMap(({ value }) => value?.buffer.byteLength ?? []);
+    assert.equal([held.length, held.filter((bytes) => bytes >= PHOTO_BYTES)], [5, []]);
   }));
 
 test("each payment counts once, although workers are busy during the undo", () =>
