@@ -10,8 +10,11 @@ import { countLineEnds } from "./text.js";
 
 /** Most objects and arrays within each other. */
 const DEPTH_MAX = 1000;
-/** Tokens and errors have no positions, so the parser gets the text in pieces that end with a line or an object. */
-const PIECE_END = /\}?([\r\n]+)|\}/g;
+/**
+ * Tokens and errors have no positions, so the parser gets the text in pieces that end with a line or an object. Pieces
+ * are short, because all tokens of one are in memory at once.
+ */
+const PIECE = /(?!$)[^}\r\n]{0,4096}\}?([\r\n]*)/gu;
 const EXAMPLE = 'a pair looks like {"key":"a","value":"1"}';
 
 export interface Member {
@@ -47,8 +50,8 @@ class LongText {
   add(text: string): void {
     this.tail += text;
     if (this.tail.length < 64 * KIB) return;
-    // UTF-8 would replace a lone surrogate, which must be refused later.
-    this.parts.push(Buffer.from(this.tail, "utf16le"));
+    // UTF-8 alone would replace a lone surrogate, which must be refused later.
+    this.parts.push(Buffer.from(JSON.stringify(this.tail)));
     this.tail = "";
   }
 
@@ -57,7 +60,7 @@ class LongText {
     this.tail = "";
     if (parts.length === 0) return tail;
     this.parts = [];
-    return parts.map((part) => part.toString("utf16le")).join("") + tail;
+    return parts.map((part) => JSON.parse(`${part}`) as string).join("") + tail;
   }
 }
 
@@ -103,13 +106,9 @@ export class JsonReader {
 
   /** Yields the objects that `text` completes. Throws DataError with the place. */
   *read(text: string): Generator<JsonObject> {
-    const pieceEnd = new RegExp(PIECE_END);
-    for (let from = 0; from < text.length; ) {
-      const end = pieceEnd.exec(text);
-      const piece = text.slice(from, end === null ? text.length : pieceEnd.lastIndex);
-      from += piece.length;
+    for (const [piece, lineEnds = ""] of text.matchAll(PIECE)) {
       this.line += this.lineEnds;
-      this.lineEnds = countLineEnds(end?.[1] ?? "");
+      this.lineEnds = countLineEnds(lineEnds);
       // Files that were joined have a byte-order mark between objects.
       for (const token of this.tokensOf(this.depth === 0 && piece[0] === "\ufeff" ? piece.slice(1) : piece)) {
         const complete = this.take(token);
