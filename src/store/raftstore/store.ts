@@ -227,6 +227,10 @@ export class Store implements RegionRouter {
     return this.ctx.liveness;
   }
 
+  get hasFullNeighbour(): boolean {
+    return this.liveness.fullStoreIds.length > 0;
+  }
+
   get restore(): RegionRouter["restore"] {
     return this.marks.memory.marks.restore;
   }

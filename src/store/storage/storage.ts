@@ -456,8 +456,8 @@ export class RaftStorage implements Storage, BatchPath {
     return view !== undefined && this.gate.letsPass(view) ? view : undefined;
   }
 
-  get isDiskFull(): boolean {
-    return this.deps.disk.refuses(false);
+  get isAnyDiskFull(): boolean {
+    return this.deps.disk.refuses(false) || this.deps.router.hasFullNeighbour === true;
   }
 
   nowSeconds(): number {

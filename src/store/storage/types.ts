@@ -81,8 +81,8 @@ export interface BatchPath {
   readonly keySizeMaxBytes: number;
   /** Largest key + value of one command. Larger commands go to `RawStorage` as well. */
   readonly entrySizeMaxBytes: number;
-  /** Whether the disk is so full that puts are refused. */
-  readonly isDiskFull: boolean;
+  /** Whether puts may be refused, because the disk of this store or of a neighbour is full. */
+  readonly isAnyDiskFull: boolean;
   /** What the engine's keys of raw data start with: the CF byte, then "z". */
   readonly rawKeyPrefix: Uint8Array;
   /**

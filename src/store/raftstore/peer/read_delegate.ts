@@ -70,6 +70,8 @@ export interface RegionRouter {
   readonly viewStamp: bigint;
   /** Whether the store is about to stop. */
   readonly isLeaving?: boolean;
+  /** Whether a store that shares a Region with this one has no room for writes. */
+  readonly hasFullNeighbour?: boolean;
   /** Whether the history of raw keys is kept. Absent where there is no PD. */
   readonly feedTerms?: Pick<StoreFeedTerms, "keepRawHistory" | "isRawHistoryKept" | "rawLostTs">;
   /** For the writes that the change feed does not show. */

@@ -139,7 +139,7 @@ export class TurnRunner {
     tables.set(BATCH_PARAM_NOW_HIGH, Math.floor(now / TWO_32));
     tables.set(BATCH_PARAM_KEY_MAX, batch.keySizeMaxBytes);
     // A full disk refuses puts and takes deletes, so they must not share a batch then.
-    tables.set(BATCH_PARAM_ENTRY_MAX, batch.isDiskFull ? 0 : batch.entrySizeMaxBytes);
+    tables.set(BATCH_PARAM_ENTRY_MAX, batch.isAnyDiskFull ? 0 : batch.entrySizeMaxBytes);
     return prefix;
   }
 

@@ -3,11 +3,13 @@
  * TiKV's, and other clients are served while they run.
  * @variants REQUEST_BATCH=on,off
  */
+import { mock } from "node:test";
 import type { Client } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
 import { fromBigInt, type kvrpcpb } from "../../../../../src/format/pb/index.js";
+import { StoreLiveness } from "../../../../../src/store/raftstore/liveness/store_liveness.js";
 import { whileServed } from "../../../../support/client/control_client.js";
 import { BatchClient, type Served, startServed, unary } from "../../../../support/store/tikv_server.js";
 import { REAL_CLOCK } from "../../../../support/time/clocks.js";
@@ -181,5 +183,23 @@ test("scans over the bounds: ServerIsBusy when too many wait, an error when one 
       assert.is((await unary(client, "RawScan", { context, limit: 3 })).kvs.length, 3);
     },
   ));
+
+test("a leader with room refuses puts and takes deletes if its majority needs a full store", () =>
+  withServed({}, async ({ context, fixture }, client) => {
+    const [batch, key] = [new BatchClient(client), utf8("k")];
+    // The only voter stands for the followers: its own disk still has room.
+    const full = mock.getter(StoreLiveness.prototype, "fullStoreIds", () => [fixture.ctx.storeId]);
+    try {
+      const [put, one, many] = await batch.call(
+        { RawPut: { context, key, value: key } },
+        { RawDelete: { context, key, forCas: true } },
+        { RawBatchDelete: { context, keys: [key] } },
+      );
+      assert.match(`${put?.RawPut?.regionError?.diskFull?.reason}`, /no majority without it/);
+      assert.equal([one?.RawDelete?.regionError, many?.RawBatchDelete?.regionError], [null, null]);
+    } finally {
+      full.mock.restore();
+    }
+  }));
 
 test.run();
