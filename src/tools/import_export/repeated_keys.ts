@@ -4,13 +4,19 @@ import { bytesOf, checksumOf } from "./batch.js";
 import { DataError, type DataPair, placeText, quoted, type Totals } from "./format/index.js";
 import { KeyTable, RECORD_BYTES } from "./key_table.js";
 
+/** The last expiry that a record holds, in the year 2106. It also stands for never. */
+const LAST_EXPIRY = 2 ** 32 - 1;
+
 export class RepeatedKeys {
   /** Rows that a later row has replaced. */
   replaced = 0;
   private replacedBytes = 0;
   private replacedChecksum = 0n;
   private readonly table = new KeyTable();
-  /** What is kept of a row: its place for the message, or with `lastWins` its share of the totals. */
+  /**
+   * What is kept of a row: its place for the message. With `lastWins`, its share of the totals, and the latest expiry
+   * of all rows with its key: any of them may be the one that was written.
+   */
   private readonly record = Buffer.alloc(RECORD_BYTES);
 
   constructor(private readonly lastWins: boolean) {}
@@ -21,11 +27,18 @@ export class RepeatedKeys {
    */
   see(pair: DataPair): DataPair {
     const { lastWins, record } = this;
-    record.writeDoubleLE(lastWins ? bytesOf([pair]) : (pair.line ?? 0), 0);
-    if (lastWins) record.writeBigUInt64LE(checksumOf([pair]), 8);
-    else record.writeDoubleLE(pair.item ?? 0, 8);
+    const expires = Math.min(pair.expires || LAST_EXPIRY, LAST_EXPIRY);
+    if (lastWins) {
+      record.writeUInt32LE(bytesOf([pair]), 0);
+      record.writeUInt32LE(expires, 4);
+      record.writeBigUInt64LE(checksumOf([pair]), 8);
+    } else {
+      record.writeDoubleLE(pair.line ?? 0, 0);
+      record.writeDoubleLE(pair.item ?? 0, 8);
+    }
     // Raw keys sort first, as they do in an export.
-    const old = this.table.swap((pair.isTxn === true ? "t" : "r") + latin1(pair.key), record);
+    const name = (pair.isTxn === true ? "t" : "r") + latin1(pair.key);
+    const old = this.table.swap(name, record);
     if (old === undefined) return pair;
     if (!lastWins) {
       const first = placeText({ line: old.readDoubleLE(0) || undefined, item: old.readDoubleLE(8) || undefined });
@@ -33,9 +46,14 @@ export class RepeatedKeys {
       throw new DataError(`the key ${quoted(pair.key)} is also at ${first}; ${fix}`, pair);
     }
     this.replaced++;
-    this.replacedBytes += old.readDoubleLE(0);
+    this.replacedBytes += old.readUInt32LE(0);
     this.replacedChecksum ^= old.readBigUInt64LE(8);
-    return { ...pair, isUpdate: true };
+    const replacedExpires = old.readUInt32LE(4);
+    if (replacedExpires > expires) {
+      record.writeUInt32LE(replacedExpires, 4);
+      this.table.swap(name, record);
+    }
+    return { ...pair, replacedExpires };
   }
 
   /** Returns the totals of all rows without the replaced ones, which an export of the result would print. */

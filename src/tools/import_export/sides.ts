@@ -172,13 +172,18 @@ async function untilDetermined(write: () => Promise<void>): Promise<void> {
   }
 }
 
+/** Returns whether an expired pair deletes its key. Otherwise the key keeps whatever the cluster holds. */
+function deletesKey({ replacedExpires }: DataPair, isAlive: (expires: number) => boolean): boolean {
+  return replacedExpires !== undefined && isAlive(replacedExpires);
+}
+
 /** Returns a writer of raw pairs; it leaves out those that have expired. */
 export function rawWriter(client: Client): Writer {
   let expired = 0;
   const write = async (pairs: readonly DataPair[]): Promise<void> => {
     const now = nowSeconds();
-    const isAlive = ({ expires }: DataPair): boolean => expires === 0 || expires > now;
-    const alive = pairs.filter(isAlive);
+    const isAlive = (expires: number): boolean => expires === 0 || expires > now;
+    const alive = pairs.filter(({ expires }) => isAlive(expires));
     expired += pairs.length - alive.length;
     const ttlOf = (expires: number): number => (expires === 0 ? Infinity : expires - now);
     const puts = alive.map(({ expires, key, value }) => ({
@@ -187,7 +192,7 @@ export function rawWriter(client: Client): Writer {
       ttlSeconds: ttlOf(expires),
     }));
     await untilDetermined(() => client.batchPut(puts));
-    const gone = pairs.filter((pair) => pair.isUpdate === true && !isAlive(pair)).map(({ key }) => key);
+    const gone = pairs.filter((pair) => !isAlive(pair.expires) && deletesKey(pair, isAlive)).map(({ key }) => key);
     if (gone.length > 0) await untilDetermined(() => client.batchDelete(gone));
   };
   return {
@@ -256,15 +261,18 @@ function halving<P>(write: Writer<P>["write"]): Writer<P>["write"] {
 export function txnWriter(client: Client): Writer {
   let expired = 0;
   const internal = import("../../client/internal.js");
+  const tsOf = (expires: number): bigint => (expires === 0 ? 0n : tsOfSeconds(expires));
   const write = async (pairs: readonly DataPair[]): Promise<void> => {
     const { adoptWrite } = await internal;
     const leftOut = await client.transaction(async (txn) => {
+      const isAlive = (expires: number): boolean => !hasExpired({ expiresTs: tsOf(expires) }, txn.startTs);
       let gone = 0;
-      for (const { expires, isUpdate, key, value } of pairs) {
-        const expiresTs = expires === 0 ? 0n : tsOfSeconds(expires);
-        const isGone = hasExpired({ expiresTs }, txn.startTs);
-        if (isGone) gone++;
-        if (!isGone || isUpdate === true) adoptWrite(txn, key, isGone ? undefined : value, expiresTs);
+      for (const pair of pairs) {
+        if (isAlive(pair.expires)) adoptWrite(txn, pair.key, pair.value, tsOf(pair.expires));
+        else {
+          gone++;
+          if (deletesKey(pair, isAlive)) adoptWrite(txn, pair.key, undefined, 0n);
+        }
       }
       return gone;
     });
@@ -286,7 +294,7 @@ export function rawChangeWriter(client: Client): Writer<KeyChange> {
     const [puts, gone]: [DataPair[], Uint8Array[]] = [[], []];
     for (const { expiresTs, key, value } of changes) {
       if (value === undefined) gone.push(key);
-      else puts.push({ key, value, expires: secondsOfTs(expiresTs), isUpdate: true });
+      else puts.push({ key, value, expires: secondsOfTs(expiresTs), replacedExpires: 0 });
     }
     await untilDetermined(() => client.batchDelete(gone));
     await pairs.write(puts);

@@ -164,6 +164,22 @@ test("with --last-wins, an expired row removes the earlier row's value, in its b
   });
 });
 
+test("with --last-wins, expired rows delete a key only after a row that has not expired", async () => {
+  await withCluster("V2", async ({ ctl }) => {
+    const importRows = (...rows: string[]): Promise<Ran> => {
+      const ofKinds = ["txn", "raw"].flatMap((kind) => rows.map((row) => `${row},${kind}`));
+      writeFileSync(file, `key,value,expires,key_kind\n${ofKinds.join("\n")}\n`);
+      return ctl("import", "--last-wins", file);
+    };
+    await importRows("renewed,1,");
+    await importRows("renewed,old,2", "renewed,old,1", "gone,old,");
+    assert.match((await ctl("export", `${file}.both.bin`)).out, /^4 pairs, 30 bytes/);
+    // The rows share a batch, so only the last one reaches the writer.
+    await importRows("gone,old,", "gone,new,1", "gone,new,2");
+    assert.match((await ctl("export", `${file}.renewed.bin`)).out, /^2 pairs, 16 bytes/);
+  });
+});
+
 test("a refusal of a store gets its line too, where the import knew no limits", async () => {
   await withCluster("V1", async ({ client }) => {
     for (const row of [`${"k".repeat(400)},1,`, `b,${"v".repeat(30_000)},`, "b,1,600"]) {

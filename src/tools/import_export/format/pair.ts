@@ -19,8 +19,8 @@ export interface DataPair extends Place {
   readonly isTxn?: boolean;
   /** Set by a decoder if the file names no kind, and looks like an export of raw pairs by 0.7.0. */
   readonly mayBeRaw?: boolean;
-  /** Whether the pair must replace an earlier value. If it has expired, a writer then deletes its key. */
-  readonly isUpdate?: boolean;
+  /** The expiry of a value that the pair must replace. If only the pair has expired, a writer deletes its key. */
+  readonly replacedExpires?: number;
 }
 
 /** What the last line of an export and of its import shows. */
