@@ -46,7 +46,7 @@ export function whyTooOld(store: { id: number; address: string; gitHash: string 
   const isRutile = gitHash === "" || gitHash.startsWith("rutile-");
   if (!isRutile || clusterVersionIn(gitHash) >= CLUSTER_VERSION.first) return undefined;
   return (
-    `store ${id} at ${address} has registered with a version of Rutile before 0.7.0, which is too old for this ` +
+    `store ${id} at ${address} has a version of Rutile before 0.7.0, which is too old for this ` +
     "cluster: start it on the same data directory with the version that the other members run"
   );
 }
