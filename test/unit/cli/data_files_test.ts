@@ -153,6 +153,8 @@ const REFUSED: readonly (readonly [string, Content, RegExp, ColumnChoice?])[] = 
   ["a.csv", 'key,value\r\r\n\r\r\na,"1\r\n2"\r\r\nb\r\r\n', /^line 5: the row ends/],
   ["a.jsonl", '{"key":"a","value":"1"}\r\r\n\r\r\n{"key":"b"}', /^line 3: no member value/],
   ["a.jsonl", '{"key":"a","value":"1"}\nnul', /^line 2: invalid JSON/],
+  ["a.jsonl", '{"key":"a","value":"1"}\n{"key":"b","value":nil}\n', /^line 2: invalid JSON: expected a value/],
+  ["a.jsonl", '{"key":"a","value":"C:\\x"}\n', /^line 1: invalid JSON: a string has .* a backslash that is no escape/],
 ];
 
 test("a refusal names the line and the cause", async () => {

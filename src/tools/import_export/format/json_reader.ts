@@ -15,6 +15,8 @@ const DEPTH_MAX = 1000;
  * are short, because all tokens of one are in memory at once.
  */
 const PIECE = /(?!$)[^}\r\n]{0,4096}\}?([\r\n]*)/gu;
+/** Most characters that the parser waits for before it reports a mistake. */
+const LOOKAHEAD_MAX = 16;
 const EXAMPLE = 'a pair looks like {"key":"a","value":"1"}';
 
 export interface Member {
@@ -121,7 +123,11 @@ export class JsonReader {
 
   /** Throws DataError if the file has ended within a value. */
   end(): void {
-    if (this.depth > 0) throw this.refusal("invalid JSON: the file ends before all brackets are closed");
+    if (this.depth > 0) {
+      // The parser may still hold a mistake in the last characters, with the closing brackets behind it.
+      this.tokensOf(" ".repeat(LOOKAHEAD_MAX));
+      throw this.refusal("invalid JSON: the file ends before all brackets are closed");
+    }
     for (const token of this.tokensOf(undefined)) this.take(token);
   }
 
