@@ -8,7 +8,15 @@ import { rethrowAssertion } from "../base/index.js";
 import { startTimer } from "../base/timers/index.js";
 import { connectTxnAdmin } from "../client/internal.js";
 import { kvrpcpb, toBigInt } from "../format/pb/index.js";
-import { framesOf, LINK_ENDPOINTS, type LinkServer, type Pipe } from "../rpc/link/index.js";
+import {
+  DIRECT,
+  framesOf,
+  LINK_ENDPOINTS,
+  type LinkServer,
+  lockReadOf,
+  type Pipe,
+  prewritePartOf,
+} from "../rpc/link/index.js";
 import type { Environment } from "./process/environment.js";
 import type { TikvNode } from "./tikv_node.js";
 
@@ -76,13 +84,22 @@ export class OldLocks {
   }
 }
 
+const startOfLock = (request: Uint8Array): bigint =>
+  toBigInt(kvrpcpb.PessimisticLockRequest.decode(request).startVersion);
+
+/** The calls that may leave locks. The other direct writes commit in one phase, or have no effect. */
+const LOCKERS = new Map<string, (request: Uint8Array) => bigint>([
+  ["/tikvpb.Tikv/KvPrewrite", (request) => toBigInt(kvrpcpb.PrewriteRequest.decode(request).startVersion)],
+  ["/tikvpb.Tikv/KvPessimisticLock", startOfLock],
+  [DIRECT.prewrite, (request) => prewritePartOf(request).startTs],
+  [DIRECT.lock, startOfLock],
+  [DIRECT.lockRead, (request) => startOfLock(lockReadOf(request).lock)],
+]);
+
 /** Returns the start_ts of a request that may leave locks. */
 function lockerOf(path: string, request: Uint8Array): bigint | undefined {
-  const isPrewrite = path === "/tikvpb.Tikv/KvPrewrite";
-  if (!isPrewrite && path !== "/tikvpb.Tikv/KvPessimisticLock") return undefined;
   try {
-    const type = isPrewrite ? kvrpcpb.PrewriteRequest : kvrpcpb.PessimisticLockRequest;
-    return toBigInt(type.decode(request).startVersion);
+    return LOCKERS.get(path)?.(request);
   } catch (error) {
     rethrowAssertion(error);
     // The method refuses it.
