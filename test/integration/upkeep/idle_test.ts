@@ -2,7 +2,6 @@
  * An idle store at its default settings, over virtual hours: what it costs, and that each duty still happens.
  * @full
  */
-import { connectInside } from "../../support/open/inside.js";
 import "../../support/time/virtual_clocks.js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,6 +12,7 @@ import { startEmbedded } from "../../../src/node/embedded.js";
 import { embeddedConfig } from "../../../src/node/thread/program.js";
 import { LINK_ENDPOINTS, Link } from "../../../src/rpc/link/index.js";
 import { pipePair } from "../../../src/rpc/link/pipe.js";
+import { connectInside } from "../../support/open/inside.js";
 import { pass, suspend, within } from "../../support/time/virtual_process.js";
 
 type Db = Awaited<ReturnType<typeof connectInside>>;

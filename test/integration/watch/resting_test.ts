@@ -1,5 +1,4 @@
 /** A watch on a store that has stopped its resolved timestamps, in virtual time. */
-import { connectInside } from "../../support/open/inside.js";
 import "../../support/time/virtual_clocks.js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -9,6 +8,7 @@ import { startEmbedded } from "../../../src/node/embedded.js";
 import { embeddedConfig } from "../../../src/node/thread/program.js";
 import { Link } from "../../../src/rpc/link/index.js";
 import { pipePair } from "../../../src/rpc/link/pipe.js";
+import { connectInside } from "../../support/open/inside.js";
 import { pass, within } from "../../support/time/virtual_process.js";
 
 type Db = Awaited<ReturnType<typeof connectInside>>;

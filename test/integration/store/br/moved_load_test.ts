@@ -90,8 +90,7 @@ async function checkLoads(cluster: Cluster, mode: KeyModeName, kind: Kind): Prom
   const reader = await (kind === "raw"
     ? cluster.client({ ...NO_DEADLINES, kind: "raw" })
     : wiredClient(cluster, new Wire(), { apiVersion: "auto", ...NO_DEADLINES }));
-  const has = async (key: string) =>
-    (await (reader instanceof Client ? await reader.snapshot() : reader).get(key)) !== undefined;
+  const has = async (key: string) => (await (kind === "txn" ? await reader.snapshot() : reader).get(key)) !== undefined;
   try {
     await loader.locate();
     const broken = await loader.write("a", async () => {
