@@ -17,6 +17,8 @@ import {
   arrayPrefixRange,
   arrayStemRange,
   encodeArrayKey,
+  isAmongTexts,
+  isPlainText,
   KEY_BIGINT_BOUND,
   type KeyPart,
   quoteKey,
@@ -205,7 +207,9 @@ export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange 
     if (compareBytes(first, from) > 0) from = first;
     if (to.length === 0 || (next.length > 0 && compareBytes(next, to) < 0)) to = next;
   }
-  return mode.range(from, to);
+  const wire = mode.range(from, to);
+  if (!isArrayKey(prefix) || isGiven(startsWith) || !isAmongTexts(toParts("prefix", prefix))) return wire;
+  return { ...wire, omits: (key) => isPlainText(mode.fromWire(key)) };
 }
 
 /**
@@ -218,8 +222,8 @@ export function toReadRange(mode: KeyMode, options: ScanOptions<KeyLike>, revers
   const last = toKeyBytes("after", after ?? "");
   if (last.length === 0) return range;
   const wire = mode.toWire(last);
-  if (reverse) return { start: range.start, end: earlierEnd(range.end, wire) };
-  return compareBytes(wire, range.start) < 0 ? range : { start: nextKey(wire), end: range.end };
+  if (reverse) return { ...range, end: earlierEnd(range.end, wire) };
+  return compareBytes(wire, range.start) < 0 ? range : { ...range, start: nextKey(wire) };
 }
 
 /**

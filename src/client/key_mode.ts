@@ -18,7 +18,10 @@ import { ClientError } from "./errors.js";
 import type { ApiVersionName } from "./options/client.js";
 
 /** A range of keys as requests carry them. In the client, `KeyRange` names the ranges that users give. */
-export type WireRange = KeyRange;
+export interface WireRange extends KeyRange {
+  /** Tests for the keys that lie in the range, but do not belong to it. Stores know nothing of it. */
+  readonly omits?: (key: Uint8Array) => boolean;
+}
 
 export interface KeyMode {
   /** kvrpcpb.APIVersion of requests. */

@@ -13,14 +13,19 @@ import {
   parseDuration,
   prefixNext,
   rethrowAssertion,
+  toHex,
 } from "../../base/index.js";
 import { checkClientOptions, connectOptions } from "../../client/internal.js";
 import {
   arrayPrefixRange,
   composeTs,
+  encodeArrayKey,
   FIRST_REAL_TS,
+  isAmongTexts,
+  type KeyPart,
   parseArrayKey,
   parseKey,
+  quoteKey,
   TS_MAX,
   tsPhysical,
 } from "../../format/codec/index.js";
@@ -67,7 +72,17 @@ export function spelledKeyOf(text: string): Uint8Array {
 /** Returns the keys with a prefix, which is an array if it is spelled as one. */
 export function spelledPrefixOf(text: string): KeyRange {
   const parts = parseArrayKey(text);
-  return parts === undefined ? { start: bytesOf(text), end: prefixNext(bytesOf(text)) } : arrayPrefixRange(parts);
+  return parts === undefined ? { start: bytesOf(text), end: prefixNext(bytesOf(text)) } : rangeOfArray(parts);
+}
+
+/** Returns the keys with an array as their prefix. Commands work on whole ranges, so the range must hold no others. */
+export function rangeOfArray(parts: readonly KeyPart[]): KeyRange {
+  const range = arrayPrefixRange(parts);
+  if (!isAmongTexts(parts)) return range;
+  throw new InvalidArgumentError(
+    `string keys lie among the arrays with the prefix ${quoteKey(encodeArrayKey(parts))}; ` +
+      `to select both, pass the prefix 0x${toHex(range.start)}`,
+  );
 }
 
 function parsedBy(parse: (text: string) => Uint8Array, text: string): Uint8Array {

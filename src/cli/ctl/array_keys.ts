@@ -4,10 +4,10 @@
  */
 import { InvalidArgumentError, type Option } from "commander";
 import { compareBytes, EMPTY_BYTES, keyInRange, prefixNext, startsWith, utf8, utf8Decode } from "../../base/index.js";
-import { arrayPrefixRange, encodeArrayKey, type KeyPart, parseArrayKey, textOrHex } from "../../format/codec/index.js";
+import { encodeArrayKey, type KeyPart, parseArrayKey, textOrHex } from "../../format/codec/index.js";
 import { RangeSet } from "../../tools/import_export/index.js";
 import { listOption } from "../repeats.js";
-import { bytesOf, spelledPrefixOf } from "./arguments.js";
+import { bytesOf, rangeOfArray, spelledPrefixOf } from "./arguments.js";
 import { bytesText } from "./output.js";
 
 export const ARRAY_HELP = `keys are arrays such as '["user",10,7n,true,0x00ff]' (default: if only array keys exist)`;
@@ -111,7 +111,7 @@ export async function rangeNamed(
   const { prefix } = given;
   let [start, end] = [keyOf(given.start), keyOf(given.end)];
   if (prefix.length > 0) {
-    const within = isArray(prefix) ? arrayPrefixRange(partsOf(prefix)) : { start: prefix, end: prefixNext(prefix) };
+    const within = isArray(prefix) ? rangeOfArray(partsOf(prefix)) : { start: prefix, end: prefixNext(prefix) };
     if (compareBytes(within.start, start) > 0) start = within.start;
     if (end.length === 0 || (within.end.length > 0 && compareBytes(within.end, end) < 0)) end = within.end;
   }

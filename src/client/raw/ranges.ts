@@ -1,6 +1,6 @@
 /**
- * Deletes, counts and checksums ranges of raw pairs. The stores' range commands take no limit, so a call with a limit
- * scans the keys first.
+ * Deletes, counts and checksums ranges of raw pairs. The stores' range commands take no limit and omit no key, so a
+ * call that needs either scans the keys first.
  */
 import { nextKey } from "../../base/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
@@ -11,6 +11,7 @@ import type { RawChecksum } from "../pairs/types.js";
 import type { Keyed } from "../region/chunks.js";
 import { RELOAD } from "../region/request.js";
 import { pairsOf } from "../region/scan.js";
+import { addPairs } from "../txn/sums/range_sum.js";
 import type { OperationOptions } from "../types.js";
 import type { RawRequests } from "./requests.js";
 import { deleteAll } from "./writes.js";
@@ -26,6 +27,8 @@ function stepsOf(requests: RawRequests, options: OperationOptions): Steps {
   return () => ({ ...options, timeoutMs: op.leftMs() });
 }
 
+const isWhole = ({ omits }: WireRange, limit: number): boolean => omits === undefined && limit === Infinity;
+
 /** Yields the first `limit` keys of a range in lists, none of which is empty. */
 async function* firstKeys(
   requests: RawRequests,
@@ -36,7 +39,7 @@ async function* firstKeys(
   let { start } = range;
   for (let left = limit; left > 0; left -= KEYS_AT_ONCE) {
     const most = Math.min(left, KEYS_AT_ONCE);
-    const plan = { range: { start, end: range.end }, limit: most, pageSize: most, keyOnly: true };
+    const plan = { range: { ...range, start }, limit: most, pageSize: most, keyOnly: true };
     const keys: Keyed[] = [];
     for await (const { key } of pairsOf(requests.scan(plan, step(), false))) keys.push({ key });
     const last = keys.at(-1);
@@ -56,7 +59,7 @@ export async function deleteRange(
 ): Promise<void> {
   const step = stepsOf(requests, options);
   // With a limit, deleting the range up to the last scanned key would also delete keys that others put there meanwhile.
-  if (!Number.isFinite(limit) && (await unlessRawRefused(deleteWhole(requests, range, options)))) return;
+  if (isWhole(range, limit) && (await unlessRawRefused(deleteWhole(requests, range, options)))) return;
   for await (const keys of firstKeys(requests, range, limit, step)) await deleteAll(requests, keys, step());
 }
 
@@ -83,7 +86,7 @@ export async function countRange(
   limit: number,
   options: OperationOptions,
 ): Promise<number> {
-  if (!Number.isFinite(limit) && isDefaultCf(requests.options.cf)) {
+  if (isWhole(range, limit) && isDefaultCf(requests.options.cf)) {
     return Number((await sumAll(requests, range, options)).totalKvs);
   }
   let count = 0;
@@ -103,12 +106,17 @@ export async function sumRange(
   if (!isDefaultCf(cf)) {
     throw invalidArgument(`cf: stores checksum the default column family only, not "${cf}"`);
   }
-  if (!Number.isFinite(limit)) return sumAll(requests, range, options);
+  if (isWhole(range, limit)) return sumAll(requests, range, options);
   const step = stepsOf(requests, options);
+  const sum = { checksum: 0n, totalKvs: 0n, totalBytes: 0n };
+  if (range.omits !== undefined) {
+    const plan = { range, limit, pageSize: KEYS_AT_ONCE, keyOnly: false };
+    for await (const pairs of requests.scan(plan, options, false)) addPairs(sum, pairs);
+    return sum;
+  }
   let last: Keyed | undefined;
   for await (const keys of firstKeys(requests, range, limit, step)) last = keys.at(-1);
-  if (last === undefined) return { checksum: 0n, totalKvs: 0n, totalBytes: 0n };
-  return sumAll(requests, { start: range.start, end: nextKey(last.key) }, step());
+  return last === undefined ? sum : sumAll(requests, { start: range.start, end: nextKey(last.key) }, step());
 }
 
 async function sumAll(requests: RawRequests, range: WireRange, options: OperationOptions): Promise<RawChecksum> {

@@ -24,6 +24,7 @@ import {
 } from "../region/scan.js";
 import type { CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { traced } from "../spans.js";
+import { withoutHidden } from "../txn/internal_keys.js";
 import type { OperationOptions } from "../types.js";
 
 type SendResult = Promise<object | typeof RELOAD>;
@@ -151,7 +152,11 @@ export class RawRequests {
         return page;
       },
     };
-    const pages = scanPages(plan, deps, reverse);
+    const pages = scanPages(
+      plan,
+      withoutHidden(() => deps, false, plan.range.omits),
+      reverse,
+    );
     return spans === undefined ? pages : spans.over("RawScan", pages);
   }
 }

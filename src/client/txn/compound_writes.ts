@@ -57,7 +57,7 @@ export async function deleteFirst(call: LatchedCall, range: WireRange, limit: nu
   let { start } = range;
   for (let left = limit; left > 0; left = limit - deletes.length) {
     let last = start;
-    for await (const { key } of keysIn(call.view, { start, end: range.end }, left, {})) {
+    for await (const { key } of keysIn(call.view, { ...range, start }, left, {})) {
       [last, left] = [key, left - 1];
       if (isLockRecord(key)) continue;
       // A range that is too large must fail before it fills the memory.

@@ -33,14 +33,18 @@ export function locksIn({ start, end }: WireRange, mode: KeyMode): (key: Uint8Ar
   return (key) => !isWithinLocks && isAmong(key) && isLockKey(mode.fromWire(key));
 }
 
-/**
- * Returns a test for the keys that a call with these options skips, or undefined if it skips none. A range of exactly
- * one key asks for that key, so nothing is hidden.
- */
+/** A range of exactly one key asks for that key, even if it is a job's. */
+export function seesJobs({ end, start }: WireRange, mode: KeyMode, options: object): boolean {
+  if (mode.hidesInternalKeys !== true || SHOWN in options) return true;
+  return end.length === start.length + 1 && equalBytes(end, nextKey(start));
+}
+
+/** Returns a test for the keys that a call with these options skips, or undefined if it skips none. */
 export function hiddenIn(range: WireRange, mode: KeyMode, options: object): IsHidden | undefined {
-  if (mode.hidesInternalKeys !== true || SHOWN in options) return undefined;
-  if (range.end.length === range.start.length + 1 && equalBytes(range.end, nextKey(range.start))) return undefined;
-  return (key, value) => mayBeInternalKey(key) && (isSurelyOfQueue(key, value) || locksIn(range, mode)(key));
+  const { omits } = range;
+  if (seesJobs(range, mode, options)) return omits;
+  return (key, value) =>
+    omits?.(key) || (mayBeInternalKey(key) && (isSurelyOfQueue(key, value) || locksIn(range, mode)(key)));
 }
 
 /**

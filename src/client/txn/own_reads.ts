@@ -10,7 +10,7 @@ import type { Backoffer } from "../region/backoff.js";
 import { pairsOf, scanPages } from "../region/scan.js";
 import type { KvPair, OperationOptions } from "../types.js";
 import type { Entry } from "./expiry.js";
-import { hiddenIn, withoutHidden } from "./internal_keys.js";
+import { hiddenIn, seesJobs, withoutHidden } from "./internal_keys.js";
 import type { ReadSet } from "./isolation/read_set.js";
 import type { KeySpan } from "./order/latches.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
@@ -90,7 +90,7 @@ export async function* readRange<F extends Form>(
   if (limit === 0) return;
   const op = view.newOp();
   const isHidden = hiddenIn(range, view.mode, call.options);
-  const scan = { range, reverse, seesJobs: isHidden === undefined };
+  const scan = { range, reverse, seesJobs: seesJobs(range, view.mode, call.options) };
   // A scan counts as a waiting call until its first pair.
   const leave = view.admission.enter("rangeStep");
   try {

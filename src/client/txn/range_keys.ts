@@ -4,7 +4,7 @@ import { mapKey } from "../arguments.js";
 import { BYTES, type BytesForm, type Coding } from "../coding.js";
 import type { WireRange } from "../key_mode.js";
 import type { KvPair, OperationOptions } from "../types.js";
-import { hiddenIn, type IsHidden } from "./internal_keys.js";
+import { hiddenIn, seesJobs } from "./internal_keys.js";
 import { type ReadView, readRange } from "./own_reads.js";
 import { sumRange } from "./sums/range_sum.js";
 
@@ -33,8 +33,7 @@ export async function countKeys(
   limit: number,
   options: OperationOptions,
 ): Promise<number> {
-  if (view.reads === undefined || limit === Infinity)
-    return countInStores(view, range, limit, hiddenIn(range, view.mode, options));
+  if (view.reads === undefined || limit === Infinity) return countInStores(view, range, limit, options);
   // The read set needs the key at which the limit is reached.
   let count = 0;
   for await (const _ of keysIn(view, range, limit, options)) count++;
@@ -45,11 +44,12 @@ async function countInStores(
   view: ReadView,
   range: WireRange,
   limit: number,
-  isHidden: IsHidden | undefined,
+  options: OperationOptions,
 ): Promise<number> {
+  const isHidden = hiddenIn(range, view.mode, options);
   const op = view.newOp();
   const own = await view.own(range, op, (writes) => {
-    view.reads?.cover({ range, reverse: false, seesJobs: isHidden === undefined });
+    view.reads?.cover({ range, reverse: false, seesJobs: seesJobs(range, view.mode, options) });
     return writes.range(range, false);
   });
   const reader = await view.reader(op);

@@ -72,7 +72,7 @@ async function* rawPairs(read: InitialRead, deps: FeedDeps): Pairs {
       ({ end } = page);
       page = await rawPage({ ...read, range: { start, end } }, deps);
     }
-    yield* page.pairs;
+    yield* page.pairs.filter(({ key, value }) => !read.isHidden?.(key, value));
     if (compareBytes(end, range.end) === 0) return;
     start = end;
   }

@@ -32,14 +32,16 @@ export const ARRAY_KEYS: KeyRange = {
   end: Uint8Array.of(LAST_CODE + 1),
 };
 
-const UTF8 = new TextDecoder("utf-8", { fatal: true });
+const strictUtf8 = () => new TextDecoder("utf-8", { fatal: true });
+const UTF8 = strictUtf8();
 
-export function isPlainText(bytes: Uint8Array): boolean {
+/** `isStart`: the bytes may end inside a character. */
+export function isPlainText(bytes: Uint8Array, isStart = false): boolean {
   if (bytes.some((byte) => byte < 0x20 && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d)) {
     return false;
   }
   try {
-    UTF8.decode(bytes);
+    (isStart ? strictUtf8() : UTF8).decode(bytes, { stream: isStart });
     return true;
   } catch {
     return false;
@@ -69,12 +71,19 @@ export function encodeArrayKey(parts: readonly KeyPart[]): Uint8Array {
   return tuple.length > 0 && isPlainText(tuple) ? concatBytes(tuple, NULL) : tuple;
 }
 
-/** Returns the range of an array that is not empty, and of all arrays that begin with its parts. */
+/** Returns the range of an array that is not empty, and of all arrays that begin with its parts. See isAmongTexts(). */
 export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
   const start = tupleOf(parts);
-  // Booleans are the characters & and ', with which strings begin too. No letter or digit is the code of a part.
-  const isBooleans = parts.length > 0 && parts.every((part) => typeof part === "boolean");
-  return { start, end: concatBytes(start, isBooleans ? ARRAY_KEYS.end : ABOVE_PARTS) };
+  return { start, end: concatBytes(start, ABOVE_PARTS) };
+}
+
+/**
+ * Returns whether the range of a prefix holds plain texts too, which no choice of its bounds can leave out. Booleans
+ * are the characters & and ', and the bytes of a few numbers are characters as well.
+ */
+export function isAmongTexts(parts: readonly KeyPart[]): boolean {
+  // The code of a text is a control character, which saves the usual prefix from being encoded twice.
+  return parts.length > 0 && typeof parts[0] !== "string" && isPlainText(tupleOf(parts), true);
 }
 
 /** Returns the range of the arrays that begin with `parts`, and go on with a text or bytes that begin with `stem`. */

@@ -19,6 +19,8 @@ import {
   arrayKeyText,
   arrayPrefixRange,
   encodeArrayKey,
+  isAmongTexts,
+  isPlainText,
   type KeyKind,
   parseArrayKey,
 } from "../../format/codec/index.js";
@@ -95,7 +97,9 @@ export class ClientKeyReader implements KeyReader {
     const parts = found.examined === 0 ? parseArrayKey(utf8Decode(prefix)) : undefined;
     if (parts === undefined) return { kind, ...found };
     const { end, start: first } = arrayPrefixRange(parts);
-    return { kind, ...(await this.listIn(keyspace, kind, { start, end, prefix: first }, query)) };
+    const arrays = await this.listIn(keyspace, kind, { start, end, prefix: first }, query);
+    const isOmitted = (key: string): boolean => isAmongTexts(parts) && isPlainText(fromHex(key));
+    return { kind, ...arrays, pairs: arrays.pairs.filter(({ key }) => !isOmitted(key)) };
   }
 
   private async startOf(keyspace: string | undefined, kind: KeyKind, query: KeyQuery): Promise<Uint8Array> {

@@ -7,6 +7,7 @@ import {
   arrayPrefixRange,
   DEFAULT_KEYSPACE_ID,
   inKeyspace,
+  isAmongTexts,
   keyModeOf,
   keysOfLocks,
   keyspacePrefix,
@@ -25,6 +26,8 @@ function within(keyspaceId: number, { end, start }: KeyRange): KeyRange[] {
  */
 export function rangesOf({ keyspaceId, prefix, spelling = "" }: AccessRule, isV2: boolean): KeyRange[] {
   const parts = parseArrayKey(spelling);
+  // Its range would grant strings that the rule does not name.
+  if (parts !== undefined && isAmongTexts(parts)) return [];
   const ranges = [{ start: prefix, end: prefixNext(prefix) }];
   if (parts !== undefined) ranges.push(arrayPrefixRange(parts));
   const withLocks = [...ranges, ...ranges.map(keysOfLocks)];
@@ -43,6 +46,8 @@ export function remedyForIdle(rule: AccessRule, isV2: boolean): string | undefin
   const canHaveKeys = ({ start }: KeyRange): boolean =>
     !isV2 || start.length === 0 || keyModeOf(API_VERSION.V2, start) !== "unknown";
   if (rangesOf(rule, isV2).some(canHaveKeys)) return undefined;
+  if (isAmongTexts(parseArrayKey(rule.spelling ?? "") ?? []))
+    return "string keys lie among the arrays with this prefix; to cover both, write the prefix in hex";
   return isV2
     ? `add keyspace-id, which is ${DEFAULT_KEYSPACE_ID} for the keyspace DEFAULT`
     : "omit keyspace-id: only API V2 has keyspaces";

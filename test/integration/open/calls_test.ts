@@ -356,6 +356,44 @@ test("an array bound must begin with the array prefix, and no cursor leaves the 
   for (const client of [db, raw]) await client.batchDelete(keys);
 });
 
+test("a prefix of booleans passes over the strings that sort among its arrays", async () => {
+  const arrays = [[true], [true, "a"], [true, 1], [true, true]];
+  const texts = ["'", "' x", "'!", "''", "'tis"];
+  const prefix = [true];
+  const fill = (writer: Client, keys: readonly unknown[]) =>
+    writer.batchPut(keys.map((key) => ({ key: key as string, value: "1" })));
+  for (const client of [db, raw]) {
+    await fill(client, arrays);
+    const alone = await client.checksum({ prefix });
+    await fill(client, texts);
+    const txn = await db.begin();
+    await txn.put("' own", "1");
+    for (const reader of (client === db ? [db, txn] : [raw]) as Client[]) {
+      assert.equal(await keysOf(reader.scan({ prefix, pageSize: 1 })), arrays);
+      assert.equal(await keysOf(reader.scan({ prefix, after: [true, "a"], limit: 1 })), [[true, 1]]);
+      assert.equal(await keysOf(reader.reverseScan({ prefix, after: [true, true], limit: 1 })), [[true, 1]]);
+      assert.equal([await reader.count({ prefix }), await reader.count({ prefix, limit: 3 })], [4, 3]);
+    }
+    if (client === db) {
+      await txn.deleteRange({ prefix });
+      assert.is(await txn.count({ prefix: "'" }), texts.length + 1);
+    }
+    await txn.rollback();
+    assert.equal(await client.checksum({ prefix }), alone);
+    assert.is(alone.checksum, (await client.checksum({ prefix, limit: 4 })).checksum);
+    const watch = client.watch({ prefix, initial: true });
+    await watch.ready;
+    await client.put("' x", "2");
+    await client.put([true, "b"], "2");
+    const seen: unknown[] = [];
+    for await (const { key } of watch) if (seen.push(key) > arrays.length) break;
+    assert.equal(seen, [...arrays, [true, "b"]]);
+    await client.deleteRange({ prefix });
+    assert.equal(await keysOf(client.text.scan({ prefix: "'" })), texts);
+    await client.batchDelete(texts);
+  }
+});
+
 test("each key comes back in the form in which it was written", async () => {
   const own = await open(":memory:");
   const bytes = Uint8Array.of(0x15, 0x01);

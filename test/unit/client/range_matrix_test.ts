@@ -186,4 +186,10 @@ test("ctl: texts that are spelled as arrays", async () => {
   assert.throws(() => undone({ ...range, end: '["in"]x' }), /does not begin with/);
 });
 
+test("ctl: a prefix whose range holds strings too is refused", async () => {
+  const range = { prefix: [true] as never, start: "", end: "" };
+  await check(range, "refused", () => scanned(range, KEYS), /the prefix \[true\]; .* 0x27$/);
+  assert.throws(() => undone(range), /string keys lie among/);
+});
+
 test.run();

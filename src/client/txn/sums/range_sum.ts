@@ -8,7 +8,7 @@ import type { WireRange } from "../../key_mode.js";
 import type { RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
-import { type ReadPage, scanPages } from "../../region/scan.js";
+import { type PagePair, type ReadPage, scanPages } from "../../region/scan.js";
 import { type IsHidden, withoutHidden } from "../internal_keys.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
@@ -29,7 +29,7 @@ export async function sumRange(
   isHidden?: IsHidden,
 ): Promise<RangeSum> {
   const keyOnly = kind === "count";
-  const needs = { needSum: true, needEstimate: kind === "estimate" };
+  const needs = { needSum: range.omits === undefined, needEstimate: kind === "estimate" };
   const depsOf = (only: boolean, asked = {}) => reader.scanDeps(only, false, () => op.fork(), asked);
   const deps = withoutHidden(depsOf, keyOnly, isHidden, depsOf(keyOnly, needs));
   const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
@@ -48,11 +48,16 @@ export async function sumRange(
   };
   const plan = { range, limit, keyOnly, pageSize: FIRST_PAGE_KEYS, pageSizeMax: PAGE_KEYS };
   for await (const pairs of scanPages(plan, { ...deps, readPage }, false)) {
-    total.totalKvs += BigInt(pairs.length);
-    for (const { key, value } of keyOnly ? [] : pairs) {
-      total.checksum ^= crc64(key, value);
-      total.totalBytes += BigInt(key.length + value.length);
-    }
+    if (keyOnly) total.totalKvs += BigInt(pairs.length);
+    else addPairs(total, pairs);
   }
   return total;
+}
+
+export function addPairs(sum: Record<keyof RawChecksum, bigint>, pairs: readonly PagePair[]): void {
+  sum.totalKvs += BigInt(pairs.length);
+  for (const { key, value } of pairs) {
+    sum.checksum ^= crc64(key, value);
+    sum.totalBytes += BigInt(key.length + value.length);
+  }
 }

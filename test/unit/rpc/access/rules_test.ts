@@ -143,6 +143,7 @@ test("hex never spells an array, a keyspace confines a rule, and an idle rule ha
     ['prefix = "[1n]", "keyspace-id" = 1', true, "780000011501", true, false],
     ['prefix = "", "keyspace-id" = 1', true, "78000002", false, false],
     ['prefix = "", "keyspace-id" = 1', false, "7800000161", false, true],
+    ['prefix = "[true]"', false, "272078", false, true],
     ['prefix = "a"', true, "7800000061", false, true],
   ] as const) {
     const rule = ruleOf(rest);
