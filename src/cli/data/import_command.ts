@@ -21,7 +21,7 @@ import {
 } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { usesTxn } from "../ctl/kind.js";
-import { ImportSide } from "./import_side.js";
+import { ImportSide, withoutTtl } from "./import_side.js";
 import { askLimits, checkPair, DEFAULT_SIZES, type ImportLimits } from "./store_limits.js";
 
 interface ImportFlags extends ColumnChoice {
@@ -88,7 +88,7 @@ function preparing(
   repeats: RepeatedKeys,
 ): ImportPlan["prepare"] {
   return async (found) => {
-    const pairs = await side.withKinds(flags.ttl === false ? found.map((pair) => ({ ...pair, expires: 0 })) : found);
+    const pairs = await side.withKinds(flags.ttl === false ? withoutTtl(found) : found);
     return pairs.map((pair) => {
       checkPair(pair, pair.isTxn === true, limits);
       // Only a binary export has no lines. It repeats no key, unless a flag joins its two kinds.
@@ -142,7 +142,8 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     return isTxn;
   });
   const repeats = new RepeatedKeys(flags.lastWins === true);
-  const plan = { path, format: flags.format, columns: flags, saveMs: SAVE_MS, progress, note };
+  const preview: ImportPlan["preview"] = (pairs) => side.preview(pairs, flags.ttl !== false);
+  const plan = { path, format: flags.format, columns: flags, preview, saveMs: SAVE_MS, progress, note };
   const dryRun = async (pd: PdClient): Promise<Totals> => {
     const limits = await dryLimits(context, pd, side);
     hasCluster = limits.mode !== undefined;

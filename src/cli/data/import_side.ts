@@ -33,10 +33,10 @@ function either(raw: Writer, txn: Writer): Writer {
 }
 
 /**
- * Throws DataError if one of the pairs would change a transactional key. A key that already holds its pair is not
+ * Returns an error if one of the pairs would change a transactional key. A key that already holds its pair is not
  * changed, so that an import can be repeated or resumed.
  */
-async function checkNoneReplaced(snapshot: Snapshot, pairs: readonly DataPair[]): Promise<void> {
+async function clashAmong(snapshot: Snapshot, pairs: readonly DataPair[]): Promise<DataError | undefined> {
   const stored = await snapshot.batchGet(pairs.map(({ key }) => key));
   const isChangedBy = async ({ expires, key, value }: DataPair, at: number): Promise<boolean> => {
     const old = stored[at];
@@ -49,14 +49,18 @@ async function checkNoneReplaced(snapshot: Snapshot, pairs: readonly DataPair[])
     if (pair === undefined) continue;
     const cause = "the file names no key_kind, and may be an export of raw keys by 0.7.0 or earlier";
     const fix = "pass --no-txn to import raw keys, or --txn to overwrite the keys of open()";
-    throw new DataError(`${quoted(pair.key)} is an existing key of open(), but ${cause}; ${fix}`, pair);
+    return new DataError(`${quoted(pair.key)} is an existing key of open(), but ${cause}; ${fix}`, pair);
   }
+  return undefined;
 }
+
+export const withoutTtl = (pairs: readonly DataPair[]): DataPair[] => pairs.map((pair) => ({ ...pair, expires: 0 }));
 
 export class ImportSide {
   /** The keys of locks that the writer has left out. */
   lockKeys = 0;
   private isUsuallyTxn: Promise<boolean> | undefined;
+  private isPreviewed = false;
   /** Set by `writing`. A dry run without a cluster has none. */
   private client: Client | undefined;
 
@@ -69,16 +73,37 @@ export class ImportSide {
     private readonly askCluster: () => Promise<boolean>,
   ) {}
 
+  /** Throws DataError if the whole file is like an old export of raw keys, and would change a key of open(). */
+  async preview(batches: AsyncIterable<readonly DataPair[]>, keepsTtl: boolean): Promise<void> {
+    this.isPreviewed = true;
+    if (this.given !== undefined) return;
+    let clash: DataError | undefined;
+    for await (const pairs of batches) {
+      if (pairs.some(({ mayBeRaw }) => mayBeRaw !== true)) return;
+      clash ??= await this.clashOf(keepsTtl ? pairs : withoutTtl(pairs));
+    }
+    if (clash !== undefined) throw clash;
+  }
+
+  private async usualKind(pairs: readonly DataPair[]): Promise<boolean | undefined> {
+    if (this.given === undefined && pairs.some(({ isTxn }) => isTxn === undefined))
+      this.isUsuallyTxn ??= this.askCluster();
+    return this.isUsuallyTxn;
+  }
+
+  private async clashOf(pairs: readonly DataPair[]): Promise<DataError | undefined> {
+    const doubtful = pairs.filter(({ mayBeRaw }) => mayBeRaw);
+    if ((await this.usualKind(doubtful)) !== true || doubtful.length === 0) return undefined;
+    const snapshot = await this.client?.snapshot();
+    return snapshot && clashAmong(snapshot, doubtful).finally(() => snapshot.close());
+  }
+
   /** Returns the next pairs of the file, each with the kind as which it is written. Throws DataError. */
   async withKinds(pairs: readonly DataPair[]): Promise<readonly DataPair[]> {
     const { given } = this;
-    if (given === undefined && pairs.some(({ isTxn }) => isTxn === undefined)) this.isUsuallyTxn ??= this.askCluster();
-    const usual = await this.isUsuallyTxn;
-    const doubtful = usual === true ? pairs.filter(({ mayBeRaw }) => mayBeRaw) : [];
-    if (doubtful.length > 0 && this.client !== undefined) {
-      const snapshot = await this.client.snapshot();
-      await checkNoneReplaced(snapshot, doubtful).finally(() => snapshot.close());
-    }
+    const clash = this.isPreviewed ? undefined : await this.clashOf(pairs);
+    if (clash !== undefined) throw clash;
+    const usual = await this.usualKind(pairs);
     return pairs.map((pair) => {
       const isTxn = given ?? pair.isTxn ?? usual === true;
       const { expires, item, key, line, value } = pair;

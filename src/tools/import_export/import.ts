@@ -35,6 +35,8 @@ export interface ImportPlan {
   readonly writer: Writer | undefined;
   /** Returns the pairs as they are written. Throws DataError if the cluster cannot hold them. */
   readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[] | Promise<readonly DataPair[]>;
+  /** Reads as much of a file as it needs before any pair is written. A pipe cannot be read twice, so it is left out. */
+  readonly preview?: (pairs: AsyncIterable<readonly DataPair[]>) => Promise<void>;
   readonly saveMs: number;
   readonly progress: ProgressLine;
   readonly note: (text: string) => void;
@@ -168,6 +170,10 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
   };
   const jobs = new JobsLast();
   try {
+    if (size !== undefined) {
+      await plan.preview?.(fileDecoder(path, format, nowSeconds, { ...columns, note: () => {} })(count()));
+      readBytes = 0;
+    }
     const decode = fileDecoder(path, format, nowSeconds, { ...columns, note });
     for await (const found of decode(count())) {
       const pairs = await plan.prepare(found);

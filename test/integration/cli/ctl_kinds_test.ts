@@ -138,6 +138,9 @@ test("raw pairs that 0.7.0 has exported overwrite no key of open() unless --txn 
     assert.match((await imported(old.replaceAll("\n", "\r\n"))).error, refusal);
     assert.is((await imported('{"key":"e","value":"mine","expires":4000000000}\n')).code, 1);
     succeeded(await imported("key,value,key64,value64,expires\nb,raw,,,\n"));
+    // The clash lies far behind the first batch, and nothing is written before it.
+    const many = Array.from({ length: 20_000 }, (_, i) => `{"key":"a${100_000 + i}","value":"raw"}\n`).join("");
+    assert.match((await imported(`${many}{"key":"b","value":"raw"}\n`)).error, /line 20001: .* the keys of open\(\)$/m);
     succeeded(await imported(old, "--no-txn"));
     assert.equal([await db.get("b"), await db.ttl("e"), await db.count()], ["mine", Infinity, 2]);
 
