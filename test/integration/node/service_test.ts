@@ -132,6 +132,7 @@ test("if SIGHUP cannot reopen the log file, lines go to the old one until it can
 test("both ports are live and not ready while the start waits for a restore", async () => {
   const [dir, target, config] = [tmpDir("data"), tmpDir("backup"), join(tmpDir("config"), "toml")];
   writeFileSync(config, `backup.continuous = "${target}"\nbackup.restore-if-empty = true`);
+  writeFileSync(join(target, "RUTILE_NEW"), "");
   const [pd = "", status = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const lock = lockDirectory(dir, false);
   const ports = ["--pd-addr", pd, "--status-addr", status, "--addr", "127.0.0.1:0"];

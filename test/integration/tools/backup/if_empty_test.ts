@@ -3,6 +3,7 @@
  * @full
  * @timeout 900
  */
+import { execSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -89,7 +90,7 @@ test("an empty directory takes the newest moment, the key mode and a new cluster
   assert.ok(existsSync(join(dir, "notes.txt")));
 });
 
-test("a target that cannot be read refuses the start; one without a backup lets it begin empty", () =>
+test("a target that cannot be read refuses the start; only a new one lets it begin empty", () =>
   withBucket(async (bucket, { url }) => {
     const dir = newDir();
     const without = (...names: string[]): string => {
@@ -97,12 +98,16 @@ test("a target that cannot be read refuses the start; one without a backup lets 
       for (const name of names) rmSync(join(copy, name), { recursive: true });
       return copy;
     };
-    const missing = newDir();
+    const [missing, unmounted, littered] = [newDir(), tmpDir("mount"), tmpDir("mount")];
+    writeFileSync(join(littered, "NOT_MOUNTED"), "");
+    const { serve } = bucket;
     bucket.serve = () => refusal(403, "SignatureDoesNotMatch");
     const damaged = without();
     for (const name of readdirSync(join(damaged, "log"))) writeFileSync(join(damaged, "log", name), "damaged");
     for (const [target, why] of [
-      [missing, /is missing; mount it, or create the folder/],
+      [missing, /is missing; mount its volume, or .* touch \S+RUTILE_NEW/],
+      [unmounted, /holds no backup; mount its volume, or .* touch \S+RUTILE_NEW/],
+      [littered, /holds no backup/],
       [url, /403|SignatureDoesNotMatch/],
       [damaged, /is damaged/],
       [without("bases"), /no complete base/],
@@ -114,10 +119,15 @@ test("a target that cannot be read refuses the start; one without a backup lets 
       assert.not.match(said, "SECRET");
       assert.equal(readdirSync(dir), []);
     }
-    mkdirSync(missing);
+    assert.equal(readdirSync(unmounted), []);
+    execSync(`${(await failureOf(open(dir, { config: ifEmpty(missing) }))).split("`")[1]}`);
     writeFileSync(join(missing, ".DS_Store"), "");
     await withDb(dir, (db) => db.put("first", "1"), { config: ifEmpty(missing) });
     assert.equal(await restored(missing), ["first=1"]);
+    // The file stays, and does not hide the backup.
+    assert.equal(await withDb(newDir(), pairsOf, { config: ifEmpty(missing) }), ["first=1"]);
+    bucket.serve = serve;
+    assert.equal(await withDb(newDir(), pairsOf, { config: ifEmpty(url) }), []);
   }));
 
 test("programs that share the directory wait beyond their time limit, and go on with a restore that was killed", () =>
