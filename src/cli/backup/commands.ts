@@ -23,6 +23,7 @@ Examples:
   rutile ctl backup 's3://backups/monday?region=eu-west-1'
   rutile ctl backup verify /backups/monday       check the integrity of each file
   rutile ctl backup status s3://backups/shop     the points in time that a continuous backup can restore
+  rutile ctl backup status                       exit 1 if the continuous backup has stopped or lags
   rutile ctl restore /backups/monday             restore into a new cluster with the same key mode`;
 
 /** Adds the commands to `ctl`. */

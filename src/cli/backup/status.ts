@@ -3,12 +3,14 @@ import { type Command, InvalidArgumentError } from "commander";
 import { parseDuration, ToolError } from "../../base/index.js";
 import { tsPhysical } from "../../format/codec/index.js";
 import { continuousAt, overviewOf, readManifest, verifiedBackup } from "../../tools/backup/index.js";
-import { timeOf } from "../../tools/import_export/index.js";
+import { mustPd, timeOf } from "../../tools/import_export/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { KEY_FLAG, type KeyFlags, placeOfFlags, reportFiles } from "./shared.js";
 
 /** The clocks of two hosts may differ by so much, beside the age that is allowed. */
 const SKEW_MS = 60_000;
+
+const PLACE_HELP = "directory of the backup, or s3://…";
 
 interface LookFlags extends KeyFlags {
   readonly maxAge?: number;
@@ -21,19 +23,35 @@ function ageOf(text: string): number {
 }
 
 export function addStatusCommands(backup: Command, context: CtlContext): void {
-  const add = (name: string, description: string): Command =>
-    backup
-      .command(name)
-      .description(description)
-      .argument("<dir>", "directory of the backup, or s3://…")
-      .option(...KEY_FLAG)
-      .action((given: string, flags: LookFlags) => context.guard(() => look(context, given, flags, name === "verify")));
-  add("status", "shows the points in time that a backup can restore").option(
-    "--max-age <age>",
-    "exit 1 unless the newest restorable point in time is at most this old, such as 5m",
-    ageOf,
-  );
-  add("verify", "checks the files of a backup");
+  backup
+    .command("status")
+    .description("shows the points in time that a backup can restore, or checks the running continuous backup")
+    .argument("[dir]", `${PLACE_HELP}; without it, asks the cluster, and exits 1 if its backup has stopped or lags`)
+    .option(...KEY_FLAG)
+    .option(
+      "--max-age <age>",
+      "exit 1 unless the newest restorable point in time is at most this old, such as 5m",
+      ageOf,
+    )
+    .action((given: string | undefined, flags: LookFlags) =>
+      context.guard(() => (given === undefined ? askCluster(context, flags) : look(context, given, flags, false))),
+    );
+  backup
+    .command("verify")
+    .description("checks the files of a backup")
+    .argument("<dir>", PLACE_HELP)
+    .option(...KEY_FLAG)
+    .action((given: string, flags: KeyFlags) => context.guard(() => look(context, given, flags, true)));
+}
+
+/** `ctl status` must not fail for a backup: rolling restarts wait for it, and a restart may repair the backup. */
+async function askCluster(context: CtlContext, { maxAge }: LookFlags): Promise<void> {
+  const { fault, lagMs, restorableTs } = mustPd(await context.usePd((pd) => pd.getBackupStatus()));
+  if (restorableTs !== undefined)
+    context.print([{ to: timeOf(restorableTs), to_timestamp: `${restorableTs}`, lag_ms: Math.round(lagMs) }]);
+  if (fault !== undefined) throw new ToolError(`the continuous backup is not up to date: ${fault}`);
+  if (restorableTs === undefined) throw new ToolError("the continuous backup has no complete base yet");
+  if (maxAge !== undefined) checkAge(restorableTs, maxAge);
 }
 
 function spanRow(firstTs: bigint, lastTs: bigint) {

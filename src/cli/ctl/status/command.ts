@@ -8,7 +8,8 @@ import { askVerdict } from "./ask.js";
 
 const HELP = `
 The check covers replicas, PDs, etcd members, disks and certificates. The exit code is 0 if any one host
-may fail, and 1 if not or if no PD responds.
+may fail, and 1 if not or if no PD responds. To check the continuous backup in a script, use
+\`rutile ctl backup status\`.
 
 Example:
   rutile ctl --pd 10.0.0.1,10.0.0.2,10.0.0.3 --secret-file secret status`;

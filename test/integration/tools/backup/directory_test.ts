@@ -219,6 +219,8 @@ test("while the target is away, writes go on, GC waits, and all who listen hear 
   const away = `${shop.target}.away`;
   const during = await shop.with(async (db) => {
     await shop.mark(db, "a", "1");
+    const check = ["--data-dir", shop.dir, "backup", "status"];
+    assert.match(await done(...check, "--max-age", "10m"), "lag_ms");
     renameSync(shop.target, away);
     await db.put("a", "2");
     const ts = await db.timestamp();
@@ -228,6 +230,7 @@ test("while the target is away, writes go on, GC waits, and all who listen hear 
       (await runCtl("--data-dir", shop.dir, "status")).out,
       /The continuous backup is \d+ s behind: .*is gone/,
     );
+    assert.match(await refused(...check), /backup is not up to date: .*is gone/);
     assert.ok((await safePointOf(shop)) < ts);
     renameSync(away, shop.target);
     await eventually("GC goes on", async () => {
@@ -239,9 +242,12 @@ test("while the target is away, writes go on, GC waits, and all who listen hear 
       const { out } = await runCtl("--data-dir", shop.dir, "status");
       return out !== "" && !/backup/.test(out);
     });
+    await done(...check);
     return ts;
   });
   assert.equal(await restored(shop.target, "--at", `${during}`), ["a=2"]);
+  // Nothing backs up a closed directory.
+  await refused("--data-dir", shop.dir, "backup", "status");
 });
 
 test("GC waits only for backup.gc-hold-time; then a new base follows, and the gap is refused", async () => {
