@@ -1,9 +1,9 @@
 /**
  * The logger that every folder takes as a dependency; node/ implements it with pino. Messages are
- * constant strings, details go into fields with snake_case keys.
+ * constant strings, details go into fields with snake_case keys. A user's key belongs in a field named
+ * `…_key`, or in a text in one of the forms that node/log/redaction.ts hides.
  */
 import { AssertionError } from "./assert.js";
-import { toHex } from "./bytes.js";
 
 export type LogFields = Readonly<Record<string, unknown>>;
 
@@ -22,18 +22,6 @@ export interface Logger {
  */
 export function logAssertion(logger: Logger | undefined, error: unknown): void {
   if (error instanceof AssertionError) logger?.error("an assertion failed", {}, error);
-}
-
-let redactKeys = false;
-
-/** Turns `security.redact-info-log` on or off for this process. */
-export function setKeyRedaction(enabled: boolean): void {
-  redactKeys = enabled;
-}
-
-/** Returns a key for a log line: upper-case hex, or "?" when redaction is on. */
-export function redact(key: Uint8Array): string {
-  return redactKeys ? "?" : toHex(key).toUpperCase();
 }
 
 const ignore = (): void => {};

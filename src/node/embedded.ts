@@ -20,6 +20,7 @@ import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type NodeIpc, openNodeIpc } from "./ipc_server.js";
 import { IN_MEMORY, lacksData, lostStoreError, type NodeDirs, nodeDirs, refuseHost, refuseLostPd } from "./layout.js";
 import type { RootLogger } from "./log/logger.js";
+import { withoutKeys } from "./log/redaction.js";
 import { OldLocks } from "./old_locks.js";
 import { type PdNodeOptions, startPdNode } from "./pd_node.js";
 import { closeClusterOnce } from "./private_dirs.js";
@@ -72,9 +73,10 @@ export interface EmbeddedHooks {
 export async function startEmbedded(
   dir: string,
   config: Loaded<"start">,
-  logger: Logger,
+  programLogger: Logger,
   { beforeStart, dirs: given, failure = new AbortController(), isReadOnly, makeWay, nowMs }: EmbeddedHooks = {},
 ): Promise<EmbeddedNode> {
+  const logger = config.values["security.redact-info-log"] ? withoutKeys(programLogger) : programLogger;
   // Each client listens.
   setMaxListeners(0, failure.signal);
   const graceMs = config.values["server.graceful-shutdown-timeout"];

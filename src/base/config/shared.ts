@@ -26,7 +26,7 @@ export const SHARED_FIELDS = {
       "written to disk; auto = librocksdb if it loads, otherwise rocksdb.",
   ),
   "engine.library": filePath("Path of librocksdb; empty = search for it."),
-  "security.redact-info-log": bool(false, "Whether the log shows ? instead of keys."),
+  "security.redact-info-log": bool(true, "Whether the log of a store or PD shows ? instead of keys."),
   "security.secret": SECRET,
   "security.secret-file": filePath("A file with the secret, which is read again when it changes. It overrides secret."),
   "security.insecure": bool(

@@ -4,17 +4,10 @@
  */
 import { type Logger as Pino, pino } from "pino";
 import type { LogLevel, LogOptions } from "../../base/config/index.js";
-import {
-  type Clock,
-  errorMessage,
-  type LogFields,
-  type Logger,
-  TikvError,
-  toHex,
-  withoutClusterSecrets,
-} from "../../base/index.js";
+import { type Clock, type LogFields, type Logger, TikvError, toHex, withoutClusterSecrets } from "../../base/index.js";
 import { openLogSink } from "./file.js";
 import { formatTime, textLine } from "./format.js";
+import { errorText, withoutKeys } from "./redaction.js";
 
 /**
  * Lines of one message within one second. Further ones are counted, and the next line reports how
@@ -88,18 +81,6 @@ function plainFields(fields: LogFields): Record<string, unknown> {
   return out;
 }
 
-/** Returns an error with its causes, innermost last. */
-function errorText(error: unknown): string {
-  const parts = [errorMessage(error)];
-  let cause = error instanceof Error ? error.cause : undefined;
-  for (let depth = 0; cause !== undefined && depth < 4; depth++) {
-    const text = errorMessage(cause);
-    if (!parts.includes(text)) parts.push(text);
-    cause = cause instanceof Error ? cause.cause : undefined;
-  }
-  return parts.join(": ");
-}
-
 const RANKS: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 
 /** `lowest` is shared by a logger and all its children, so that a new level reaches those that exist. */
@@ -125,7 +106,7 @@ function wrap(line: Pino, limit: LineLimit, lowest: { readonly rank: number }): 
 }
 
 /** Opens the log. Errs with RUTILE:Log:File when the file cannot be opened. */
-export function createLogger(options: LogOptions, clock: Clock): ProcessLogger {
+export function createLogger(options: LogOptions, clock: Clock, redactKeys = true): ProcessLogger {
   const sink = openLogSink(options, clock);
   const write = (json: string): void =>
     sink.write(withoutClusterSecrets(options.format === "json" ? json : textLine(json)));
@@ -155,8 +136,9 @@ export function createLogger(options: LogOptions, clock: Clock): ProcessLogger {
   };
   const fork = (): RootLogger => {
     const lowest = { rank: RANKS[options.level] };
+    const logger = wrap(line, limit, lowest);
     return {
-      ...wrap(line, limit, lowest),
+      ...(redactKeys ? withoutKeys(logger) : logger),
       setLevel: (level) => {
         lowest.rank = RANKS[level];
       },

@@ -4,7 +4,7 @@
  */
 
 import type { LogOptions } from "../../base/config/index.js";
-import { AssertionError, type Clock, Scrape, setKeyRedaction } from "../../base/index.js";
+import { AssertionError, type Clock, Scrape } from "../../base/index.js";
 import { REAL_CLOCK } from "../../base/timers/index.js";
 import { addOwnAddress } from "../../rpc/tls/index.js";
 import type { OwnLog } from "../diagnostics/tasks.js";
@@ -94,8 +94,7 @@ export interface EnvironmentOptions {
 
 /** Creates the environment and handles signals and uncaught errors of the process. */
 export function openEnvironment(options: EnvironmentOptions, run: RunOptions): ProcessEnvironment {
-  const logger = createLogger(options.log, REAL_CLOCK);
-  setKeyRedaction(options.redactKeys);
+  const logger = createLogger(options.log, REAL_CLOCK, options.redactKeys);
   const metrics = new PromMetrics();
   metrics.addProcessMetrics();
   const shutdown = new Shutdown(logger, options.graceMs);

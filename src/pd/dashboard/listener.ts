@@ -102,7 +102,7 @@ export function pageListener(deps: PageDeps): RequestListener {
   return (request, response) => {
     server.serve(request, response).catch((error: unknown) => {
       // Assertions: an error in the log, and status 500.
-      deps.logger.error("page failed", { url: request.url }, error);
+      deps.logger.error("page failed", { path: request.url?.split("?")[0] }, error);
       const headers = { "content-type": "text/plain; charset=utf-8" };
       if (response.headersSent) response.destroy();
       else send(response, 500, headers, errorMessage(error));

@@ -24,7 +24,7 @@ export function shownKey(key: Uint8Array): string {
 
 function withPrefix(what: string, key: Uint8Array, from: Uint8Array, to: Uint8Array): Uint8Array {
   if (startsWith(key, from)) return concatBytes(to, key.subarray(from.length));
-  const text = `${what} has wrong prefix: key ${shownKey(key)} does not start with ${shownKey(from)}`;
+  const text = `${what} has wrong prefix: key ${shownKey(key)} does not start with key ${shownKey(from)}`;
   throw new TikvError("KV:SstImporter:WrongKeyPrefix", text);
 }
 

@@ -2,17 +2,20 @@
  * The newest commands that took `slow-log-threshold` or longer, for GET /slow of the status server.
  * Older ones are in the log.
  */
-import type { Clock } from "../../base/index.js";
+import { type Clock, toHex } from "../../base/index.js";
 
 /** Commands that are kept. */
 export const SLOW_COMMANDS_MAX = 256;
 
-/** JSON of a command: its name, and what is known of its cost; keys as `redact` shows them. */
+/** JSON of a command: its name, and what is known of its cost; keys as `pageKey` shows them. */
 export interface SlowCommand {
   readonly command: string;
   readonly total_ms: number;
   readonly [detail: string]: string | number;
 }
+
+/** Returns a key for a status page. Only callers who may read all keys get those pages. */
+export const pageKey = (key: Uint8Array): string => toHex(key).toUpperCase();
 
 export const millis = (ms: number): number => Math.round(ms * 100) / 100;
 

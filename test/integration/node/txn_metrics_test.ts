@@ -361,7 +361,7 @@ test("the slow log reports scan and time of commands and reads", async () => {
   for (const command of ["prewrite", "commit", "get", "scan", "acquire_pessimistic_lock"]) {
     const line = lines.find((logged) => logged.includes("slow command") && logged.includes(`[command=${command}]`));
     assert.ok(line !== undefined, `${command}: ${lines.slice(-3).join("\n")}`);
-    for (const field of ["total_ms", "process_ms", "write_scan", "processed_versions"]) {
+    for (const field of ["total_ms", "process_ms", "write_scan", "processed_versions", "[first_key=?]"]) {
       assert.ok(line.includes(field), `${field} in ${line}`);
     }
   }

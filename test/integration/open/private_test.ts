@@ -12,6 +12,7 @@ import { LocalStorage } from "../../../src/engine/external_storage/local.js";
 import { open } from "../../../src/open/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { copyFixture } from "../../support/engine/fixture.js";
+import { LogLines } from "../../support/log_lines.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -119,6 +120,22 @@ test("an existing continuous backup is closed once, and a folder that is none st
   mkdirSync(join(other, "log"));
   await backUp(tmpDir("private"), openToAll(other));
   assert.is(modeOf(other, "log"), "755");
+});
+
+test("the log of a store in the program shows keys only on request", async () => {
+  for (const [settings, shown] of [
+    [{}, "?"],
+    [{ "security.redact-info-log": false }, "token"],
+  ] as const) {
+    const log = new LogLines();
+    const db = await open(":memory:", { config: { "slow-log-threshold": "0s", ...settings }, log });
+    await db.put("token", "1").finally(() => db.close());
+    assert.ok(log.lines.some(({ fields }) => fields.first_key === shown));
+    assert.is(
+      log.lines.some(({ fields }) => fields.first_key === "token"),
+      shown === "token",
+    );
+  }
 });
 
 test.run();

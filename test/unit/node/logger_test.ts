@@ -5,13 +5,17 @@ import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import type { LogOptions } from "../../../src/base/config/index.js";
 import type { Clock } from "../../../src/base/index.js";
+import { keyNotInRegion } from "../../../src/format/region/index.js";
 import { createLogger, LINES_PER_SECOND_MAX } from "../../../src/node/log/logger.js";
+import { regionText } from "../../../src/pd/core/region_info.js";
+import { DefaultNotFoundError } from "../../../src/store/mvcc/reader.js";
+import { rangesFailure } from "../../../src/store/storage/region/key_check.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const test = suite("logger");
 const NOW_MS = Date.UTC(2026, 0, 31, 23, 59, 59, 123);
 
-function fixture(options: Partial<LogOptions> = {}) {
+function fixture(options: Partial<LogOptions> = {}, redactKeys?: boolean) {
   const dir = tmpDir("log");
   const file = join(dir, "rutile.log");
   const time = { ms: NOW_MS };
@@ -26,7 +30,7 @@ function fixture(options: Partial<LogOptions> = {}) {
     maxBackups: 0,
     ...options,
   };
-  const logger = createLogger(all, clock);
+  const logger = createLogger(all, clock, redactKeys);
   const lines = (): string[] => readFileSync(file, "utf8").split("\n").slice(0, -1);
   return { dir, file, time, logger, lines };
 }
@@ -40,6 +44,36 @@ test("text lines have TiKV's shape", () => {
     '[2026/01/31 23:59:59.123 +00:00] [INFO] [rutile] ["region split"] [region_id=2] [key=7A01] [text="a \\"b\\""]',
     '[2026/01/31 23:59:59.123 +00:00] [ERROR] [pd] ["save failed"] [error="no save: disk is gone"]',
   ]);
+});
+
+test("keys are hidden in fields, texts and errors, unless redaction is off", () => {
+  const key = Buffer.from("secret");
+  const region = { id: 12, startKey: key, endKey: key, confVer: 1, version: 34, peers: [] };
+  const texts = [
+    keyNotInRegion(key, region).message,
+    regionText(region),
+    new DefaultNotFoundError(key, 56n).message,
+    JSON.stringify(rangesFailure([{ start: Buffer.from("a"), end: key }], region)),
+    'keys ["736563726574", ""): ALL DATA IS LOST',
+    'range: (Some("736563726574"), None)',
+  ];
+  const logAll = (redactKeys?: boolean): string[] => {
+    const { logger, lines } = fixture({}, redactKeys);
+    const child = logger.fork().child({ component: "tikv" });
+    child.warn("slow command", { keys: 10, first_key: "secret" });
+    for (const reason of texts) {
+      child.warn("refused", { reason });
+      child.error("failed", {}, new Error("outer", { cause: new Error(reason) }));
+    }
+    return lines();
+  };
+  const showsKey = (line: string): boolean => /secret|736563726574/.test(line);
+  assert.ok(logAll(false).every(showsKey));
+  const hidden = logAll();
+  assert.equal(hidden.filter(showsKey), []);
+  assert.match(hidden.join(), "[keys=10]");
+  assert.match(hidden.join(), "outer: key ? is not in region key range [?, ?) for region 12");
+  assert.match(hidden.join(), "the value of key ? written at 56 is missing");
 });
 
 test("a new level reaches the children that exist, and leaves a fork alone", () => {

@@ -177,7 +177,11 @@ export function httpApi(deps: HttpDeps): RequestListener {
   return (request, response) => {
     handle(deps, request, response).catch((error: unknown) => {
       // Assertions: an error in the log, and status 500.
-      deps.logger.error("http handler failed", { url: request.url }, error);
+      deps.logger.error(
+        "http handler failed",
+        { method: request.method, path: request.url?.replace(/\?.*|(?<=\/key\/).*/, "") },
+        error,
+      );
       if (!response.headersSent) {
         send(response, 500, "application/json", jsonText(errorMessage(error)));
       } else response.destroy();

@@ -4,7 +4,7 @@
  * Not here: which messages create a peer (raftstore/fsm/create.ts), poll rounds (raftstore/fsm).
  * Source: tikv raftstore/store/fsm/store.rs.
  */
-import { assert, redact } from "../../../base/index.js";
+import { assert, toHex } from "../../../base/index.js";
 import { applyStateKey, raftStateKey, regionStateKey } from "../../../format/codec/index.js";
 import type { PeerInfo, Region } from "../../../format/region/index.js";
 import { gapsBetween, spansWithin } from "../../../format/region/index.js";
@@ -290,7 +290,7 @@ function clearGaps(
   }
   for (const gap of gapsBetween([...alive, ...destroyed, ...leftovers])) {
     if (!holdsData(engine, gap)) continue;
-    const fields = { start_key: redact(gap.startKey), end_key: redact(gap.endKey) };
+    const fields = { start_key: toHex(gap.startKey), end_key: toHex(gap.endKey) };
     ctx.logger.warn("data that no region owns is kept", fields);
   }
 }

@@ -320,7 +320,7 @@ export class GcWorker {
       });
     } catch (error) {
       rethrowAssertion(error);
-      throw new Error(`gc at ${Buffer.from(from).toString("hex")}: ${errorMessage(error)}`, {
+      throw new Error(`gc at key ${Buffer.from(from).toString("hex")}: ${errorMessage(error)}`, {
         cause: error,
       });
     } finally {

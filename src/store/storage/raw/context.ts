@@ -1,6 +1,6 @@
 /** What the raw commands share: the format of the data, the engine, the clock, the counters. */
 
-import { type Clock, redact } from "../../../base/index.js";
+import type { Clock } from "../../../base/index.js";
 import type { KeySpan } from "../../../format/region/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import { checkApiVersion, checkApiVersionRanges, type RawCommand, type RawFormat } from "../../raw/index.js";
@@ -9,7 +9,7 @@ import type { OnCommand, StorageMetrics } from "../metrics.js";
 import type { StorageOptions } from "../options.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { RequestContext } from "../request.js";
-import { millis, type SlowCommands } from "../slow_commands.js";
+import { millis, pageKey, type SlowCommands } from "../slow_commands.js";
 import type { TxnGate } from "./txn_gate.js";
 
 export interface RawDeps {
@@ -33,7 +33,7 @@ export function observeCommand(
 ): void {
   metrics.observeDuration(command, totalMs);
   if (!slow.isSlow(totalMs)) return;
-  const first_key = keys[0] === undefined ? "" : redact(keys[0]);
+  const first_key = keys[0] === undefined ? "" : pageKey(keys[0]);
   slow.add({ command, total_ms: millis(totalMs), keys: keys.length, first_key });
 }
 

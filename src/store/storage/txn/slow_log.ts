@@ -1,9 +1,9 @@
 /** Logs and keeps commands that took long, with what they cost. */
 
-import { type Logger, redact } from "../../../base/index.js";
+import type { Logger } from "../../../base/index.js";
 import { printWireKey, wireKeyOf } from "../../../format/codec/index.js";
 import type { MvccCf, Statistics } from "../../mvcc/index.js";
-import { millis, type SlowCommands } from "../slow_commands.js";
+import { millis, pageKey, type SlowCommands } from "../slow_commands.js";
 import type { ExecDetails, TxnContext } from "./types.js";
 
 /** A command or read that has ended. */
@@ -27,7 +27,7 @@ export function logIfSlow(
     command: command.tag,
     region_id: ctx.regionId,
     keys: keys.length,
-    first_key: first === undefined ? "" : redact(first),
+    first_key: first === undefined ? "" : pageKey(first),
     total_ms: millis(totalMs),
     latch_wait_ms: millis(details.latchWaitMs),
     snapshot_wait_ms: millis(details.waitMs),
@@ -41,8 +41,10 @@ export function logIfSlow(
     write_scan: scanOf(statistics, "write"),
     default_scan: scanOf(statistics, "default"),
   };
-  const isShown = first !== undefined && fields.first_key !== "?";
-  logger.warn("slow command", isShown ? { ...fields, first_key: keyText(wireKeyOf(first), command.tag) } : fields);
+  logger.warn("slow command", {
+    ...fields,
+    first_key: first === undefined ? "" : keyText(wireKeyOf(first), command.tag),
+  });
   slow.add(fields);
 }
 

@@ -1,12 +1,12 @@
 /**
  * The state of the transactions on this store, as JSON for people: GET /txn of the status server,
  * and `rutile ctl txn`. Timestamps are strings, since JSON's numbers do not hold them; keys are
- * hex, or "?" where they are redacted.
+ * hex.
  */
 
-import { redact } from "../../../base/index.js";
 import type { ContendedKey } from "../lock/contended_keys.js";
 import type { ResolvedTsView } from "../resolved_ts/metrics.js";
+import { pageKey } from "../slow_commands.js";
 import type { Running } from "./admission.js";
 import type { TxnGauges } from "./metrics.js";
 import type { LockWait } from "./types.js";
@@ -49,7 +49,7 @@ export function txnStatus(from: TxnStatusSources): object {
         command: command.tag,
         region_id: ctx.regionId,
         keys: keys.length,
-        first_key: keys[0] === undefined ? null : redact(keys[0]),
+        first_key: keys[0] === undefined ? null : pageKey(keys[0]),
         age_ms: Math.round(from.nowMs - startedMs),
       })),
     },
@@ -58,11 +58,11 @@ export function txnStatus(from: TxnStatusSources): object {
     lock_waits: lockWaits.slice(0, WAITS_SHOWN).map(({ key, txn, waitForTxn, waitMs }) => ({
       txn: txn.toString(),
       wait_for_txn: waitForTxn.toString(),
-      key: redact(key),
+      key: pageKey(key),
       wait_ms: Math.round(waitMs),
     })),
     contended_keys: from.contended.map(({ conflicts, key, lastMs, waits }) => ({
-      key: redact(key),
+      key: pageKey(key),
       conflicts,
       waits,
       quiet_ms: Math.max(0, Math.round(from.nowMs - lastMs)),

@@ -13,7 +13,7 @@ type Known = { readonly id: number; readonly value: TxnJson };
 
 let answers: FromStores<TxnJson> | undefined;
 
-/** Keys are hidden where `security.redact-info-log` is on. */
+/** Stores of 0.7.0 hide keys where `security.redact-info-log` is on. */
 export function logKey(key: string | null): Child {
   return key === "?" ? h("span", { class: "muted" }, "hidden") : namedKey(key ?? "");
 }
