@@ -17,6 +17,7 @@ export {
 } from "./cold/attempt.js";
 export { DiskReads, LATER } from "./cold/disk_reads.js";
 export { addDataChanges, type DataChanges, noDataChanges } from "./data_changes.js";
+export { accessListOf } from "./directory/access_list.js";
 export { type DirectoryLock, lockDirectory } from "./directory/lock.js";
 export { DirectoryPathGuard } from "./directory/path_guard.js";
 export { ifReadersLeft } from "./directory/readers.js";

@@ -9,6 +9,7 @@ import {
   tlsPaths,
 } from "../base/config/index.js";
 import type { Logger } from "../base/index.js";
+import { accessListOf } from "../engine/index.js";
 import { AccessRules, localUsersGate, remedyForIdle } from "../rpc/access/index.js";
 import type { ServerTls, UserGate } from "../rpc/net/index.js";
 import { Certificates, type ClientTls, commonNames } from "../rpc/tls/index.js";
@@ -69,5 +70,5 @@ export function gateOf(
   dir: string,
   engine?: string,
 ): UserGate | undefined {
-  return hasChosenSecurity(config) || !isLoopback(address) ? undefined : localUsersGate(dir, engine);
+  return hasChosenSecurity(config) || !isLoopback(address) ? undefined : localUsersGate(accessListOf, dir, engine);
 }

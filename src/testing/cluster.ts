@@ -10,6 +10,7 @@ import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../base/confi
 import { isUnexpanded, Prng, reportedElsewhere, UNEXPANDED_TEXT } from "../base/index.js";
 import type { ApiVersionName, Client, ConnectOptions, KeyLike } from "../client/index.js";
 import { connectClient, defaultKind } from "../client/internal.js";
+import { accessListOf } from "../engine/index.js";
 import { kindOfBoundaries } from "../format/codec/index.js";
 import { writeCertificates } from "../node/index.js";
 import type { CertificatePaths } from "../node/local/index.js";
@@ -113,7 +114,7 @@ export class Cluster {
     this.#backend = new Kind(loaded, { dataDir: this.#dataDir, stores, nowMs }, hooks);
     const { pids } = this.#backend;
     const pdDir = this.#dataDir === "" ? "" : join(this.#dataDir, "pd");
-    this.#gate = loaded.values["security.insecure"] ? undefined : localUsersGate(pdDir);
+    this.#gate = loaded.values["security.insecure"] ? undefined : localUsersGate(accessListOf, pdDir);
     this.#fronts = new Fronts({
       gate: this.#tlsPaths === undefined ? this.#gate : undefined,
       network: this.#network,

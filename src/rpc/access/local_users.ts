@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import type { Socket } from "node:net";
 import { rethrowAssertion } from "../../base/index.js";
-import { mayOpen } from "../ipc/index.js";
+import { type AccessListOf, mayOpen } from "../ipc/index.js";
 import { forbid, type UserGate } from "../net/index.js";
 import { NOT_ADMITTED_TEXT } from "../tls/index.js";
 import { httpNeed } from "./needs.js";
@@ -30,14 +30,14 @@ function groupsOf(uid: number): ReadonlySet<number> {
   return new Set(pids.flatMap(groupsIn).map(Number));
 }
 
-function userMayOpen(dir: string, engine: string, uid: number): boolean {
+function userMayOpen(dir: string, engine: string, uid: number, listOf: AccessListOf): boolean {
   let groups: ReadonlySet<number> | undefined;
   const isMember = (gid: number): boolean => {
     groups ??= groupsOf(uid);
     return groups.has(gid);
   };
   try {
-    return mayOpen(dir, engine, uid, isMember);
+    return mayOpen(dir, engine, uid, isMember, listOf);
   } catch (error) {
     rethrowAssertion(error);
     return false;
@@ -46,15 +46,15 @@ function userMayOpen(dir: string, engine: string, uid: number): boolean {
 
 /**
  * Returns a gate that admits root, the user of this process, and users who may open a member's `dir`; "" is in memory.
- * `engine` is the folder of its RocksDB.
+ * `engine` is the folder of its RocksDB. If `listOf` throws, the directory admits nobody.
  */
-export function localUsersGate(dir: string, engine = dir): UserGate {
+export function localUsersGate(listOf: AccessListOf, dir: string, engine = dir): UserGate {
   /** Kept for one turn, in which one read of the table may have found thousands of connections. */
   const rights = new Map<number, boolean>();
   const hasRights = (uid: number): boolean => {
     if (dir === "") return false;
     if (rights.size === 0) setImmediate(() => rights.clear());
-    const may = rights.get(uid) ?? userMayOpen(dir, engine, uid);
+    const may = rights.get(uid) ?? userMayOpen(dir, engine, uid, listOf);
     rights.set(uid, may);
     return may;
   };

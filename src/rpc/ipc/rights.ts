@@ -16,6 +16,12 @@ const ROOT = 0;
 
 type Need = readonly [path: string, rights: number];
 type IsMember = (gid: number) => boolean;
+/** Returns the POSIX access list of a file in Linux's format, if it has one. */
+export type AccessListOf = (path: string) => Buffer | undefined;
+
+const LIST_HEADER_BYTES = 4;
+const LIST_ENTRY_BYTES = 8;
+const TAG = { user: 0x02, owningGroup: 0x04, group: 0x08, mask: 0x10, other: 0x20 } as const;
 
 /** The folders of a whole store, or of one of its members. */
 interface OpenedFolders {
@@ -50,7 +56,23 @@ function ownsStore({ engines }: OpenedFolders, uid: number): boolean {
   return uid === ROOT || engines.every(owns);
 }
 
-function grants([path, rights]: Need, uid: number, isMember: IsMember): boolean {
+/** The algorithm of acl(5), for a user who does not own the file. `gid` is the file's group. */
+function listGrants(list: Buffer, gid: number, rights: number, uid: number, isMember: IsMember): boolean {
+  const entries = Array.from({ length: (list.length - LIST_HEADER_BYTES) / LIST_ENTRY_BYTES }, (_, i) => {
+    const at = LIST_HEADER_BYTES + i * LIST_ENTRY_BYTES;
+    const allows = (list.readUInt16LE(at + 2) & rights) === rights;
+    return { tag: list.readUInt16LE(at), allows, id: list.readUInt32LE(at + 4) };
+  });
+  let matching = entries.filter(({ id, tag }) => tag === TAG.user && id === uid);
+  if (matching.length === 0)
+    matching = entries.filter(({ id, tag }) =>
+      tag === TAG.group ? isMember(id) : tag === TAG.owningGroup && isMember(gid),
+    );
+  if (matching.length === 0) return entries.some(({ allows, tag }) => tag === TAG.other && allows);
+  return matching.some(({ allows }) => allows) && entries.every(({ allows, tag }) => tag !== TAG.mask || allows);
+}
+
+function grants([path, rights]: Need, uid: number, isMember: IsMember, listOf?: AccessListOf): boolean {
   const file = unlessMissing(() => statSync(path));
   // An owner that has lost its files closes the IPC server by itself.
   if (file === undefined) return true;
@@ -58,14 +80,17 @@ function grants([path, rights]: Need, uid: number, isMember: IsMember): boolean 
   if (file.uid === uid) return allows(USER_SHIFT);
   // In a sticky directory, users cannot replace each other's files.
   if (file.isDirectory() && (file.mode & STICKY) !== 0 && (rights & W_OK) !== 0) return false;
+  // With an access list, the group's bits are only its mask, and an entry may exclude a user whom the mode admits.
+  const list = listOf?.(path);
+  if (list !== undefined) return listGrants(list, file.gid, rights, uid, isMember);
   // Finding a user's groups may be slow.
   return allows(allows(GROUP_SHIFT) !== allows(0) && isMember(file.gid) ? GROUP_SHIFT : 0);
 }
 
 /** Returns a path of the store on which a user lacks a permission. */
-function closedTo(store: OpenedFolders, uid: number, isMember: IsMember): string | undefined {
+function closedTo(store: OpenedFolders, uid: number, isMember: IsMember, listOf?: AccessListOf): string | undefined {
   if (ownsStore(store, uid)) return undefined;
-  return needsOf(store).find((need) => !grants(need, uid, isMember))?.[0];
+  return needsOf(store).find((need) => !grants(need, uid, isMember, listOf))?.[0];
 }
 
 function parentsOf(path: string): string[] {
@@ -75,15 +100,18 @@ function parentsOf(path: string): string[] {
 
 /**
  * Returns whether a user who has made no file as a proof may open a member's `dir`, whose RocksDB is in `engine`.
- * So the modes must also show that the user reaches both and can make files there. Throws if a folder is missing.
+ * So the modes and access lists must also show that the user reaches both and can make files there. Throws if a
+ * folder is missing, or what `listOf` throws.
  */
-export function mayOpen(dir: string, engine: string, uid: number, isMember: IsMember): boolean {
+export function mayOpen(dir: string, engine: string, uid: number, isMember: IsMember, listOf: AccessListOf): boolean {
   const store = { folders: [dir, engine], engines: [engine] };
   const needs = store.folders.flatMap((folder): Need[] => [
     [folder, W_OK | X_OK],
     ...parentsOf(realpathSync(folder)).map((parent): Need => [parent, X_OK]),
   ]);
-  return needs.every((need) => grants(need, uid, isMember)) && closedTo(store, uid, isMember) === undefined;
+  return (
+    needs.every((need) => grants(need, uid, isMember, listOf)) && closedTo(store, uid, isMember, listOf) === undefined
+  );
 }
 
 /** Returns whether a file in a sticky directory is of a user who cannot have opened its store. */

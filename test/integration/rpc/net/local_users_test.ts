@@ -1,10 +1,11 @@
 /** Which users of the machine the loopback ports admit without TLS. */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, chownSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { loadLibrary } from "../../../../src/engine/index.js";
 import { Cluster } from "../../../../src/testing/index.js";
 import { canBeOthers, GROUP, MEMBER, STRANGER } from "../../../support/open/users.js";
 import { runAsync } from "../../../support/process/run_async.js";
@@ -57,7 +58,54 @@ function groupFolder(): string {
 
 const share = (dir: string): void => void execFileSync("chmod", ["-R", "g+rwX", dir]);
 
+/** Gives `path` an access list with these rights for its group, and one entry for a user. Few machines have setfacl. */
+function setAccessList(path: string, groupRights: number, uid: number, userRights: number): void {
+  const [owner, user, group, mask, other] = [1, 2, 4, 16, 32];
+  const entries = [
+    [owner, 7],
+    [user, userRights, uid],
+    [group, groupRights],
+    [mask, 7],
+    [other, 0],
+  ];
+  const list = Buffer.from(
+    Uint32Array.from([2, ...entries.flatMap(([tag = 0, rights = 0, id = 0]) => [tag | (rights << 16), id])]).buffer,
+  );
+  const setxattr = loadLibrary(null).func("setxattr", "int", [
+    "const char *",
+    "const char *",
+    "void *",
+    "size_t",
+    "int",
+  ]);
+  assert.is(setxattr(path, "system.posix_acl_access", list, list.length, 0), 0);
+}
+
 if (canBeOthers()) {
+  test("an access list decides as it does for the directory itself", async () => {
+    const folder = groupFolder();
+    const dir = join(folder, "data");
+    mkdirSync(dir);
+    await serving(["start", "--data-dir", dir, ...ANY_PORTS], async ({ pd }) => {
+      share(dir);
+      const expect = async (mayOpen: boolean): Promise<void> => {
+        assert.is(spawnSync("ls", [dir], { uid: MEMBER, gid: GROUP, cwd: "/" }).status === 0, mayOpen);
+        await check([MEMBER, GROUP], { [`http://${pd}/pd/api/v1/stores`]: mayOpen ? "200" : `403 ${WHY}` });
+      };
+      // In all of these, the mode shows rwx for the group.
+      for (const path of [folder, dir]) {
+        setAccessList(path, 0, STRANGER, 7);
+        await expect(false);
+        setAccessList(path, 7, MEMBER, 0);
+        await expect(false);
+        setAccessList(path, 0, MEMBER, 7);
+        await expect(true);
+        setAccessList(path, 7, STRANGER, 0);
+        await expect(true);
+      }
+    });
+  });
+
   test("start admits the users who may open its directory, and shows probes and metrics to all", async () => {
     const folder = groupFolder();
     const dir = join(folder, "data");
