@@ -73,6 +73,9 @@ export function http1Injector(listener: RequestListener, options: Http1Options, 
       else forbid(response, refusal);
     },
   );
+  // A client may stop sending after its request, as nc does. Node would then end the connection before an answer that
+  // takes more than a turn. With this, it ends the connection after the last answer.
+  Object.assign(server, { httpAllowHalfOpen: true });
   // Node checks the two timeouts from "listening" until close(). This server has no port, so it does both itself, and
   // an idle process has no checks. close() reports that it was not listening.
   const stopChecks = (): void => void server.close(() => {});
@@ -81,6 +84,7 @@ export function http1Injector(listener: RequestListener, options: Http1Options, 
     inject: (socket) => {
       if (socketsCount++ === 0) server.emit("listening");
       socket.once("close", () => --socketsCount === 0 && stopChecks());
+      socket.allowHalfOpen = true;
       server.emit("connection", socket);
     },
     shutdown: () => {

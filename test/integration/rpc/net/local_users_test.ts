@@ -1,6 +1,7 @@
 /** Which users of the machine the loopback ports admit without TLS. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, chownSync, mkdirSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { suite } from "uvu";
@@ -80,6 +81,15 @@ function setAccessList(path: string, groupRights: number, uid: number, userRight
   ]);
   assert.is(setxattr(path, "system.posix_acl_access", list, list.length, 0), 0);
 }
+
+test("a client that stops sending after its request gets the answer, and then the connection ends", () =>
+  serving(["start", "--memory", ...ANY_PORTS], async ({ pd, status }) => {
+    for (const url of [`http://${pd}/pd/api/v1/stores`, `http://${status}/config`, `http://${status}/metrics`]) {
+      const { host, hostname, pathname, port } = new URL(url);
+      const socket = connect(Number(port), hostname).end(`GET ${pathname} HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
+      assert.match(Buffer.concat(await socket.toArray()).toString(), /^HTTP\/1.1 200 /, url);
+    }
+  }));
 
 if (canBeOthers()) {
   test("an access list decides as it does for the directory itself", async () => {
