@@ -8,8 +8,9 @@ import type { KvEngine } from "./kv_engine.js";
 
 /** Clients recognize the words before the colon. */
 export const TXN_DATA_IN_REACH = keyFailure(
-  "raw call refused beside transactional data: in API V1 it could show or damage the keys of open(). " +
-    "Use open() for those keys, and keep raw keys in another cluster, or in one with --api-version 2",
+  "raw call refused beside transactional data: in API V1 it could show or damage the keys of transactions. " +
+    "Use open() or another transactional client for those keys, " +
+    "and keep raw keys in another cluster, or in one with --api-version 2",
 );
 
 /** Returns whether one of the raw keys could be that of a lock, a write record or a long value. */
