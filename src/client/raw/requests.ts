@@ -11,6 +11,7 @@ import { toWireTtl } from "../options/ttl.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, type SendChunk, sendChunks } from "../region/chunks.js";
+import { withoutHidden } from "../region/hidden_keys.js";
 import { earlierEnd } from "../region/locator.js";
 import { RELOAD } from "../region/request.js";
 import {
@@ -24,7 +25,6 @@ import {
 } from "../region/scan.js";
 import type { CommandName, RequestOf, ResponseOf } from "../rpc/commands.js";
 import { traced } from "../spans.js";
-import { withoutHidden } from "../txn/internal_keys.js";
 import type { OperationOptions } from "../types.js";
 
 type SendResult = Promise<object | typeof RELOAD>;

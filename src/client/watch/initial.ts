@@ -2,9 +2,9 @@
 import { compareBytes, nextKey } from "../../base/index.js";
 import type { WireRange } from "../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../options/client.js";
+import { type IsHidden, withoutHidden } from "../region/hidden_keys.js";
 import { earlierEnd } from "../region/locator.js";
 import { isEmptyRange, scanForward } from "../region/scan.js";
-import { type IsHidden, withoutHidden } from "../txn/internal_keys.js";
 import { SnapshotReader } from "../txn/snapshot_reader.js";
 import { type FeedDeps, RangeFeed } from "./range_feed.js";
 import { pauseAfter, tolerate } from "./transient_errors.js";

@@ -1,6 +1,6 @@
 /** What the parts of a watch pass to each other. Keys are in request form. */
 import type { WireRange } from "../key_mode.js";
-import type { IsHidden } from "../txn/internal_keys.js";
+import type { IsHidden } from "../region/hidden_keys.js";
 
 /** A change as a store sends it. It owns its bytes. */
 export interface FeedChange {

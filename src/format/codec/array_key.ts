@@ -43,7 +43,8 @@ export function isPlainText(bytes: Uint8Array, isStart = false): boolean {
   try {
     (isStart ? strictUtf8() : UTF8).decode(bytes, { stream: isStart });
     return true;
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     return false;
   }
 }

@@ -7,9 +7,9 @@ import type { KeyMode, WireRange } from "../../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../../options/client.js";
 import { isSurelyOfQueue } from "../../records/recognize.js";
 import type { Backoffer } from "../../region/backoff.js";
+import { withoutHidden } from "../../region/hidden_keys.js";
 import { type PagePair, scanForward } from "../../region/scan.js";
 import { WriteConflictError } from "../errors.js";
-import { withoutHidden } from "../internal_keys.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
 /** The keys that are compared at a time. Both values of each are in memory together. */

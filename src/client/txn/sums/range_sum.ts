@@ -2,14 +2,14 @@
  * Counts or checksums a range in the stores. If a store returns pairs instead of a sum, the client adds them up. TiKV
  * always does, and Rutile does after a lock or among the keys of queues.
  */
-import { crc64 } from "../../../base/kernel/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
 import type { WireRange } from "../../key_mode.js";
+import { addPairs } from "../../pairs/checksum.js";
 import type { RawChecksum } from "../../pairs/types.js";
 import type { Backoffer } from "../../region/backoff.js";
+import { type IsHidden, withoutHidden } from "../../region/hidden_keys.js";
 import { RELOAD } from "../../region/request.js";
-import { type PagePair, type ReadPage, scanPages } from "../../region/scan.js";
-import { type IsHidden, withoutHidden } from "../internal_keys.js";
+import { type ReadPage, scanPages } from "../../region/scan.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
 const FIRST_PAGE_KEYS = 1024;
@@ -52,12 +52,4 @@ export async function sumRange(
     else addPairs(total, pairs);
   }
   return total;
-}
-
-export function addPairs(sum: Record<keyof RawChecksum, bigint>, pairs: readonly PagePair[]): void {
-  sum.totalKvs += BigInt(pairs.length);
-  for (const { key, value } of pairs) {
-    sum.checksum ^= crc64(key, value);
-    sum.totalBytes += BigInt(key.length + value.length);
-  }
 }
