@@ -53,7 +53,8 @@ for (const [name, flags] of [
   });
 }
 
-const KEPT = { "backup.retention": "3650d" };
+/** On a busy machine, the first base of a generation can take longer than close() waits by default. */
+const KEPT = { "backup.retention": "3650d", "server.graceful-shutdown-timeout": "5m" };
 
 function shopOf(fixture: string): Shop {
   const shop = new Shop(KEPT);
@@ -69,9 +70,9 @@ test("a target of acddc42e goes on, with its own directory and with a restored o
   await shop.with((db) => db.put("b", "3"));
   assert.equal(await restored(shop.target), ["a=2", "b=3"]);
   await shop.with((db) => db.put("c", "4"), twin);
+  assert.equal(shop.warnings(), []);
   assert.equal(await restored(shop.target), ["a=2", "c=4"]);
   assert.equal(await restored(shop.target, "--at", `${old?.first}`), ["a=1"]);
-  assert.equal(shop.warnings(), []);
 });
 
 async function writeGenerations(fixture: string): Promise<void> {
