@@ -98,8 +98,8 @@ function preparing(
 }
 
 /** Throws what a write would throw for a wrong --api-version, --keyspace or --cf. */
-async function checkTarget(config: ClientConfig, side: ImportSide): Promise<void> {
-  await side.writing(config, async () => {});
+async function checkTarget(config: ClientConfig, side: ImportSide, path: string): Promise<void> {
+  await side.writing(config, path, async () => {});
   if (config.apiVersion === "auto" && config.cf === "") return;
   await withClient(config, async (client) => {
     await client.get("dry run").catch((error: unknown) => {
@@ -110,7 +110,7 @@ async function checkTarget(config: ClientConfig, side: ImportSide): Promise<void
 }
 
 /** A dry run needs no cluster: it says what it could not find out, and assumes the defaults. */
-async function dryLimits(context: CtlContext, pd: PdClient, side: ImportSide): Promise<ImportLimits> {
+async function dryLimits(context: CtlContext, pd: PdClient, side: ImportSide, path: string): Promise<ImportLimits> {
   const config = await context.patientOptions();
   const { pdEndpoints, timeout } = context.options;
   const limits = (await pd.clusterId()).ok ? await askLimits(pd, config, timeout * 1000) : undefined;
@@ -120,7 +120,7 @@ async function dryLimits(context: CtlContext, pd: PdClient, side: ImportSide): P
     const assumed = `a cluster with TTLs and the default limits, ${defaults}`;
     context.note(`no cluster answers at ${pdEndpoints.join(", ")}; the dry run assumes ${assumed}`);
   } else {
-    await checkTarget(config, side);
+    await checkTarget(config, side, path);
     if (limits.sizes === undefined) {
       context.note(`no status port of a store answers; the dry run assumes ${defaults}`);
     }
@@ -145,11 +145,11 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
   const preview: ImportPlan["preview"] = (pairs) => side.preview(pairs, flags.ttl !== false);
   const plan = { path, format: flags.format, columns: flags, preview, saveMs: SAVE_MS, progress, note };
   const dryRun = async (pd: PdClient): Promise<Totals> => {
-    const limits = await dryLimits(context, pd, side);
+    const limits = await dryLimits(context, pd, side, path);
     hasCluster = limits.mode !== undefined;
     const prepare = preparing(flags, side, limits, repeats);
     const check = (): Promise<Totals> => importPairs({ ...plan, prepare, identity: undefined, writer: undefined });
-    return hasCluster ? side.writing(await context.patientOptions(), check) : check();
+    return hasCluster ? side.writing(await context.patientOptions(), path, check) : check();
   };
   const write = async (pd: PdClient): Promise<Totals> => {
     const config = await context.patientOptions();
@@ -157,7 +157,9 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     const { apiVersion, cf, keyspace } = config;
     const identity = JSON.stringify([`${cluster}`, apiVersion, keyspace, cf, Object.entries(flags).sort()]);
     const prepare = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS), repeats);
-    const totals = await side.writing(config, (writer) => importPairs({ ...plan, prepare, identity, writer }));
+    const totals = await side.writing(config, path, (writer, pauses) =>
+      importPairs({ ...plan, prepare, identity, writer, pauses }),
+    );
     if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are skipped`);
     return totals;
   };

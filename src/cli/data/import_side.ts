@@ -1,13 +1,19 @@
 /** Decides whether an import writes a pair as a raw or a transactional key: by the flags, the file, or the cluster. */
+import { randomUUID } from "node:crypto";
+import { hostname } from "node:os";
+import { resolve } from "node:path";
 import { equalBytes } from "../../base/index.js";
 import type { Client, Snapshot } from "../../client/index.js";
 import { type ClientConfig, checkNoColumnFamily } from "../../client/internal.js";
+import { isOrdinary } from "../../engine/external_storage/index.js";
 import {
   DataError,
   type DataPair,
   liveTxnWriter,
+  QueuePauses,
   quoted,
   rawWriter,
+  txnChangeWriter,
   type Writer,
   withClient,
 } from "../../tools/import_export/index.js";
@@ -111,15 +117,23 @@ export class ImportSide {
     });
   }
 
-  /** Runs `work` with the writer of this import. */
-  async writing<T>(config: ClientConfig, work: (writer: Writer) => Promise<T>): Promise<T> {
+  /** Runs `work` with the writer of this import of `path`, and its pauses of queues. */
+  async writing<T>(
+    config: ClientConfig,
+    path: string,
+    work: (writer: Writer, pauses: QueuePauses) => Promise<T>,
+  ): Promise<T> {
     // Without --txn, the column family is that of the file's raw keys.
     if (this.given === true) checkNoColumnFamily(config.cf);
+    // Imports from pipes may run side by side under one name.
+    const command = (await isOrdinary(path)) ? `import ${hostname()} ${resolve(path)}` : randomUUID();
+    const advice = "the import is complete, so check the results of its jobs";
     return withClient(config, (raw) =>
       withClient({ ...config, cf: "" }, (txn) => {
         this.client = txn;
         const txnWriter = liveTxnWriter(txn, () => this.lockKeys++);
-        return work(either(rawWriter(raw), txnWriter));
+        const plan = { command, advice, writer: txnChangeWriter(txn), timestamp: () => txn.timestamp() };
+        return QueuePauses.during(plan, (pauses) => work(either(rawWriter(raw), txnWriter), pauses));
       }),
     );
   }

@@ -1,11 +1,12 @@
 /**
  * Converts the keys of queues for an undo or an import. Claims and leases belong to workers that do not know of the
- * restored data. So an active job is restored as a waiting one, and leases are dropped.
+ * restored data. So an active job is restored as a waiting one, and leases are dropped. The tool pauses the queue
+ * while it writes the jobs.
  */
 import type { KeyRange } from "../../base/index.js";
-import { arrayPrefixRange } from "../../format/codec/index.js";
+import { arrayPrefixRange, type KeyPart } from "../../format/codec/index.js";
 import { queueRecordOf } from "../records/recognize.js";
-import { decodeJob, encodeJob, QueueLayout } from "./layout.js";
+import { decodeJob, encodeJob, encodeLease, QueueLayout } from "./layout.js";
 
 /** A job that waits or runs. A failed one is a pair like any other. */
 export interface CarriedJob {
@@ -16,8 +17,6 @@ export interface CarriedJob {
   /** The pair that stores it as a waiting job. */
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Open workers find the job only if this key is deleted, with that pair or after it. */
-  readonly notification: Uint8Array;
 }
 
 /** Classifies a pair; undefined if it is neither a lease nor a job that waits or runs. */
@@ -32,10 +31,27 @@ export function carried(key: Uint8Array, value: Uint8Array): CarriedJob | "lease
     queue: arrayPrefixRange(name),
     key: layout.key("waiting", dueMs, place),
     value: stored,
-    notification: layout.key("bell", dueMs, place),
   });
   if (section === "waiting") return waiting(Number(first), `${last}`, value);
   // The attempt that the claim counted is undone. The job's place is deterministic and unique.
   const place = `${first}r${Number(last).toString(36).padStart(7, "0")}`;
   return waiting(0, place, encodeJob({ ...job, attempts: Math.max(0, job.attempts - 1) }));
+}
+
+/** A change of a pause. Its transaction must also delete `notification`. */
+export interface PauseChange {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array | undefined;
+  readonly notification: Uint8Array;
+}
+
+/** Returns the change that makes the pause `stamp` of a queue last until `untilMs`, or without a time ends it. */
+export function pauseChange(name: readonly KeyPart[], stamp: string, untilMs: number | undefined): PauseChange {
+  const layout = new QueueLayout(name);
+  const key = layout.key("lease", stamp);
+  if (untilMs === undefined) return { key, value: undefined, notification: layout.resumeKey() };
+  const value = encodeLease({ worker: stamp, untilMs, firstClaim: 0, process: undefined, isPause: true });
+  // Workers must see the pause, to end it if the tool dies. This position lowers no floor, so the workers of 0.7.0,
+  // which ignore a pause, do not find the jobs early.
+  return { key, value, notification: layout.key("bell", Number.MAX_SAFE_INTEGER, stamp) };
 }

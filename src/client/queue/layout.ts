@@ -44,6 +44,8 @@ export interface Lease {
   readonly firstClaim: number;
   /** Identifies the worker's process (../records/presence.ts). */
   readonly process: string | undefined;
+  /** Set if an undo or an import holds the lease. Until it ends, workers claim no job and schedules add none. */
+  readonly isPause?: boolean;
 }
 
 /** An index entry: the job that has a key, and its latest position among the waiting jobs. */
@@ -135,14 +137,19 @@ export function decodeJob(stored: Uint8Array, fallbackId: () => string): StoredJ
   };
 }
 
-export function encodeLease({ firstClaim, process, untilMs }: Lease): Uint8Array {
-  return utf8(JSON.stringify({ untilMs, firstClaim, process }));
+export function encodeLease({ firstClaim, isPause, process, untilMs }: Lease): Uint8Array {
+  return utf8(JSON.stringify({ untilMs, firstClaim, process, pause: isPause || undefined }));
 }
 
 export function decodeLease(key: Uint8Array, stored: Uint8Array): Lease {
   const fields = fieldsOf(stored);
   const [untilMs, firstClaim] = [Number(fields.untilMs) || 0, Number(fields.firstClaim) || 0];
-  return { worker: lastPartOf(key), untilMs, firstClaim, process: textIn(fields.process) };
+  const isPause = fields.pause === true;
+  return { worker: lastPartOf(key), untilMs, firstClaim, process: textIn(fields.process), isPause };
+}
+
+export function isPausedAt(leases: readonly Lease[], nowMs: number): boolean {
+  return leases.some(({ isPause, untilMs }) => isPause && untilMs > nowMs);
 }
 
 export function encodePointer({ dueMs, job, place }: Pointer): Uint8Array {
@@ -243,6 +250,11 @@ export class QueueLayout {
   claimsOf({ firstClaim, worker }: Lease): KeyRange {
     const start = this.key("active", worker, firstClaim);
     return withJobs({ start, end: this.key("active", worker, Infinity) });
+  }
+
+  /** Returns the notification for the end of a pause. It announces all jobs, because a tool sends none for its own. */
+  resumeKey(): Uint8Array {
+    return this.key("bell", 0, stampOf(0n));
   }
 
   /** Returns the key just before the waiting jobs that a notification announces. */

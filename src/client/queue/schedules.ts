@@ -8,11 +8,13 @@ import type { Transaction } from "../txn/transaction.js";
 import { nextTime, type Times } from "./cron.js";
 import { JobFinder } from "./finder.js";
 import type { Jobs } from "./jobs.js";
-import { decodeSchedule, encodeSchedule, lastPartOf, msOf, type StoredSchedule } from "./layout.js";
+import { decodeSchedule, encodeSchedule, isPausedAt, lastPartOf, msOf, type StoredSchedule } from "./layout.js";
 import { countIn, firstIn, namedValue, valueIn } from "./sections.js";
 
 /** The limit for one queue. Each of its workers keeps the times of all schedules in memory. */
 const SCHEDULES_MAX = 1000;
+/** How often a schedule that is due checks whether the pause of its queue has ended. */
+const PAUSED_CHECK_MS = 1000;
 
 export class Schedules {
   readonly #jobs: Jobs;
@@ -51,12 +53,13 @@ export class Schedules {
     return pairs.map(({ key, value }) => ({ name: lastPartOf(key), ...decodeSchedule(value) }));
   }
 
-  /** Adds one job if any occurrences are due, however many. Returns the next occurrence. Throws InvalidArgument. */
+  /** Adds one job if any occurrences are due, however many. Returns when to call it again. Throws InvalidArgument. */
   async fire(name: string): Promise<number | undefined> {
     const stored = await valueIn(this.#txn, this.#jobs.layout.schedules, this.#keyOf(name));
     const schedule = stored && decodeSchedule(stored);
     const scheduledMs = schedule?.nextMs;
     if (schedule === undefined || scheduledMs === undefined || scheduledMs > this.#nowMs) return scheduledMs;
+    if (isPausedAt(await this.#jobs.leases(this.#txn), this.#nowMs)) return this.#nowMs + PAUSED_CHECK_MS;
     const nextMs = nextTime(schedule, this.#nowMs);
     const id = this.#jobs.newId(this.#txn);
     const { bytes, key } = schedule;

@@ -46,7 +46,7 @@ const SECTIONS = {
   lease: {
     rest: [isStamp],
     first: ["untilMs", "firstClaim"],
-    further: ["process"],
+    further: ["process", "pause"],
     start: /^\{"untilMs":\d+,"firstClaim":\d+[,}]/,
     isHeaded: false,
   },

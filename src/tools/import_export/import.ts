@@ -17,6 +17,7 @@ import {
 import { ImportQueue } from "./import_queue.js";
 import { JobsLast } from "./jobs_last.js";
 import type { ProgressLine } from "./progress.js";
+import type { QueuePauses } from "./queue_pauses.js";
 import type { Writer } from "./sides.js";
 import { NO_TOTALS, withPairs } from "./totals.js";
 
@@ -33,6 +34,8 @@ export interface ImportPlan {
   readonly identity: string | undefined;
   /** Undefined: the file is only read and checked. */
   readonly writer: Writer | undefined;
+  /** With it, the queues of the file's jobs and schedules are paused before those are written. */
+  readonly pauses?: QueuePauses;
   /** Returns the pairs as they are written. Throws DataError if the cluster cannot hold them. */
   readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[] | Promise<readonly DataPair[]>;
   /** Reads as much of a file as it needs before any pair is written. A pipe cannot be read twice, so it is left out. */
@@ -139,7 +142,7 @@ async function sizeOfFile(path: string): Promise<number | undefined> {
 
 /** Returns the totals of the whole file. Throws DataError, which names the file and the place. */
 export async function importPairs(plan: ImportPlan): Promise<Totals> {
-  const { columns, format, input, note, path, progress, writer } = plan;
+  const { columns, format, input, note, path, pauses, progress, writer } = plan;
   const size = input?.size ?? (await sizeOfFile(path));
   const journal = await Journal.open(plan);
   const queue = writer && new ImportQueue(placing(writer));
@@ -157,6 +160,9 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
   let isTxn: boolean | undefined;
   let knownLeft = journal.written;
   const put = async (into: ImportQueue, pairs: readonly DataPair[]): Promise<void> => {
+    // This includes the pairs of an interrupted run, whose pauses this run takes over and ends.
+    for (const pair of pairs) if (pair.isTxn === true) pauses?.add(pair);
+    await pauses?.begin();
     const known = Math.min(pairs.length, knownLeft);
     knownLeft -= known;
     into.skip(known);

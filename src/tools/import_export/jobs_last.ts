@@ -1,4 +1,7 @@
-/** Orders the pairs of an import. Open workers start a job at once, and its handler may need the rest of the file. */
+/**
+ * Orders the pairs of an import, so that one that stops at a bad pair has written no job, and queues are paused only
+ * briefly. What keeps jobs from starting while the import runs is the pause (queue_pauses.ts).
+ */
 import { MIB } from "../../base/index.js";
 import { queueSectionOf } from "../../format/codec/index.js";
 import type { DataPair } from "./format/index.js";
@@ -10,6 +13,11 @@ const PAIR_BYTES = 400;
 /** A schedule that has become due since the export adds a job at once. */
 const HELD: ReadonlySet<string | undefined> = new Set(["waiting", "active", "job-schedule"]);
 
+/** Returns whether a transactional key has the shape of one on which a worker acts. */
+export function startsWork(key: Uint8Array): boolean {
+  return HELD.has(queueSectionOf(key));
+}
+
 export class JobsLast {
   private held: DataPair[] = [];
   private bytes = 0;
@@ -19,8 +27,7 @@ export class JobsLast {
     const passed: DataPair[] = [];
     for (const pair of pairs) {
       const { isTxn, key, value } = pair;
-      const section = isTxn === true ? queueSectionOf(key) : undefined;
-      if (!HELD.has(section)) passed.push(pair);
+      if (isTxn !== true || !startsWork(key)) passed.push(pair);
       else {
         // Copies, because a view would keep a whole chunk of the file.
         this.held.push({ ...pair, key: new Uint8Array(key), value: new Uint8Array(value) });

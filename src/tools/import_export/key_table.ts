@@ -1,61 +1,16 @@
 /** Remembers a few bytes for each key. What does not fit into a fixed memory goes to temporary files. */
-import { hash, randomUUID } from "node:crypto";
-import { closeSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { errorMessage, KIB, MIB, rethrowAssertion, ToolError } from "../../base/index.js";
+import { hash } from "node:crypto";
+import { MIB } from "../../base/index.js";
+import { PAGE_BYTES, SpillingPages } from "./spilling.js";
 
 /** An entry is the start of the key's SHA-256, which is too long to collide by chance, and the caller's bytes. */
 const DIGEST_BYTES = 16;
 export const RECORD_BYTES = 16;
 const ENTRY_BYTES = DIGEST_BYTES + RECORD_BYTES;
-const PAGE_BYTES = 4 * KIB;
 const PAGE_ENTRIES = PAGE_BYTES / ENTRY_BYTES;
 /** For the list and for the table each. Holds about 400,000 keys. */
 const MEMORY_BYTES = 16 * MIB;
-
-/** An endless row of pages, which begin as zeros. Each has a fixed place in memory, and displaces another to a file. */
-class SpillingPages {
-  private readonly held: ({ index: number; readonly bytes: Buffer } | undefined)[] = [];
-  private file: number | undefined;
-
-  constructor(private readonly heldMax: number) {}
-
-  /** Returns a page that may be read and changed until the next call. */
-  at(index: number): Buffer {
-    const place = index % this.heldMax;
-    const page = this.held[place] ?? { index, bytes: Buffer.alloc(PAGE_BYTES) };
-    this.held[place] = page;
-    if (page.index === index) return page.bytes;
-    try {
-      this.file ??= unnamedFile();
-      for (let at = 0; at < PAGE_BYTES; ) {
-        at += writeSync(this.file, page.bytes, at, PAGE_BYTES - at, page.index * PAGE_BYTES + at);
-      }
-      page.bytes.fill(0, readSync(this.file, page.bytes, 0, PAGE_BYTES, index * PAGE_BYTES));
-    } catch (error) {
-      rethrowAssertion(error);
-      const fix = "set TMPDIR to a folder with room for 120 bytes for each pair";
-      throw new ToolError(`cannot keep track of repeated keys in ${tmpdir()}: ${errorMessage(error)}; ${fix}`);
-    }
-    page.index = index;
-    return page.bytes;
-  }
-
-  close(): void {
-    if (this.file !== undefined) closeSync(this.file);
-    this.file = undefined;
-    this.held.length = 0;
-  }
-}
-
-/** Opens a file that disappears with the process, even after a kill. */
-function unnamedFile(): number {
-  const path = join(tmpdir(), `rutile-import-${randomUUID()}`);
-  const file = openSync(path, "wx+", 0o600);
-  unlinkSync(path);
-  return file;
-}
+const ROOM = "room for 120 bytes for each pair";
 
 /** Returns the offset of an entry's key in a page, or of a free place for it; -1 if the page is full. */
 function placeIn(page: Buffer, entry: Buffer): number {
@@ -89,8 +44,8 @@ export class KeyTable {
   private readonly entry = Buffer.alloc(ENTRY_BYTES);
 
   constructor(memoryBytes = MEMORY_BYTES) {
-    this.list = new SpillingPages(memoryBytes / PAGE_BYTES);
-    this.table = new SpillingPages(memoryBytes / PAGE_BYTES);
+    this.list = new SpillingPages(memoryBytes / PAGE_BYTES, "repeated keys", ROOM);
+    this.table = new SpillingPages(memoryBytes / PAGE_BYTES, "repeated keys", ROOM);
   }
 
   /** Keeps RECORD_BYTES for a key that is not empty, and returns what it has kept before. Throws ToolError. */

@@ -1,29 +1,24 @@
 /** Writes the transactional pairs of a file into a cluster whose programs may hold locks and run queues. */
 import type { Client } from "../../client/index.js";
 import type { DataPair } from "./format/index.js";
-import { type KeyChange, txnChangeWriter, txnWriter, type Writer } from "./sides.js";
+import { txnWriter, type Writer } from "./sides.js";
 
 /**
- * As txnWriter, but jobs come as waiting ones, and open workers hear of them. It leaves out the keys of locks, and
- * calls `onLock` for each: an old lease would give a lock a second holder, and take its token back.
+ * As txnWriter, but jobs come as waiting ones. Their queues must be paused (queue_pauses.ts). It leaves out the keys of
+ * locks, and calls `onLock` for each: an old lease would give a lock a second holder, and take its token back.
  */
 export function liveTxnWriter(client: Client, onLock: () => void): Writer {
-  const [pairWriter, notificationWriter] = [txnWriter(client), txnChangeWriter(client)];
+  const pairWriter = txnWriter(client);
   const write = async (given: readonly DataPair[]): Promise<void> => {
     const { carried, isLockKey } = await import("../../client/internal.js");
     const pairs: DataPair[] = [];
-    const notifications: KeyChange[] = [];
     for (const pair of given) {
       const job = carried(pair.key, pair.value);
       if (isLockKey(pair.key)) onLock();
       else if (job === undefined) pairs.push(pair);
-      else if (job !== "lease") {
-        pairs.push({ ...pair, key: job.key, value: job.value });
-        notifications.push({ key: job.notification, value: undefined, expiresTs: 0n });
-      }
+      else if (job !== "lease") pairs.push({ ...pair, key: job.key, value: job.value });
     }
     await pairWriter.write(pairs);
-    if (notifications.length > 0) await notificationWriter.write(notifications);
   };
   return {
     most: pairWriter.most,

@@ -29,6 +29,12 @@ export interface KeyChange {
   readonly expiresTs: bigint;
 }
 
+export const deletionOf = (key: Uint8Array): KeyChange => ({
+  key,
+  value: undefined,
+  expiresTs: 0n,
+});
+
 export interface Writer<P = DataPair> {
   /**
    * Most pairs and bytes that one `write` takes, and most writes under way. A single pair may be

@@ -2,7 +2,8 @@
  * Chooses the jobs that one worker tries to take. Its choices only save work: transactions decide who gets a job.
  *
  * Invariant: a waiting job is at or above the floor (the low-water mark of scans), is hidden, or its notification is
- * pending. So no scan begins among deleted jobs, and a job whose transaction commits late is still found.
+ * pending, which for the job of an undo or import is the end of the pause. So no scan begins among deleted jobs, and a
+ * job whose transaction commits late is still found.
  */
 import { compareBytes, equalBytes, KIB, nextKey } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
@@ -30,6 +31,11 @@ const AHEAD_BYTES = 256 * KIB;
 export interface Share {
   readonly rank: number;
   readonly busy: number;
+}
+
+/** Returns the time from which no round claims a job that was chosen by `chosenMs` without scanning again. */
+export function choicesEndMs(chosenMs: number): number {
+  return (Math.floor(chosenMs / SHIFT_MS) + 1) * SHIFT_MS;
 }
 
 function lower(a: Uint8Array, b: Uint8Array | undefined): Uint8Array {
@@ -143,6 +149,7 @@ export class JobSelector {
     this.#resumeKey = undefined;
   }
 
+  /** A pause relies on this to end all earlier choices (choicesEndMs). */
   advanceTo(nowMs: number): void {
     const shift = Math.floor(nowMs / SHIFT_MS);
     if (shift !== this.#shift) this.forget();

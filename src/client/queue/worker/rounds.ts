@@ -23,6 +23,7 @@ import {
   encodeJob,
   encodeLease,
   type Failure,
+  isPausedAt,
   type Lease,
   lastPartOf,
   msOf,
@@ -333,7 +334,8 @@ export class Rounds {
 
   /**
    * Scans for work. Returns when to scan again, by the local clock, if this round takes all chosen jobs. Leases and
-   * waiting jobs come from one snapshot, so a worker that goes to sleep has a timer for every job.
+   * waiting jobs come from one snapshot, so a worker that goes to sleep has a timer for every job, and a worker that
+   * sees a job of an undo or import also sees its pause.
    */
   async #look(txn: Transaction, writes: RoundWrites, room: number): Promise<number> {
     const nowMs = msOf(txn.startTs);
@@ -344,11 +346,13 @@ export class Rounds {
       return { rank, busy: others.length + 1 };
     });
     const dueMs = await this.selector.look(txn, nowMs, share, room);
+    const isPaused = isPausedAt(others, nowMs);
+    if (isPaused) this.selector.forget();
     const ended = others.filter((lease) => this.#isOver(lease, txn));
     this.#others = others;
     for (const lease of ended) if (await this.#recover(txn, writes, lease)) return 0;
     const living = others.filter((lease) => !ended.includes(lease));
-    const waitMs = Math.min(dueMs, ...living.map(({ untilMs }) => untilMs)) - nowMs;
+    const waitMs = Math.min(isPaused ? Infinity : dueMs, ...living.map(({ untilMs }) => untilMs)) - nowMs;
     return waitMs > 0 ? this.#nowMs() + Math.max(waitMs, LOOK_PAUSE_MIN_MS) : 0;
   }
 
@@ -360,6 +364,7 @@ export class Rounds {
     if (claims.length === 0 && all.length > 0) return false;
     this.#abandoned = { worker: lease.worker, claims };
     await this.#jobs.recover(txn, writes, claims, this.#plan.attempts);
+    if (lease.isPause && writes.admits()) writes.delete(layout.resumeKey());
     const isEmptied = all.length < BATCH_MAX && claims.length === all.length && !writes.isFull;
     if (isEmptied) writes.delete(layout.key("lease", lease.worker));
     return true;

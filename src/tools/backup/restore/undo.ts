@@ -8,16 +8,18 @@ import { createHash } from "node:crypto";
 import { equalBytes, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
 import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError, type Snapshot } from "../../../client/index.js";
-import { connectTool, scanWithExpiry } from "../../../client/internal.js";
+import { type CarriedJob, connectTool, scanWithExpiry } from "../../../client/internal.js";
 import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
 import type { GcBarrier } from "../../../pd_client/index.js";
 import {
   checkInHistory,
   checkTransactional,
+  deletionOf,
   ImportQueue,
   type KeyChange,
   patiently,
   pointInTimeText,
+  QueuePauses,
   type RangeSet,
   secondsOfTs,
   snapshotAt,
@@ -31,15 +33,7 @@ import { joined, namedChange, namedPair, pastPairs } from "./past.js";
 import type { RestorePoint } from "./point.js";
 import { checkMode } from "./restore.js";
 import type { KeySelection } from "./selection.js";
-import {
-  deletionOf,
-  JobTally,
-  type PairSource,
-  putQueuesBack,
-  queueOfSchedule,
-  roleOf,
-  takeJobsAway,
-} from "./undo_jobs.js";
+import { JobTally, type PairSource, putQueuesBack, queueOfSchedule, roleOf, takeJobsAway } from "./undo_jobs.js";
 
 const PAGE = 1024;
 const EXAMPLES_MAX = 10;
@@ -124,13 +118,14 @@ function isSame(a: KeyChange, b: KeyChange): boolean {
 
 /**
  * Jobs are not compared, but only tallied. `onChange` gets each difference, the deletion of each present job, and each
- * past schedule.
+ * past schedule. `onPastJob` gets each past job.
  */
 async function compare(
   { isTxn, keys }: UndoOrder,
   { past, present }: Sides,
   nowTs: bigint,
   onChange: (change: KeyChange) => Promise<void>,
+  onPastJob?: (job: CarriedJob) => void,
 ): Promise<Differences & { readonly jobSpan: RangeSet | undefined }> {
   const counts = { restore: 0, change: 0, delete: 0 };
   const examples: Undone["examples"][number][] = [];
@@ -138,7 +133,10 @@ async function compare(
   let presentJobs = 0;
   for await (const [then, now] of joined(past(keys), present(keys))) {
     const [was, is] = isTxn ? [then && roleOf(then), now && roleOf(now)] : [];
-    if (typeof was === "object") pastJobs.add(was);
+    if (typeof was === "object") {
+      pastJobs.add(was);
+      onPastJob?.(was);
+    }
     if (typeof is === "object" && now !== undefined) {
       presentJobs++;
       await onChange(deletionOf(now.key));
@@ -166,6 +164,7 @@ async function writeDifferences(
   sides: Sides,
   nowTs: bigint,
   writer: Writer<KeyChange>,
+  pauses: QueuePauses,
   progress: Session["progress"],
 ): Promise<Differences> {
   const { count, isQuiet, present } = order.isTxn
@@ -175,14 +174,17 @@ async function writeDifferences(
   const queue = new ImportQueue(writer);
   const written = { pairs: 0, bytes: 0, checksum: 0n };
   const schedules: KeyChange[] = [];
-  const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, async (change) => {
+  const onChange = async (change: KeyChange): Promise<void> => {
     written.pairs++;
     written.bytes += change.key.length + (change.value?.length ?? 0);
     progress.show(written, () => undefined);
     if (order.isTxn && queueOfSchedule(change) !== undefined) schedules.push(change);
     else await queue.put(change);
-  });
+  };
+  const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, onChange, (job) => pauses.add(job));
   await queue.end();
+  for (const schedule of schedules) pauses.add(schedule);
+  await pauses.begin();
   await putQueuesBack(schedules, jobSpan && sides.past(jobSpan), writer);
   return { ...found, jobs: { ...found.jobs, present: count } };
 }
@@ -274,9 +276,11 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     await patiently(() => pd.setGcBarrier(barrier, point === undefined ? at : before, RESUME_SECONDS));
     if (!isTxn && isLogged) await renewStamps(access, part, order.keys);
     order.onBegin(at, isTxn || isLogged ? before : undefined);
-    const found = await changingPart(access, part, (writer) => {
-      const most = { ...writer.most, pairs: KEYS_AT_ONCE };
-      return writeDifferences(order, sides, nowTs, { ...writer, most }, progress);
+    const found = await changingPart(access, part, (bulk) => {
+      const writer = { ...bulk, most: { ...bulk.most, pairs: KEYS_AT_ONCE } };
+      const timestamp = (): Promise<bigint> => patiently(() => pd.getTimestamps(1));
+      const plan = { command: barrier, writer, timestamp, advice: "run the same command again" };
+      return QueuePauses.during(plan, (pauses) => writeDifferences(order, sides, nowTs, writer, pauses, progress));
     });
     const isReversible = await keepsBefore(found);
     await patiently(() => pd.deleteGcBarrier(barrier));

@@ -1,13 +1,13 @@
 /**
  * The queues in the range of an undo. Workers keep running meanwhile, and the undo would overwrite what a job writes.
  * So all jobs and schedules are deleted before the other keys are reverted, and those of the target time are restored
- * last.
+ * last, while their queues are paused.
  */
-import { compareBytes, type KeyRange, MIB, ToolError } from "../../../base/index.js";
+import { compareBytes, type KeyRange, ToolError } from "../../../base/index.js";
 import { isRetryable } from "../../../client/index.js";
 import { type CarriedJob, carried, isLockKey, queueRecordOf, stampOf } from "../../../client/internal.js";
 import { arrayPrefixRange } from "../../../format/codec/index.js";
-import { ImportQueue, type KeyChange, type RangeSet, type Writer } from "../../import_export/index.js";
+import { deletionOf, ImportQueue, type KeyChange, type RangeSet, type Writer } from "../../import_export/index.js";
 import { joined, type NamedChange } from "./past.js";
 
 /** Reads the pairs of one point in time. */
@@ -17,14 +17,6 @@ export type PairSource = (keys: RangeSet) => AsyncIterable<NamedChange>;
 const PASSES_MAX = 100;
 /** A new job may be the successor of an old one. After this many passes, a program is taken to keep adding. */
 const PASSES_FOR_NEW = 20;
-/** Bounds the memory of a transaction that restores queues. A job has two keys. */
-const QUEUES_WRITE = { pairs: 50_000, bytes: 16 * MIB, writes: 1 };
-
-export const deletionOf = (key: Uint8Array): KeyChange => ({
-  key,
-  value: undefined,
-  expiresTs: 0n,
-});
 
 /** Returns undefined for an ordinary pair. Locks and worker leases belong to running processes, and stay. */
 export function roleOf({ key, value }: KeyChange): CarriedJob | "stays" | undefined {
@@ -118,21 +110,20 @@ export async function takeJobsAway(
 }
 
 /**
- * Restores the schedules, and requeues the jobs among `pairs`. A job starts at once, and may change any schedule or
- * job, so they share one transaction. What does not fit follows in order, which keeps a notification behind its job.
+ * Requeues the jobs among `pairs`, and restores the schedules. Their queues must be paused. Schedules come last, so
+ * that they find the keys of all jobs even if the pause has expired.
  */
 export async function putQueuesBack(
   schedules: readonly KeyChange[],
   pairs: AsyncIterable<NamedChange> | undefined,
   writer: Writer<KeyChange>,
 ): Promise<void> {
-  const queue = new ImportQueue({ ...writer, most: QUEUES_WRITE });
-  for (const schedule of schedules) await queue.put(schedule);
+  const queue = new ImportQueue(writer);
   for await (const pair of pairs ?? []) {
     const job = roleOf(pair);
-    if (typeof job !== "object") continue;
-    await queue.put({ key: job.key, value: job.value, expiresTs: 0n });
-    await queue.put(deletionOf(job.notification));
+    if (typeof job === "object") await queue.put({ key: job.key, value: job.value, expiresTs: 0n });
   }
+  await queue.end();
+  for (const schedule of schedules) await queue.put(schedule);
   await queue.end();
 }

@@ -1,0 +1,191 @@
+/** Workers obey the pause under which an undo or an import writes jobs. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { utf8 } from "../../../src/base/index.js";
+import { encodeJob, idOf, QueueLayout } from "../../../src/client/queue/layout.js";
+import { isSurelyOfQueue } from "../../../src/client/records/recognize.js";
+import { encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
+import { type Client, open } from "../../../src/open/index.js";
+import { type KeyChange, QueuePauses, txnChangeWriter } from "../../../src/tools/import_export/index.js";
+import type { PausePlan } from "../../../src/tools/import_export/queue_pauses.js";
+import { SpillingList, SpillingPages } from "../../../src/tools/import_export/spilling.js";
+import { done } from "../../support/backup/moments.js";
+import { eventually } from "../../support/eventually.js";
+import { SMALL } from "../../support/open/owner.js";
+import { MAIN } from "../../support/process/rutile.js";
+import { tmpDir } from "../../support/tmp.js";
+
+/** Long enough for a worker that ignores a pause to start a job. */
+const QUIET_MS = 500;
+/** More than one transaction of an undo or an import takes. */
+const JOBS = 1100;
+
+async function withStore(work: (db: Client, dir: string) => Promise<void>): Promise<void> {
+  const dir = join(tmpDir("pause"), "data");
+  const db = await open(dir, { config: SMALL, internalKeys: true });
+  await work(db, dir).finally(() => db.close());
+}
+
+function planOf(db: Client, more: Partial<PausePlan> = {}): PausePlan {
+  return { command: "test", advice: "advice", writer: txnChangeWriter(db), timestamp: () => db.timestamp(), ...more };
+}
+
+function jobOf(queue: string): KeyChange {
+  const id = idOf(1n, 0);
+  const value = encodeJob({ id, attempts: 0, bytes: utf8("1") });
+  return { key: new QueueLayout([queue]).key("waiting", 0, id), value, expiresTs: 0n };
+}
+
+const leasesOf = (db: Client, queue: string): Promise<number> => db.count({ prefix: [queue, "lease"] });
+
+for (const tool of ["undo", "import"]) {
+  for (const isKilled of [false, true]) {
+    test(`${tool}${isKilled ? ", killed and run again" : ""}: no job starts before the last one is written`, () =>
+      withStore(async (db, dir) => {
+        const [first, more, last] = [db.json.queue("a"), db.json.queue("m"), db.json.queue("z")];
+        await first.add(1);
+        await db.json.transaction(async (txn) => {
+          for (let id = 0; id < JOBS; id++) await more.add(id, { txn });
+        });
+        await last.add(1, { key: "k" });
+        const [lastJob] = await db.scan({ prefix: ["z", "waiting"] }).toArray();
+        assert.ok(lastJob);
+        const file = join(dir, "..", "all.bin");
+        await done("--data-dir", dir, "export", file);
+        const order = tool === "undo" ? ["--at", `${await db.timestamp()}`, "--yes"] : [file];
+        const command = ["--data-dir", dir, tool, ...order];
+        await Promise.all([first, more, last].map((queue) => queue.clear()));
+
+        // The tool cannot write the last job while its key is locked.
+        const holder = await db.begin({ pessimistic: true });
+        await holder.lockKeys([lastJob.key]);
+        const child = isKilled ? spawn(process.execPath, [MAIN, "ctl", ...command], { stdio: "ignore" }) : undefined;
+        const ended = child ? once(child, "exit") : done(...command);
+        const seen: unknown[] = [];
+        try {
+          await eventually("the first job is back", async () => (await first.counts()).waiting === 1);
+          child?.kill("SIGKILL");
+          first.work(async () => seen.push([(await more.counts()).waiting, await last.cancel({ key: "k" })]));
+          await sleep(QUIET_MS);
+          assert.equal([seen, await first.counts()], [[], { waiting: 1, delayed: 0, active: 0, failed: 0 }]);
+        } finally {
+          child?.kill("SIGKILL");
+          await holder.rollback();
+          await ended;
+        }
+        if (isKilled) await done(...command);
+        assert.equal([await leasesOf(db, "m"), await leasesOf(db, "z")], [0, 0]);
+        await eventually("the first job runs", () => seen.length > 0);
+        assert.equal(seen, [[JOBS, true]]);
+      }));
+  }
+}
+
+test("a pause, as the fixture has it, stops jobs and schedules, but not adds", () =>
+  withStore(async (db) => {
+    const pairs: [KeyPart[], string][] = JSON.parse(readFileSync("test/fixtures/queue/paused.json", "utf8"));
+    for (const [key, value] of pairs) {
+      assert.ok(isSurelyOfQueue(encodeArrayKey(key), utf8(value)), "a program's scans pass over it");
+      await db.put(key, value);
+    }
+    const queue = db.json.queue("paused");
+    let runs = 0;
+    queue.work(() => runs++);
+    await queue.schedule("often", { cron: "* * * * * *" }, 1);
+    await queue.add(1);
+    await sleep(1000 + QUIET_MS);
+    assert.equal([runs, await queue.counts()], [0, { waiting: 2, delayed: 0, active: 0, failed: 0 }]);
+    await db.delete(pairs[0]?.[0] ?? []);
+    await eventually("the schedule resumes", () => runs > 0);
+
+    await QueuePauses.during(planOf(db), async (pauses) => {
+      pauses.add(jobOf("fresh"));
+      await pauses.begin();
+      const [stored] = await db.text.scan({ prefix: ["fresh"] }).toArray();
+      assert.is(stored?.value.replace(/\d+/, "9000000000000"), pairs[0]?.[1]);
+    });
+  }));
+
+test("a worker does not claim a job that it chose before the pause", () =>
+  withStore(async (db) => {
+    const queue = db.json.queue<number>("a");
+    await Promise.all([queue.add(1), queue.add(2)]);
+    let [runs, finish] = [0, (): void => {}];
+    // Choices end with the second, so this leaves them the most time.
+    await sleep(1100 - (Date.now() % 1000));
+    queue.work(() => ++runs > 1 || new Promise<void>((resolve) => (finish = resolve)));
+    await eventually("the first job runs", () => runs === 1);
+    await QueuePauses.during(planOf(db), async (pauses) => {
+      pauses.add(jobOf("a"));
+      await pauses.begin();
+      finish();
+      await sleep(QUIET_MS);
+      assert.is(runs, 1);
+    });
+    await eventually("the second job runs", () => runs === 2);
+  }));
+
+test("the pause of a command that has failed expires, and an idle worker finds its jobs", () =>
+  withStore(async (db) => {
+    const [queue, plan] = [db.json.queue("a"), planOf(db, { lifeMs: 1500 })];
+    let runs = 0;
+    queue.work(() => runs++);
+    await queue.add(1);
+    await eventually("the worker is idle", async () => runs === 1 && (await leasesOf(db, "a")) === 0);
+    const failed = QueuePauses.during(plan, async (pauses) => {
+      pauses.add(jobOf("a"));
+      await pauses.begin();
+      await plan.writer.write([jobOf("a")]);
+      throw new Error("bad pair");
+    });
+    assert.match(await failed.catch(String), "bad pair");
+    await eventually("the job has run", async () => runs === 2 && (await db.count({ prefix: ["a"] })) === 0);
+  }));
+
+test("a command renews its pauses, and fails if one has expired", async () => {
+  const run = (stallMs: number): Promise<string> => {
+    let [nowMs, untilMs, writes] = [999, 0, 0];
+    const write = async ([pause]: readonly KeyChange[]): Promise<void> => {
+      writes++;
+      untilMs = pause?.value ? JSON.parse(Buffer.from(pause.value).toString()).untilMs : 0;
+    };
+    const writer = { most: { pairs: 9, bytes: 999, writes: 1 }, expired: 0, write };
+    const timestamp = async (): Promise<bigint> => BigInt(nowMs++) << 18n;
+    const plan = { command: "test", advice: "advice", writer, timestamp, lifeMs: 3000 };
+    return QueuePauses.during(plan, async (pauses) => {
+      nowMs = 1998;
+      pauses.add(jobOf("a"));
+      await pauses.begin();
+      for (const stepMs of [stallMs, 2000]) {
+        const before = writes;
+        nowMs += stepMs;
+        await eventually("a renewal", () => writes > before && untilMs > nowMs + 2000);
+      }
+    }).then(
+      () => `ended ${untilMs}`,
+      (error) => `${error.message} ${untilMs}`,
+    );
+  };
+  const [steady, stalled] = await Promise.all([run(2000), run(4000)]);
+  assert.is(steady, "ended 0");
+  assert.match(stalled, /^the pause of the queues expired .*; advice 0$/);
+});
+
+test("the names of queues that do not fit into memory are read back", () => {
+  const list = new SpillingList(new SpillingPages(2, "names"));
+  const names = Array.from({ length: 300 }, (_, i) => Buffer.alloc((i * 37) % 5000, i));
+  const ends = names.map((name) => {
+    list.push(name);
+    return list.end;
+  });
+  assert.equal([...list.between(0, list.end)], names);
+  assert.equal([...list.between(ends[99] ?? 0, ends[199] ?? 0)], names.slice(100, 200));
+  list.close();
+});
+
+test.run();
