@@ -37,10 +37,12 @@ export const PD_FIELDS = {
   ...MEMBERSHIP_FIELDS,
   lease: float(1.5, 1, 3600, "Lease of the PD leader in seconds; when it expires, another PD takes over."),
   "tso-save-interval": duration(
-    "5s",
+    "1500ms",
     "100ms",
     "1h",
-    "How far ahead PD reserves timestamps with each save. In open(), the default is 1s.",
+    "How far ahead PD reserves timestamps with each save; slow saves stretch it, up to 5s. " +
+      "After a crash, the next PD waits until that time has passed; with more than 6s it may start ahead of the " +
+      "clock. In open(), the default is 1s.",
   ),
   "tso-update-physical-interval": duration(
     "50ms",

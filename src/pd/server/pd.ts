@@ -107,8 +107,7 @@ async function startOn(
     throw new TikvError("RUTILE:Pd:Move", `${text}; ${advice}`);
   }
   const clusterId = await ownClusterId(kv, deps);
-  // While this PD waits, its store does not serve either. Any other PD would keep running stores waiting.
-  if (options.tsoIsExact || options.isBesideStore !== undefined) await awaitClock(kv, clusterId, deps.clock);
+  await awaitClock(kv, clusterId, deps.clock);
   const urls = new OwnUrls(options, deps.tls !== undefined);
   const term = await startTerm(kv, clusterId, soleMember(clusterId, urls, options), options, deps);
   let health: PdHealth | undefined;

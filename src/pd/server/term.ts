@@ -76,7 +76,7 @@ export async function ownClusterId(kv: Kv, deps: PdDeps): Promise<bigint> {
 }
 
 /** Timestamps never go back, so they must not follow a leap of this host's clock that the others have not made. */
-function agreedClock({ clock, hosts }: PdDeps): Clock {
+export function agreedClock({ clock, hosts }: PdDeps): Clock {
   if (hosts === undefined) return clock;
   return {
     nowMs: () => {

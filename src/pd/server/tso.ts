@@ -2,20 +2,20 @@
  * Drives the timestamp allocator: physical time, the tick, saving windows. The rules are in ../tso.
  */
 import { type Clock, type Logger, rethrowAssertion } from "../../base/index.js";
-import { sleep, startTimer, type Timer } from "../../base/timers/index.js";
+import { startTimer, type Timer } from "../../base/timers/index.js";
 import {
   type Kv,
+  type KvChange,
   loadAheadUntil,
   loadTimestamp,
   loadTimestampUsed,
   saveAheadUntil,
   saveTimestamp,
-  saveTimestampUsed,
+  timestampUsedChanges,
 } from "../storage/index.js";
 import {
   catchUpMs,
   PhysicalClock,
-  TSO_SAVE_INTERVAL_MS,
   TsoAllocator,
   type TsoAllocatorMetrics,
   type TsoAllocatorOptions,
@@ -43,16 +43,24 @@ const SAVE_TOLERATED_MS = 3000;
 
 /** Timers and the wall clock round differently, and a term begins one millisecond after the last one. */
 const CLOCK_MARGIN_MS = 3;
+/** A longer lead comes from a wrong clock or from admin/reset-ts, and may last for years. */
+const CLOCK_WAIT_MAX_MS = 6000;
 
 /**
  * Waits until the wall clock has passed all timestamps that earlier terms may have given, so that the next term is not
  * ahead of it. A term that was not stopped may have used its whole window: beginning within that window would repeat
- * timestamps if the clock has been set back. A lead beyond a server's default window is not waited for.
+ * timestamps if the clock has been set back. It does not wait for too large a lead, nor after `givenUp`.
  */
-export async function awaitClock(kv: Kv, clusterId: bigint, clock: Clock): Promise<void> {
+export async function awaitClock(kv: Kv, clusterId: bigint, clock: Clock, givenUp?: Promise<unknown>): Promise<void> {
   const aheadMs = loadTimestampUsed(kv, clusterId) - clock.nowMs();
-  if (clock.isOfTest || aheadMs < 0 || aheadMs > TSO_SAVE_INTERVAL_MS + AHEAD_TOLERATED_MS) return;
-  await sleep(aheadMs + CLOCK_MARGIN_MS);
+  if (clock.isOfTest || aheadMs < 0 || aheadMs > CLOCK_WAIT_MAX_MS) return;
+  await new Promise<void>((resolve) => {
+    const timer = startTimer(resolve, aheadMs + CLOCK_MARGIN_MS);
+    void givenUp?.then(() => {
+      timer.stop();
+      resolve();
+    });
+  });
 }
 
 type Reply = (answer: TsoAnswer) => void;
@@ -226,13 +234,19 @@ export class TsoService {
     await this.saving;
   }
 
-  /** Call it after `stop`: lets the next term go on from here, and not from the end of the window. */
-  async giveBack(): Promise<void> {
+  /**
+   * Gives no more timestamps. Returns the changes that let the next term continue from here, and not from the end of
+   * the window. If they are not saved, or a save of a window is in flight, the next term begins as after a crash.
+   */
+  close(): KvChange[] {
     const usedMs = this.allocator.close(this.now());
-    await this.saving;
-    if (usedMs >= this.windowEndMs) return;
-    // Without the note, the next term skips the window as after a crash.
-    await saveTimestampUsed(this.kv, this.clusterId, usedMs, this.windowEndMs).catch(rethrowAssertion);
+    return usedMs < this.windowEndMs ? timestampUsedChanges(this.clusterId, usedMs, this.windowEndMs) : [];
+  }
+
+  /** Call it after `stop`: closes, and saves the changes. */
+  async giveBack(): Promise<void> {
+    const changes = this.close();
+    if (changes.length > 0) await this.kv.save(changes).catch(rethrowAssertion);
   }
 
   /**
@@ -288,7 +302,7 @@ export class TsoService {
     this.saveBeganMs = this.clock.monotonicMs();
     this.isSaveLogged = false;
     this.saving = saveTimestamp(this.kv, this.clusterId, untilMs).then(
-      () => this.perform(this.allocator.saved(untilMs, this.now())),
+      () => this.perform(this.allocator.saved(untilMs, this.now(), this.clock.monotonicMs() - this.saveBeganMs)),
       (error: Error) => {
         this.allocator.saveFailed();
         this.onFatal(error);

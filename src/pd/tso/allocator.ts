@@ -140,12 +140,12 @@ export class TsoAllocator<T> {
     return effects;
   }
 
-  /** The window that was asked for last is persisted. */
-  saved(untilMs: number, nowMs: number): TsoEffects<T> {
+  /** The window that was asked for last is persisted, which took `tookMs`. */
+  saved(untilMs: number, nowMs: number, tookMs = 0): TsoEffects<T> {
     assert(this.saving, "only a window that was asked for is saved");
     const effects = noEffects<T>();
     this.saving = false;
-    this.oracle.saved(untilMs);
+    this.oracle.saved(untilMs, tookMs);
     // The time has moved only to the end of the last window. Only a request or a tick asks for a further save.
     this.oracle.catchUp(nowMs);
     this.serve(nowMs, effects);

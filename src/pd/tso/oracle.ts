@@ -6,20 +6,28 @@
  * Why the window: PD loses its memory. After a crash the next process starts above the persisted
  * end, so it can never give a timestamp twice, even if the clock went back meanwhile.
  *
- * That puts the next process ahead of the clock, and keys expire by timestamps. So that crashes do not
- * add up, a process that starts ahead saves narrower windows, and widens them as the clock catches up.
+ * Keys expire by timestamps, so that process first waits for the clock (server/tso.ts). If the wait would be too long,
+ * it starts ahead. So that crashes do not add up, it then saves narrower windows, and widens them as the clock
+ * catches up.
  */
 
 import { assert, LIMITS } from "../../base/index.js";
 import { composeTsUnchecked } from "../../format/codec/index.js";
 import { PACE_AHEAD } from "./physical_clock.js";
 
-/** Default milliseconds of physical time that one save makes available (tso-save-interval). */
-export const TSO_SAVE_INTERVAL_MS = 5000;
+/**
+ * Default milliseconds of physical time that one save makes available (tso-save-interval). It equals the default lease,
+ * so the window of a leader that has crashed ends about when its successor is elected.
+ */
+export const TSO_SAVE_INTERVAL_MS = 1500;
 /** The distance that is kept from the end of a window (updateTimestampGuard). */
 const GUARD_MS = 1;
 /** A request asks for the next window when this share of one is left. Requests wait if the save takes longer. */
 const RENEWAL_SHARE = 1 / 4;
+/** After a slow save, a window is this many times as long as that save, so that the next save fits into its share. */
+const WINDOW_SAVES = 5;
+/** No window is stretched further, because a start after a crash waits for it. */
+const STRETCHED_MAX_MS = 5000;
 /** The narrowest window. A process takes longer to start, so the clock gains more than a crash skips. */
 const WINDOW_MIN_MS = 50;
 
@@ -43,8 +51,10 @@ export class TimestampOracle {
   /** No timestamp is given below this millisecond. */
   private floorMs = 0;
   private synced = false;
-  /** Where the first window begins, and its width. */
-  private first = { physical: 0, widthMs: 0 };
+  /** Where the first window begins, and how far that was ahead of the wall clock. */
+  private first = { physical: 0, aheadMs: 0 };
+  /** The width that the last save calls for. */
+  private stretchedMs = 0;
 
   /** `savedMs` is the end of the window persisted last, 0 if none. */
   constructor(savedMs: number, saveIntervalMs: number) {
@@ -74,15 +84,14 @@ export class TimestampOracle {
   sync(nowMs: number, wallMs: number, usedMs: number): number {
     assert(!this.synced, "an oracle is synced once");
     this.physical = Math.max(Math.floor(nowMs), usedMs === 0 ? 0 : usedMs + GUARD_MS);
-    const aheadMs = this.physical - Math.floor(wallMs);
-    const widthMs = Math.max(WINDOW_MIN_MS, this.saveIntervalMs - aheadMs);
-    this.first = { physical: this.physical, widthMs };
+    this.first = { physical: this.physical, aheadMs: this.physical - Math.floor(wallMs) };
     return this.windowFrom(this.physical);
   }
 
   private widthAt(ms: number): number {
     const caughtUpMs = Math.floor((ms - this.first.physical) * (1 - PACE_AHEAD));
-    return Math.min(this.saveIntervalMs, this.first.widthMs + caughtUpMs);
+    const fullMs = Math.max(this.saveIntervalMs, this.stretchedMs);
+    return Math.min(fullMs, Math.max(WINDOW_MIN_MS, fullMs - this.first.aheadMs) + caughtUpMs);
   }
 
   /** The end always grows, even if the last process gave its window back: that voids its note. */
@@ -117,11 +126,12 @@ export class TimestampOracle {
     return this.savedMs - ms <= leftMinMs ? this.windowFrom(ms) : undefined;
   }
 
-  /** Notes that the window up to `untilMs` is persisted. */
-  saved(untilMs: number): void {
+  /** Notes that the window up to `untilMs` is persisted, which took `tookMs`. */
+  saved(untilMs: number, tookMs: number): void {
     assert(untilMs > this.savedMs, "the timestamp window only grows");
     assert(this.physical < untilMs, "the window is saved before it is used");
     this.savedMs = untilMs;
+    this.stretchedMs = Math.min(STRETCHED_MAX_MS, Math.floor(tookMs * WINDOW_SAVES));
     this.synced = true;
   }
 

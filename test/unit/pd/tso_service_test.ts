@@ -70,13 +70,23 @@ for (const [name, isExact] of [
 
   const lagMs = isExact ? 0 : TSO_UPDATE_INTERVAL_MS;
 
-  test(`a busy PD ${name} answers at once, and at most a step late, if a save takes a second`, async () => {
+  test(`a busy PD ${name} answers at once, and at most a step late, if saves take up to a second`, async () => {
     const { disk, service } = await startService(isExact);
+    const answersAtOnce = async (): Promise<void> => {
+      for (const endMs = Date.now() + 15_000; Date.now() < endMs; await pass(7)) {
+        const ts = service.atOnce(1);
+        assert.ok(ts !== undefined && Date.now() - Number(tsPhysical(ts)) <= lagMs, `saves of ${disk.syncMs} ms`);
+      }
+    };
+    disk.syncMs = 300;
+    await answersAtOnce();
+    // Requests may wait for the first slow saves, by which PD learns of them.
     disk.syncMs = 1000;
-    for (const endMs = Date.now() + 3 * TSO_SAVE_INTERVAL_MS; Date.now() < endMs; await pass(7)) {
-      const ts = service.atOnce(1);
-      assert.ok(ts !== undefined && Date.now() - Number(tsPhysical(ts)) <= lagMs);
-    }
+    for (const endMs = Date.now() + 4000; Date.now() < endMs; await pass(7)) service.atOnce(1);
+    await answersAtOnce();
+    disk.syncMs = 1;
+    await answersAtOnce();
+    assert.ok(service.windowEndMs <= Date.now() + TSO_SAVE_INTERVAL_MS, "windows are short again");
     await within(MINUTE_MS, service.stop());
   });
 
@@ -121,7 +131,7 @@ test("a start waits for the clock to pass a saved window, but not for a clock th
   for (const [aheadMs, isAwaited] of [
     [-1, false],
     [0, true],
-    [TSO_SAVE_INTERVAL_MS, true],
+    [5000, true],
     [MINUTE_MS, false],
   ] as const) {
     const saved = new Map<string, Uint8Array | undefined>();

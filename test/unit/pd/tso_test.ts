@@ -197,9 +197,9 @@ test("property: unique and increasing over crashes, clock jumps and slow saves",
 test("after a rest the first timestamp is that of the clock", () => {
   const driver = new Driver();
   driver.save();
-  driver.pass(3000);
+  driver.pass(TSO_SAVE_INTERVAL_MS / 2);
   driver.request(1);
-  assert.is(Number(driver.largest >> 18n), START_MS + 3000);
+  assert.is(Number(driver.largest >> 18n), START_MS + TSO_SAVE_INTERVAL_MS / 2);
 });
 
 test("if the clock left the window during a rest, a request waits for the next window", () => {
@@ -212,14 +212,14 @@ test("if the clock left the window during a rest, a request waits for the next w
   assert.is(Number(driver.largest >> 18n), START_MS + HOUR_MS);
 });
 
-test("each request gets its millisecond, and none waits for a window that is saved within a second", () => {
+test("each request gets its millisecond, and none waits for a window that is saved within a fifth of its time", () => {
   const driver = new Driver();
   driver.save();
   for (let ms = 1; ms <= 3 * TSO_SAVE_INTERVAL_MS; ms++) {
     driver.pass(1);
     driver.request(1);
     assert.is(Number(driver.largest >> 18n), START_MS + ms);
-    if (ms % 1000 === 0) driver.save();
+    if (ms % (TSO_SAVE_INTERVAL_MS / 5) === 0) driver.save();
   }
 });
 

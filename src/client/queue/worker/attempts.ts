@@ -23,7 +23,7 @@ interface RunningAttempt {
 }
 
 const RESOURCE_TYPE = "RutileJob";
-/** After a crash, PD's time is up to its tso-save-interval ahead. A larger lead means that some clock is wrong. */
+/** How far PD's clock may be ahead of this machine's. A larger lead means that one of them is wrong. */
 const LEAD_MAX_MS = 5000;
 
 export function originOf({ key, schedule, scheduledMs }: StoredJob): JobOrigin {

@@ -96,6 +96,11 @@ export class EtcdKv implements Kv {
     return this.written;
   }
 
+  /** Returns the operations that put small records into etcd, apart from the order of saves and from this memory. */
+  opsOf(changes: readonly KvChange[]): EtcdOp[] {
+    return changes.map(({ key, value }) => this.lease.link.set(DATA_FOLDER + key, value));
+  }
+
   /** A group closes half full, so that the save that closes it seldom needs the journal. */
   private groupWithRoom(): Group {
     const { open } = this;

@@ -67,8 +67,11 @@ export class LeaderLease {
   readonly lost: Promise<string>;
   /** Called now and then while the lease has run out and etcd does not answer. */
   onLapse = (): void => {};
+  /** Returns what is written together with the resignation, so that it costs the successor no time. */
+  lastWrites = (): readonly EtcdOp[] => [];
+  /** Whether `lost` is resolved. Only this class sets it. */
+  isLost = false;
   private onLost = (_reason: string): void => {};
-  private isLost = false;
   private validUntilMs = Number.NEGATIVE_INFINITY;
   /**
    * If a renewal that began after this time fails, an expired lease is given up. It is monotonic time, so that a jump
@@ -189,7 +192,7 @@ export class LeaderLease {
     this.lose("it has resigned");
     // If this arrives after another PD has taken the lease, it must not free that PD's lease for a third one.
     const compare = this.isOwnBefore(this.record(AFTER_ALL));
-    const success = [link.set(LEASE_PATH, encode({ state: "left", name, next }))];
+    const success = [link.set(LEASE_PATH, encode({ state: "left", name, next })), ...this.lastWrites()];
     await link.txn({ compare, success }).catch(rethrowAssertion);
   }
 

@@ -4,7 +4,8 @@ import { loadClusterId } from "../../storage/index.js";
 import type { PdDeps } from "../deps.js";
 import type { Membership } from "../member.js";
 import type { PdOptions } from "../options.js";
-import { ownClusterId, startTerm, type Term } from "../term.js";
+import { agreedClock, ownClusterId, startTerm, type Term } from "../term.js";
+import { awaitClock } from "../tso.js";
 import { EtcdKv } from "./etcd_kv.js";
 import { clusterLost } from "./known_cluster.js";
 import type { LeaderLease } from "./leader_lease.js";
@@ -35,10 +36,14 @@ export class Leadership {
       const metrics = this.ownMetrics(deps.metrics);
       const own = { ...deps, metrics, onFatal: (error: Error) => lease.lose(errorMessage(error)) };
       const clusterId = await ownClusterId(kv, deps);
+      await awaitClock(kv, clusterId, agreedClock(deps), lease.lost);
+      if (lease.isLost) return await lease.lost;
       const beganMs = deps.clock.monotonicMs();
       const starting = startTerm(kv, clusterId, membership, options, own);
       this.blockedMs = deps.clock.monotonicMs() - beganMs;
       this.term = await starting;
+      const { tso } = this.term.parts;
+      lease.lastWrites = () => kv.opsOf(tso.close());
       deps.logger.info("pd leads", { name: options.name });
       return await lease.lost;
     } finally {

@@ -1,6 +1,6 @@
 /** The saved end of the timestamp window, and that of the id window. */
 import { NANOS_PER_MS, TikvError } from "../../../base/index.js";
-import type { Kv } from "../kv.js";
+import type { Kv, KvChange } from "../kv.js";
 import { keyPath } from "./key_path.js";
 import { loadU64, u64Bytes } from "./value.js";
 
@@ -27,15 +27,15 @@ export function loadTimestampUsed(kv: Kv, clusterId: bigint): number {
 }
 
 /**
- * Notes that the window that ends at `endMs` was used only below `usedMs`. The end itself stays: stores
+ * Returns the note that the window that ends at `endMs` was used only below `usedMs`. The end itself stays: stores
  * remember it, and would take a lower one for an old copy. Every version saves a later end before it
  * gives a timestamp, and so voids the note.
  */
-export function saveTimestampUsed(kv: Kv, clusterId: bigint, usedMs: number, endMs: number): Promise<void> {
-  return kv.save([
+export function timestampUsedChanges(clusterId: bigint, usedMs: number, endMs: number): KvChange[] {
+  return [
     { key: keyPath.timestampUsed(clusterId), value: u64Bytes(BigInt(usedMs)) },
     { key: keyPath.timestampUsedOf(clusterId), value: u64Bytes(BigInt(endMs)) },
-  ]);
+  ];
 }
 
 /** Returns the wall-clock milliseconds until which timestamps are ahead on purpose; 0 if never. */

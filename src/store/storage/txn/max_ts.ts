@@ -139,7 +139,7 @@ export class MaxTs {
         return invalidMaxTsFailure(ts, limit);
       }
     } else if (!(await this.confirm())) {
-      // A new leader of PD starts some seconds ahead. A store that cannot reach it must still serve its timestamps.
+      // A new leader of PD may have a later clock. A store that cannot reach it must still serve its timestamps.
       concurrencyManager.updateMaxTs(ts);
     }
     return this.tryRaise(ts) ? undefined : aheadOfPdFailure(ts);

@@ -1,6 +1,7 @@
 /** How long no PD serves after a fault, and which faults cause no election. Time is virtual. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { tsPhysical } from "../../../../src/format/codec/index.js";
 import { Hosts } from "./hosts.js";
 
 /** The fault meets each part of the rounds of renewals and polls. */
@@ -63,6 +64,63 @@ atAnyMoment("a leader that stops hands over, although its member of etcd is gone
   await hosts.run(400);
   assert.is(hosts.terms, 2);
 });
+
+/** Takes timestamps from whichever PD leads. Returns the longest time without one, and their largest lead. */
+async function takeTimestamps(hosts: Hosts, ms: number, seen: bigint[]) {
+  let [gapMs, gapMaxMs, leadMaxMs] = [0, 0, 0];
+  for (let left = ms; left > 0; left -= 10) {
+    const at = hosts.leader ?? -1;
+    const machine = hosts.machines[at];
+    const count = seen.length;
+    machine?.afterUs(0, () => {
+      const ts = hosts.pds[at]?.term?.parts.tso.atOnce(1);
+      if (ts === undefined) return;
+      assert.ok(ts > (seen.at(-1) ?? 0n), "timestamps only grow");
+      seen.push(ts);
+      leadMaxMs = Math.max(leadMaxMs, Number(tsPhysical(ts)) - machine.nowMs());
+    });
+    await hosts.run(10);
+    gapMs = seen.length > count ? 0 : gapMs + 10;
+    gapMaxMs = Math.max(gapMaxMs, gapMs);
+  }
+  return { gapMaxMs, leadMaxMs };
+}
+
+for (const [what, allowedMs, end] of [
+  ["crashes", 1600, (hosts) => hosts.machines[0]?.crash()],
+  ["stops", 100, (hosts) => hosts.machines[0]?.afterUs(0, () => void hosts.pds[0]?.stop())],
+  ["resigns", 100, (hosts) => hosts.machines[0]?.afterUs(0, () => void hosts.pds[0]?.resign("b"))],
+] satisfies [string, number, (hosts: Hosts) => void][]) {
+  test(`after a busy leader ${what}, timestamps resume within ${allowedMs} ms and do not lead the clock`, async () => {
+    for (let busyMs = 100; busyMs < 1700; busyMs += 110) {
+      await Hosts.with(0, async (hosts) => {
+        const seen: bigint[] = [];
+        await takeTimestamps(hosts, busyMs, seen);
+        end(hosts);
+        const { gapMaxMs, leadMaxMs } = await takeTimestamps(hosts, 2000, seen);
+        assert.ok(gapMaxMs <= allowedMs, `busy for ${busyMs} ms: no timestamp for ${gapMaxMs} ms`);
+        assert.is(leadMaxMs, 0, `busy for ${busyMs} ms: ${leadMaxMs} ms ahead`);
+      });
+    }
+  });
+}
+
+for (const [aheadMs, isAwaited] of [
+  [3000, true],
+  [3_600_000, false],
+] as const) {
+  test(`a new leader ${isAwaited ? "waits" : "does not wait"} for a window ${aheadMs} ms ahead`, () =>
+    Hosts.with(0, async (hosts) => {
+      const [machine, seen] = [hosts.machines[0], [] as bigint[]];
+      const tso = hosts.pds[0]?.leadership?.term?.parts.tso;
+      machine?.afterUs(0, () => tso?.skipPast(tso.nowMs + aheadMs));
+      await takeTimestamps(hosts, 100, seen);
+      machine?.crash();
+      const { gapMaxMs, leadMaxMs } = await takeTimestamps(hosts, 6000, seen);
+      assert.is(leadMaxMs === 0, isAwaited, `${leadMaxMs} ms ahead`);
+      assert.ok(gapMaxMs <= 1600 + (isAwaited ? aheadMs : 0), `no timestamp for ${gapMaxMs} ms`);
+    }));
+}
 
 atAnyMoment("PDs hardly read etcd while their watches report the renewals", async (hosts) => {
   const before = hosts.reads;
