@@ -348,7 +348,9 @@ export const ERROR_CODES = {
     remedy: "Read it as bytes: without .text, .json or .values.",
   },
   "RUTILE:Client:WatchTooOld": {
-    cause: "GC has deleted changes that a watch would have to report, or the changes are older than the store.",
+    cause:
+      "A watch cannot report all changes: GC has deleted them, they are older than the store, or a " +
+      "range deletion or a bulk load has made them.",
     remedy: "Start over with initial: true; to resume from further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:JobLost": {

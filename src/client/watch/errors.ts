@@ -7,9 +7,15 @@ const LOST_TEXT =
   "earlier state, or was removed without a trace in the change feed";
 const BEFORE_HISTORY = { remedy: "Start over with initial: true." };
 
+function tooOldText(since: bigint, ts: bigint, cause: HistoryStart | "rollback" | "gap"): string {
+  if (cause === "rollback") return LOST_TEXT;
+  if (cause !== "gap") return `the changes since ${since} are no longer complete, ${historyText(cause, ts)}`;
+  return `a range deletion or a bulk load at ${ts} overlaps the watched range, and a watch cannot report its changes`;
+}
+
 /**
- * The store does not have changes that a watch needs: GC has deleted them, the store's history begins later, or the
- * store has lost them.
+ * The store does not have changes that a watch needs: GC has deleted them, the store's history begins later, the
+ * store has lost them, or they were made by a write that the change feed does not show.
  */
 export class WatchTooOldError extends ClientError {
   override readonly name = "WatchTooOldError";
@@ -18,11 +24,8 @@ export class WatchTooOldError extends ClientError {
   /** The earliest timestamp from which a watch can begin. */
   readonly gcSafePoint: bigint;
 
-  constructor(since: bigint, gcSafePoint: bigint, cause: HistoryStart | "rollback" = "gc") {
-    const text =
-      cause === "rollback"
-        ? LOST_TEXT
-        : `the changes since ${since} are no longer complete, ${historyText(cause, gcSafePoint)}`;
+  constructor(since: bigint, gcSafePoint: bigint, cause: HistoryStart | "rollback" | "gap" = "gc") {
+    const text = tooOldText(since, gcSafePoint, cause);
     super("RUTILE:Client:WatchTooOld", text, cause === "gc" ? {} : BEFORE_HISTORY);
     this.since = since;
     this.gcSafePoint = gcSafePoint;

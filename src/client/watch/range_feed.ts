@@ -279,7 +279,7 @@ export class RangeFeed {
   };
 
   #onEnd(span: Span, why: SubscriptionEnd, address: string, checkpointTs: bigint): void {
-    if (why.kind === "tooOld") this.#fail(new WatchTooOldError(checkpointTs, why.safePoint));
+    if (why.kind === "tooOld") this.#fail(new WatchTooOldError(checkpointTs, why.safePoint, why.cause));
     else if (why.kind === "unsupported") {
       this.#fail(watchUnsupported(`the store at ${address} cannot serve it: ${why.message}`));
     } else if (why.kind === "refused" && span.failures >= REFUSALS_MAX) {

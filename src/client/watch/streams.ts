@@ -33,7 +33,9 @@ export interface SubscribeRequest {
   readonly standing: "none" | "expiring" | "all";
 }
 
-export type SubscriptionEnd = FeedBreak | { readonly kind: "tooOld"; readonly safePoint: bigint };
+export type SubscriptionEnd =
+  | FeedBreak
+  | { readonly kind: "tooOld"; readonly safePoint: bigint; readonly cause: "gc" | "gap" };
 
 export interface SubscriptionListener {
   onChanges(changes: readonly FeedChange[]): void;
@@ -132,10 +134,10 @@ function loggedChangeOf({ commitTs, current, key }: rutilepb.WatchChange): FeedC
   };
 }
 
-function endOf({ reason, regionError, safePoint }: rutilepb.WatchEnd): SubscriptionEnd {
+function endOf({ isGap, reason, regionError, safePoint }: rutilepb.WatchEnd): SubscriptionEnd {
   const { Reason } = rutilepb.WatchEnd;
   if (reason === Reason.CHECKPOINT_TOO_OLD) {
-    return { kind: "tooOld", safePoint: toBigInt(safePoint) };
+    return { kind: "tooOld", safePoint: toBigInt(safePoint), cause: isGap ? "gap" : "gc" };
   }
   if (reason === Reason.UNSUPPORTED_KEYS) {
     return { kind: "unsupported", message: "it keeps no versions of raw keys" };

@@ -43,6 +43,11 @@ export class Subscription {
     return this._state;
   }
 
+  /** Whether a gap in its keys ends it. The writer of a log learns of gaps from PD, and TiCDC expects no such end. */
+  get mindsGaps(): boolean {
+    return this.request.isWatch && this.request.isForLog !== true;
+  }
+
   /** Every commit at or below it has been queued; 0n before the first. */
   get resolvedTs(): bigint {
     return this.resolution.ts;

@@ -80,7 +80,9 @@ export type FeedEnd =
   /** The client reads too slowly, or the locks of the region take too much memory. */
   | { readonly type: "congested" }
   /** Changes above the checkpoint, up to `safePoint`, may have been deleted. */
-  | { readonly type: "checkpointTooOld"; readonly safePoint: bigint };
+  | { readonly type: "checkpointTooOld"; readonly safePoint: bigint }
+  /** A write that makes no rows has changed keys of a watch at `ts`; see gap.ts. */
+  | { readonly type: "gap"; readonly ts: bigint };
 
 interface OfSubscription {
   readonly requestId: bigint;

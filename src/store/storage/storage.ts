@@ -18,6 +18,7 @@ import {
   TTL_DUTY_KEY,
 } from "../../format/codec/index.js";
 import { spansOverlap } from "../../format/region/index.js";
+import type { FeedGap } from "../cdc/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import { rawFormat } from "../raw/index.js";
@@ -54,6 +55,7 @@ import { TxnGate } from "./raw/txn_gate.js";
 import { RawWrites } from "./raw/write.js";
 import { ReadPool } from "./read_pool.js";
 import { regionAdmin } from "./region/admin.js";
+import { FeedGaps, putGap } from "./region/feed_gaps.js";
 import { isStillLeader, wakeLeader } from "./region/own_reads.js";
 import { RaftKv } from "./region/raft_kv.js";
 import { answerLeaver } from "./region/successors.js";
@@ -245,6 +247,7 @@ export class RaftStorage implements Storage, BatchPath {
   private readonly gate: TxnGate;
   private readonly causalTs: CausalTs;
   private readonly unlogged: UnloggedWrites;
+  private readonly gaps: FeedGaps;
   private readonly pool: ReadPool;
   private readonly quota: WriteQuota;
   private readonly flow: FlowLimiter;
@@ -289,7 +292,10 @@ export class RaftStorage implements Storage, BatchPath {
     const latches = new LatchQueue();
     const { onCommand, slow } = this;
     this.gate = new TxnGate(options.apiVersion, this.kv);
+    const gaps = new FeedGaps(deps);
+    this.gaps = gaps;
     const raw: RawDeps = {
+      gaps,
       format,
       options,
       kv: this.kv,
@@ -314,6 +320,7 @@ export class RaftStorage implements Storage, BatchPath {
       ...deps,
       nextTurn,
       unlogged,
+      gaps,
       kv: this.kv,
       pool: this.pool,
       quota,
@@ -332,7 +339,7 @@ export class RaftStorage implements Storage, BatchPath {
       threads: this.threads,
       fileMetrics: new FileMetrics(deps.metrics),
     };
-    this.importer = new Importer(options, { ...files, causalTs, unlogged });
+    this.importer = new Importer(options, { ...files, causalTs, gaps, unlogged });
     this.backup = new BackupEndpoint(options.backup, {
       ...files,
       readers: this.txn.readers,
@@ -340,7 +347,7 @@ export class RaftStorage implements Storage, BatchPath {
     });
     const resolver = this.newResolver();
     this.feed = new ChangeFeed(options.feed, {
-      ...{ ...deps, resolver, causalTs, nextTurn },
+      ...{ ...deps, resolver, causalTs, gaps, nextTurn },
       apiVersion: options.apiVersion,
       kv: this.kv,
       registry: deps.metrics,
@@ -527,9 +534,18 @@ export class RaftStorage implements Storage, BatchPath {
     }
     const span = { startKey: keyFromRaw(startKey), endKey: keyFromRaw(endKey) };
     if (Buffer.compare(span.startKey, span.endKey) >= 0) return ok(undefined);
-    const reply = await this.unlogged.guard(() => destroyRange(span, this.deps, this.closing.signal));
-    this.feed.onDestroyed({ start: span.startKey, end: span.endKey });
-    return reply;
+    const destroy = async (gap: FeedGap): Promise<Reply<void>> => {
+      if (this.closed) return closingFailure();
+      // The record comes first, because a crash may leave a part of the deletion.
+      const batch = this.kv.newBatch();
+      putGap(batch, gap);
+      await this.deps.engine.write(batch, { sync: false });
+      if (this.closed) return closingFailure();
+      const reply = await destroyRange(span, this.deps, this.closing.signal);
+      this.feed.onDestroyed(gap);
+      return reply;
+    };
+    return this.unlogged.guard(() => this.gaps.around({ start: span.startKey, end: span.endKey }, destroy));
   }
 
   /** Starts the background passes. */

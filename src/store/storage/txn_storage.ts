@@ -18,6 +18,7 @@ import {
 import { checksumWith, type Kernels } from "../../base/kernel/index.js";
 import type { CfName, Engine } from "../../engine/index.js";
 import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
+import type { FeedGap } from "../cdc/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import { DELETION_ORDER } from "../jobs/index.js";
 import { openKernelScan, openVersionScan, type PointList } from "../mvcc/index.js";
@@ -52,6 +53,7 @@ import { TxnReads } from "./read/points.js";
 import { ReadPreparer, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
+import { type FeedGaps, putGap } from "./region/feed_gaps.js";
 import { rangeFailure } from "./region/key_check.js";
 import type { KvEngine, RegionSnapshot } from "./region/kv_engine.js";
 import { judgeChecks } from "./region/read_check.js";
@@ -93,6 +95,7 @@ export interface TxnStorageDeps {
   readonly kernels: Kernels;
   readonly router: RegionRouter;
   readonly unlogged: UnloggedWrites;
+  readonly gaps: FeedGaps;
   readonly pool: ReadPool;
   readonly jobs: JobScheduler;
   readonly quota: WriteQuota;
@@ -362,7 +365,7 @@ export class RaftTxnStorage implements TxnStorage {
     notifyOnly: boolean,
   ): Promise<Reply<void>> {
     const command = "delete_range";
-    const { kv, onCommand } = this.deps;
+    const { gaps, kv, onCommand, unlogged } = this.deps;
     onCommand(command);
     const check = { storage: this.options.apiVersion, request: ctx.apiVersion, command };
     const refused = checkTxnRange(check, startKey, endKey);
@@ -381,7 +384,11 @@ export class RaftTxnStorage implements TxnStorage {
       for (const cf of DELETION_ORDER) batch.deleteRange(cf, start, end);
     }
     if (batch.count === 0 && !notifyOnly) return ok(undefined);
-    return this.deps.unlogged.guard(() => kv.write(peer.value, ctx, batch, { frees: true, isTxn: true }));
+    const write = (gap?: FeedGap): Promise<Reply<void>> => {
+      if (gap !== undefined) putGap(batch, gap);
+      return kv.write(peer.value, ctx, batch, { frees: true, isTxn: true });
+    };
+    return unlogged.guard(() => (notifyOnly ? write() : gaps.around({ start: startKey, end: endKey }, write)));
   }
 
   safeTs(startKey: Uint8Array, endKey: Uint8Array): bigint {

@@ -2,7 +2,7 @@
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import { type Client, connect, open, type TextForm } from "../../../src/open/index.js";
+import { type Client, connect, open, type TextForm, WatchTooOldError } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { setUp } from "../../support/set_up.js";
@@ -47,6 +47,27 @@ const suites = KINDS.map(({ reach, title, version }) => {
       assert.equal(await lines(watch, 2), [`a= was before ${round}`, "-a was "]);
       await watch.return();
     }
+  });
+
+  test("deleteRange is reported, or ends the watches of its range and no others", async () => {
+    await db.put("gap/a", "1");
+    const [inside, beside] = [db.watch({ prefix: "gap/" }), db.watch({ start: "gap0", end: "gap1" })];
+    const since = await inside.ready;
+    await beside.ready;
+    await db.deleteRange({ prefix: "gap/" });
+    const fresh = db.watch({ prefix: "gap/", initial: true });
+    const [resumed, resumedBeside] = [db.watch("gap/a", { since }), db.watch("gap0", { since })];
+    for (const key of ["gap/a", "gap0"]) await db.put(key, "2");
+    for (const watch of [inside, resumed]) {
+      if (isRaw) {
+        const error = await watch.next().catch((cause: unknown) => cause);
+        assert.ok(error instanceof WatchTooOldError);
+        assert.match(error.message, /^a range deletion or a bulk load at \d+ overlaps the watched range/);
+      } else assert.equal(await lines(watch, 2), ["-gap/a was 1", "gap/a=2"]);
+    }
+    assert.equal(await lines(fresh, 1), ["gap/a=2"]);
+    for (const watch of [beside, resumedBeside]) assert.equal(await lines(watch, 1), ["gap0=2"]);
+    await Promise.all([inside, beside, fresh, resumed, resumedBeside].map((watch) => watch.return()));
   });
 
   test("after ready, the writes of another client are reported", async () => {

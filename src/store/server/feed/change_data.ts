@@ -96,6 +96,7 @@ function endToProto(end: FeedEnd, regionId: number): cdcpb.IError {
       return { congested: { regionId } };
     case "unsubscribed":
     case "checkpointTooOld":
+    case "gap":
       return { regionNotFound: { regionId } };
     default:
       return unreachable(end);

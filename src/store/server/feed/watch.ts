@@ -45,6 +45,8 @@ function endToProto(end: FeedEnd): rutilepb.IWatchEnd {
       return { reason: Reason.CONGESTED };
     case "checkpointTooOld":
       return { reason: Reason.CHECKPOINT_TOO_OLD, safePoint: fromBigInt(end.safePoint) };
+    case "gap":
+      return { reason: Reason.CHECKPOINT_TOO_OLD, safePoint: fromBigInt(end.ts), isGap: true };
     default:
       return unreachable(end);
   }

@@ -15,6 +15,7 @@ import { type KeyRange, type Logger, rethrowAssertion, type Timers } from "../..
 import type { Resolution } from "../../cdc/index.js";
 import type { JobScheduler, Portion } from "../../jobs/index.js";
 import type { CausalTs } from "../raw/causal_ts.js";
+import type { FeedGaps } from "../region/feed_gaps.js";
 import type { Leads, TsResolver } from "../resolved_ts/resolver.js";
 import { jointOf } from "./joint.js";
 import type { FeedMetrics } from "./metrics.js";
@@ -23,6 +24,7 @@ import type { Feed, FeedGroup, Joint, WatchedRegion } from "./state.js";
 export interface FeedAdvanceDeps {
   readonly resolver: TsResolver;
   readonly causalTs: Pick<CausalTs, "passedTs" | "refresh" | "settledTs">;
+  readonly gaps: Pick<FeedGaps, "holds">;
   readonly scheduler: JobScheduler;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -46,6 +48,7 @@ interface Target {
   readonly resolution: Resolution;
   readonly keys: KeyRange;
   readonly request: { readonly isRaw: boolean };
+  readonly mindsGaps: boolean;
 }
 
 function addDue<T>(due: Due<T>, item: T, isPeriodic: boolean): void {
@@ -216,11 +219,13 @@ export class FeedAdvance {
   }
 
   /** The caller has made sure, after it read `limits`, that this store leads the regions. */
-  private resolve(group: FeedGroup, { keys, request, resolution }: Target, isPeriodic: boolean, limits: Limits): void {
+  private resolve(group: FeedGroup, target: Target, isPeriodic: boolean, limits: Limits): void {
+    const { keys, mindsGaps, request, resolution } = target;
+    const isHeld = mindsGaps && this.deps.gaps.holds(keys);
     const ts = request.isRaw ? limits.raw : this.deps.resolver.belowMemoryLocks(keys, limits.txn);
     // A client that does not read gets one at a time, so that they do not pile up.
     const isWanted = resolution.lags(group.wantedTs) || (isPeriodic && !resolution.isQueued);
-    if (isWanted && ts !== 0n) resolution.resolve(ts, isPeriodic);
+    if (isWanted && ts !== 0n && !isHeld) resolution.resolve(ts, isPeriodic);
     if (resolution.lags(group.wantedTs)) this.retry(group);
   }
 

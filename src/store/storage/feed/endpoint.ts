@@ -10,7 +10,6 @@ import { bufferBytes } from "../../../base/config/index.js";
 import {
   type Clock,
   errorMessage,
-  type KeyRange,
   type Logger,
   type MetricsRegistry,
   type Timers,
@@ -26,10 +25,19 @@ import {
   restoreUnfinished,
   serverIsBusy,
 } from "../../../format/region/index.js";
-import { type FeedEnd, FeedQuota, type FeedRequest, Resolution, Subscription } from "../../cdc/index.js";
+import {
+  type FeedEnd,
+  type FeedGap,
+  FeedQuota,
+  type FeedRequest,
+  keysMeet,
+  Resolution,
+  Subscription,
+} from "../../cdc/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { FeedOptions } from "../options/feed.js";
+import type { FeedGaps } from "../region/feed_gaps.js";
 import { ownHeader } from "../region/own_reads.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import { FeedAdvance, type FeedAdvanceDeps } from "./advance.js";
@@ -43,6 +51,7 @@ export interface ChangeFeedDeps extends Pick<FeedAdvanceDeps, "causalTs" | "reso
   nextTurn(next: () => void): void;
   readonly apiVersion: ApiVersion;
   readonly kv: Pick<RaftKv, "rawHistory" | "check" | "snapshot" | "waits">;
+  readonly gaps: FeedGaps;
   readonly router: RegionRouter;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -127,9 +136,10 @@ export class ChangeFeed {
    * Notes that the data of a range of encoded keys was deleted without the log. Regions that had locks
    * there would wait for them for ever, so their subscriptions begin anew.
    */
-  onDestroyed(range: KeyRange): void {
-    const span = textSpanOf(range);
+  onDestroyed(gap: FeedGap): void {
+    const span = textSpanOf(gap.keys);
     for (const region of [...this.regions.values()]) {
+      this.endWatches(region, gap, Number.POSITIVE_INFINITY);
       const locks = region.delegate?.locks;
       if (locks === undefined || (locks.isLoaded && locks.within(span).length === 0)) continue;
       this.endRegion(region, { type: "region", error: regionNotFound(region.peer.regionId) });
@@ -287,8 +297,17 @@ export class ChangeFeed {
       const entry = region.delegate.onWrite(index, batch);
       this.metrics.lateCommits.value += entry.lateCommits;
       this.liveRows.send(region, entry, batch.bytes.length);
+      for (const gap of entry.gaps) this.endWatches(region, gap, index);
     } catch (error) {
       this.fail(region, error);
+    }
+  }
+
+  /** Ends the watches of a gap's keys whose snapshots lack the entry at `index`. */
+  private endWatches(region: WatchedRegion, { keys, ts }: FeedGap, index: number): void {
+    for (const feed of [...region.feeds]) {
+      const { mindsGaps, scannedIndex, keys: watched } = feed.subscription;
+      if (mindsGaps && scannedIndex < index && keysMeet(watched, keys)) this.finish(feed, { type: "gap", ts });
     }
   }
 

@@ -22,6 +22,7 @@ export function jointOf({ feeds, kinds, resolution }: FeedGroup, resolver: TsRes
   return {
     resolution,
     request: { isRaw: kinds.has("raw") },
+    mindsGaps: subscriptions.some(({ mindsGaps }) => mindsGaps),
     keys: subscriptions.map(({ keys }) => keys).reduce(hullOf),
     leaders: new LeaderSet(
       all.map(({ region }) => region.peer),

@@ -29,6 +29,7 @@ import {
 import { type JobScheduler, type Portion, RateLimiter } from "../../jobs/index.js";
 import type { FeedOptions } from "../options/feed.js";
 import type { CausalTs } from "../raw/causal_ts.js";
+import type { FeedGaps } from "../region/feed_gaps.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import type { RaftKv } from "../region/raft_kv.js";
 import { TxnSnapshot } from "../txn/snapshot.js";
@@ -46,6 +47,7 @@ const BLOCKED_MAX_MS = 5000;
 export interface FeedScansDeps {
   readonly kv: Pick<RaftKv, "rawHistory" | "snapshot">;
   readonly causalTs: Pick<CausalTs, "passedTs" | "refresh">;
+  readonly gaps: Pick<FeedGaps, "after">;
   readonly gcSafePoint: { readonly value: bigint };
   readonly quota: FeedQuota;
   readonly summaryQuota: FeedQuota;
@@ -205,8 +207,11 @@ export class FeedScans {
       return;
     }
     job.blockedMs = undefined;
-    job.reading ??= this.begin(feed, job);
-    if (job.reading === undefined || job.awaitsWrites) return;
+    if (job.reading === undefined) {
+      job.reading = this.begin(feed, job);
+      if (job.reading === undefined || this.endsAtGap(feed)) return;
+    }
+    if (job.awaitsWrites) return;
     this.step(feed.region, job.reading, () => {
       this.deps.metrics.onScanned(this.deps.clock.monotonicMs() - job.startedMs);
       this.release(feed);
@@ -316,6 +321,14 @@ export class FeedScans {
       }
       return scan;
     });
+  }
+
+  /** Ends a watch that has missed a gap. Call it after its snapshot is taken: the tap reports only later gaps. */
+  private endsAtGap(feed: Feed): boolean {
+    const { keys, mindsGaps, request } = feed.subscription;
+    const ts = mindsGaps ? this.deps.gaps.after(request.checkpointTs, keys) : undefined;
+    if (ts !== undefined) this.deps.finish(feed, { type: "gap", ts });
+    return ts !== undefined;
   }
 
   /** Takes the place of a watch whose scan is not known to be short, and returns whether it has. */

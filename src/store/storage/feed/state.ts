@@ -42,6 +42,7 @@ export interface FeedGroup {
 export interface Joint {
   readonly resolution: Resolution;
   readonly request: { readonly isRaw: boolean };
+  readonly mindsGaps: boolean;
   /** Covers the encoded keys of all. */
   readonly keys: KeyRange;
   readonly leaders: LeaderSet;

@@ -40,6 +40,7 @@ import { type GcSkim, GcSkimmer, type GcSlice, gcSlice, type MvccSnapshot, Stati
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import { DutyRecord, peersFrom, positionIn } from "../duty_record.js";
 import { RoundInterval } from "../interval.js";
+import { pruneGaps } from "../region/feed_gaps.js";
 import type { GcMetrics } from "./metrics.js";
 
 /** Skimming so many entries takes about as long as collecting one key. */
@@ -248,6 +249,7 @@ export class GcWorker {
       }
     }
     metrics.onPassEnd();
+    if (!this.stopped) await pruneGaps(engine, safePoint);
     if (this.stopped || pass.hasFailed) return;
     // The engine keeps a prefix of its writes, so the record survives a crash only with the deletes.
     const batch = engine.newWriteBatch();

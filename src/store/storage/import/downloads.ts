@@ -182,9 +182,11 @@ export class Downloads {
     const read = await this.read(download, caller, async (records, found) => {
       if (!isWithin(found, checked)) failure ??= changed;
       if (failure !== undefined) throw new Error("the ingestion has failed");
-      const written = writeLoad(this.deps, header, records, caller, this.guardOf(file)).then((reply) => {
-        if (!reply.ok) failure ??= reply;
-      });
+      const written = writeLoad(this.deps, this.options.apiVersion, header, records, caller, this.guardOf(file)).then(
+        (reply) => {
+          if (!reply.ok) failure ??= reply;
+        },
+      );
       if (underWay.push(written) >= WRITES_AHEAD) await underWay.shift();
     });
     await Promise.all(underWay);

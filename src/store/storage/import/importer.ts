@@ -123,7 +123,7 @@ export class Load {
     addModifies(batch, this.gathered);
     this.gathered = [];
     this.bytes = 0;
-    return writeLoad(this.deps, this.header, batch.bytes(), this.target.caller, this.guard);
+    return writeLoad(this.deps, this.options.apiVersion, this.header, batch.bytes(), this.target.caller, this.guard);
   }
 
   /** A follower says that it is one, whatever else is wrong: only the leader judges a load. */

@@ -1,13 +1,23 @@
 /** The way of all bulk loads into the log: in small entries, marked for the change feed, and patiently. */
 
-import { KIB, ok, type Timers } from "../../../base/index.js";
-import { BatchIndex, mergeRepresentations, WriteBatchBuilder } from "../../../engine/index.js";
-import { LOAD_BEGIN_KEY, LOAD_END_KEY } from "../../../format/codec/index.js";
+import { compareBytes, type KeyRange, KIB, nextKey, ok, type Timers } from "../../../base/index.js";
+import { BatchIndex, CF_PREFIX, mergeRepresentations, WriteBatchBuilder } from "../../../engine/index.js";
+import {
+  API_VERSION,
+  type ApiVersion,
+  keyModeOf,
+  LOAD_BEGIN_KEY,
+  LOAD_END_KEY,
+  originKey,
+} from "../../../format/codec/index.js";
 import { NO_TIMESTAMP } from "../../../format/region/index.js";
+import type { FeedGap } from "../../cdc/index.js";
 import type { RequestHeader } from "../../raftstore/index.js";
 import { busyFailure, keyFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
+import { type FeedGaps, putGap } from "../region/feed_gaps.js";
 import type { KvEngine } from "../region/kv_engine.js";
+import type { Changes } from "../region/span.js";
 import { unlessGuarded } from "../region/txn_reach.js";
 import type { UnloggedWrites } from "../region/unlogged.js";
 import type { Caller, Reply } from "../request.js";
@@ -16,6 +26,7 @@ export interface LoadDeps {
   readonly kv: KvEngine;
   readonly timers: Timers;
   readonly unlogged: UnloggedWrites;
+  readonly gaps: FeedGaps;
   /** The timestamps of raw writes in API V2. */
   readonly causalTs: { readonly passedTs: bigint; refresh(): Promise<boolean> };
 }
@@ -42,30 +53,54 @@ export function loadBatchBytes({ raftEntryMaxSizeBytes }: StorageOptions): numbe
   return Math.min(ENTRY_BYTES, raftEntryMaxSizeBytes / 2);
 }
 
+/** Returns the least range with all versions of a batch; undefined if it has none. */
+function versionedKeysOf(records: Uint8Array, apiVersion: ApiVersion): KeyRange | undefined {
+  let first: Uint8Array | undefined;
+  let last: Uint8Array | undefined;
+  const note = (at: number, end: number): void => {
+    const key = originKey(records.subarray(at + 1, end));
+    const isRaw =
+      records[at] === CF_PREFIX.default && apiVersion === API_VERSION.V2 && keyModeOf(apiVersion, key) === "raw";
+    if (!isRaw && records[at] !== CF_PREFIX.write) return;
+    if (first === undefined || compareBytes(key, first) < 0) first = key;
+    if (last === undefined || compareBytes(key, last) > 0) last = key;
+  };
+  BatchIndex.of(records).visit({ put: note, delete: note, deleteRange: () => {} });
+  return first && last && { start: first, end: nextKey(last) };
+}
+
+/** Returns the changes of a log entry: the records between their marks, and the gap that they leave in the feed. */
+function changesOf(records: Uint8Array, gap: FeedGap | undefined): Changes {
+  const note = new WriteBatchBuilder();
+  if (gap !== undefined) putGap(note, gap);
+  const data = mergeRepresentations([BEGIN, records, END, note.bytes()]);
+  return { index: () => BatchIndex.of(data), sizeBytes: data.length, bytes: () => data };
+}
+
 /**
  * Replicates a write batch, and resolves when it is applied. Its keys were checked with the version in the
  * header, so they are in the region if that version still holds.
  */
 export async function writeLoad(
-  { kv, timers, unlogged }: LoadDeps,
+  { gaps, kv, timers, unlogged }: LoadDeps,
+  apiVersion: ApiVersion,
   header: RequestHeader,
   records: Uint8Array,
   caller: Caller,
   guard?: LoadGuard,
 ): Promise<Reply<void>> {
-  const data = mergeRepresentations([BEGIN, records, END]);
-  const changes = {
-    index: () => BatchIndex.of(data),
-    sizeBytes: data.length,
-    bytes: () => data,
+  // A copy, because the write may begin after the caller has reused its buffer.
+  const own = new Uint8Array(records);
+  const keys = versionedKeysOf(own, apiVersion);
+  const attempt = async (gap?: FeedGap): Promise<Reply<void>> => {
+    const peer = kv.check(header);
+    if (!peer.ok) return peer;
+    const write = () =>
+      kv.write(peer.value, header, changesOf(own, gap), { frees: false, isGuarded: guard === "raises" });
+    return guard === "obeys" ? unlessGuarded(kv, header, write) : write();
   };
   for (let tries = 1; ; tries++) {
-    const reply = await unlogged.guard(async () => {
-      const peer = kv.check(header);
-      if (!peer.ok) return peer;
-      const write = () => kv.write(peer.value, header, changes, { frees: false, isGuarded: guard === "raises" });
-      return guard === "obeys" ? unlessGuarded(kv, header, write) : write();
-    });
+    const reply = await unlogged.guard(() => (keys === undefined ? attempt() : gaps.around(keys, attempt)));
     const isBusy = !reply.ok && reply.error.type === "region" && reply.error.error.kind === "serverIsBusy";
     if (!isBusy || tries === BUSY_TRIES || caller.cancelled) return reply;
     await new Promise<void>((resolve) => void timers.after(BUSY_WAIT_MS, resolve));

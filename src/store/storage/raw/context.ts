@@ -7,6 +7,7 @@ import { checkApiVersion, checkApiVersionRanges, type RawCommand, type RawFormat
 import { type Failure, keyFailure } from "../errors.js";
 import type { OnCommand, StorageMetrics } from "../metrics.js";
 import type { StorageOptions } from "../options.js";
+import type { FeedGaps } from "../region/feed_gaps.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { RequestContext } from "../request.js";
 import { millis, pageKey, type SlowCommands } from "../slow_commands.js";
@@ -17,6 +18,7 @@ export interface RawDeps {
   readonly options: StorageOptions;
   readonly kv: KvEngine;
   readonly gate: TxnGate;
+  readonly gaps: FeedGaps;
   readonly clock: Clock;
   readonly metrics: StorageMetrics;
   readonly onCommand: OnCommand;

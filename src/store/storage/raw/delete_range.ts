@@ -6,8 +6,10 @@
 import { type KeyRange, ok } from "../../../base/index.js";
 import type { CfName } from "../../../engine/index.js";
 import { dataKey, dataRange, originKey } from "../../../format/codec/index.js";
+import type { FeedGap } from "../../cdc/index.js";
 import { DeletionSlices } from "../../jobs/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
+import { putGap } from "../region/feed_gaps.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
 import type { RawDeps } from "./context.js";
@@ -18,7 +20,7 @@ const SLICE_KEY_BYTES = 256 * 1024;
 
 /** Deletes a range of region keys, which the caller has checked with `header`. */
 export async function writeRangeDelete(
-  { gate, kv }: RawDeps,
+  { gaps, gate, kv }: RawDeps,
   header: RequestContext,
   cf: CfName,
   { start, end }: KeyRange,
@@ -39,7 +41,12 @@ export async function writeRangeDelete(
     batch.deleteRange(cf, slice.start, slice.end);
     // The request counts as applied with its last slice.
     const ofSlice = ends === undefined ? header : { ...header, writeIds: undefined };
-    const reply = await gate.write(header, () => kv.write(peer.value, ofSlice, batch, { frees: true }));
+    const write = (gap?: FeedGap) => {
+      if (gap !== undefined) putGap(batch, gap);
+      return gate.write(header, () => kv.write(peer.value, ofSlice, batch, { frees: true }));
+    };
+    // Only raw keys with versions can be watched.
+    const reply = await (hasVersions ? gaps.around({ start, end }, async (gap) => write(gap)) : write());
     if (!reply.ok || ends === undefined) return reply;
   }
 }

@@ -2,15 +2,19 @@
  * rutilepb.ChangeFeed on one store. The interval of resolved timestamps is an hour here, so each one
  * that arrives was sent promptly.
  */
+import { mock } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ok, utf8 } from "../../../../../src/base/index.js";
+import { ok, toHex, utf8 } from "../../../../../src/base/index.js";
 import { fromBigInt, toBigInt } from "../../../../../src/format/pb/index.js";
+import { gapKey, gapOf } from "../../../../../src/store/cdc/index.js";
+import { pruneGaps } from "../../../../../src/store/storage/region/feed_gaps.js";
 import { eventually } from "../../../../support/eventually.js";
 import { WatchCall } from "../../../../support/feed/calls.js";
-import { withRig } from "../../../../support/feed/rig.js";
+import { encoded, type FeedRig, withRig } from "../../../../support/feed/rig.js";
 import { FakePd } from "../../../../support/pd/fake_pd.js";
+import { unary } from "../../../../support/store/tikv_server.js";
 
 const feed = { minTsIntervalMs: 3_600_000 };
 const LONG = "L".repeat(1000);
@@ -45,6 +49,87 @@ test("a lock holds a watch back, and its end lets the watch go on at once", () =
     assert.ok(watch.events.at(-1)?.isHeldByLock);
     await rig.rollBack(startTs, ["a"]);
     await watch.reaches(commitTs);
+  }));
+
+const B_TO_D = { startKey: utf8("b"), endKey: utf8("d") };
+const TOO_OLD = ["END CHECKPOINT_TOO_OLD"];
+
+async function loadBAndC(rig: FeedRig): Promise<void> {
+  const { ctx, store } = rig.served.fixture;
+  const load = store.storage.importer.begin({ ...ctx, txnSource: 0n, caller: { cancelled: false } });
+  assert.ok(load.ok);
+  const pairs = ["b", "c"].map((key) => ({ key: encoded(key), value: utf8("v") }));
+  assert.ok((await load.value.add(1n, pairs)).ok);
+  assert.ok((await load.value.flush()).ok);
+}
+
+const deleteBToD = (rig: FeedRig) => unary(rig.client, "KvDeleteRange", { context: rig.contextOf(), ...B_TO_D });
+
+for (const [what, write] of [
+  ["DeleteRange", deleteBToD],
+  ["UnsafeDestroyRange", (rig) => unary(rig.client, "UnsafeDestroyRange", { context: rig.contextOf(), ...B_TO_D })],
+  ["a bulk load", loadBAndC],
+] satisfies [string, (rig: FeedRig) => Promise<unknown>][]) {
+  test(`${what} ends the watches of its keys, also those that subscribe later, and nothing else`, () =>
+    withRig({ feed }, async (rig) => {
+      const beforeTs = rig.ts();
+      const inside = { startKey: utf8("c"), endKey: utf8("c\0") };
+      const others = [{ endKey: utf8("b") }, { startKey: utf8("d") }, { isForLog: true }];
+      const live = rig.watch(beforeTs, inside);
+      const spared = [...others.map((fields) => rig.watch(beforeTs, fields)), rig.feed()];
+      for (const call of [live, ...spared]) assert.equal(await call.scanned(), ["INITIALIZED"]);
+      await write(rig);
+      assert.equal(await live.take(), TOO_OLD);
+      assert.ok(live.events.at(-1)?.end?.isGap);
+      for (const call of spared) assert.equal(await call.take(), []);
+
+      await rig.split("c");
+      const late = rig.watch(beforeTs, { ...rig.watchOf(beforeTs, "c"), ...inside });
+      assert.equal(await late.scanned(), TOO_OLD);
+      const gapTs = toBigInt(late.events.at(-1)?.end?.safePoint ?? 0);
+      for (const call of [rig.watch(gapTs), ...others.map((fields) => rig.watch(beforeTs, fields))]) {
+        assert.equal(await call.scanned(), ["INITIALIZED"]);
+      }
+    }));
+}
+
+test("a watch is not resolved past a range delete that is in flight", () =>
+  withRig({ feed }, async (rig) => {
+    const watch = rig.watch(rig.ts());
+    const beside = rig.watch(rig.ts(), { startKey: utf8("d") });
+    for (const call of [watch, beside]) await call.reaches(1n);
+    const { pd } = rig.served.fixture;
+    let answer: (() => void) | undefined;
+    const gapTs = rig.ts();
+    const slow = () => new Promise((resolve) => (answer = () => resolve(ok(gapTs))));
+    mock.method(pd, "getTimestamps", slow, { times: 1 });
+    const deleting = deleteBToD(rig);
+    await eventually("the delete has asked PD", () => answer !== undefined);
+    const { commitTs } = await rig.put({ x: "1" });
+    await beside.reaches(commitTs);
+    answer?.();
+    await deleting;
+    assert.equal(await watch.take(), ["INITIALIZED", `put x=1 ${commitTs}`, ...TOO_OLD]);
+    assert.ok(watch.resolved.every(({ ts }) => ts < gapTs));
+  }));
+
+test("the record of a gap keeps its stored format, until GC has passed it", () =>
+  withRig({ feed }, async (rig) => {
+    const [key, value] = ["010d0000000000000107", "00000000000000096200000000000000f86400000000000000f8"];
+    const gap = gapOf(Buffer.from(key, "hex"), Buffer.from(value, "hex"));
+    assert.equal(gap && [gap.ts, toHex(gap.keys.start), toHex(gap.keys.end)], [
+      0x107n,
+      toHex(encoded("b")),
+      toHex(encoded("d")),
+    ]);
+    const { engine, pd } = rig.served.fixture;
+    const gapTs = rig.ts();
+    mock.method(pd, "getTimestamps", async () => ok(gapTs), { times: 1 });
+    await deleteBToD(rig);
+    await pruneGaps(engine, gapTs);
+    assert.equal(Buffer.from(engine.get("raft", gapKey(gapTs)) ?? []), Buffer.from(value, "hex"));
+    await pruneGaps(engine, gapTs + 1n);
+    assert.is(engine.get("raft", gapKey(gapTs)), undefined);
   }));
 
 test("a change resolves all regions of its watch, and an advance those of another store", () =>
