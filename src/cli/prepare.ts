@@ -23,7 +23,7 @@ import { errorMessage, rethrowAssertion, withoutSecrets } from "../base/index.js
 import { shellWord } from "../base/os/index.js";
 import { backupLocation, readBackupKey } from "../engine/external_storage/index.js";
 import type { RunOptions } from "../node/index.js";
-import { EXIT, exitFailed, exitRemoved } from "./exit.js";
+import { EXIT, exitFailed, exitRemoved, hideKeysOnExit } from "./exit.js";
 import { type FlagSet, type GeneralFlags, keyFlagValues } from "./flags.js";
 import { readyBlock } from "./ready_block.js";
 
@@ -55,15 +55,15 @@ export async function prepare<R extends Role>(
     process.exitCode = EXIT.failed;
     return undefined;
   }
+  const { values } = loaded.config as Loaded<Role>;
   // `up` chooses its own addresses, on loopback.
-  const open = flagSet === "up" ? [] : openAddresses((loaded.config as Loaded<Role>).values);
+  const open = flagSet === "up" ? [] : openAddresses(values);
   if (open.length > 0) {
     console.error(openPortsText(open, command));
     process.exitCode = EXIT.failed;
     return undefined;
   }
   if (flags.configCheck) {
-    const { values } = loaded.config as Loaded<Role>;
     const problems = [...(await secretProblems(values)), ...backupProblems(values)];
     for (const problem of problems) console.error(`rutile: ${problem}`);
     if (problems.length > 0) {
@@ -77,6 +77,7 @@ export async function prepare<R extends Role>(
     console.log(`rutile: the configuration is valid${limit}`);
     return undefined;
   }
+  if (values["security.redact-info-log"]) hideKeysOnExit();
   return loaded.config;
 }
 

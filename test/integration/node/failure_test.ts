@@ -44,23 +44,38 @@ test("a write that fails is not acknowledged and ends the process with 1", async
   await again.stop();
 });
 
+/** Returns the stderr of a server that `code` has ended with 1. */
+async function endedBy(code: string, variables = {}): Promise<string> {
+  // The ready block on stdout is the moment after which the code runs.
+  const late =
+    "const write = process.stdout.write.bind(process.stdout);" +
+    `process.stdout.write = (...all) => { setTimeout(() => { ${code} }, 10);` +
+    "return write(...all); };";
+  const env = { ...variables, NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(late)}` };
+  const rutile = new Rutile(["start", "--memory", ...ANY_PORTS], { env });
+  assert.equal(await rutile.exited, { code: 1, signal: null });
+  return rutile.stderr;
+}
+
 for (const [what, code] of [
   ["an unhandled rejection", "Promise.reject(new TypeError('boom'))"],
   ["an uncaught exception", "throw new TypeError('boom')"],
 ] as const) {
   test(`${what} is logged and ends the process with 1`, async () => {
-    // The ready block on stdout is the moment after which the code runs.
-    const late =
-      "const write = process.stdout.write.bind(process.stdout);" +
-      `process.stdout.write = (...all) => { setTimeout(() => { ${code} }, 10);` +
-      "return write(...all); };";
-    const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(late)}` };
-    const rutile = new Rutile(["start", "--memory", ...ANY_PORTS], { env });
-    assert.equal(await rutile.exited, { code: 1, signal: null });
-    assert.match(rutile.stderr, /\[ERROR\] \[rutile\] \["fatal error, exiting"\] \[error=boom\]/);
-    assert.match(rutile.stderr, /^rutile: boom$/m);
+    const stderr = await endedBy(code);
+    assert.match(stderr, /\[ERROR\] \[rutile\] \["fatal error, exiting"\] \[error=boom\]/);
+    assert.match(stderr, /^rutile: boom$/m);
   });
 }
+
+test("the last line and its stack show keys only if the log does", async () => {
+  // The stack names the code, so that must not spell the key.
+  const code = "throw new TypeError('no key ' + Buffer.from('token').toString('hex'))";
+  const hidden = await endedBy(code);
+  assert.match(hidden, /^rutile: no key \?\nTypeError: no key \?$/m);
+  assert.not.match(hidden, "746f6b656e");
+  assert.match(await endedBy(code, { RUTILE_SECURITY_REDACT_INFO_LOG: "false" }), /^rutile: no key 746f6b656e$/m);
+});
 
 test("few open files are warned about, and the process serves", async () => {
   const under = ["sh", "-c", 'ulimit -n 512; exec "$@"', "sh"];
