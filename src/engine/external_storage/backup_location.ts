@@ -83,7 +83,7 @@ function inFolder(folder: string): BackupLocation {
   return {
     pathOf,
     below: (name) => inFolder(pathOf(name)),
-    exists: async () => (await onFile("read", folder, () => unlessMissing(stat(folder)))) !== undefined,
+    isMounted: async (signs) => (await list()).some((name) => signs.includes(name)),
     make: () => onFile("make", folder, make),
     list,
     input,
@@ -150,7 +150,7 @@ function inS3(storage: S3Storage, cancel: AbortController, options: LocationOpti
   return {
     pathOf: (name = "") => storage.placeOf(name),
     below: (name) => inS3(storage.below(name), cancel, options),
-    exists: async () => true,
+    isMounted: async () => true,
     make: async () => {},
     list: (range) => storage.list(range),
     input: async (name) => {

@@ -70,8 +70,8 @@ export interface BackupLocation {
   pathOf(name?: string): string;
   /** Returns a folder inside this one. It shares the keys, and what is known of the service. */
   below(name: string): BackupLocation;
-  /** In S3, every prefix exists. */
-  exists(): Promise<boolean>;
+  /** Returns whether a folder has one of these entries of its volume. True in S3, where a missing bucket errs. */
+  isMounted(signs: readonly string[]): Promise<boolean>;
   make(): Promise<void>;
   /** Returns the names in it, in byte order. In S3, those of the folders inside have slashes. */
   list(range?: NameRange): Promise<readonly string[]>;

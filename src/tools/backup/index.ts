@@ -1,4 +1,5 @@
 export type { ContinuousNews, ContinuousPlan, WriterOrder } from "./continuous/plan.js";
+export { isMarkedNew, markNewCommand } from "./log/generations.js";
 export { holdsEtcdKeys } from "./restore/etcd_keys.js";
 export { newestPoint, restoreAt } from "./restore/newest.js";
 export { type Overview, overviewOf } from "./restore/overview.js";

@@ -69,7 +69,7 @@ export class Bucket {
     return {
       pathOf: (name = "") => `${this.name}/${prefix}${name}`,
       below: (name) => this.placeAt(`${prefix}${name}/`, wire),
-      exists: async () => true,
+      isMounted: async () => true,
       make: async () => {},
       list: ({ after = "", limit } = {}) =>
         wire("read", () => {

@@ -3,18 +3,12 @@
  * directory, and writes the newest point in time into it. Its starter holds the lock of the restore, and ends it.
  */
 
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, NULL_LOGGER, ToolError, withoutSecrets } from "../../../base/index.js";
-import { shellWord, starter } from "../../../base/os/index.js";
+import { starter } from "../../../base/os/index.js";
 import { sleep } from "../../../base/timers/index.js";
-import {
-  type BackupLocation,
-  backupLocation,
-  parseLocation,
-  readBackupKey,
-} from "../../../engine/external_storage/index.js";
-import { newestPoint, type RestorePoint, restoreAt } from "../../../tools/backup/index.js";
+import { backupLocation, readBackupKey } from "../../../engine/external_storage/index.js";
+import { isMarkedNew, markNewCommand, newestPoint, type RestorePoint, restoreAt } from "../../../tools/backup/index.js";
 import { startEmbedded } from "../../embedded.js";
 import { contradictedModeKey } from "../../key_mode.js";
 import { embeddedConfig } from "../../thread/program.js";
@@ -34,28 +28,16 @@ const engine = { binding: values["engine.binding"], library: values["engine.libr
 const tell = (news: RestoreNews): void => port.postMessage(news);
 const note = (text: string): void => tell({ kind: "log", level: "warn", text });
 
-/**
- * PERSISTED: a user creates this file in the target. A mount point whose volume is missing looks like a new folder in
- * every other way, also through the bind mount of a container.
- */
-const NEW_TARGET_FILE = "RUTILE_NEW";
-
-/** Throws unless a target without a backup is known to be new. A bucket that is missing answers with an error. */
-function checkIsNew(place: BackupLocation): void {
-  const [folder, mark] = [place.pathOf(), place.pathOf(NEW_TARGET_FILE)];
-  if (parseLocation(from).kind !== "local" || existsSync(mark)) return;
-  const state = existsSync(folder) ? "holds no backup" : "is missing";
-  const command = `mkdir -p ${shellWord(folder)} && touch ${shellWord(mark)}`;
-  throw new ToolError(`${folder} ${state}; mount its volume, or if this is the first deployment, run \`${command}\``);
-}
-
 /** Returns undefined if the target is new. */
 async function findPoint(): Promise<RestorePoint | undefined> {
   const key = keyFile === undefined ? undefined : readBackupKey(keyFile, "backup.key-path");
   const place = backupLocation(from, { key });
   const point = await newestPoint(place, { note, sleep });
   if (point === undefined && hasMark(dirs.base)) throw new ToolError(`${place.pathOf()} no longer holds a backup`);
-  if (point === undefined) checkIsNew(place);
+  if (point === undefined && !(await isMarkedNew(place))) {
+    const fix = `mount its volume, or if this is the first deployment, run \`${markNewCommand(place)}\``;
+    throw new ToolError(`${place.pathOf()} holds no backup; ${fix}`);
+  }
   const mode = point?.manifest.mode;
   const wrong = mode && contradictedModeKey(mode, values, given);
   if (wrong === undefined) return point;

@@ -9,7 +9,9 @@ import {
   filesOf,
   type Generation,
   generationsIn,
+  isPresent,
   type LogEnd,
+  markNewCommand,
   type Origin,
   wasNeverRestorable,
 } from "../log/generations.js";
@@ -48,7 +50,8 @@ export interface Attachment {
 export class Outdated extends Error {}
 
 export function targetGone(place: BackupLocation): TikvError {
-  const text = `${place.pathOf()} is gone; mount it again, or create an empty directory there to start over`;
+  const fix = `mount it again, or to start over, run \`${markNewCommand(place)}\``;
+  const text = `the backup in ${place.pathOf()} is gone; ${fix}`;
   return new TikvError("RUTILE:ExternalStorage:Failed", text);
 }
 
@@ -98,7 +101,7 @@ export async function attach(deps: WriterDeps): Promise<Attachment> {
   const files = filesOf(place, own?.number ?? 1);
   const position = positionOf({
     ...{ where: place.pathOf(), generations, own, claims },
-    exists: await place.exists(),
+    isPresent: await isPresent(place),
     isOrdinaryBackup: (await place.input(MANIFEST_NAME)) !== undefined,
     newestTs: await newestAfter(generations, own),
     isSameTarget: ledger.target === plan.targetId,

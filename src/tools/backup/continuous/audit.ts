@@ -4,7 +4,7 @@
  */
 import { ToolError } from "../../../base/index.js";
 import { fetchAll } from "../log/ahead.js";
-import { describe, type FoundGeneration, generationsIn } from "../log/generations.js";
+import { describe, type FoundGeneration, generationsIn, isPresent } from "../log/generations.js";
 import type { SegmentHead } from "../log/segment.js";
 import { type BaseMark, type LogTarget, orDamage } from "../log/target.js";
 import { missingSegments, newestRestorable, notFollowing } from "../restore/spans.js";
@@ -28,7 +28,7 @@ async function checkedGenerations(
   let generations = await generationsIn(place);
   const ownAmong = () => generations.find(({ number }) => number === own.number);
   if (ownAmong()?.isDescribed !== true) {
-    if (head.number > 0 && !(await place.exists())) throw targetGone(place);
+    if (head.number > 0 && !(await isPresent(place))) throw targetGone(place);
     if (![own.id, ""].includes(ownAmong()?.id ?? "")) throw new Outdated();
     await describe(files, own);
     generations = await generationsIn(place);

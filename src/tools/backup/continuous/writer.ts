@@ -21,6 +21,7 @@
 import { bufferBytes } from "../../../base/config/index.js";
 import { assert, errorMessage, KIB, rethrowAssertion, ToolError } from "../../../base/index.js";
 import { BackupKeyError } from "../../../engine/external_storage/index.js";
+import { isPresent } from "../log/generations.js";
 import { SegmentBuilder, type SegmentHead } from "../log/segment.js";
 import { orDamage } from "../log/target.js";
 import { type Attachment, askPredecessor, attach, Outdated, targetGone } from "./attach.js";
@@ -272,7 +273,7 @@ export class LogWriter {
       this.headBytes > READ_BACK_BYTES
         ? await files.has(head.number)
         : await orDamage(files.head(head.number)).then((it) => !(it instanceof ToolError) && it.id === head.id);
-    if (!found) throw (await place.exists()) ? new Outdated() : targetGone(place);
+    if (!found) throw (await isPresent(place)) ? new Outdated() : targetGone(place);
   }
 
   /** Reports the progress of the order "catchUp". */

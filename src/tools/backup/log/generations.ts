@@ -4,12 +4,14 @@
  *
  *   generation.json, log/, bases/   generation 1
  *   generations/NUMBER/…            the same for each later one
+ *   RUTILE_NEW                      a user's word that a folder without a backup is the right one
  *
  * A generation replaces those that it follows, but only while they write nothing. If one of them appends a segment,
  * its store is still running, and the later generation is a *branch*. That needs no clock and no agreement.
  * The generation that begins after an unsafe recovery replaces that of the lost hosts permanently.
  */
 import { ToolError, utf8 } from "../../../base/index.js";
+import { shellWord } from "../../../base/os/index.js";
 import { type BackupLocation, textIn } from "../../../engine/external_storage/index.js";
 import { readManifest } from "../snapshot/manifest.js";
 import { fetchAll } from "./ahead.js";
@@ -18,6 +20,7 @@ import { LogTarget, orDamage } from "./target.js";
 
 const NAME = "generation.json";
 const FOLDER = "generations";
+const NEW_FILE = "RUTILE_NEW";
 const NUMBER_DIGITS = 6;
 const NUMBERED = /^(\d{6})(?:\/|$)/;
 
@@ -59,6 +62,24 @@ export interface FoundGeneration extends Generation {
   /** Names a generation.json that is there, but cannot be read. */
   readonly damage?: string | undefined;
   readonly isBranch: boolean;
+}
+
+/**
+ * Returns whether a target may be without a backup. A mount point whose volume is missing looks like a new folder in
+ * every other way, also through the bind mount of a container.
+ */
+export function isMarkedNew(place: BackupLocation): Promise<boolean> {
+  return place.isMounted([NEW_FILE]);
+}
+
+/** Returns whether a target has remains of a backup, or is marked as new. Otherwise its volume may be missing. */
+export function isPresent(place: BackupLocation): Promise<boolean> {
+  return place.isMounted([NAME, FOLDER, "log", "bases", NEW_FILE]);
+}
+
+/** Returns the shell command that marks a folder as new. */
+export function markNewCommand(place: BackupLocation): string {
+  return `mkdir -p ${shellWord(place.pathOf())} && touch ${shellWord(place.pathOf(NEW_FILE))}`;
 }
 
 /** Returns the path from a target to the folder of a generation. */

@@ -3,6 +3,7 @@
  * retention, a target that is away, and encryption.
  * @full
  */
+import { execSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import {
   cpSync,
@@ -21,7 +22,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { tsPhysical } from "../../../../src/format/codec/index.js";
-import { open } from "../../../../src/open/index.js";
+import { type Client, open } from "../../../../src/open/index.js";
 import { LogTarget } from "../../../../src/tools/backup/log/target.js";
 import { done, pairsOf, reaches, refused, restored, spansOf, withRestored } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
@@ -248,6 +249,38 @@ test("while the target is away, writes go on, GC waits, and all who listen hear 
   assert.equal(await restored(shop.target, "--at", `${during}`), ["a=2"]);
   // Nothing backs up a closed directory.
   await refused("--data-dir", shop.dir, "backup", "status");
+});
+
+test("a mount point without its volume stays a fault, and gets a backup only when it is marked as new", async () => {
+  const shop = new Shop();
+  const volume = `${shop.target}.volume`;
+  const unmount = (): void => {
+    renameSync(shop.target, volume);
+    mkdirSync(shop.target);
+  };
+  const faultOf = async (db: Client): Promise<string> => {
+    await eventually("the fault", () =>
+      sleep(50).then(async () => /is gone/.test(`${(await db.backupStatus()).fault}`)),
+    );
+    return `${(await db.backupStatus()).fault}`;
+  };
+  await shop.with((db) => shop.mark(db, "a", "1"));
+  unmount();
+  await shop.with((db) => db.put("b", "2").then(() => faultOf(db)));
+  assert.equal(readdirSync(shop.target), []);
+  renameSync(volume, shop.target);
+  await shop.with(async (db) => {
+    await shop.mark(db, "c", "3");
+    assert.is((await spansOf(shop.target)).length, 1, "the log has no gap");
+    unmount();
+    await db.put("d", "4");
+    const fault = await faultOf(db);
+    assert.equal(readdirSync(shop.target), []);
+    execSync(`${fault.split("`")[1]}`);
+    await shop.mark(db, "e", "5");
+  });
+  assert.equal(await restored(volume), ["a=1", "b=2", "c=3"]);
+  assert.equal(await restored(shop.target), ["a=1", "b=2", "c=3", "d=4", "e=5"]);
 });
 
 test("GC waits only for backup.gc-hold-time; then a new base follows, and the gap is refused", async () => {

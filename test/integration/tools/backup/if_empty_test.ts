@@ -105,7 +105,7 @@ test("a target that cannot be read refuses the start; only a new one lets it beg
     const damaged = without();
     for (const name of readdirSync(join(damaged, "log"))) writeFileSync(join(damaged, "log", name), "damaged");
     for (const [target, why] of [
-      [missing, /is missing; mount its volume, or .* touch \S+RUTILE_NEW/],
+      [missing, /holds no backup; mount its volume, or .* touch \S+RUTILE_NEW/],
       [unmounted, /holds no backup; mount its volume, or .* touch \S+RUTILE_NEW/],
       [littered, /holds no backup/],
       [url, /403|SignatureDoesNotMatch/],

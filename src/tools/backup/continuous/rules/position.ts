@@ -17,8 +17,8 @@ type Found = Omit<FoundGeneration, "files">;
 export interface PositionFacts {
   /** The target, for messages. */
   readonly where: string;
-  /** False for a folder that is missing. */
-  readonly exists: boolean;
+  /** False for a folder that is missing, or whose volume may be. */
+  readonly isPresent: boolean;
   readonly isOrdinaryBackup: boolean;
   readonly generations: readonly Found[];
   /** The end of the newest generation that is not a branch. */
@@ -104,7 +104,7 @@ function ownPosition(facts: PositionFacts): WritePosition | undefined {
   if (end.head !== undefined && isOwnEnd) return { kind: "resume", own, head: end.head };
   const isOthers = claims.some(({ number }) => number === end.number && end.head !== undefined);
   if (end.number > newest || isOthers) return undefined;
-  if (!facts.exists && newest > 1) return { kind: "gone" };
+  if (!facts.isPresent && newest > 1) return { kind: "gone" };
   return { kind: "leap", own, after: end.number === 0 && newest === 1 ? 0 : newest };
 }
 
