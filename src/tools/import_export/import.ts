@@ -148,7 +148,9 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
   const queue = writer && new ImportQueue(placing(writer));
   let readBytes = 0;
   const count = async function* (): AsyncGenerator<Uint8Array> {
-    const chunks = input?.chunks() ?? (path === "-" ? process.stdin : createReadStream(path, READ));
+    // On macOS, all readers of /dev/stdin share one position, which a preview would move.
+    const from = size === undefined ? READ : { ...READ, start: 0 };
+    const chunks = input?.chunks() ?? (path === "-" ? process.stdin : createReadStream(path, from));
     for await (const chunk of chunks) {
       readBytes += (chunk as Uint8Array).length;
       yield chunk as Uint8Array;
