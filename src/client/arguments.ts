@@ -17,10 +17,9 @@ import {
   arrayPrefixRange,
   arrayStemRange,
   encodeArrayKey,
-  isAmongTexts,
-  isPlainText,
   KEY_BIGINT_BOUND,
   type KeyPart,
+  omittedBy,
   quoteKey,
 } from "../format/codec/index.js";
 import { invalidArgument } from "./errors.js";
@@ -208,8 +207,8 @@ export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange 
     if (to.length === 0 || (next.length > 0 && compareBytes(next, to) < 0)) to = next;
   }
   const wire = mode.range(from, to);
-  if (!isArrayKey(prefix) || isGiven(startsWith) || !isAmongTexts(toParts("prefix", prefix))) return wire;
-  return { ...wire, omits: (key) => isPlainText(mode.fromWire(key)) };
+  const omits = isArrayKey(prefix) && !isGiven(startsWith) ? omittedBy(toParts("prefix", prefix)) : undefined;
+  return omits === undefined ? wire : { ...wire, omits: (key) => omits(mode.fromWire(key)) };
 }
 
 /**
@@ -237,7 +236,7 @@ export function checkCovered(mode: KeyMode, keys: readonly Uint8Array[], options
   }
   if (!isGiven(prefix ?? startsWith ?? start ?? end ?? after)) return;
   const range = toReadRange(mode, { ...options, prefix: prefix ?? "" }, reverse);
-  if (keys.every((key) => keyInRange(key, range.start, range.end))) return;
+  if (keys.every((key) => keyInRange(key, range.start, range.end) && !range.omits?.(key))) return;
   throw invalidArgument(
     "the call names a key outside the range set by its prefix, startsWith, start, end or after option",
   );

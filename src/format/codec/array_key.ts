@@ -75,7 +75,8 @@ export function encodeArrayKey(parts: readonly KeyPart[]): Uint8Array {
 /** Returns the range of an array that is not empty, and of all arrays that begin with its parts. See isAmongTexts(). */
 export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
   const start = tupleOf(parts);
-  return { start, end: concatBytes(start, ABOVE_PARTS) };
+  // No letter or digit is the code of a part, so this end leaves out most texts.
+  return { start, end: concatBytes(start, isAmongTexts(parts) ? ARRAY_KEYS.end : ABOVE_PARTS) };
 }
 
 /**
@@ -85,6 +86,11 @@ export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
 export function isAmongTexts(parts: readonly KeyPart[]): boolean {
   // The code of a text is a control character, which saves the usual prefix from being encoded twice.
   return parts.length > 0 && typeof parts[0] !== "string" && isPlainText(tupleOf(parts), true);
+}
+
+/** Returns a test for the keys in the range of a prefix that do not belong to it; undefined if all of them do. */
+export function omittedBy(parts: readonly KeyPart[]): ((key: Uint8Array) => boolean) | undefined {
+  return isAmongTexts(parts) ? (key) => decodeArrayKey(key) === undefined : undefined;
 }
 
 /** Returns the range of the arrays that begin with `parts`, and go on with a text or bytes that begin with `stem`. */

@@ -19,9 +19,8 @@ import {
   arrayKeyText,
   arrayPrefixRange,
   encodeArrayKey,
-  isAmongTexts,
-  isPlainText,
   type KeyKind,
+  omittedBy,
   parseArrayKey,
 } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
@@ -98,8 +97,8 @@ export class ClientKeyReader implements KeyReader {
     if (parts === undefined) return { kind, ...found };
     const { end, start: first } = arrayPrefixRange(parts);
     const arrays = await this.listIn(keyspace, kind, { start, end, prefix: first }, query);
-    const isOmitted = (key: string): boolean => isAmongTexts(parts) && isPlainText(fromHex(key));
-    return { kind, ...arrays, pairs: arrays.pairs.filter(({ key }) => !isOmitted(key)) };
+    const omits = omittedBy(parts);
+    return { kind, ...arrays, pairs: arrays.pairs.filter(({ key }) => !omits?.(fromHex(key))) };
   }
 
   private async startOf(keyspace: string | undefined, kind: KeyKind, query: KeyQuery): Promise<Uint8Array> {

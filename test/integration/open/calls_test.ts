@@ -358,7 +358,7 @@ test("an array bound must begin with the array prefix, and no cursor leaves the 
 
 test("a prefix of booleans passes over the strings that sort among its arrays", async () => {
   const arrays = [[true], [true, "a"], [true, 1], [true, true]];
-  const texts = ["'", "' x", "'!", "''", "'tis"];
+  const texts = ["'", "' \u001b", "' x", "'!", "''", "'tis", "'tis\0index"];
   const prefix = [true];
   const fill = (writer: Client, keys: readonly unknown[]) =>
     writer.batchPut(keys.map((key) => ({ key: key as string, value: "1" })));
@@ -366,6 +366,7 @@ test("a prefix of booleans passes over the strings that sort among its arrays", 
     await fill(client, arrays);
     const alone = await client.checksum({ prefix });
     await fill(client, texts);
+    assert.match(await rejection(client.delete("' x", { prefix } as never)), "names a key outside the range");
     const txn = await db.begin();
     await txn.put("' own", "1");
     for (const reader of (client === db ? [db, txn] : [raw]) as Client[]) {

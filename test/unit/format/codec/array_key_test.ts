@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { compareBytes, fromHex, keyInRange, toHex, utf8 } from "../../../../src/base/index.js";
+import { compareBytes, fromHex, keyInRange, prefixNext, toHex, utf8 } from "../../../../src/base/index.js";
 import {
   arrayKeyText,
   arrayPrefixRange,
@@ -85,15 +85,22 @@ test("a prefix does not hold a longer text", () => {
   }
 });
 
-test("the range of a prefix holds a plain text only if isAmongTexts says so", () => {
+test("a prefix of booleans does not hold the words that begin with their bytes", () => {
+  const [yes, no] = [arrayPrefixRange([true]), arrayPrefixRange([false])];
+  assert.not(keyInRange(Buffer.from("'tis"), yes.start, yes.end));
+  assert.not(keyInRange(Buffer.from("&amp;"), no.start, no.end));
+  assert.ok(keyInRange(encodeArrayKey([true, true]), yes.start, yes.end));
+});
+
+test("a plain text begins with the bytes of a prefix only if isAmongTexts says so", () => {
   const numberOf = (text: Uint8Array) => Buffer.from(text.map((byte) => ~byte)).readDoubleBE();
   const prefixes = [[true], [false, true], [true, "a"], [true, 1], [7], [0.1], [5n], ["a"]];
   const texts = ["'", "' x", "&'é", "'tis", "!", "!12345678x", "!1234567é", "a"].map((text) => utf8(text));
   for (const digits of ["12345678", "1234567é"]) prefixes.push([numberOf(utf8(digits).subarray(0, 8))]);
   for (const prefix of prefixes) {
-    const { end, start } = arrayPrefixRange(prefix);
-    const holdsText = texts.some((text) => keyInRange(text, start, end));
-    assert.is(isAmongTexts(prefix), holdsText, `${prefix}`);
+    const { start } = arrayPrefixRange(prefix);
+    const beginsText = texts.some((text) => keyInRange(text, start, prefixNext(start)));
+    assert.is(isAmongTexts(prefix), beginsText, `${prefix}`);
   }
   assert.is(prefixes.filter(isAmongTexts).length, 4);
 });
