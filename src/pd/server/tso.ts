@@ -86,6 +86,8 @@ export class TsoService {
   private onWindowUsed = (): void => {};
   /** End of the newest window from which a timestamp has been given. */
   private usedWindowEndMs = 0;
+  /** End of the newest window whose save has begun. */
+  private reservedEndMs = 0;
   private saving: Promise<void> = Promise.resolve();
   /** When the last save began, by the monotonic clock. */
   private saveBeganMs = 0;
@@ -236,11 +238,11 @@ export class TsoService {
 
   /**
    * Gives no more timestamps. Returns the changes that let the next term continue from here, and not from the end of
-   * the window. If they are not saved, or a save of a window is in flight, the next term begins as after a crash.
+   * the window. If they are not saved, the next term begins as after a crash.
    */
   close(): KvChange[] {
     const usedMs = this.allocator.close(this.now());
-    return usedMs < this.windowEndMs ? timestampUsedChanges(this.clusterId, usedMs, this.windowEndMs) : [];
+    return usedMs < this.reservedEndMs ? timestampUsedChanges(this.clusterId, usedMs, this.reservedEndMs) : [];
   }
 
   /** Call it after `stop`: closes, and saves the changes. */
@@ -299,6 +301,7 @@ export class TsoService {
     }
     if (effects.save === undefined) return;
     const untilMs = effects.save;
+    this.reservedEndMs = untilMs;
     this.saveBeganMs = this.clock.monotonicMs();
     this.isSaveLogged = false;
     this.saving = saveTimestamp(this.kv, this.clusterId, untilMs).then(

@@ -10,10 +10,14 @@ export function loadTimestamp(kv: Kv, clusterId: bigint): number {
   return Number((nanos + NANOS_PER_MS - 1n) / NANOS_PER_MS);
 }
 
-/** Saves the end of the window; PD keeps nanoseconds. */
+/** PD keeps nanoseconds. */
+function windowEndChange(clusterId: bigint, endMs: number): KvChange {
+  return { key: keyPath.timestamp(clusterId), value: u64Bytes(BigInt(endMs) * NANOS_PER_MS) };
+}
+
+/** Saves the end of the window. */
 export function saveTimestamp(kv: Kv, clusterId: bigint, untilMs: number): Promise<void> {
-  const value = u64Bytes(BigInt(untilMs) * NANOS_PER_MS);
-  return kv.save([{ key: keyPath.timestamp(clusterId), value }]);
+  return kv.save([windowEndChange(clusterId, untilMs)]);
 }
 
 /**
@@ -29,10 +33,12 @@ export function loadTimestampUsed(kv: Kv, clusterId: bigint): number {
 /**
  * Returns the note that the window that ends at `endMs` was used only below `usedMs`. The end itself stays: stores
  * remember it, and would take a lower one for an old copy. Every version saves a later end before it
- * gives a timestamp, and so voids the note.
+ * gives a timestamp, and so voids the note. The end is written with the note, because its own save may be in flight:
+ * a note of an end that never arrives would become valid if a later term happened to save the same end.
  */
 export function timestampUsedChanges(clusterId: bigint, usedMs: number, endMs: number): KvChange[] {
   return [
+    windowEndChange(clusterId, endMs),
     { key: keyPath.timestampUsed(clusterId), value: u64Bytes(BigInt(usedMs)) },
     { key: keyPath.timestampUsedOf(clusterId), value: u64Bytes(BigInt(endMs)) },
   ];

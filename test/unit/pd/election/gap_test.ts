@@ -105,6 +105,24 @@ for (const [what, allowedMs, end] of [
   });
 }
 
+for (const diskMs of [0, 10]) {
+  test(`a leader that resigns during a save of ${diskMs} ms gives that window back, and no timestamp after it`, () =>
+    Hosts.with(0, async (hosts) => {
+      const seen: bigint[] = [];
+      await takeTimestamps(hosts, 100, seen);
+      // The window ends, so that the next request begins a save.
+      await hosts.run(2000);
+      hosts.diskMs = (isWrite) => (isWrite ? diskMs : 0);
+      const tso = hosts.pds[0]?.leadership?.term?.parts.tso;
+      const late: string[] = [];
+      hosts.machines[0]?.afterUs(0, () => tso?.request(1, ({ kind }) => void late.push(kind)));
+      hosts.machines[0]?.afterUs(500, () => void hosts.pds[0]?.resign("b"));
+      const { gapMaxMs, leadMaxMs } = await takeTimestamps(hosts, 2000, seen);
+      assert.ok(gapMaxMs <= 150, `no timestamp for ${gapMaxMs} ms`);
+      assert.equal([hosts.leader, leadMaxMs, late], [1, 0, []]);
+    }));
+}
+
 for (const [aheadMs, isAwaited] of [
   [3000, true],
   [3_600_000, false],
