@@ -6,6 +6,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError, utf8 } from "../../../src/base/index.js";
 import { type Engine, type EngineOptions, openEngine } from "../../../src/engine/index.js";
+import { TSO_UPDATE_INTERVAL_MS } from "../../../src/pd/tso/index.js";
 import { openDiskEngine } from "../../support/engine/harness.js";
 import { eventually } from "../../support/eventually.js";
 import { startBootstrapped, startTestPd, testRegion, testStore } from "../../support/pd/embedded.js";
@@ -75,9 +76,13 @@ test("timestamps end with the window when it cannot be saved", async () => {
       () => undefined,
     );
   await eventually("the save failed", () => physicalMs().then(() => fatal === 1));
-  const failedMs = performance.now();
-  await eventually("the window has ended", () => performance.now() - failedMs > 250);
-  assert.is(await physicalMs(), undefined, "a timestamp from the window would be old");
+  // A slow machine stretches the window, so its end is not known.
+  await eventually("the window has ended", async () => {
+    const leastMs = Date.now() - TSO_UPDATE_INTERVAL_MS;
+    const givenMs = await physicalMs();
+    assert.ok(givenMs === undefined || givenMs >= leastMs, "a timestamp from the window is not old");
+    return givenMs === undefined;
+  });
   await pd.stop();
 });
 

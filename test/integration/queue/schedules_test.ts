@@ -41,7 +41,7 @@ async function catchUp(name: string): Promise<Job<unknown>[]> {
 
 const timesOf = (jobs: readonly Job<unknown>[]) => jobs.map(({ schedule }) => schedule?.at.toJSON().slice(5, 16));
 
-test("while PD's time is ahead, as after a crash, a job still waits for its time", async () => {
+test("while PD's time is ahead, a job still waits for its time", async () => {
   const queue = db.queue("ahead");
   const at = Date.now() + 500;
   await queue.add(0, { at });
@@ -141,7 +141,7 @@ test("wrong schedules are refused by name, and so is one too many", async () => 
   assert.match(await refusalOf(() => queue.schedule("s", { cron: "* * * * *" }, 1)), "has 1000 schedules");
 });
 
-test("no job runs early while PD's time is ahead, as after a kill", async () => {
+test("no job runs early while PD's time is ahead", async () => {
   let leadMs = 0;
   const { cluster, stop } = await startTxnCluster({ nowMs: () => Date.now() + leadMs });
   const own = await open(`rutile://${cluster.pdEndpoints}`, PATIENT);
