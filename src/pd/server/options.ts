@@ -57,7 +57,6 @@ export interface PdOptions {
    * Whether each timestamp has the millisecond of its request, and not that of the last step, so that a date names a
    * point among the commits. It is only for a PD whose store is in the same thread. A store that needs a trip to
    * confirm a millisecond (store/storage/txn/max_ts.ts) would find that readers have brought a later one meanwhile.
-   * After a crash, the start then waits for the rest of the saved window.
    */
   readonly tsoIsExact?: boolean;
   /** Returns whether a store runs in this thread. While the cluster has no other store, timestamps are exact too. */
