@@ -51,7 +51,5 @@ export function pauseChange(name: readonly KeyPart[], stamp: string, untilMs: nu
   const key = layout.key("lease", stamp);
   if (untilMs === undefined) return { key, value: undefined, notification: layout.resumeKey() };
   const value = encodeLease({ worker: stamp, untilMs, firstClaim: 0, process: undefined, isPause: true });
-  // Workers must see the pause, to end it if the tool dies. This position lowers no floor, so the workers of 0.7.0,
-  // which ignore a pause, do not find the jobs early.
-  return { key, value, notification: layout.key("bell", Number.MAX_SAFE_INTEGER, stamp) };
+  return { key, value, notification: layout.pauseKey(stamp) };
 }

@@ -1,5 +1,5 @@
 /** PERSISTED: the keys and values of a queue. README.md has their table. */
-import { concatBytes, type KeyRange, utf8 } from "../../base/index.js";
+import { compareBytes, concatBytes, type KeyRange, utf8 } from "../../base/index.js";
 import {
   arrayPrefixRange,
   decodeArrayKey,
@@ -80,6 +80,8 @@ const PLAIN_BYTES_MAX = 100;
 /** An upper bound for a place together with a keyspace prefix. */
 const KEY_REST_BYTES_MAX = 32;
 export const STAMP_DIGITS = 16;
+/** The time in the notification for a pause. */
+const PAUSE_DUE_MS = Number.MAX_SAFE_INTEGER;
 /** In an encoded array key: the size of a number part, and the first byte of a string part. */
 const [NUMBER_BYTES, TEXT_CODE] = [9, 0x02];
 
@@ -211,6 +213,7 @@ export class QueueLayout {
   readonly waiting: SectionRange;
   readonly keyBytesMax: number;
   readonly #name: readonly KeyPart[];
+  readonly #firstPauseKey: Uint8Array;
 
   constructor(name: readonly KeyPart[]) {
     this.#name = name;
@@ -221,6 +224,7 @@ export class QueueLayout {
       lastPartAt: this.key(section).length,
     });
     this.notifications = { start: this.key("bell", 0), end: this.key("bell", Infinity) };
+    this.#firstPauseKey = this.pauseKey("");
     this.failed = ofStamps("failed");
     this.leases = ofStamps("lease");
     const schedules = arrayPrefixRange([...name, "job-schedule"]);
@@ -252,13 +256,22 @@ export class QueueLayout {
     return withJobs({ start, end: this.key("active", worker, Infinity) });
   }
 
-  /** Returns the notification for the end of a pause. It announces all jobs, because a tool sends none for its own. */
+  /**
+   * Returns the notification for a pause that begins or is renewed. To the workers of 0.7.0, which ignore a pause, this
+   * position announces no job, so they do not find the jobs early.
+   */
+  pauseKey(stamp: string): Uint8Array {
+    return this.key("bell", PAUSE_DUE_MS, stamp);
+  }
+
+  /** Returns the notification for the end of a pause. It announces all jobs, to the workers of 0.7.0 too. */
   resumeKey(): Uint8Array {
     return this.key("bell", 0, stampOf(0n));
   }
 
-  /** Returns the key just before the waiting jobs that a notification announces. */
+  /** Returns the key just before the waiting jobs that a notification announces. A pause announces all jobs. */
   placeOf(notification: Uint8Array): Uint8Array {
+    if (compareBytes(notification, this.#firstPauseKey) >= 0) return this.waiting.start;
     return concatBytes(this.key("waiting"), notification.subarray(this.key("bell").length));
   }
 

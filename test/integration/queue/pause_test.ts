@@ -130,6 +130,32 @@ test("a worker does not claim a job that it chose before the pause", () =>
     await eventually("the second job runs", () => runs === 2);
   }));
 
+for (const isBusy of [false, true]) {
+  test(`${isBusy ? "a busy" : "an idle"} worker finds the jobs of a pause that a worker of 0.7.0 has deleted`, () =>
+    withStore(async (db) => {
+      const [queue, plan] = [db.json.queue("a"), planOf(db)];
+      let [runs, finish] = [0, (): void => {}];
+      queue.work(() => ++runs > 1 || !isBusy || new Promise<void>((resolve) => (finish = resolve)));
+      await queue.add(1);
+      await eventually("the first job runs", () => runs === 1);
+      const failed = QueuePauses.during(plan, async (pauses) => {
+        pauses.add(jobOf("a"));
+        await pauses.begin();
+        await sleep(QUIET_MS);
+        await plan.writer.write([jobOf("a")]);
+        throw new Error("bad pair");
+      });
+      assert.match(await failed.catch(String), "bad pair");
+      // Such a worker sends no notification.
+      for await (const { key, value } of db.text.scan({ prefix: ["a", "lease"] }))
+        if (value.includes("pause")) await db.delete(key);
+      finish();
+      // This wakes the worker, as the expiry would.
+      await queue.add(2);
+      await eventually("all jobs run", () => runs === 3);
+    }));
+}
+
 test("the pause of a command that has failed expires, and an idle worker finds its jobs", () =>
   withStore(async (db) => {
     const [queue, plan] = [db.json.queue("a"), planOf(db, { lifeMs: 1500 })];

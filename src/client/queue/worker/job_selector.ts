@@ -2,8 +2,8 @@
  * Chooses the jobs that one worker tries to take. Its choices only save work: transactions decide who gets a job.
  *
  * Invariant: a waiting job is at or above the floor (the low-water mark of scans), is hidden, or its notification is
- * pending, which for the job of an undo or import is the end of the pause. So no scan begins among deleted jobs, and a
- * job whose transaction commits late is still found.
+ * pending. So no scan begins among deleted jobs, and a job whose transaction commits late is still found. The job of an
+ * undo or import has no notification, so the floor stays at the start for as long as its pause lasts.
  */
 import { compareBytes, equalBytes, KIB, nextKey } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
@@ -147,6 +147,12 @@ export class JobSelector {
     this.#scanKeys = SCAN_KEYS_FIRST;
     this.#chosenUpTo = undefined;
     this.#resumeKey = undefined;
+  }
+
+  /** Takes back the scan of a round that has found a pause. */
+  rewind(): void {
+    this.forget();
+    this.#floor = this.#layout.waiting.start;
   }
 
   /** A pause relies on this to end all earlier choices (choicesEndMs). */

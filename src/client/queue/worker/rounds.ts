@@ -347,7 +347,7 @@ export class Rounds {
     });
     const dueMs = await this.selector.look(txn, nowMs, share, room);
     const isPaused = isPausedAt(others, nowMs);
-    if (isPaused) this.selector.forget();
+    if (isPaused) this.selector.rewind();
     const ended = others.filter((lease) => this.#isOver(lease, txn));
     this.#others = others;
     for (const lease of ended) if (await this.#recover(txn, writes, lease)) return 0;
@@ -364,7 +364,6 @@ export class Rounds {
     if (claims.length === 0 && all.length > 0) return false;
     this.#abandoned = { worker: lease.worker, claims };
     await this.#jobs.recover(txn, writes, claims, this.#plan.attempts);
-    if (lease.isPause && writes.admits()) writes.delete(layout.resumeKey());
     const isEmptied = all.length < BATCH_MAX && claims.length === all.length && !writes.isFull;
     if (isEmptied) writes.delete(layout.key("lease", lease.worker));
     return true;
