@@ -12,6 +12,7 @@ import {
   nextKey,
   prefixNext,
   rethrowAssertion,
+  utf8,
 } from "../base/index.js";
 import {
   arrayPrefixRange,
@@ -20,6 +21,7 @@ import {
   KEY_BIGINT_BOUND,
   type KeyPart,
   omittedBy,
+  omittedByText,
   quoteKey,
 } from "../format/codec/index.js";
 import { invalidArgument } from "./errors.js";
@@ -194,6 +196,15 @@ function isSpelled(key: KeyLike | undefined): key is string | ArrayKey {
   return (typeof key === "string" || isArrayKey(key)) && key.length > 0;
 }
 
+/** A few arrays and strings begin with the same bytes. A prefix of one kind matches no key of the other. */
+function omittedFrom(mode: KeyMode, { prefix = "", startsWith }: KeyRange<KeyLike>): WireRange["omits"] {
+  if (isArrayKey(prefix)) return isGiven(startsWith) ? undefined : omittedBy(toParts("prefix", prefix));
+  const stem = startsWith ?? "";
+  // Where strings find no arrays, such bytes may be a key that the program has put together itself.
+  if (mode.findsArrays !== true || typeof prefix !== "string" || typeof stem !== "string") return undefined;
+  return omittedByText(utf8(prefix + stem));
+}
+
 /** Returns a range in request form: the keys of `[start, end)` that begin with `prefix`. */
 export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange {
   const { end, prefix, start, startsWith } = range;
@@ -207,7 +218,7 @@ export function toWireRange(mode: KeyMode, range: KeyRange<KeyLike>): WireRange 
     if (to.length === 0 || (next.length > 0 && compareBytes(next, to) < 0)) to = next;
   }
   const wire = mode.range(from, to);
-  const omits = isArrayKey(prefix) && !isGiven(startsWith) ? omittedBy(toParts("prefix", prefix)) : undefined;
+  const omits = omittedFrom(mode, range);
   return omits === undefined ? wire : { ...wire, omits: (key) => omits(mode.fromWire(key)) };
 }
 

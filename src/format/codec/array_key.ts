@@ -93,6 +93,15 @@ export function omittedBy(parts: readonly KeyPart[]): ((key: Uint8Array) => bool
   return isAmongTexts(parts) ? (key) => decodeArrayKey(key) === undefined : undefined;
 }
 
+/** The parts whose bytes may all be characters are booleans, numbers, and negative bigints of seven bytes. */
+const START_OF_ARRAY = /^(?=.)(?:[&']|!.{8}|\r.{7})*(?:!.{0,7}|\r.{0,6})?$/s;
+
+/** Like omittedBy(), for a prefix that is a plain text: arrays that begin with its bytes do not belong to it. */
+export function omittedByText(text: Uint8Array): ((key: Uint8Array) => boolean) | undefined {
+  const mayHoldArrays = (text[0] ?? 0) <= LAST_CODE && START_OF_ARRAY.test(bufferOver(text).toString("latin1"));
+  return mayHoldArrays && isPlainText(text) ? (key) => decodeArrayKey(key) !== undefined : undefined;
+}
+
 /** Returns the range of the arrays that begin with `parts`, and go on with a text or bytes that begin with `stem`. */
 export function arrayStemRange(parts: readonly KeyPart[], stem: string | Uint8Array): KeyRange {
   // Without the zero that ends the part. A zero inside of it is followed by ABOVE_PARTS, as no ended part is.

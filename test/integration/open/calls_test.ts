@@ -395,6 +395,23 @@ test("a prefix of booleans passes over the strings that sort among its arrays", 
   }
 });
 
+test("a string prefix passes over the arrays that begin with its bytes", async () => {
+  const arrays = [[-(2n ** 50n)], [7, "a"], [false], [true, true]];
+  const texts = ["\rx", "!users!ada", "&amp;", "''"];
+  await db.batchPut([...arrays, ...texts].map((key) => ({ key, value: "1" })));
+  for (const text of texts) {
+    const start = text.slice(0, 1);
+    for (const range of [{ prefix: start }, { startsWith: start }, { prefix: text }])
+      assert.equal([await keysOf(db.text.scan(range)), await db.count(range)], [[text], 1]);
+    await db.deleteRange({ prefix: start });
+  }
+  assert.equal(await db.text.batchGet([...arrays, ...texts]), [
+    ...arrays.map(() => "1"),
+    ...texts.map(() => undefined),
+  ]);
+  await db.batchDelete(arrays);
+});
+
 test("each key comes back in the form in which it was written", async () => {
   const own = await open(":memory:");
   const bytes = Uint8Array.of(0x15, 0x01);
