@@ -350,7 +350,7 @@ export const ERROR_CODES = {
   "RUTILE:Client:WatchTooOld": {
     cause:
       "A watch cannot report all changes: GC has deleted them, they are older than the store, or a " +
-      "range deletion or a bulk load has made them.",
+      "range deletion, a bulk load or a flashback has made them.",
     remedy: "Start over with initial: true; to resume from further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:JobLost": {

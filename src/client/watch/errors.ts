@@ -10,7 +10,7 @@ const BEFORE_HISTORY = { remedy: "Start over with initial: true." };
 function tooOldText(since: bigint, ts: bigint, cause: HistoryStart | "rollback" | "gap"): string {
   if (cause === "rollback") return LOST_TEXT;
   if (cause !== "gap") return `the changes since ${since} are no longer complete, ${historyText(cause, ts)}`;
-  return `a range deletion or a bulk load at ${ts} overlaps the watched range, and a watch cannot report its changes`;
+  return `a range deletion, a bulk load or a flashback at ${ts} overlaps the watched range, and has no change events`;
 }
 
 /**

@@ -56,7 +56,7 @@ export const CONSISTENCY_DUTY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0a
 export const TXN_ONLY_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0b);
 /** See raftstore/shared/txn_guard.ts. Older versions ignore it. */
 export const TXN_GUARD_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0c, 0x01);
-/** Begins the records of gaps in the change feed; see store/cdc/gap.ts. Older versions ignore them. */
+/** Begins the records of gaps in the change feed; see store/mvcc/feed_gap.ts. Older versions ignore them. */
 export const FEED_GAP_PREFIX: Uint8Array = Uint8Array.of(LOCAL_PREFIX, 0x0d);
 /** `[REGION_META_MIN_KEY, REGION_META_MAX_KEY)` holds the state of every region. */
 export const REGION_META_MIN_KEY: Uint8Array = Uint8Array.of(LOCAL_PREFIX, REGION_META);

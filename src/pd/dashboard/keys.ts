@@ -4,7 +4,14 @@
  */
 import { EMPTY_BYTES, fromHex, MIB, TikvError, toHex, utf8Decode } from "../../base/index.js";
 import { startTimer } from "../../base/timers/index.js";
-import { type Client, connect, type KeyRange, type KvPair, type Transaction } from "../../client/index.js";
+import {
+  type Client,
+  connect,
+  type KeyRange,
+  type KvPair,
+  type Transaction,
+  WatchTooOldError,
+} from "../../client/index.js";
 import {
   connectClient,
   connectTxnAdmin,
@@ -162,6 +169,7 @@ export class ClientKeyReader implements KeyReader {
       const { done } = await client.watch({ ...range, since, bufferBytes: LIST_BYTES }).next();
       return { hasChanged: done !== true };
     } catch (error) {
+      if (error instanceof WatchTooOldError) return { hasChanged: true };
       // Stores without a feed, or without a leader. The next list tells what the reader must know.
       if (error instanceof TikvError) return { hasChanged: false };
       throw error;

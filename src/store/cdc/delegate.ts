@@ -6,9 +6,9 @@
 import { assert, equalBytes, latin1, SpanIndex, textSpanOf } from "../../base/index.js";
 import { type BatchRecords, CF_PREFIX } from "../../engine/index.js";
 import { API_VERSION, keyModeOf, keySplitTs, keyToRaw, LOAD_BEGIN_KEY, WRITE_TYPE } from "../../format/codec/index.js";
+import { gapOf } from "../mvcc/index.js";
 import type { FeedQuota } from "./channel.js";
 import { EntryRows, type RowsRead } from "./entry_rows.js";
-import { gapOf } from "./gap.js";
 import { FeedLockTable, type TrackedLock, trackedLock } from "./lock_table.js";
 import {
   type ChangeLock,
@@ -98,8 +98,8 @@ export class FeedDelegate {
         const cf = bytes[at] as number;
         const key = keyOf(at, end);
         const value = bytes.subarray(valueAt, valueEnd);
-        const gap = cf === CF_PREFIX.raft ? gapOf(bytes.subarray(at + 1, end), value) : undefined;
-        if (gap !== undefined) entry.gaps.push(gap);
+        const gap = cf === CF_PREFIX.raft ? gapOf(bytes.subarray(at + 1, end)) : undefined;
+        if (gap?.isOpen === true) entry.openGaps.push(gap);
         if (cf === CF_PREFIX.default) this.summarizeRaw(key, value);
         if (!isInLoad) this.onPut(entry, cf, key, value);
         // A load makes no live rows, but later scans must find its versions.

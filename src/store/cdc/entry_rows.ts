@@ -4,8 +4,7 @@
  */
 import { assert, latin1 } from "../../base/index.js";
 import { keyAppendTs } from "../../format/codec/index.js";
-import type { MvccSnapshot } from "../mvcc/index.js";
-import type { FeedGap } from "./gap.js";
+import type { FeedGap, MvccSnapshot } from "../mvcc/index.js";
 import type { FeedKey } from "./records.js";
 import { RowBuilder } from "./rows.js";
 import type { Subscription } from "./subscription.js";
@@ -23,7 +22,7 @@ export class EntryRows {
   readonly longValues = new Map<string, Uint8Array>();
   /** Its raw versions likewise. A batch may name a key twice, and then only the last value is stored. */
   readonly rawVersions = new Map<string, { readonly key: Uint8Array; readonly value: Uint8Array }>();
-  readonly gaps: FeedGap[] = [];
+  readonly openGaps: FeedGap[] = [];
   /** Commits that were not above a resolved timestamp: their client has broken the protocol. */
   lateCommits = 0;
   needsSnapshot = false;

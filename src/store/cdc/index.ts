@@ -1,7 +1,6 @@
 export { FeedChannel, FeedQuota } from "./channel.js";
 export { FeedDelegate } from "./delegate.js";
 export type { EntryRows, RowsBySubscription } from "./entry_rows.js";
-export { type FeedGap, GAP_KEYS_END, gapKey, gapOf, gapValue, keysMeet } from "./gap.js";
 export { Resolution } from "./resolution.js";
 export { BlockSurvey, type FeedScan, IncrementalScan, LockLoad, type ScanStep } from "./scan.js";
 export { Subscription } from "./subscription.js";

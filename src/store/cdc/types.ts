@@ -81,7 +81,7 @@ export type FeedEnd =
   | { readonly type: "congested" }
   /** Changes above the checkpoint, up to `safePoint`, may have been deleted. */
   | { readonly type: "checkpointTooOld"; readonly safePoint: bigint }
-  /** A write that makes no rows has changed keys of a watch at `ts`; see gap.ts. */
+  /** A write that a watch cannot report has changed its keys, by `ts`; see ../mvcc/feed_gap.ts. */
   | { readonly type: "gap"; readonly ts: bigint };
 
 interface OfSubscription {

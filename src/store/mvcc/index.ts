@@ -1,4 +1,17 @@
 export { EntryCursor, SEEK_BOUND } from "./entry_cursor.js";
+export {
+  carriedGaps,
+  type FeedGap,
+  gapBound,
+  gapKey,
+  gapOf,
+  hullOf,
+  isMissed,
+  joinGaps,
+  keysMeet,
+  putGap,
+  storedGaps,
+} from "./feed_gap.js";
 export { flushedPairs } from "./flushed.js";
 export { type GcSlice, gcSlice } from "./gc.js";
 export { type GcSkim, GcSkimmer } from "./gc_skim.js";

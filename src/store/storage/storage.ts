@@ -18,8 +18,8 @@ import {
   TTL_DUTY_KEY,
 } from "../../format/codec/index.js";
 import { spansOverlap } from "../../format/region/index.js";
-import type { FeedGap } from "../cdc/index.js";
 import type { JobScheduler } from "../jobs/index.js";
+import type { FeedGap } from "../mvcc/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import { rawFormat } from "../raw/index.js";
 import { BackupEndpoint } from "./br/endpoint.js";
@@ -55,7 +55,7 @@ import { TxnGate } from "./raw/txn_gate.js";
 import { RawWrites } from "./raw/write.js";
 import { ReadPool } from "./read_pool.js";
 import { regionAdmin } from "./region/admin.js";
-import { FeedGaps, putGap } from "./region/feed_gaps.js";
+import { FeedGaps } from "./region/feed_gaps.js";
 import { isStillLeader, wakeLeader } from "./region/own_reads.js";
 import { RaftKv } from "./region/raft_kv.js";
 import { answerLeaver } from "./region/successors.js";
@@ -292,7 +292,7 @@ export class RaftStorage implements Storage, BatchPath {
     const latches = new LatchQueue();
     const { onCommand, slow } = this;
     this.gate = new TxnGate(options.apiVersion, this.kv);
-    const gaps = new FeedGaps(deps);
+    const gaps = new FeedGaps({ ...deps, kv: this.kv, onClosed: (gap) => this.feed.onGap(gap) });
     this.gaps = gaps;
     const raw: RawDeps = {
       gaps,
@@ -534,18 +534,16 @@ export class RaftStorage implements Storage, BatchPath {
     }
     const span = { startKey: keyFromRaw(startKey), endKey: keyFromRaw(endKey) };
     if (Buffer.compare(span.startKey, span.endKey) >= 0) return ok(undefined);
+    const keys = { start: span.startKey, end: span.endKey };
     const destroy = async (gap: FeedGap): Promise<Reply<void>> => {
-      if (this.closed) return closingFailure();
       // The record comes first, because a crash may leave a part of the deletion.
-      const batch = this.kv.newBatch();
-      putGap(batch, gap);
-      await this.deps.engine.write(batch, { sync: false });
+      await this.gaps.store(gap);
       if (this.closed) return closingFailure();
       const reply = await destroyRange(span, this.deps, this.closing.signal);
-      this.feed.onDestroyed(gap);
+      this.feed.onDestroyed(keys);
       return reply;
     };
-    return this.unlogged.guard(() => this.gaps.around({ start: span.startKey, end: span.endKey }, destroy));
+    return this.unlogged.guard(() => this.gaps.around({ keys }, destroy));
   }
 
   /** Starts the background passes. */
@@ -595,6 +593,7 @@ export class RaftStorage implements Storage, BatchPath {
   close(): void {
     this.closed = true;
     this.closing.abort();
+    this.gaps.stop();
     this.feed.stop();
     this.backup.close();
     this.importer.downloads.close();

@@ -18,10 +18,9 @@ import {
 import { checksumWith, type Kernels } from "../../base/kernel/index.js";
 import type { CfName, Engine } from "../../engine/index.js";
 import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
-import type { FeedGap } from "../cdc/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import { DELETION_ORDER } from "../jobs/index.js";
-import { openKernelScan, openVersionScan, type PointList } from "../mvcc/index.js";
+import { type FeedGap, openKernelScan, openVersionScan, type PointList, putGap } from "../mvcc/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
 import type { Crc64Pairs } from "../raw/index.js";
 import {
@@ -53,7 +52,7 @@ import { TxnReads } from "./read/points.js";
 import { ReadPreparer, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
-import { type FeedGaps, putGap } from "./region/feed_gaps.js";
+import type { FeedGaps } from "./region/feed_gaps.js";
 import { rangeFailure } from "./region/key_check.js";
 import type { KvEngine, RegionSnapshot } from "./region/kv_engine.js";
 import { judgeChecks } from "./region/read_check.js";
@@ -207,9 +206,7 @@ export class RaftTxnStorage implements TxnStorage {
       holds: this.holds,
       memoryLocks: this.memoryLocks,
     });
-    this.flashbacks = new Flashbacks(deps.router, deps.unlogged, (ctx, request, details) =>
-      this.scheduler.run(ctx, request, details),
-    );
+    this.flashbacks = new Flashbacks(deps, (ctx, request, details) => this.scheduler.run(ctx, request, details));
     txnMetrics.bind(() => this.gauges());
     lockMetrics.bind(manager, this.deadlocks);
   }
@@ -388,7 +385,8 @@ export class RaftTxnStorage implements TxnStorage {
       if (gap !== undefined) putGap(batch, gap);
       return kv.write(peer.value, ctx, batch, { frees: true, isTxn: true });
     };
-    return unlogged.guard(() => (notifyOnly ? write() : gaps.around({ start: startKey, end: endKey }, write)));
+    const place = { keys: { start: startKey, end: endKey }, peer: peer.value };
+    return unlogged.guard(() => (notifyOnly ? write() : gaps.around(place, write)));
   }
 
   safeTs(startKey: Uint8Array, endKey: Uint8Array): bigint {

@@ -62,7 +62,7 @@ const suites = KINDS.map(({ reach, title, version }) => {
       if (isRaw) {
         const error = await watch.next().catch((cause: unknown) => cause);
         assert.ok(error instanceof WatchTooOldError);
-        assert.match(error.message, /^a range deletion or a bulk load at \d+ overlaps the watched range/);
+        assert.match(error.message, /^a range deletion, a bulk load or a flashback at \d+ overlaps the watched range/);
       } else assert.equal(await lines(watch, 2), ["-gap/a was 1", "gap/a=2"]);
     }
     assert.equal(await lines(fresh, 1), ["gap/a=2"]);

@@ -18,6 +18,7 @@ import { splitAt, startTxnCluster, Wire, wiredClient } from "../../support/txn/c
 import { lineOf, lines, take } from "../../support/watch/changes.js";
 
 const OPTIONS = { ...PATIENT, ...NO_DEADLINES, retryBudgetMs: Infinity };
+const API_V2 = { "storage.api-version": 2, "storage.enable-ttl": true };
 
 test("transactions stay whole and in order through splits, a merge, new leaders and a restart", async () => {
   const { cluster, stop } = await startTxnCluster({ stores: 3, memory: false, shortTicks: true });
@@ -69,6 +70,63 @@ test("transactions stay whole and in order through splits, a merge, new leaders 
     }
   } finally {
     isWriting = false;
+    await db.close();
+    await stop();
+  }
+});
+
+test("a range deletion ends no later watch after a change of leader", async () => {
+  const { cluster, stop } = await startTxnCluster({ stores: 3, config: API_V2 });
+  const db = (await connect({ pdEndpoints: cluster.pdEndpoints, ...OPTIONS })).text;
+  try {
+    const first = db.watch({ prefix: "k/" });
+    const since = await first.ready;
+    await first.return();
+    await db.deleteRange({ prefix: "k/" });
+    const later = db.watch({ prefix: "k/" });
+    await later.ready;
+    const next = ((await cluster.leaderOf("k/a", { kind: "raw" })) + 1) % 3;
+    for (const { id } of await cluster.regions()) await cluster.transferLeader(id, next);
+    await db.put("k/a", "1");
+    assert.equal(await lines(later, 1), ["k/a=1"]);
+    assert.match(await rejection(db.watch("k/a", { since }).next()), "a range deletion");
+  } finally {
+    await db.close();
+    await stop();
+  }
+});
+
+test("a leader that got its data as a Raft snapshot knows of a range deletion", async () => {
+  const { cluster, stop } = await startTxnCluster({ config: API_V2 });
+  const db = (await connect({ pdEndpoints: cluster.pdEndpoints, ...OPTIONS })).text;
+  try {
+    await db.put("k/a", "1");
+    const first = db.watch({ prefix: "k/" });
+    const since = await first.ready;
+    await first.return();
+    await db.deleteRange({ prefix: "k/" });
+    const added = await cluster.addStore();
+    await eventually("the new store has the only replicas", async () => {
+      const from = `${cluster.stores[0]?.id}`;
+      for (const { id } of await cluster.regions()) {
+        await runCtl(
+          "--pd",
+          cluster.pdEndpoints.join(),
+          "operator",
+          "add",
+          "transfer-peer",
+          `${id}`,
+          from,
+          `${added.id}`,
+        );
+      }
+      return (await cluster.leaderOf("k/a", { kind: "raw" })) === 1;
+    });
+    const [inside, beside] = [db.watch("k/a", { since }), db.watch("l", { since })];
+    for (const key of ["k/a", "l"]) await db.put(key, "2");
+    assert.match(await rejection(inside.next()), "a range deletion");
+    assert.equal(await lines(beside, 1), ["l=2"]);
+  } finally {
     await db.close();
     await stop();
   }

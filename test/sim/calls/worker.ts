@@ -80,7 +80,7 @@ export abstract class CallsWorker {
       [2, () => this.batchWrite()],
       [2, () => this.increment(deps.prng.ratio(1, 5) ? 0 : 1)],
       [1, () => this.delete()],
-      // A watch of raw keys does not see it.
+      // It would end a watch of raw keys.
       [deps.options.watched === "raw" ? 0 : 1, () => this.deleteRange()],
       [2, () => this.readStill()],
     ];

@@ -6,6 +6,7 @@
 import { assert, type Clock, type Logger, TikvError, type Timers } from "../../../base/index.js";
 import type { KeySpan, Region } from "../../../format/region/index.js";
 import { type JobScheduler, RateLimiter } from "../../jobs/index.js";
+import { type FeedGap, putGap } from "../../mvcc/index.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
 import type { WriteMemory } from "../shared/write_memory.js";
 import type { EnginePort } from "../types/engine_port.js";
@@ -225,6 +226,7 @@ export class RegionSnapshots implements SnapshotManager {
     // point came from PD.
     this.deps.gcSafePoint.raise(data.value.gcSafePoint);
     this.deps.writeMemory.close(data.value.closedWrites);
+    this.storeGaps(data.value.feedGaps);
     const here = this.received.has(name);
     const receiver = new SnapshotReceiver(
       { key, region },
@@ -237,6 +239,15 @@ export class RegionSnapshots implements SnapshotManager {
     );
     this.receiving.set(name, receiver);
     return receiver;
+  }
+
+  /** The engine keeps a prefix of its writes, so no crash leaves the snapshot's data without these records. */
+  private storeGaps(gaps: readonly FeedGap[]): void {
+    if (gaps.length === 0) return;
+    const { port } = this.deps;
+    const batch = port.engine.newWriteBatch();
+    for (const gap of gaps) putGap(batch, gap);
+    port.write(batch.bytes(), false, () => {});
   }
 
   private onReceived(

@@ -7,6 +7,7 @@ import { type Clock, errorMessage, type Logger, rethrowAssertion, type Timers } 
 import { dataRange } from "../../../format/codec/index.js";
 import type { Region } from "../../../format/region/index.js";
 import { type JobScheduler, RateLimiter } from "../../jobs/index.js";
+import { carriedGaps } from "../../mvcc/index.js";
 import type { GcSafePoint } from "../shared/gc_safe_point.js";
 import type { WriteMemory } from "../shared/write_memory.js";
 import type { EnginePort } from "../types/engine_port.js";
@@ -91,7 +92,8 @@ export class OutgoingSnapshots {
     // At least the value at the time the engine snapshot was taken, as it only rises.
     const gcSafePoint = this.deps.gcSafePoint.value;
     const closedWrites = this.deps.writeMemory.closedIds();
-    const data = encodeSnapshotData({ region, sizeBytes, gcSafePoint, closedWrites });
+    const feedGaps = carriedGaps(engineSnapshot, { start: region.startKey, end: region.endKey });
+    const data = encodeSnapshotData({ region, sizeBytes, gcSafePoint, closedWrites, feedGaps });
     const metadata = { index: key.index, term: key.term, confState };
     return { toPeerId, snapshot: { data, metadata } };
   }

@@ -15,6 +15,7 @@ import {
 import { decodeU64, encodeU64 } from "../../../format/codec/index.js";
 import { fromBigInt, type metapb, raft_serverpb, toBigInt, toNumberSaturating } from "../../../format/pb/index.js";
 import { type Region, regionFromPb, regionToPb } from "../../../format/region/index.js";
+import { type FeedGap, gapKey, gapOf } from "../../mvcc/index.js";
 
 /**
  * RaftSnapshotData.version of Rutile: "RUT" and the format version. TiKV's is 2. TiKV refuses our
@@ -31,6 +32,8 @@ export interface SnapshotData {
   readonly gcSafePoint: bigint;
   /** The ids of the attempts that the sender knows to be closed; see shared/write_memory.ts. */
   readonly closedWrites: Uint8Array;
+  /** The writes to the Region that watches cannot report. */
+  readonly feedGaps: readonly FeedGap[];
 }
 
 /**
@@ -40,12 +43,15 @@ export interface SnapshotData {
 const GC_SAFE_POINT = "gc_safe_point";
 /** Absent if there are none. */
 const CLOSED_WRITES = "closed_writes";
+/** Once for each gap. The value is the key of its record. */
+const FEED_GAP = "feed_gap";
 
 /** Returns RaftSnapshotData as bytes. */
 export function encodeSnapshotData(snapshot: SnapshotData): Uint8Array {
-  const { closedWrites, gcSafePoint, region, sizeBytes } = snapshot;
+  const { closedWrites, feedGaps, gcSafePoint, region, sizeBytes } = snapshot;
   const data = [{ key: utf8(GC_SAFE_POINT), value: encodeU64(gcSafePoint) }];
   if (closedWrites.length > 0) data.push({ key: utf8(CLOSED_WRITES), value: closedWrites });
+  for (const gap of feedGaps) data.push({ key: utf8(FEED_GAP), value: gapKey(gap) });
   return raft_serverpb.RaftSnapshotData.encode({
     region: regionToPb(region),
     fileSize: fromBigInt(BigInt(sizeBytes)),
@@ -72,7 +78,10 @@ export function decodeSnapshotData(bytes: Uint8Array): Result<SnapshotData, stri
     const safePoint = field(GC_SAFE_POINT);
     const gcSafePoint = safePoint === undefined ? 0n : decodeU64(safePoint);
     const closedWrites = field(CLOSED_WRITES) ?? EMPTY_BYTES;
-    return ok({ region, sizeBytes: toNumberSaturating(data.fileSize), gcSafePoint, closedWrites });
+    const feedGaps = data.data
+      .filter(({ key }) => utf8Decode(key) === FEED_GAP)
+      .flatMap(({ value }) => gapOf(value) ?? []);
+    return ok({ region, sizeBytes: toNumberSaturating(data.fileSize), gcSafePoint, closedWrites, feedGaps });
   } catch (error) {
     rethrowAssertion(error);
     return err(`snapshot data: ${errorMessage(error)}`);

@@ -10,6 +10,7 @@ import { bufferBytes } from "../../../base/config/index.js";
 import {
   type Clock,
   errorMessage,
+  type KeyRange,
   type Logger,
   type MetricsRegistry,
   type Timers,
@@ -25,16 +26,9 @@ import {
   restoreUnfinished,
   serverIsBusy,
 } from "../../../format/region/index.js";
-import {
-  type FeedEnd,
-  type FeedGap,
-  FeedQuota,
-  type FeedRequest,
-  keysMeet,
-  Resolution,
-  Subscription,
-} from "../../cdc/index.js";
+import { type FeedEnd, FeedQuota, type FeedRequest, Resolution, Subscription } from "../../cdc/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
+import { type FeedGap, isMissed, keysMeet } from "../../mvcc/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { FeedOptions } from "../options/feed.js";
 import type { FeedGaps } from "../region/feed_gaps.js";
@@ -136,13 +130,23 @@ export class ChangeFeed {
    * Notes that the data of a range of encoded keys was deleted without the log. Regions that had locks
    * there would wait for them for ever, so their subscriptions begin anew.
    */
-  onDestroyed(gap: FeedGap): void {
-    const span = textSpanOf(gap.keys);
+  onDestroyed(range: KeyRange): void {
+    const span = textSpanOf(range);
     for (const region of [...this.regions.values()]) {
-      this.endWatches(region, gap, Number.POSITIVE_INFINITY);
       const locks = region.delegate?.locks;
       if (locks === undefined || (locks.isLoaded && locks.within(span).length === 0)) continue;
       this.endRegion(region, { type: "region", error: regionNotFound(region.peer.regionId) });
+    }
+  }
+
+  /** Ends the watches that miss the write of a gap. */
+  onGap(gap: FeedGap): void {
+    for (const { feeds, peer } of [...this.regions.values()]) {
+      if (!keysMeet(gap.keys, { start: peer.region.startKey, end: peer.region.endKey })) continue;
+      for (const feed of [...feeds]) {
+        const { keys, mindsGaps, request } = feed.subscription;
+        if (mindsGaps && isMissed(gap, request.checkpointTs, keys)) this.finish(feed, { type: "gap", ts: gap.ts });
+      }
     }
   }
 
@@ -297,17 +301,9 @@ export class ChangeFeed {
       const entry = region.delegate.onWrite(index, batch);
       this.metrics.lateCommits.value += entry.lateCommits;
       this.liveRows.send(region, entry, batch.bytes.length);
-      for (const gap of entry.gaps) this.endWatches(region, gap, index);
+      for (const gap of entry.openGaps) this.deps.gaps.adopt(gap);
     } catch (error) {
       this.fail(region, error);
-    }
-  }
-
-  /** Ends the watches of a gap's keys whose snapshots lack the entry at `index`. */
-  private endWatches(region: WatchedRegion, { keys, ts }: FeedGap, index: number): void {
-    for (const feed of [...region.feeds]) {
-      const { mindsGaps, scannedIndex, keys: watched } = feed.subscription;
-      if (mindsGaps && scannedIndex < index && keysMeet(watched, keys)) this.finish(feed, { type: "gap", ts });
     }
   }
 

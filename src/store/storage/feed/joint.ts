@@ -1,17 +1,8 @@
 /** Decides whether the subscriptions of a watch can share their resolved timestamps. */
-import { compareBytes, type KeyRange } from "../../../base/index.js";
+import { hullOf } from "../../mvcc/index.js";
 import { LeaderSet } from "../resolved_ts/leader_set.js";
 import type { TsResolver } from "../resolved_ts/resolver.js";
 import type { FeedGroup, Joint } from "./state.js";
-
-/** Returns the least range that covers two. */
-function hullOf(a: KeyRange, b: KeyRange): KeyRange {
-  const endsLater = a.end.length === 0 || (b.end.length > 0 && compareBytes(a.end, b.end) > 0);
-  return {
-    start: compareBytes(a.start, b.start) < 0 ? a.start : b.start,
-    end: endsLater ? a.end : b.end,
-  };
-}
 
 /** Returns undefined unless there are several, all are live and of one kind, and their client understands it. */
 export function jointOf({ feeds, kinds, resolution }: FeedGroup, resolver: TsResolver): Joint | undefined {

@@ -47,7 +47,7 @@ const BLOCKED_MAX_MS = 5000;
 export interface FeedScansDeps {
   readonly kv: Pick<RaftKv, "rawHistory" | "snapshot">;
   readonly causalTs: Pick<CausalTs, "passedTs" | "refresh">;
-  readonly gaps: Pick<FeedGaps, "after">;
+  readonly gaps: Pick<FeedGaps, "meet">;
   readonly gcSafePoint: { readonly value: bigint };
   readonly quota: FeedQuota;
   readonly summaryQuota: FeedQuota;
@@ -326,7 +326,7 @@ export class FeedScans {
   /** Ends a watch that has missed a gap. Call it after its snapshot is taken: the tap reports only later gaps. */
   private endsAtGap(feed: Feed): boolean {
     const { keys, mindsGaps, request } = feed.subscription;
-    const ts = mindsGaps ? this.deps.gaps.after(request.checkpointTs, keys) : undefined;
+    const ts = mindsGaps ? this.deps.gaps.meet(request.checkpointTs, keys) : undefined;
     if (ts !== undefined) this.deps.finish(feed, { type: "gap", ts });
     return ts !== undefined;
   }

@@ -249,7 +249,7 @@ export class GcWorker {
       }
     }
     metrics.onPassEnd();
-    if (!this.stopped) await pruneGaps(engine, safePoint);
+    await pruneGaps(engine, safePoint, () => this.stopped);
     if (this.stopped || pass.hasFailed) return;
     // The engine keeps a prefix of its writes, so the record survives a crash only with the deletes.
     const batch = engine.newWriteBatch();

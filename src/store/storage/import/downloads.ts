@@ -177,16 +177,15 @@ export class Downloads {
     const prepared = await passRawTs(this.deps, checked.newestRawTs);
     if (!prepared.ok) return prepared;
     const changed = keyFailure(`${download.name} has changed since it was downloaded`);
+    const run = { apiVersion: this.options.apiVersion, header, caller, series: {} };
     const underWay: Promise<void>[] = [];
     let failure: Failure | undefined;
     const read = await this.read(download, caller, async (records, found) => {
       if (!isWithin(found, checked)) failure ??= changed;
       if (failure !== undefined) throw new Error("the ingestion has failed");
-      const written = writeLoad(this.deps, this.options.apiVersion, header, records, caller, this.guardOf(file)).then(
-        (reply) => {
-          if (!reply.ok) failure ??= reply;
-        },
-      );
+      const written = writeLoad(this.deps, run, records, this.guardOf(file)).then((reply) => {
+        if (!reply.ok) failure ??= reply;
+      });
       if (underWay.push(written) >= WRITES_AHEAD) await underWay.shift();
     });
     await Promise.all(underWay);

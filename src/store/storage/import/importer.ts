@@ -23,6 +23,7 @@ import {
 } from "../../txn/index.js";
 import { keyFailure, regionFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
+import type { GapSeries } from "../region/feed_gaps.js";
 import { keysFailure, scanStartFailure } from "../region/key_check.js";
 import { addModifies, modifiesBytes } from "../region/modifies.js";
 import { mayReachTxnData } from "../region/txn_reach.js";
@@ -64,6 +65,7 @@ export class Load {
   private gathered: Modify[] = [];
   private bytes = 0;
   private guard: LoadGuard | undefined;
+  private readonly series: GapSeries = {};
 
   constructor(
     private readonly target: LoadTarget,
@@ -123,7 +125,9 @@ export class Load {
     addModifies(batch, this.gathered);
     this.gathered = [];
     this.bytes = 0;
-    return writeLoad(this.deps, this.options.apiVersion, this.header, batch.bytes(), this.target.caller, this.guard);
+    const { header, series } = this;
+    const run = { apiVersion: this.options.apiVersion, header, caller: this.target.caller, series };
+    return writeLoad(this.deps, run, batch.bytes(), this.guard);
   }
 
   /** A follower says that it is one, whatever else is wrong: only the leader judges a load. */

@@ -11,11 +11,11 @@ import {
   originKey,
 } from "../../../format/codec/index.js";
 import { NO_TIMESTAMP } from "../../../format/region/index.js";
-import type { FeedGap } from "../../cdc/index.js";
+import { type FeedGap, putGap } from "../../mvcc/index.js";
 import type { RequestHeader } from "../../raftstore/index.js";
 import { busyFailure, keyFailure } from "../errors.js";
 import type { StorageOptions } from "../options.js";
-import { type FeedGaps, putGap } from "../region/feed_gaps.js";
+import type { FeedGaps, GapSeries } from "../region/feed_gaps.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { Changes } from "../region/span.js";
 import { unlessGuarded } from "../region/txn_reach.js";
@@ -47,6 +47,14 @@ const [BEGIN, END] = [markOf(LOAD_BEGIN_KEY), markOf(LOAD_END_KEY)];
 
 /** Whether a load brings transactional data that raw calls must stay away from, or raw pairs that could damage it. */
 export type LoadGuard = "raises" | "obeys";
+
+/** What the pieces of one load have in common. */
+export interface LoadRun {
+  readonly apiVersion: ApiVersion;
+  readonly header: RequestHeader;
+  readonly caller: Caller;
+  readonly series: GapSeries;
+}
 
 /** Returns how many bytes a load may gather for one write. */
 export function loadBatchBytes({ raftEntryMaxSizeBytes }: StorageOptions): number {
@@ -83,24 +91,25 @@ function changesOf(records: Uint8Array, gap: FeedGap | undefined): Changes {
  */
 export async function writeLoad(
   { gaps, kv, timers, unlogged }: LoadDeps,
-  apiVersion: ApiVersion,
-  header: RequestHeader,
+  { apiVersion, caller, header, series }: LoadRun,
   records: Uint8Array,
-  caller: Caller,
   guard?: LoadGuard,
 ): Promise<Reply<void>> {
   // A copy, because the write may begin after the caller has reused its buffer.
   const own = new Uint8Array(records);
   const keys = versionedKeysOf(own, apiVersion);
-  const attempt = async (gap?: FeedGap): Promise<Reply<void>> => {
+  const attempt = async (): Promise<Reply<void>> => {
     const peer = kv.check(header);
     if (!peer.ok) return peer;
-    const write = () =>
-      kv.write(peer.value, header, changesOf(own, gap), { frees: false, isGuarded: guard === "raises" });
-    return guard === "obeys" ? unlessGuarded(kv, header, write) : write();
+    const kind = { frees: false, isGuarded: guard === "raises" };
+    const write = async (gap?: FeedGap): Promise<Reply<void>> => {
+      const propose = () => kv.write(peer.value, header, changesOf(own, gap), kind);
+      return guard === "obeys" ? unlessGuarded(kv, header, propose) : propose();
+    };
+    return keys === undefined ? write() : gaps.around({ keys, peer: peer.value, series }, write);
   };
   for (let tries = 1; ; tries++) {
-    const reply = await unlogged.guard(() => (keys === undefined ? attempt() : gaps.around(keys, attempt)));
+    const reply = await unlogged.guard(attempt);
     const isBusy = !reply.ok && reply.error.type === "region" && reply.error.error.kind === "serverIsBusy";
     if (!isBusy || tries === BUSY_TRIES || caller.cancelled) return reply;
     await new Promise<void>((resolve) => void timers.after(BUSY_WAIT_MS, resolve));

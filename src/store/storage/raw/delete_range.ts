@@ -6,10 +6,9 @@
 import { type KeyRange, ok } from "../../../base/index.js";
 import type { CfName } from "../../../engine/index.js";
 import { dataKey, dataRange, originKey } from "../../../format/codec/index.js";
-import type { FeedGap } from "../../cdc/index.js";
 import { DeletionSlices } from "../../jobs/index.js";
+import { type FeedGap, putGap } from "../../mvcc/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
-import { putGap } from "../region/feed_gaps.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import type { ReadReply, Reply, RequestContext } from "../request.js";
 import type { RawDeps } from "./context.js";
@@ -20,11 +19,26 @@ const SLICE_KEY_BYTES = 256 * 1024;
 
 /** Deletes a range of region keys, which the caller has checked with `header`. */
 export async function writeRangeDelete(
-  { gaps, gate, kv }: RawDeps,
+  deps: RawDeps,
+  header: RequestContext,
+  cf: CfName,
+  keys: KeyRange,
+  hasVersions: boolean,
+): Promise<Reply<void>> {
+  const write = (gap?: FeedGap) => writeSlices(deps, header, cf, keys, hasVersions, gap);
+  // Only raw keys with versions can be watched.
+  if (!hasVersions) return write();
+  const peer = deps.kv.check(header);
+  return peer.ok ? deps.gaps.around({ keys, peer: peer.value }, write) : peer;
+}
+
+async function writeSlices(
+  { gate, kv }: RawDeps,
   header: RequestContext,
   cf: CfName,
   { start, end }: KeyRange,
   hasVersions: boolean,
+  gap: FeedGap | undefined,
 ): Promise<Reply<void>> {
   const slices = new DeletionSlices(cf, dataRange(start, end), hasVersions);
   for (;;) {
@@ -39,14 +53,10 @@ export async function writeRangeDelete(
     if (slice === undefined) continue;
     const batch = kv.newBatch();
     batch.deleteRange(cf, slice.start, slice.end);
+    if (gap !== undefined) putGap(batch, gap);
     // The request counts as applied with its last slice.
     const ofSlice = ends === undefined ? header : { ...header, writeIds: undefined };
-    const write = (gap?: FeedGap) => {
-      if (gap !== undefined) putGap(batch, gap);
-      return gate.write(header, () => kv.write(peer.value, ofSlice, batch, { frees: true }));
-    };
-    // Only raw keys with versions can be watched.
-    const reply = await (hasVersions ? gaps.around({ start, end }, async (gap) => write(gap)) : write());
+    const reply = await gate.write(header, () => kv.write(peer.value, ofSlice, batch, { frees: true }));
     if (!reply.ok || ends === undefined) return reply;
   }
 }

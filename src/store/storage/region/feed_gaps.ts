@@ -1,88 +1,181 @@
 /**
- * Writes, finds and removes the records of gaps in the change feed (src/store/cdc/gap.ts).
+ * Opens, closes, finds and removes the records of gaps in the change feed (src/store/mvcc/feed_gap.ts).
  *
- * Invariant: no watch of a gap's keys is resolved up to the gap's timestamp before the write is applied. So a watch
- * that was subscribed before the write either sees it applied, or comes back with a checkpoint below the record.
+ * Invariant: a gap is closed with a timestamp that is taken after its write is applied. So whoever has read the earlier
+ * data, or has been resolved without the write, has a checkpoint below the record.
+ * Invariant: no watch is resolved while a gap that it has met is open. Closing the gap ends the watch.
  */
-import type { KeyRange } from "../../../base/index.js";
-import type { Engine, WriteBatch } from "../../../engine/index.js";
+import { type KeyRange, type Logger, rethrowAssertion } from "../../../base/index.js";
+import type { Engine, Snapshot, WriteBatch } from "../../../engine/index.js";
 import { NO_TIMESTAMP } from "../../../format/region/index.js";
-import { type FeedGap, GAP_KEYS_END, gapKey, gapOf, gapValue, keysMeet } from "../../cdc/index.js";
-import type { PdPort } from "../../raftstore/index.js";
-import { busyFailure } from "../errors.js";
+import { type FeedGap, gapBound, gapKey, isMissed, joinGaps, keysMeet, putGap, storedGaps } from "../../mvcc/index.js";
+import type { PdPort, ReadDelegate } from "../../raftstore/index.js";
+import { busyFailure, closingFailure, type Failure } from "../errors.js";
 import type { Reply } from "../request.js";
+import type { KvEngine } from "./kv_engine.js";
+import { ownHeader } from "./own_reads.js";
 
 export interface FeedGapsDeps {
   readonly engine: Engine;
+  readonly kv: Pick<KvEngine, "check" | "write">;
   readonly pd: Pick<PdPort, "getTimestamps">;
+  readonly logger: Logger;
+  /** Ends the watches that miss a gap. It is still open if PD gave no timestamp. */
+  onClosed(gap: FeedGap): void;
 }
 
-/** Adds the record of a gap to the batch of a write. */
-export function putGap(batch: Pick<WriteBatch, "put">, { keys, ts }: FeedGap): void {
-  batch.put("raft", gapKey(ts), gapValue(keys));
+/** The pieces of one load share a closed record, because a subscription reads all records above its checkpoint. */
+export interface GapSeries {
+  last?: FeedGap;
 }
 
-/** Deletes the records that no watch can need, because it cannot begin below `safePoint`. */
-export async function pruneGaps(engine: Engine, safePoint: bigint): Promise<void> {
-  const [start, end] = [gapKey(0n), gapKey(safePoint)];
-  if (newestGap(engine, start, end, () => true) === undefined) return;
-  const batch = engine.newWriteBatch();
-  batch.deleteRange("raft", start, end);
-  await engine.write(batch, { sync: false });
+export interface GapPlace {
+  readonly keys: KeyRange;
+  /** The leader whose log has the write. Absent if the write bypasses Raft. */
+  readonly peer?: ReadDelegate;
+  readonly series?: GapSeries;
 }
 
-/** Returns the timestamp of the last record in `[lower, upper)` that matches. */
-function newestGap(
-  engine: Engine,
-  lower: Uint8Array,
-  upper: Uint8Array,
-  matches: (gap: FeedGap) => boolean,
-): bigint | undefined {
+/** A split or a merge refuses the entry that it overtakes. */
+const CLOSING_TRIES = 3;
+/** Records that GC deletes in one write. */
+const PRUNED_AT_ONCE = 512;
+
+function reading<T>(engine: Engine, read: (snapshot: Snapshot) => T): T {
   const snapshot = engine.snapshot();
-  const iter = snapshot.iterate("raft", { lower, upper });
   try {
-    for (iter.seekToLast(); iter.valid; iter.prev()) {
-      const gap = gapOf(iter.key(), iter.value());
-      if (gap !== undefined && matches(gap)) return gap.ts;
-    }
-    return undefined;
+    return read(snapshot);
   } finally {
-    iter.close();
     snapshot.close();
   }
 }
 
+/** Deletes the records that no watch can need, because it cannot begin below `safePoint`. */
+export async function pruneGaps(engine: Engine, safePoint: bigint, isStopped: () => boolean): Promise<void> {
+  for (const isOpen of [false, true]) {
+    for (let from = gapBound(isOpen, 0n); !isStopped(); ) {
+      const batch = engine.newWriteBatch();
+      reading(engine, (snapshot) => {
+        for (const gap of storedGaps(snapshot, from, gapBound(isOpen, safePoint))) {
+          from = gapKey(gap);
+          batch.delete("raft", from);
+          if (batch.count === PRUNED_AT_ONCE) break;
+        }
+      });
+      if (batch.count === 0) break;
+      await engine.write(batch, { sync: false });
+    }
+  }
+}
+
 export class FeedGaps {
-  /** The keys of the writes in flight. */
-  private readonly pending = new Set<{ readonly keys: KeyRange }>();
+  /** The open gaps that this store is going to close, by timestamp. */
+  private readonly pending = new Map<bigint, FeedGap>();
+  private isStopped = false;
 
   constructor(private readonly deps: FeedGapsDeps) {}
 
   /**
-   * Runs a write to `keys` that makes no rows. It must store the gap that it gets, and resolve when its outcome is
-   * known. Err ServerIsBusy when PD gives no timestamp.
+   * Runs a write that watches cannot report. It must store the open gap that it gets no later than its first change.
+   * Err ServerIsBusy when PD gives no timestamp.
    */
-  async around(keys: KeyRange, write: (gap: FeedGap) => Promise<Reply<void>>): Promise<Reply<void>> {
-    const entry = { keys };
-    // Before the timestamp is taken, so that it lies above all that watches have been promised.
-    this.pending.add(entry);
+  async around<T extends { readonly ok: boolean }>(
+    place: GapPlace,
+    write: (gap: FeedGap) => Promise<T>,
+  ): Promise<T | Failure> {
+    const ts = await this.deps.pd.getTimestamps(1);
+    if (this.isStopped) return closingFailure();
+    if (!ts.ok) return busyFailure(NO_TIMESTAMP);
+    const gap = { isOpen: true, ts: ts.value, keys: place.keys };
+    this.pending.set(gap.ts, gap);
     try {
-      const reply = await this.deps.pd.getTimestamps(1);
-      return reply.ok ? await write({ ts: reply.value, keys }) : busyFailure(NO_TIMESTAMP);
+      const reply = await write(gap);
+      if (this.isStopped) return reply;
+      // A write that has failed may have made some of its changes.
+      if (reply.ok || this.deps.engine.get("raft", gapKey(gap)) !== undefined) await this.close(gap, place);
+      return reply;
     } finally {
-      this.pending.delete(entry);
+      this.pending.delete(gap.ts);
     }
   }
 
-  /** Returns whether a write in flight keeps watches of `keys` from being resolved. */
+  /** Replicates a gap in an entry of its own. It is refused unless `inFlashback` matches the Region. */
+  async replicate(
+    peer: ReadDelegate,
+    inFlashback: boolean,
+    gap: FeedGap,
+    replaced: readonly FeedGap[] = [],
+  ): Promise<Reply<void>> {
+    const { kv } = this.deps;
+    const { inFlashback: _, ...plain } = ownHeader(peer);
+    const header = inFlashback ? { ...plain, inFlashback } : plain;
+    const leader = kv.check(header);
+    if (!leader.ok) return leader;
+    // Neither a full disk nor the write quota, which a load keeps exhausted, must refuse these few bytes.
+    return kv.write(leader.value, header, this.batchOf(gap, replaced), { frees: true, admitted: true, isTxn: true });
+  }
+
+  /** Stores a gap on this store alone. */
+  async store(gap: FeedGap, replaced: readonly FeedGap[] = []): Promise<void> {
+    const { engine } = this.deps;
+    if (!this.isStopped && !engine.isReadOnly) await engine.write(this.batchOf(gap, replaced), { sync: false });
+  }
+
+  /** Closes an applied gap that a crash or a change of leader has left open. */
+  adopt(gap: FeedGap): void {
+    if (this.pending.has(gap.ts)) return;
+    this.pending.set(gap.ts, gap);
+    this.close(gap, { keys: gap.keys })
+      .catch((error: unknown) => {
+        rethrowAssertion(error);
+        this.deps.logger.error("close a gap in the change feed", {}, error);
+        this.deps.onClosed(gap);
+      })
+      .finally(() => this.pending.delete(gap.ts));
+  }
+
+  /** Returns whether an open gap keeps watches of `keys` from being resolved. */
   holds(keys: KeyRange): boolean {
-    for (const write of this.pending) if (keysMeet(write.keys, keys)) return true;
+    for (const gap of this.pending.values()) if (keysMeet(gap.keys, keys)) return true;
     return false;
   }
 
-  /** Returns the timestamp of the newest gap in `keys`, if that is above `checkpointTs`. */
-  after(checkpointTs: bigint, keys: KeyRange): bigint | undefined {
-    const ts = newestGap(this.deps.engine, gapKey(checkpointTs), GAP_KEYS_END, (gap) => keysMeet(gap.keys, keys));
-    return ts === checkpointTs ? undefined : ts;
+  /** Returns the timestamp of the newest closed gap that a new watch has missed. Adopts the open ones. */
+  meet(checkpointTs: bigint, keys: KeyRange): bigint | undefined {
+    return reading(this.deps.engine, (snapshot) => {
+      let newestTs: bigint | undefined;
+      for (const gap of storedGaps(snapshot, gapBound(false, checkpointTs))) {
+        if (!isMissed(gap, checkpointTs, keys)) continue;
+        if (gap.isOpen) this.adopt(gap);
+        else newestTs = gap.ts;
+      }
+      return newestTs;
+    });
+  }
+
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  private async close(open: FeedGap, { peer, series }: GapPlace): Promise<void> {
+    const ts = await this.deps.pd.getTimestamps(1);
+    if (!ts.ok) return this.deps.onClosed(open);
+    const closed = { ...open, isOpen: false, ts: ts.value };
+    const last = series?.last;
+    const [record, replaced] = last === undefined ? [closed, [open]] : [joinGaps(last, closed), [open, last]];
+    if (series !== undefined) series.last = record;
+    let isReplicated = false;
+    for (let tries = 0; peer !== undefined && tries < CLOSING_TRIES && !isReplicated && !this.isStopped; tries++) {
+      isReplicated = (await this.replicate(peer, peer.region.isInFlashback === true, record, replaced)).ok;
+    }
+    if (!isReplicated) await this.store(record, replaced);
+    this.deps.onClosed(closed);
+  }
+
+  private batchOf(gap: FeedGap, replaced: readonly FeedGap[]): WriteBatch {
+    const batch = this.deps.engine.newWriteBatch();
+    for (const old of replaced) batch.delete("raft", gapKey(old));
+    putGap(batch, gap);
+    return batch;
   }
 }

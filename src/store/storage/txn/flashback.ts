@@ -10,6 +10,8 @@ import { flashbackNotPrepared } from "../../../format/region/index.js";
 import type { AdminCommand, AdminResult, RegionRouter } from "../../raftstore/index.js";
 import type { FlashbackRange, FlashbackRequest } from "../../txn/index.js";
 import { ask } from "../region/admin.js";
+import type { FeedGaps } from "../region/feed_gaps.js";
+import type { KvEngine } from "../region/kv_engine.js";
 import type { UnloggedWrites } from "../region/unlogged.js";
 import type { TxnStorageError } from "../request.js";
 import { failed, fromFailure, invalidRequest, txnRegionFailure } from "./errors.js";
@@ -17,10 +19,16 @@ import type { ExecDetails, TxnContext, TxnReply, TxnStorage } from "./types.js";
 
 type Done = Result<undefined, TxnStorageError>;
 
+export interface FlashbackDeps {
+  readonly router: RegionRouter;
+  readonly kv: Pick<KvEngine, "check">;
+  readonly unlogged: UnloggedWrites;
+  readonly gaps: FeedGaps;
+}
+
 export class Flashbacks {
   constructor(
-    private readonly router: RegionRouter,
-    private readonly unlogged: UnloggedWrites,
+    private readonly deps: FlashbackDeps,
     private readonly run: TxnStorage["run"],
   ) {}
 
@@ -33,10 +41,21 @@ export class Flashbacks {
   }
 
   async finish(ctx: TxnContext, range: FlashbackRange, details: ExecDetails): Promise<Done> {
+    const { gaps, kv, unlogged } = this.deps;
+    const peer = kv.check({ ...ctx, inFlashback: true });
+    if (!peer.ok) return fromFailure(peer);
+    const write = async () => ok(await this.steps(ctx, range, details, ["write", "commit"]));
     // Its client takes the commit_ts before the writes, so the change feed may have passed it.
-    const guarded = await this.unlogged.guard(async () =>
-      ok(await this.steps(ctx, range, details, ["write", "commit"])),
-    );
+    const guarded = await unlogged.guard(async () => {
+      const place = { keys: { start: range.startKey, end: range.endKey }, peer: peer.value };
+      const reply = await gaps.around(place, async (gap) => {
+        const opened = await gaps.replicate(peer.value, true, gap);
+        return opened.ok ? write() : opened;
+      });
+      // An open region takes no writes of a flashback, and the steps tell whether an earlier request has finished it.
+      const isOpen = !reply.ok && reply.error.type === "region" && reply.error.error.kind === "flashbackNotPrepared";
+      return isOpen ? write() : reply;
+    });
     const written = guarded.ok ? guarded.value : fromFailure(guarded);
     return written.ok ? this.admin(ctx, { kind: "finishFlashback" }) : written;
   }
@@ -46,7 +65,7 @@ export class Flashbacks {
     if (version >= startTs) {
       return invalidRequest(`flashback to ${version} is not before its start_ts ${startTs}`);
     }
-    const gcSafePoint = this.router.gcSafePoint.value;
+    const gcSafePoint = this.deps.router.gcSafePoint.value;
     if (version >= gcSafePoint) return undefined;
     return failed({ kind: "gcTooEarly", startTs: version, gcSafePoint });
   }
@@ -54,7 +73,7 @@ export class Flashbacks {
   private async admin(ctx: TxnContext, command: AdminCommand): Promise<Done> {
     const header = { ...ctx, inFlashback: true } as const;
     const reply = await ask(
-      this.router,
+      this.deps.router,
       ctx,
       (done) => ({ kind: "admin", request: { header, command, done } }),
       (_: AdminResult) => undefined,

@@ -2,14 +2,26 @@
  * rutilepb.ChangeFeed on one store. The interval of resolved timestamps is an hour here, so each one
  * that arrives was sent promptly.
  */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { mock } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { ok, toHex, utf8 } from "../../../../../src/base/index.js";
+import { EMPTY_BYTES, err, ok, toHex, utf8 } from "../../../../../src/base/index.js";
 import { fromBigInt, toBigInt } from "../../../../../src/format/pb/index.js";
-import { gapKey, gapOf } from "../../../../../src/store/cdc/index.js";
+import {
+  carriedGaps,
+  type FeedGap,
+  gapBound,
+  gapKey,
+  isMissed,
+  putGap,
+  storedGaps,
+} from "../../../../../src/store/mvcc/index.js";
+import type { PdPort } from "../../../../../src/store/raftstore/index.js";
 import { pruneGaps } from "../../../../../src/store/storage/region/feed_gaps.js";
+import { copyFixture } from "../../../../support/engine/fixture.js";
 import { eventually } from "../../../../support/eventually.js";
 import { WatchCall } from "../../../../support/feed/calls.js";
 import { encoded, type FeedRig, withRig } from "../../../../support/feed/rig.js";
@@ -54,13 +66,29 @@ test("a lock holds a watch back, and its end lets the watch go on at once", () =
 const B_TO_D = { startKey: utf8("b"), endKey: utf8("d") };
 const TOO_OLD = ["END CHECKPOINT_TOO_OLD"];
 
-async function loadBAndC(rig: FeedRig): Promise<void> {
+async function loadPieces(rig: FeedRig, pieces: readonly (readonly string[])[]): Promise<void> {
   const { ctx, store } = rig.served.fixture;
   const load = store.storage.importer.begin({ ...ctx, txnSource: 0n, caller: { cancelled: false } });
   assert.ok(load.ok);
-  const pairs = ["b", "c"].map((key) => ({ key: encoded(key), value: utf8("v") }));
-  assert.ok((await load.value.add(1n, pairs)).ok);
-  assert.ok((await load.value.flush()).ok);
+  for (const piece of pieces) {
+    const pairs = piece.map((key) => ({ key: encoded(key), value: utf8("v") }));
+    assert.ok((await load.value.add(1n, pairs)).ok);
+    assert.ok((await load.value.flush()).ok);
+  }
+}
+
+async function flashBToD(rig: FeedRig): Promise<void> {
+  const request = { context: rig.contextOf(), ...B_TO_D, version: 1, startTs: fromBigInt(rig.ts()) };
+  assert.is((await unary(rig.client, "KvPrepareFlashbackToVersion", request)).error, "");
+  const done = await unary(rig.client, "KvFlashbackToVersion", { ...request, commitTs: fromBigInt(rig.ts()) });
+  assert.equal([done.error, done.regionError], ["", null]);
+}
+
+function gapsOf(rig: FeedRig): FeedGap[] {
+  const snapshot = rig.served.fixture.engine.snapshot();
+  const gaps = [...storedGaps(snapshot, gapBound(false, 0n))];
+  snapshot.close();
+  return gaps;
 }
 
 const deleteBToD = (rig: FeedRig) => unary(rig.client, "KvDeleteRange", { context: rig.contextOf(), ...B_TO_D });
@@ -68,7 +96,8 @@ const deleteBToD = (rig: FeedRig) => unary(rig.client, "KvDeleteRange", { contex
 for (const [what, write] of [
   ["DeleteRange", deleteBToD],
   ["UnsafeDestroyRange", (rig) => unary(rig.client, "UnsafeDestroyRange", { context: rig.contextOf(), ...B_TO_D })],
-  ["a bulk load", loadBAndC],
+  ["a bulk load", (rig) => loadPieces(rig, [["b", "c"]])],
+  ["a flashback", flashBToD],
 ] satisfies [string, (rig: FeedRig) => Promise<unknown>][]) {
   test(`${what} ends the watches of its keys, also those that subscribe later, and nothing else`, () =>
     withRig({ feed }, async (rig) => {
@@ -93,43 +122,117 @@ for (const [what, write] of [
     }));
 }
 
+test("a watch from a timestamp within a range delete ends, although it subscribes afterwards", () =>
+  withRig({ feed }, async (rig) => {
+    const gapTs = rig.ts();
+    const sinceTs = rig.ts();
+    mock.method(rig.served.fixture.pd, "getTimestamps", async () => ok(gapTs), { times: 1 });
+    await deleteBToD(rig);
+    assert.equal(await rig.watch(sinceTs).scanned(), TOO_OLD);
+    assert.equal(await rig.watch(rig.ts()).scanned(), ["INITIALIZED"]);
+  }));
+
+/** Lets `answer` stand for PD when the next gap is closed. */
+function onClosing(rig: FeedRig, answer: PdPort["getTimestamps"]): void {
+  const asked = mock.method(rig.served.fixture.pd, "getTimestamps");
+  asked.mock.mockImplementationOnce(answer, 1);
+}
+
 test("a watch is not resolved past a range delete that is in flight", () =>
   withRig({ feed }, async (rig) => {
     const watch = rig.watch(rig.ts());
     const beside = rig.watch(rig.ts(), { startKey: utf8("d") });
     for (const call of [watch, beside]) await call.reaches(1n);
-    const { pd } = rig.served.fixture;
     let answer: (() => void) | undefined;
-    const gapTs = rig.ts();
-    const slow = () => new Promise((resolve) => (answer = () => resolve(ok(gapTs))));
-    mock.method(pd, "getTimestamps", slow, { times: 1 });
+    onClosing(rig, () => new Promise((resolve) => (answer = () => resolve(ok(rig.ts())))));
     const deleting = deleteBToD(rig);
-    await eventually("the delete has asked PD", () => answer !== undefined);
+    await eventually("the delete is applied", () => answer !== undefined);
+    const appliedTs = rig.ts();
+    const late = rig.watch(appliedTs);
+    assert.equal(await late.scanned(), ["INITIALIZED"]);
     const { commitTs } = await rig.put({ x: "1" });
     await beside.reaches(commitTs);
     answer?.();
     await deleting;
     assert.equal(await watch.take(), ["INITIALIZED", `put x=1 ${commitTs}`, ...TOO_OLD]);
-    assert.ok(watch.resolved.every(({ ts }) => ts < gapTs));
+    assert.equal(await late.take(), [`put x=1 ${commitTs}`, ...TOO_OLD]);
+    assert.ok([...watch.resolved, ...late.resolved].every(({ ts }) => ts < appliedTs));
   }));
 
-test("the record of a gap keeps its stored format, until GC has passed it", () =>
+/** Waits until a gap has ended a watch without resolving it, and returns the timestamp from which one can begin. */
+async function endOfGap(call: WatchCall): Promise<bigint> {
+  const end = await eventually("the watch ends", () => call.events.at(-1)?.end ?? false);
+  assert.ok(end.isGap);
+  assert.equal(call.resolved, []);
+  return toBigInt(end.safePoint ?? 0);
+}
+
+test("a gap that was left open ends the watches that run, and the next one closes it", () =>
   withRig({ feed }, async (rig) => {
-    const [key, value] = ["010d0000000000000107", "00000000000000096200000000000000f86400000000000000f8"];
-    const gap = gapOf(Buffer.from(key, "hex"), Buffer.from(value, "hex"));
-    assert.equal(gap && [gap.ts, toHex(gap.keys.start), toHex(gap.keys.end)], [
-      0x107n,
-      toHex(encoded("b")),
-      toHex(encoded("d")),
-    ]);
-    const { engine, pd } = rig.served.fixture;
-    const gapTs = rig.ts();
-    mock.method(pd, "getTimestamps", async () => ok(gapTs), { times: 1 });
-    await deleteBToD(rig);
-    await pruneGaps(engine, gapTs);
-    assert.equal(Buffer.from(engine.get("raft", gapKey(gapTs)) ?? []), Buffer.from(value, "hex"));
-    await pruneGaps(engine, gapTs + 1n);
-    assert.is(engine.get("raft", gapKey(gapTs)), undefined);
+    const watch = rig.watch(rig.ts());
+    await watch.reaches(1n);
+    onClosing(rig, async () => err({ kind: "unavailable", message: "PD is down" }));
+    assert.is((await deleteBToD(rig)).regionError, null);
+    assert.equal(await watch.take(), ["INITIALIZED", ...TOO_OLD]);
+    const gapTs = await endOfGap(rig.watch(rig.ts()));
+    await rig.watch(gapTs).reaches(gapTs);
+  }));
+
+test("the pieces of a load leave one record", () =>
+  withRig({ feed }, async (rig) => {
+    const beforeTs = rig.ts();
+    await loadPieces(rig, [["b"], ["c"], ["d"]]);
+    assert.is(gapsOf(rig).length, 1);
+    for (const key of ["b", "d"]) {
+      assert.equal(await rig.watch(beforeTs, { startKey: utf8(key), endKey: utf8(`${key}0`) }).scanned(), TOO_OLD);
+    }
+    assert.equal(await rig.watch(beforeTs, { startKey: utf8("e") }).scanned(), ["INITIALIZED"]);
+  }));
+
+test("a Raft snapshot carries few records, which cover all gaps of its Region, and GC deletes any number", () =>
+  withRig({ feed }, async (rig) => {
+    const { engine } = rig.served.fixture;
+    const gaps = Array.from({ length: 1200 }, (_, at) => {
+      const keys = { start: encoded(`${at}`), end: encoded(`${at}\0`) };
+      return { isOpen: at === 5, ts: BigInt(at + 1), keys };
+    });
+    const batch = engine.newWriteBatch();
+    for (const gap of gaps) putGap(batch, gap);
+    await engine.write(batch, { sync: false });
+    const snapshot = engine.snapshot();
+    const carried = carriedGaps(snapshot, { start: EMPTY_BYTES, end: EMPTY_BYTES });
+    assert.equal(carriedGaps(snapshot, { start: encoded("a"), end: EMPTY_BYTES }), []);
+    snapshot.close();
+    assert.is(carried.length, 65);
+    assert.ok(gaps.every(({ keys, ts }) => carried.some((gap) => isMissed(gap, ts - 1n, keys))));
+    await pruneGaps(engine, 1200n, () => false);
+    assert.equal(
+      gapsOf(rig).map(({ ts }) => ts),
+      [1200n],
+    );
+  }));
+
+test("the records of the fixture feed_gaps keep their meaning", () =>
+  withRig({ feed }, async (rig) => {
+    const { engine } = rig.served.fixture;
+    const keys = readFileSync(join(copyFixture("feed_gaps"), "keys.txt"), "utf8")
+      .trim()
+      .split("\n");
+    const batch = engine.newWriteBatch();
+    for (const key of keys) batch.put("raft", Buffer.from(key, "hex"), EMPTY_BYTES);
+    await engine.write(batch, { sync: false });
+    assert.equal(
+      gapsOf(rig)
+        .map(gapKey)
+        .map((key) => toHex(key).toLowerCase()),
+      keys,
+    );
+    // A closed gap from b to d at 7, and an open one from x on.
+    assert.is(await endOfGap(rig.watch(6n, B_TO_D)), 7n);
+    for (const call of [rig.watch(7n, B_TO_D), rig.watch(6n, { startKey: utf8("d"), endKey: utf8("x") })]) {
+      assert.equal(await call.scanned(), ["INITIALIZED"]);
+    }
+    await endOfGap(rig.watch(rig.ts(), { startKey: utf8("z") }));
   }));
 
 test("a change resolves all regions of its watch, and an advance those of another store", () =>

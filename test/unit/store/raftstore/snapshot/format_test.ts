@@ -213,7 +213,12 @@ test("another version of the format is named", async () => {
 
 test("snapshot data come back; those of TiKV are refused by their version", () => {
   const closedWrites = Buffer.from("123456789");
-  const value = { region: REGION, sizeBytes: 123, gcSafePoint: 45n, closedWrites };
+  const feedGaps = [true, false].map((isOpen) => ({
+    isOpen,
+    ts: 7n,
+    keys: { start: Uint8Array.of(1), end: new Uint8Array() },
+  }));
+  const value = { region: REGION, sizeBytes: 123, gcSafePoint: 45n, closedWrites, feedGaps };
   const bytes = encodeSnapshotData(value);
   assert.equal(decodeSnapshotData(bytes), { ok: true, value });
   // Field 4, version 2: what TiKV writes.
