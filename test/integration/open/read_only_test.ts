@@ -10,13 +10,14 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { hashBytes } from "../../../src/base/index.js";
+import { EMPTY_BYTES, hashBytes } from "../../../src/base/index.js";
 import { registerCtl } from "../../../src/cli/ctl/command.js";
 import { READING } from "../../../src/cli/directory/reading.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
+import { putGap } from "../../../src/store/mvcc/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
-import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
+import { bindingOfEnvironment, bindingPresent, openDiskEngine } from "../../support/engine/harness.js";
 import { eventually } from "../../support/eventually.js";
 import { UserProgram } from "../../support/open/program.js";
 import { MAIN, Rutile } from "../../support/process/rutile.js";
@@ -141,6 +142,25 @@ for (const writer of ["rocksdb", "librocksdb"] as const) {
     });
   });
 }
+
+each("a range deletion that a crash has interrupted ends only the first watch of a reader", async () => {
+  const dir = await filled();
+  const engine = await openDiskEngine(binding, join(dir, "store", "db"));
+  const batch = engine.newWriteBatch();
+  putGap(batch, { isOpen: true, ts: 1n, keys: { start: EMPTY_BYTES, end: EMPTY_BYTES } });
+  await engine.write(batch, { sync: true });
+  await engine.close();
+  const before = imageOf(dir);
+  await using(dir, READER, async (db) => {
+    assert.is((await failure(db.watch("a").next())).code, "RUTILE:Client:WatchTooOld");
+    const watch = db.text.watch("a", { initial: true });
+    assert.is((await watch.next()).value?.value, "1");
+    const nowTs = await db.timestamp();
+    await eventually("the watch advances", () => (watch.checkpoint ?? 0n) >= nowTs);
+    await watch.return();
+  });
+  assert.equal(imageOf(dir), before);
+});
 
 each("neither option creates a store", async () => {
   const [missing, empty] = [newDir(), tmpDir("empty")];

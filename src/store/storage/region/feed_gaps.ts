@@ -117,8 +117,7 @@ export class FeedGaps {
 
   /** Stores a gap on this store alone. */
   async store(gap: FeedGap, replaced: readonly FeedGap[] = []): Promise<void> {
-    const { engine } = this.deps;
-    if (!this.isStopped && !engine.isReadOnly) await engine.write(this.batchOf(gap, replaced), { sync: false });
+    if (!this.isStopped) await this.deps.engine.write(this.batchOf(gap, replaced), { sync: false });
   }
 
   /** Closes an applied gap that a crash or a change of leader has left open. */
