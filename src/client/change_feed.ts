@@ -14,8 +14,11 @@ export interface LoggedChange extends Pick<FeedChange, "expiresTs" | "value"> {
 }
 
 export interface LogFeed {
-  /** The value of each change that is taken from this watch is the result of `pack` for one run of changes. */
-  watch(range: KeyRange<Uint8Array>, since: bigint, bufferBytes: number): LogWatch;
+  /**
+   * The value of each change that is taken from this watch is the result of `pack` for one run of changes. Without
+   * `since`, the watch begins now.
+   */
+  watch(range: KeyRange<Uint8Array>, since: bigint | undefined, bufferBytes: number): LogWatch;
 }
 
 /** Returns the feed of the keys that `client` watches. Raw keys need API V2. */

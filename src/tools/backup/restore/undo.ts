@@ -5,10 +5,16 @@
  */
 
 import { createHash } from "node:crypto";
-import { equalBytes, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
+import { EMPTY_BYTES, equalBytes, MIB, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
 import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError, type Snapshot } from "../../../client/index.js";
-import { type CarriedJob, connectTool, scanWithExpiry } from "../../../client/internal.js";
+import {
+  type CarriedJob,
+  type ClientConfig,
+  connectTool,
+  logFeedOf,
+  scanWithExpiry,
+} from "../../../client/internal.js";
 import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
 import type { GcBarrier } from "../../../pd_client/index.js";
 import {
@@ -221,11 +227,13 @@ async function targetOf(order: UndoOrder, barriers: readonly GcBarrier[]): Promi
 
 /**
  * A store assigns prefetched timestamps to raw writes, so those of an undo could precede the point in time that reverts
- * it. Starting a watch makes each store of the range fetch new timestamps.
+ * it. Starting a watch makes each store of the range fetch new timestamps. It is the watch of a log, which no
+ * range deletion ends.
  */
-async function renewStamps(access: Access, part: Part, { ranges }: RangeSet): Promise<void> {
-  const client = await connectTool(configOf(access, part));
-  await Promise.all(ranges.map((range) => client.watch(range).ready)).finally(() => client.close());
+export async function renewStamps(config: ClientConfig, { ranges }: RangeSet): Promise<void> {
+  const client = await connectTool(config);
+  const feed = logFeedOf(client, () => EMPTY_BYTES);
+  await Promise.all(ranges.map((range) => feed.watch(range, undefined, MIB).ready)).finally(() => client.close());
 }
 
 /**
@@ -274,7 +282,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     }
     const barrier = `${barrierPrefix(order)}${at}-${before}`;
     await patiently(() => pd.setGcBarrier(barrier, point === undefined ? at : before, RESUME_SECONDS));
-    if (!isTxn && isLogged) await renewStamps(access, part, order.keys);
+    if (!isTxn && isLogged) await renewStamps(configOf(access, part), order.keys);
     order.onBegin(at, isTxn || isLogged ? before : undefined);
     const found = await changingPart(access, part, (bulk) => {
       const writer = { ...bulk, most: { ...bulk.most, pairs: KEYS_AT_ONCE } };

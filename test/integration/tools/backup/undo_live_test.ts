@@ -12,7 +12,7 @@ import { connect } from "../../../../src/client/index.js";
 import { encodeJob, idOf, QueueLayout } from "../../../../src/client/queue/layout.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import type { NamedChange } from "../../../../src/tools/backup/restore/past.js";
-import { pairSourceOf } from "../../../../src/tools/backup/restore/undo.js";
+import { pairSourceOf, renewStamps } from "../../../../src/tools/backup/restore/undo.js";
 import { putQueuesBack, takeJobsAway } from "../../../../src/tools/backup/restore/undo_jobs.js";
 import { type KeyChange, RangeSet } from "../../../../src/tools/import_export/index.js";
 import { backedUp, type Config, done, pairsOf, reaches } from "../../../support/backup/moments.js";
@@ -21,6 +21,7 @@ import { KEY_MODES } from "../../../support/key_modes.js";
 import { SMALL } from "../../../support/open/owner.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
 import { tmpDir } from "../../../support/tmp.js";
+import { startTxnCluster } from "../../../support/txn/cluster.js";
 
 type Ctl = (...args: string[]) => Promise<string>;
 
@@ -340,6 +341,23 @@ test("the printed moment undoes an undo --from, in a keyspace, with a key, and o
   } finally {
     await Promise.all([db.close(), raw.close()]);
     await node.stop();
+  }
+});
+
+test("concurrent range deletions do not keep an undo from renewing the timestamps of raw writes", async () => {
+  const { cluster, stop } = await startTxnCluster({ config: KEY_MODES.V2 });
+  const config = { pdEndpoints: cluster.pdEndpoints };
+  const raw = await connect(config);
+  let isDone = false;
+  const deleting = Array.from({ length: 4 }, async () => {
+    while (!isDone) await raw.deleteRange({ prefix: "deleted/" });
+  });
+  try {
+    for (let round = 0; round < 5; round++) await renewStamps(config, new RangeSet([{}]));
+  } finally {
+    isDone = true;
+    await Promise.all(deleting).finally(() => raw.close());
+    await stop();
   }
 });
 
