@@ -1,10 +1,11 @@
 /**
- * Pauses the queues to which an undo or an import writes, so that no job starts before the last one is written. A pause
- * is a lease of its queue (src/client/queue/README.md), so it expires if the command dies or fails. Nothing is read.
+ * Pauses the queues to which an undo, an import or the restore of a range writes, so that no job starts before the last
+ * one is written. A pause is a lease of its queue (src/client/queue/README.md), so it expires if the command dies or
+ * fails. Nothing is read.
  */
 import { hash } from "node:crypto";
 import { assert, latin1, MIB, RecentMap, ToolError } from "../../base/index.js";
-import { raiseAssertion, Serial, sleep, startTimer, type Timer } from "../../base/timers/index.js";
+import { poll, raiseAssertion, Serial, startTimer, type Timer } from "../../base/timers/index.js";
 import { choicesEndMs, msOf, type PauseChange, pauseChange, queueRecordOf } from "../../client/internal.js";
 import { decodeArrayKey, encodeArrayKey } from "../../format/codec/index.js";
 import { ImportQueue } from "./import_queue.js";
@@ -16,6 +17,8 @@ const LIFE_MS = 30_000;
 /** Pauses last longer the more there are, which keeps the renewals below 1,500 a second. */
 const LIFE_MS_PER_QUEUE = 2;
 const RENEWALS_PER_LIFE = 3;
+/** PD's time may stand still, as under a test clock. Then the notification of a pause has this long to end choices. */
+const CHOICES_PACE = { pauseMs: 50, limitMs: 3000 };
 const NAMES_MEMORY_BYTES = 4 * MIB;
 /** A queue that has been forgotten is listed again, which only repeats its writes. */
 const KNOWN_QUEUES_MAX = 4096;
@@ -77,7 +80,8 @@ export class QueuePauses {
     const storedMs = await this.serial.run(() => this.store(end > 2 * this.pausedEnd ? 0 : this.pausedEnd, end));
     // A worker may have chosen a job before the pause, and would claim it as soon as its key is written again.
     const safeMs = choicesEndMs(storedMs);
-    for (let nowMs = storedMs; nowMs < safeMs; nowMs = await this.nowMs()) await sleep(safeMs - nowMs);
+    const isSafe = (nowMs: number): boolean => nowMs >= safeMs;
+    await poll(CHOICES_PACE, () => this.nowMs(), isSafe);
   }
 
   private get lifeMs(): number {

@@ -1,4 +1,4 @@
-/** Workers obey the pause under which an undo or an import writes jobs. */
+/** Workers obey the pause under which an undo, an import or a restore writes jobs. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -15,6 +15,7 @@ import { type KeyChange, QueuePauses, txnChangeWriter } from "../../../src/tools
 import type { PausePlan } from "../../../src/tools/import_export/queue_pauses.js";
 import { SpillingList, SpillingPages } from "../../../src/tools/import_export/spilling.js";
 import { done } from "../../support/backup/moments.js";
+import { Shop } from "../../support/backup/shop.js";
 import { eventually } from "../../support/eventually.js";
 import { SMALL } from "../../support/open/owner.js";
 import { MAIN } from "../../support/process/rutile.js";
@@ -43,7 +44,7 @@ function jobOf(queue: string): KeyChange {
 
 const leasesOf = (db: Client, queue: string): Promise<number> => db.count({ prefix: [queue, "lease"] });
 
-for (const tool of ["undo", "import"]) {
+for (const tool of ["undo", "import", "restore"]) {
   for (const isKilled of [false, true]) {
     test(`${tool}${isKilled ? ", killed and run again" : ""}: no job starts before the last one is written`, () =>
       withStore(async (db, dir) => {
@@ -56,8 +57,9 @@ for (const tool of ["undo", "import"]) {
         const [lastJob] = await db.scan({ prefix: ["z", "waiting"] }).toArray();
         assert.ok(lastJob);
         const file = join(dir, "..", "all.bin");
-        await done("--data-dir", dir, "export", file);
+        await done("--data-dir", dir, tool === "restore" ? "backup" : "export", file);
         const order = tool === "undo" ? ["--at", `${await db.timestamp()}`, "--yes"] : [file];
+        if (tool === "restore") order.push("--start", '["a"]', "--force");
         const command = ["--data-dir", dir, tool, ...order];
         await Promise.all([first, more, last].map((queue) => queue.clear()));
 
@@ -85,6 +87,33 @@ for (const tool of ["undo", "import"]) {
       }));
   }
 }
+
+test("an open worker runs just the jobs that waited or ran at the time to which a range is restored", async () => {
+  const shop = new Shop();
+  const queueOf = (db: Client) => db.json.queue<string>(["shop", "mail"]);
+  await shop.with(async (db) => {
+    const queue = queueOf(db);
+    await shop.mark(db, "begun", "1");
+    for (const name of ["done", "running", "waiting"]) await queue.add(name);
+    await db.put(["shop", "zone"], "1");
+    let finish: (() => void) | undefined;
+    const worker = queue.work(({ value }) => value !== "running" || new Promise<void>((resolve) => (finish = resolve)));
+    await eventually("the second job runs", () => finish !== undefined);
+    const at = await shop.mark(db, "marked", "1");
+    finish?.();
+    await worker.close();
+
+    await withStore(async (live, dir) => {
+      const seen: unknown[] = [];
+      queueOf(live).work(async ({ value }) => seen.push([value, await live.text.get(["shop", "zone"])]));
+      await queueOf(live).add("own");
+      await eventually("the worker is idle", async () => (await live.count({ prefix: ["shop"] })) === 0);
+      await done("--data-dir", dir, "restore", shop.target, "--at", `${at}`, "--prefix", '["shop"]');
+      await eventually("only the record is left", async () => (await live.count({ prefix: ["shop"] })) === 1);
+      assert.equal(seen.map(String), ["own,", "running,1", "waiting,1"]);
+    });
+  });
+});
 
 test("a pause, as the fixture has it, stops jobs and schedules, but not adds", () =>
   withStore(async (db) => {
@@ -129,6 +158,29 @@ test("a worker does not claim a job that it chose before the pause", () =>
     });
     await eventually("the second job runs", () => runs === 2);
   }));
+
+test("while PD's time stands still, a pause begins all the same, and ends the choices of a worker", async () => {
+  const nowMs = Date.now();
+  const db = await open(":memory:", { config: SMALL, clock: () => nowMs });
+  const queue = db.json.queue<number>("a");
+  let [runs, finish] = [0, (): void => {}];
+  try {
+    await Promise.all([queue.add(1), queue.add(2)]);
+    queue.work(() => ++runs > 1 || new Promise<void>((resolve) => (finish = resolve)));
+    await eventually("the first job runs", () => runs === 1);
+    await QueuePauses.during(planOf(db), async (pauses) => {
+      pauses.add(jobOf("a"));
+      await pauses.begin();
+      finish();
+      await sleep(QUIET_MS);
+      assert.is(runs, 1);
+    });
+    await eventually("the second job runs", () => runs === 2);
+  } finally {
+    finish();
+    await db.close();
+  }
+});
 
 for (const isBusy of [false, true]) {
   test(`${isBusy ? "a busy" : "an idle"} worker finds the jobs of a pause that a worker of 0.7.0 has deleted`, () =>

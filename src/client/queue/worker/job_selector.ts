@@ -110,6 +110,8 @@ export class JobSelector {
 
   /** Call it before a transaction begins: an older snapshot would lack the job, and raise the floor past it. */
   lowerFloor(): void {
+    // This may announce a pause, which cannot wait for choices to end while PD's time stands still.
+    if (this.#notified && equalBytes(this.#notified, this.#layout.waiting.start)) this.forget();
     this.#floor = lower(this.#floor, this.#notified);
     this.#notified = undefined;
   }

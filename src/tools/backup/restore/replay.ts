@@ -4,6 +4,7 @@ import { ImportQueue, type KeyChange, type ProgressLine } from "../../import_exp
 import { type Part, partName } from "../snapshot/manifest.js";
 import { type Access, changingPart } from "../snapshot/parts.js";
 import { eachLogged, type RestorePoint } from "./point.js";
+import type { HoldsBack } from "./range_queues.js";
 import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 
 /** Of this many bytes of changes, only the last one of each key is written. Two such rounds are in memory. */
@@ -61,9 +62,10 @@ export function replay(
   point: RestorePoint,
   selection: KeySelection | undefined,
   progress: ProgressLine,
+  holdsBack: HoldsBack,
 ): Promise<number> {
   const writers = new PartWriters(access);
-  return writeRounds(writers, point, selection, progress).finally(() => writers.close());
+  return writeRounds(writers, point, selection, progress, holdsBack).finally(() => writers.close());
 }
 
 async function writeRounds(
@@ -71,6 +73,7 @@ async function writeRounds(
   point: RestorePoint,
   selection: KeySelection | undefined,
   progress: ProgressLine,
+  holdsBack: HoldsBack,
 ): Promise<number> {
   let round: Round = new Map();
   let writing = Promise.resolve();
@@ -92,7 +95,7 @@ async function writeRounds(
       roundBytes += bytes + CHANGE_OVERHEAD_BYTES;
       seen.bytes += bytes;
       if (!isSelected(selection, change.key)) continue;
-      newest.set(latin1(change.key), change);
+      if (!holdsBack(part, change)) newest.set(latin1(change.key), change);
       count++;
     }
     if (newest.size > 0) round.set(partName(part), { part, newest });

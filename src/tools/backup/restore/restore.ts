@@ -23,6 +23,7 @@ import { type Access, accessTo, partsOf, readingPart, writingPart } from "../sna
 import { checkKeyspaces, keyspacesOf, restoreKeyspaces, restorePdState } from "../snapshot/pd_state.js";
 import { saveOrigin } from "./origin.js";
 import type { RestorePoint } from "./point.js";
+import { type HoldsBack, withQueuesLast } from "./range_queues.js";
 import { replay } from "./replay.js";
 import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 
@@ -84,10 +85,11 @@ export async function restore(point: RestorePoint, session: Session, options: Re
     await restoreKeyspaces(pd, manifest.pd);
   }
   const files: BackupFile[] = [];
-  for (const file of manifest.files) {
-    if (selectsPart(point, selection, file)) files.push(await restoreFile(access, point, file, session, options));
-  }
-  const changes = await replay(access, point, selection, progress);
+  const changes = await withQueuesLast(access, point, selection, async (holdsBack) => {
+    for (const file of manifest.files.filter((it) => selectsPart(point, selection, it)))
+      files.push(await restoreFile(access, point, file, session, options, holdsBack));
+    return replay(access, point, selection, progress, holdsBack);
+  });
   if (beginsHistory) await noteRestore(pd);
   if (selection !== undefined) return { files, changes };
   for (const problem of await restorePdState(pd, manifest.pd)) note(`not restored: ${problem}`);
@@ -125,6 +127,7 @@ async function restoreFile(
   file: BackupFile,
   { progress }: Session,
   { note, selection }: RestoreOptions,
+  holdsBack: HoldsBack,
 ): Promise<BackupFile> {
   const input = await base.input(file.name);
   if (input === undefined) throw new ToolError(`${file.name} was removed during the restore`);
@@ -135,7 +138,14 @@ async function restoreFile(
       input,
       format: "binary",
       identity: undefined,
-      writer,
+      writer: {
+        most: writer.most,
+        get expired() {
+          return writer.expired;
+        },
+        // Not in `prepare`, so that the totals include what is held back.
+        write: (pairs) => writer.write(pairs.filter((pair) => !holdsBack(file, pair))),
+      },
       prepare: (pairs) => {
         hasClientKeys ||= file.kind === "etcd" && pairs.some((pair) => !isPdsOwn(pair));
         return pairs.filter(({ key }) => isSelected(selection, key));
