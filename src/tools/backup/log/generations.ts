@@ -72,9 +72,15 @@ export function isMarkedNew(place: BackupLocation): Promise<boolean> {
   return place.isMounted([NEW_FILE]);
 }
 
-/** Returns whether a target has remains of a backup, or is marked as new. Otherwise its volume may be missing. */
-export function isPresent(place: BackupLocation): Promise<boolean> {
-  return place.isMounted([NAME, FOLDER, "log", "bases", NEW_FILE]);
+/**
+ * Returns whether a target has remains of a backup, or is marked as new. Otherwise its volume may be missing. Bases do
+ * not count: one that is under way when the volume goes creates its folders again.
+ */
+export async function isPresent(place: BackupLocation): Promise<boolean> {
+  if (await isMarkedNew(place)) return true;
+  for (const number of [1, ...(await laterNumbers(place))])
+    if (await filesOf(place, number).place.isMounted([NAME, "log"])) return true;
+  return false;
 }
 
 /** Returns the shell command that marks a folder as new. */

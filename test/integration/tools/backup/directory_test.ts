@@ -273,9 +273,11 @@ test("a mount point without its volume stays a fault, and gets a backup only whe
     await shop.mark(db, "c", "3");
     assert.is((await spansOf(shop.target)).length, 1, "the log has no gap");
     unmount();
+    // A base that is under way creates its folder again.
+    mkdirSync(join(shop.target, "bases"));
     await db.put("d", "4");
     const fault = await faultOf(db);
-    assert.equal(readdirSync(shop.target), []);
+    assert.equal(readdirSync(shop.target), ["bases"]);
     execSync(`${fault.split("`")[1]}`);
     await shop.mark(db, "e", "5");
   });
