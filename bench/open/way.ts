@@ -24,6 +24,8 @@ interface Row {
   readonly call: string;
   /** The function that reaches a server; without it, the program opens a directory. */
   readonly connect?: "connect" | "open";
+  /** The program opens ":memory:". On a directory, the machine's speed decides how often the cache misses hot keys. */
+  readonly isInMemory?: boolean;
 }
 
 export const ROWS: Readonly<Record<string, Row>> = {
@@ -35,6 +37,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
       await txn.put("a", b);
       await txn.put("b", a);
     })`,
+    isInMemory: true,
   },
   server_raw_put: { call: PUT, connect: "connect" },
   server_put: { call: PUT, connect: "open" },
@@ -55,12 +58,13 @@ function callsIn(folder: string): Tally {
   return calls;
 }
 
-async function countsOf({ call, connect }: Row, times: number): Promise<Tally> {
+async function countsOf({ call, connect, isInMemory }: Row, times: number): Promise<Tally> {
   const counted = { NODE_V8_COVERAGE: tmpDir("coverage") };
   const server = connect && (await startRutile({ env: counted, config: 'engine.binding = "rocksdb"' }));
-  const start = server
-    ? `${connect}("${server.ready.pd}")`
-    : `open(${JSON.stringify(tmpDir("way"))}, { config: { "engine.binding": "rocksdb" } })`;
+  const own = isInMemory
+    ? '":memory:"'
+    : `${JSON.stringify(tmpDir("way"))}, { config: { "engine.binding": "rocksdb" } }`;
+  const start = server ? `${connect}("${server.ready.pd}")` : `open(${own})`;
   const program = `const { connect, open } = await import("${ENTRY}");
     const db = await ${start};
     await db.put("a", "1");
@@ -93,7 +97,16 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
       functions: passed.length,
     };
     for (const [what, count] of Object.entries(counts))
-      reports.push(figure(`${name}: ${what}`, "bundled engine", [Math.round(count)], "-", "each", "lower"));
+      reports.push(
+        figure(
+          `${name}: ${what}`,
+          row.isInMemory ? ":memory:" : "bundled engine",
+          [Math.round(count)],
+          "-",
+          "each",
+          "lower",
+        ),
+      );
   }
   return reports;
 }

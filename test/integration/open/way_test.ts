@@ -11,8 +11,7 @@ import { run } from "../../../bench/open/way.js";
 const COUNTS = {
   "open_get: calls outside Node": 635,
   "open_put: calls outside Node": 1855,
-  // Its calls vary by a third from run to run, so its different functions stand for them.
-  "open_transaction: functions": 1275,
+  "open_transaction: calls outside Node": 3130,
   "server_raw_put: calls outside Node": 1505,
   "server_put: calls outside Node": 2295,
 };
