@@ -5,8 +5,9 @@
  * data, or has been resolved without the write, has a checkpoint below the record.
  * Invariant: no watch is resolved while a gap that it has met is open. Closing the gap ends the watch.
  */
-import { type KeyRange, type Logger, rethrowAssertion } from "../../../base/index.js";
+import { type KeyRange, type Logger, MINUTE_MS, rethrowAssertion } from "../../../base/index.js";
 import type { Engine, Snapshot, WriteBatch } from "../../../engine/index.js";
+import { composeTs } from "../../../format/codec/index.js";
 import { NO_TIMESTAMP } from "../../../format/region/index.js";
 import { type FeedGap, gapBound, gapKey, isMissed, joinGaps, keysMeet, putGap, storedGaps } from "../../mvcc/index.js";
 import type { PdPort, ReadDelegate } from "../../raftstore/index.js";
@@ -40,6 +41,8 @@ export interface GapPlace {
 const CLOSING_TRIES = 3;
 /** Records that GC deletes in one write. */
 const PRUNED_AT_ONCE = 512;
+/** An open record has the time before its write. A watch that begins during the write needs it too. */
+const WRITE_TS_MAX = composeTs(BigInt(10 * MINUTE_MS), 0n);
 
 function reading<T>(engine: Engine, read: (snapshot: Snapshot) => T): T {
   const snapshot = engine.snapshot();
@@ -53,10 +56,12 @@ function reading<T>(engine: Engine, read: (snapshot: Snapshot) => T): T {
 /** Deletes the records that no watch can need, because it cannot begin below `safePoint`. */
 export async function pruneGaps(engine: Engine, safePoint: bigint, isStopped: () => boolean): Promise<void> {
   for (const isOpen of [false, true]) {
+    const belowTs = isOpen ? safePoint - WRITE_TS_MAX : safePoint;
+    if (belowTs <= 0n) continue;
     for (let from = gapBound(isOpen, 0n); !isStopped(); ) {
       const batch = engine.newWriteBatch();
       reading(engine, (snapshot) => {
-        for (const gap of storedGaps(snapshot, from, gapBound(isOpen, safePoint))) {
+        for (const gap of storedGaps(snapshot, from, gapBound(isOpen, belowTs))) {
           from = gapKey(gap);
           batch.delete("raft", from);
           if (batch.count === PRUNED_AT_ONCE) break;

@@ -208,8 +208,11 @@ test("a Raft snapshot carries few records, which cover all gaps of its Region, a
     await pruneGaps(engine, 1200n, () => false);
     assert.equal(
       gapsOf(rig).map(({ ts }) => ts),
-      [1200n],
+      [1200n, 6n],
+      "the write of the open record may have ended after the safe point",
     );
+    await pruneGaps(engine, 3_600_000n << 18n, () => false);
+    assert.equal(gapsOf(rig), []);
   }));
 
 test("the records of the fixture feed_gaps keep their meaning", () =>
