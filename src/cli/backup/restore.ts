@@ -244,7 +244,10 @@ async function tellingState<T>(
   }
 }
 
-/** Awaits `begin` between the checks and the first key. Returns what prints the report. */
+/**
+ * Awaits `begin` between the checks and the first key. Returns a function that prints the report. That function
+ * also throws if a pause has expired, because such a restore is complete and must not be called unfinished.
+ */
 function write(
   { context, request: { selection } }: Run,
   point: RestorePoint,
@@ -254,7 +257,7 @@ function write(
   return withSession(context, async (session) => {
     const note = noteBeside(context, session);
     const beforeWrite = () => begin(session);
-    const { changes, files } = await restore(point, session, {
+    const { changes, files, lapse } = await restore(point, session, {
       force,
       note,
       selection,
@@ -264,9 +267,9 @@ function write(
     return () => {
       reportFiles(context, { ...point.manifest, files });
       for (const text of point.notes) note(text);
-      if (point.log === undefined) return;
       const time = pointInTimeText(BigInt(point.manifest.timestamp));
-      context.printBelow(`Restored to ${time}. Changes after this base: ${changes}.`);
+      if (point.log !== undefined) context.printBelow(`Restored to ${time}. Changes after this base: ${changes}.`);
+      if (lapse !== undefined) throw lapse;
     };
   });
 }

@@ -33,6 +33,12 @@ export interface PausePlan {
   readonly lifeMs?: number;
 }
 
+export interface PausedOutcome<T> {
+  readonly result: T;
+  /** Set if a pause had expired before the work was complete. */
+  readonly lapse?: ToolError | undefined;
+}
+
 export class QueuePauses {
   private readonly stamp: string;
   private readonly known = new RecentMap<string, true>(KNOWN_QUEUES_MAX);
@@ -52,11 +58,17 @@ export class QueuePauses {
 
   /** Runs `work`, and ends its pauses if it succeeds. Then throws ToolError if one of them had expired meanwhile. */
   static async during<T>(plan: PausePlan, work: (pauses: QueuePauses) => Promise<T>): Promise<T> {
+    const { lapse, result } = await QueuePauses.outcomeOf(plan, work);
+    if (lapse !== undefined) throw lapse;
+    return result;
+  }
+
+  /** As during(), for a command that has steps left before it reports an expired pause. */
+  static async outcomeOf<T>(plan: PausePlan, work: (pauses: QueuePauses) => Promise<T>): Promise<PausedOutcome<T>> {
     const pauses = new QueuePauses(plan);
     try {
       const result = await work(pauses).finally(() => pauses.stopRenewing());
-      await pauses.end();
-      return result;
+      return { result, lapse: await pauses.end() };
     } finally {
       pauses.names.close();
     }
@@ -118,13 +130,13 @@ export class QueuePauses {
     return this.serial.settled();
   }
 
-  private async end(): Promise<void> {
-    if (this.pausedEnd === 0) return;
+  private async end(): Promise<ToolError | undefined> {
+    if (this.pausedEnd === 0) return undefined;
     this.hasLapsed ||= (await this.nowMs()) >= this.untilMs;
     await this.write(0, this.pausedEnd, undefined);
-    if (!this.hasLapsed) return;
+    if (!this.hasLapsed) return undefined;
     const cause = "the pause of the queues expired because the command or the cluster stalled";
-    throw new ToolError(`${cause}, so jobs may have started before everything was written; ${this.plan.advice}`);
+    return new ToolError(`${cause}, so jobs may have started before everything was written; ${this.plan.advice}`);
   }
 
   private async write(start: number, end: number, untilMs: number | undefined): Promise<void> {

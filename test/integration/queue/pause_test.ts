@@ -9,16 +9,17 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { encodeJob, idOf, QueueLayout } from "../../../src/client/queue/layout.js";
 import { isSurelyOfQueue } from "../../../src/client/records/recognize.js";
-import { encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
+import { composeTs, encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
 import { type Client, open } from "../../../src/open/index.js";
 import { type KeyChange, QueuePauses, txnChangeWriter } from "../../../src/tools/import_export/index.js";
 import type { PausePlan } from "../../../src/tools/import_export/queue_pauses.js";
 import { SpillingList, SpillingPages } from "../../../src/tools/import_export/spilling.js";
-import { done } from "../../support/backup/moments.js";
+import { done, refused } from "../../support/backup/moments.js";
 import { Shop } from "../../support/backup/shop.js";
 import { eventually } from "../../support/eventually.js";
 import { SMALL } from "../../support/open/owner.js";
 import { MAIN } from "../../support/process/rutile.js";
+import { startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
 
 /** Long enough for a worker that ignores a pause to start a job. */
@@ -113,6 +114,60 @@ test("an open worker runs just the jobs that waited or ran at the time to which 
       assert.equal(seen.map(String), ["own,", "running,1", "waiting,1"]);
     });
   });
+});
+
+test("a forced restore of a range deletes the jobs and schedules that the log deletes", async () => {
+  const shop = new Shop();
+  const queueOf = (db: Client) => db.json.queue<string>(["shop", "mail"]);
+  await shop.with(async (db) => {
+    const queue = queueOf(db);
+    await shop.mark(db, "begun", "1");
+    await queue.add("cancelled", { key: "k" });
+    await queue.schedule("daily", { cron: "0 0 * * *" }, "report");
+    const early = await shop.mark(db, "marked", "1");
+    await queue.cancel({ key: "k" });
+    await queue.unschedule("daily");
+    const late = await shop.mark(db, "marked", "2");
+
+    await withStore(async (live, dir) => {
+      const command = ["--data-dir", dir, "restore", shop.target, "--prefix", '["shop"]', "--force"];
+      await done(...command, "--at", `${early}`);
+      assert.is(await live.count({ prefix: ["shop"] }), 3);
+      await done(...command, "--at", `${late}`);
+      assert.is(await live.count({ prefix: ["shop"] }), 0);
+    });
+  });
+});
+
+test("the restore of a range is complete although its pause has expired, and says so", async () => {
+  const { ready, stop } = await startRutile({
+    config: `[storage]\nreserve-space = "${SMALL["storage.reserve-space"]}"`,
+  });
+  try {
+    const db = await open(`rutile://${ready.pd}`, { internalKeys: true });
+    try {
+      const [queue, folder] = [db.json.queue("a"), join(tmpDir("pause"), "backup")];
+      await queue.add(1);
+      const [job] = await db.scan({ prefix: ["a", "waiting"] }).toArray();
+      assert.ok(job);
+      await done("--pd", ready.pd, "backup", folder);
+      await queue.clear();
+      // The restore cannot end before PD's time has passed its pause.
+      const holder = await db.begin({ pessimistic: true });
+      await holder.lockKeys([job.key]);
+      const said = refused("--pd", ready.pd, "restore", folder, "--prefix", '["a"]');
+      await eventually("the queue is paused", async () => (await leasesOf(db, "a")) === 1);
+      const body = JSON.stringify({ tso: `${(await db.timestamp()) + composeTs(60_000n, 0n)}` });
+      assert.ok((await fetch(`http://${ready.pd}/pd/api/v1/admin/reset-ts`, { method: "POST", body })).ok);
+      await holder.rollback();
+      assert.match(await said, /the pause of the queues expired .*; the restore is complete, [^;]*$/);
+      assert.equal([(await queue.counts()).waiting, await leasesOf(db, "a")], [1, 0]);
+    } finally {
+      await db.close();
+    }
+  } finally {
+    await stop();
+  }
 });
 
 test("a pause, as the fixture has it, stops jobs and schedules, but not adds", () =>

@@ -50,6 +50,8 @@ export interface Restored {
   readonly files: readonly BackupFile[];
   /** Of the log. */
   readonly changes: number;
+  /** Set if the pause of a range's queues had expired. The restore is complete all the same. */
+  readonly lapse?: ToolError | undefined;
 }
 
 /** Throws ToolError unless the stores keep keys as those of the backup did. */
@@ -85,13 +87,13 @@ export async function restore(point: RestorePoint, session: Session, options: Re
     await restoreKeyspaces(pd, manifest.pd);
   }
   const files: BackupFile[] = [];
-  const changes = await withQueuesLast(access, point, selection, async (holdsBack) => {
+  const { lapse, result: changes } = await withQueuesLast(access, point, selection, async (holdsBack) => {
     for (const file of manifest.files.filter((it) => selectsPart(point, selection, it)))
       files.push(await restoreFile(access, point, file, session, options, holdsBack));
     return replay(access, point, selection, progress, holdsBack);
   });
   if (beginsHistory) await noteRestore(pd);
-  if (selection !== undefined) return { files, changes };
+  if (selection !== undefined) return { files, changes, lapse };
   for (const problem of await restorePdState(pd, manifest.pd)) note(`not restored: ${problem}`);
   if (point.source !== undefined)
     await saveOrigin(pd, {
