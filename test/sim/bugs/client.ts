@@ -6,7 +6,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
     name: "delete_range_without_limit",
     what: "deleteRange ignores its limit",
     file: "src/client/raw/ranges.ts",
-    edits: [{ find: "!Number.isFinite(limit) && (await", replace: "(await" }],
+    edits: [{ find: "isWhole(range, limit) && (await", replace: "(await" }],
   },
   {
     name: "increment_moves_expiry",
