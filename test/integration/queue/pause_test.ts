@@ -139,6 +139,38 @@ test("a forced restore of a range deletes the jobs and schedules that the log de
   });
 });
 
+test("a forced restore deletes a requeued job that has ended, and a record like a lease, but no worker's lease", async () => {
+  const shop = new Shop();
+  const record = ["shop", "car", "lease", "0123456789abcdef"];
+  await shop.with(async (db) => {
+    const queue = db.json.queue<string>(["shop", "mail"]);
+    await shop.mark(db, "begun", "1");
+    await queue.add("running");
+    await db.put(record, "Ann");
+    let finish: (() => void) | undefined;
+    const worker = queue.work(() => new Promise<void>((resolve) => (finish = resolve)));
+    await eventually("the job runs", () => finish !== undefined);
+    const early = await shop.mark(db, "marked", "1");
+    finish?.();
+    await worker.close();
+    await db.delete(record);
+    const late = await shop.mark(db, "marked", "2");
+
+    await withStore(async (live, dir) => {
+      const command = ["--data-dir", dir, "restore", shop.target, "--prefix", '["shop"]', "--force"];
+      await done(...command, "--at", `${early}`);
+      assert.equal([await live.count({ prefix: ["shop"] }), await live.text.get(record)], [2, "Ann"]);
+      const [job] = await live.scan({ prefix: ["shop", "mail", "waiting"] }).toArray();
+      assert.ok(job);
+      // The place of a requeued job begins with its worker.
+      const lease = ["shop", "mail", "lease", `${job.key.at(-1)}`.slice(0, 16)];
+      await live.put(lease, "renewed");
+      await done(...command, "--at", `${late}`);
+      assert.equal([await live.count({ prefix: ["shop"] }), await live.text.get(lease)], [1, "renewed"]);
+    });
+  });
+});
+
 test("the restore of a range is complete although its pause has expired, and says so", async () => {
   const { ready, stop } = await startRutile({
     config: `[storage]\nreserve-space = "${SMALL["storage.reserve-space"]}"`,

@@ -2,9 +2,11 @@
  * The queues in a restored range. Workers may be running, so jobs and schedules are written last, under a pause, and
  * only as they were at the restore point: a worker would run a job of the base that the log deletes later.
  */
-import { nextKey, toHex } from "../../../base/index.js";
+import { latin1, nextKey, toHex } from "../../../base/index.js";
+import { queueRecordOf, requeuedKey } from "../../../client/internal.js";
 import { queueSectionOf } from "../../../format/codec/index.js";
 import {
+  deletionOf,
   ImportQueue,
   type KeyChange,
   type PausedOutcome,
@@ -19,20 +21,33 @@ import type { RestorePoint } from "./point.js";
 import { type KeySelection, selectsPart } from "./selection.js";
 import { JobTally, roleOf } from "./undo_jobs.js";
 
-/** Returns true for a selected pair or deletion that the caller must not write. */
-export type HoldsBack = (part: Part, change: Pick<KeyChange, "key" | "value">) => boolean;
+type Change = Pick<KeyChange, "key" | "value">;
 
-const isHeld = (key: Uint8Array): boolean => startsWork(key) || queueSectionOf(key) === "lease";
+/** Sees the selected changes in the order in which they were made. */
+export interface QueueFilter {
+  /** Returns true for a pair or deletion that the caller must not write. */
+  holdsBack(part: Part, change: Change): boolean;
+  /** Returns a deletion that the caller must write beside the change. */
+  implied(part: Part, change: Change): KeyChange | undefined;
+}
+
+const NO_FILTER: QueueFilter = { holdsBack: () => false, implied: () => undefined };
+
+/** A program's key may have the same shape, so the value must match too. */
+function isHeld({ key, value }: Change): boolean {
+  const hasShape = startsWork(key) || queueSectionOf(key) === "lease";
+  return hasShape && value !== undefined && queueRecordOf(key, value) !== undefined;
+}
 
 /** Runs `work`, which writes the selection, and then writes what it has held back. A whole cluster has no workers. */
 export async function withQueuesLast<T>(
   access: Access,
   point: RestorePoint,
   selection: KeySelection | undefined,
-  work: (holdsBack: HoldsBack) => Promise<T>,
+  work: (filter: QueueFilter) => Promise<T>,
 ): Promise<PausedOutcome<T>> {
   const part: Part = { kind: "txn", cf: "", keyspace: access.mode === "V2" ? (selection?.keyspace ?? "") : "" };
-  if (selection === undefined || !selectsPart(point, selection, part)) return { result: await work(() => false) };
+  if (selection === undefined || !selectsPart(point, selection, part)) return { result: await work(NO_FILTER) };
   const bounds = selection.keys.ranges.flatMap(({ end, start }) => [toHex(start), toHex(end)]);
   const command = `restore ${bounds.join()}`;
   const timestamp = (): Promise<bigint> => patiently(() => access.pd.getTimestamps(1));
@@ -40,21 +55,33 @@ export async function withQueuesLast<T>(
   return changingPart(access, part, (writer) =>
     QueuePauses.outcomeOf({ command, writer, timestamp, advice }, async (pauses) => {
       const held = new JobTally(selection.keys);
-      const result = await work(({ kind }, change) => {
-        if (kind !== "txn" || !isHeld(change.key)) return false;
-        // With --force, the range may still have a job that the log deletes. A lease may be that of a live worker.
-        if (change.value === undefined) return !startsWork(change.key);
-        pauses.add(change);
-        // A copy, because a view would keep a whole block of the backup.
-        held.cover({ start: new Uint8Array(change.key), end: nextKey(change.key) });
-        return true;
+      // One key for each worker of the backup. It may still be running, so the log must not delete its lease.
+      const leases = new Set<string>();
+      const result = await work({
+        holdsBack({ kind }, change) {
+          if (kind !== "txn") return false;
+          const { key, value } = change;
+          if (value === undefined) return leases.has(latin1(key));
+          if (!isHeld(change)) return false;
+          if (!startsWork(key)) leases.add(latin1(key));
+          pauses.add(change);
+          // A copy, because a view would keep a whole block of the backup.
+          held.cover({ start: new Uint8Array(key), end: nextKey(key) });
+          return true;
+        },
+        implied({ kind }, { key, value }) {
+          if (kind !== "txn" || value !== undefined || !startsWork(key)) return undefined;
+          // With --force, the range may have a job that an earlier restore has requeued.
+          const requeued = requeuedKey(key);
+          return requeued && selection.keys.has(requeued) ? deletionOf(requeued) : undefined;
+        },
       });
       const { span } = held;
       if (span === undefined) return result;
       await pauses.begin();
       const queue = new ImportQueue(writer);
       for await (const pair of pastPairs(point, part, span)) {
-        const role = isHeld(pair.key) ? roleOf(pair) : "stays";
+        const role = isHeld(pair) ? roleOf(pair) : "stays";
         if (role !== "stays") await queue.put(role ? { key: role.key, value: role.value, expiresTs: 0n } : pair);
       }
       await queue.end();
