@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import { encodeJob, idOf, QueueLayout } from "../../../src/client/queue/layout.js";
+import { encodeJob, encodeLease, idOf, QueueLayout, stampOf } from "../../../src/client/queue/layout.js";
 import { isSurelyOfQueue } from "../../../src/client/records/recognize.js";
 import { composeTs, encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
 import { type Client, open } from "../../../src/open/index.js";
@@ -98,7 +98,8 @@ test("an open worker runs just the jobs that waited or ran at the time to which 
     for (const name of ["done", "running", "waiting"]) await queue.add(name);
     await db.put(["shop", "zone"], "1");
     let finish: (() => void) | undefined;
-    const worker = queue.work(({ value }) => value !== "running" || new Promise<void>((resolve) => (finish = resolve)));
+    const hold = () => new Promise<void>((resolve) => (finish = resolve));
+    const worker = queue.work(({ value }) => value !== "running" || hold(), { leaseMs: 5000 });
     await eventually("the second job runs", () => finish !== undefined);
     const at = await shop.mark(db, "marked", "1");
     finish?.();
@@ -111,7 +112,7 @@ test("an open worker runs just the jobs that waited or ran at the time to which 
       await eventually("the worker is idle", async () => (await live.count({ prefix: ["shop"] })) === 0);
       await done("--data-dir", dir, "restore", shop.target, "--at", `${at}`, "--prefix", '["shop"]');
       await eventually("only the record is left", async () => (await live.count({ prefix: ["shop"] })) === 1);
-      assert.equal(seen.map(String), ["own,", "running,1", "waiting,1"]);
+      assert.equal(seen.map(String).sort(), ["own,", "running,1", "waiting,1"]);
     });
   });
 });
@@ -139,7 +140,7 @@ test("a forced restore of a range deletes the jobs and schedules that the log de
   });
 });
 
-test("a forced restore deletes a requeued job that has ended, and a record like a lease, but no worker's lease", async () => {
+test("a forced restore deletes a running job that has ended, and a record like a lease", async () => {
   const shop = new Shop();
   const record = ["shop", "car", "lease", "0123456789abcdef"];
   await shop.with(async (db) => {
@@ -159,14 +160,10 @@ test("a forced restore deletes a requeued job that has ended, and a record like 
     await withStore(async (live, dir) => {
       const command = ["--data-dir", dir, "restore", shop.target, "--prefix", '["shop"]', "--force"];
       await done(...command, "--at", `${early}`);
-      assert.equal([await live.count({ prefix: ["shop"] }), await live.text.get(record)], [2, "Ann"]);
-      const [job] = await live.scan({ prefix: ["shop", "mail", "waiting"] }).toArray();
-      assert.ok(job);
-      // The place of a requeued job begins with its worker.
-      const lease = ["shop", "mail", "lease", `${job.key.at(-1)}`.slice(0, 16)];
-      await live.put(lease, "renewed");
+      const active = await live.count({ prefix: ["shop", "mail", "active"] });
+      assert.equal([active, await live.text.get(record)], [1, "Ann"]);
       await done(...command, "--at", `${late}`);
-      assert.equal([await live.count({ prefix: ["shop"] }), await live.text.get(lease)], [1, "renewed"]);
+      assert.is(await live.count({ prefix: ["shop"] }), 0);
     });
   });
 });
@@ -225,6 +222,22 @@ test("a pause, as the fixture has it, stops jobs and schedules, but not adds", (
       const [stored] = await db.text.scan({ prefix: ["fresh"] }).toArray();
       assert.is(stored?.value.replace(/\d+/, "9000000000000"), pairs[0]?.[1]);
     });
+  }));
+
+test("a paused worker leaves an ended lease, whose jobs may be yet to come", () =>
+  withStore(async (db) => {
+    const [layout, worker, { value }] = [new QueueLayout(["a"]), stampOf(1n), jobOf("a")];
+    const seen: unknown[] = [];
+    await QueuePauses.during(planOf(db), async (pauses) => {
+      pauses.add(jobOf("a"));
+      await pauses.begin();
+      await db.put(layout.key("lease", worker), encodeLease({ worker, untilMs: 1, firstClaim: 0, process: undefined }));
+      db.json.queue("a").work(async (job) => seen.push(job.value));
+      await sleep(QUIET_MS);
+      assert.is(await leasesOf(db, "a"), 2);
+      await db.put(layout.key("active", worker, 0), value ?? "");
+    });
+    await eventually("the job is recovered", () => seen.length === 1);
   }));
 
 test("a worker does not claim a job that it chose before the pause", () =>

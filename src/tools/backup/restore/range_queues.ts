@@ -1,91 +1,38 @@
 /**
- * The queues in a restored range. Workers may be running, so jobs and schedules are written last, under a pause, and
- * only as they were at the restore point: a worker would run a job of the base that the log deletes later.
+ * The queues in a restored range. Workers may be running, so a queue is paused from its first restored key until the
+ * end: they would run a job that the log deletes later, or remove a lease whose jobs are still to come. The keys are
+ * written as they were, so a job that was running is recovered as after a crash of its worker.
  */
-import { latin1, nextKey, toHex } from "../../../base/index.js";
-import { queueRecordOf, requeuedKey } from "../../../client/internal.js";
-import { queueSectionOf } from "../../../format/codec/index.js";
-import {
-  deletionOf,
-  ImportQueue,
-  type KeyChange,
-  type PausedOutcome,
-  patiently,
-  QueuePauses,
-  startsWork,
-} from "../../import_export/index.js";
+import { toHex } from "../../../base/index.js";
+import { type KeyChange, type PausedOutcome, patiently, QueuePauses } from "../../import_export/index.js";
 import type { Part } from "../snapshot/manifest.js";
 import { type Access, changingPart } from "../snapshot/parts.js";
-import { pastPairs } from "./past.js";
 import type { RestorePoint } from "./point.js";
 import { type KeySelection, selectsPart } from "./selection.js";
-import { JobTally, roleOf } from "./undo_jobs.js";
 
-type Change = Pick<KeyChange, "key" | "value">;
+/** Resolves when the changes may be written. */
+export type PauseQueues = (part: Part, changes: Iterable<Pick<KeyChange, "key" | "value">>) => Promise<void>;
 
-/** Sees the selected changes in the order in which they were made. */
-export interface QueueFilter {
-  /** Returns true for a pair or deletion that the caller must not write. */
-  holdsBack(part: Part, change: Change): boolean;
-  /** Returns a deletion that the caller must write beside the change. */
-  implied(part: Part, change: Change): KeyChange | undefined;
-}
-
-const NO_FILTER: QueueFilter = { holdsBack: () => false, implied: () => undefined };
-
-/** A program's key may have the same shape, so the value must match too. */
-function isHeld({ key, value }: Change): boolean {
-  const hasShape = startsWork(key) || queueSectionOf(key) === "lease";
-  return hasShape && value !== undefined && queueRecordOf(key, value) !== undefined;
-}
-
-/** Runs `work`, which writes the selection, and then writes what it has held back. A whole cluster has no workers. */
-export async function withQueuesLast<T>(
+/** Runs `work`, which writes the selection, and then resumes its queues. A whole cluster has no workers. */
+export async function withQueuesPaused<T>(
   access: Access,
   point: RestorePoint,
   selection: KeySelection | undefined,
-  work: (filter: QueueFilter) => Promise<T>,
+  work: (pause: PauseQueues) => Promise<T>,
 ): Promise<PausedOutcome<T>> {
   const part: Part = { kind: "txn", cf: "", keyspace: access.mode === "V2" ? (selection?.keyspace ?? "") : "" };
-  if (selection === undefined || !selectsPart(point, selection, part)) return { result: await work(NO_FILTER) };
+  if (selection === undefined || !selectsPart(point, selection, part)) return { result: await work(async () => {}) };
   const bounds = selection.keys.ranges.flatMap(({ end, start }) => [toHex(start), toHex(end)]);
   const command = `restore ${bounds.join()}`;
   const timestamp = (): Promise<bigint> => patiently(() => access.pd.getTimestamps(1));
   const advice = "the restore is complete, so check the results of its jobs";
   return changingPart(access, part, (writer) =>
-    QueuePauses.outcomeOf({ command, writer, timestamp, advice }, async (pauses) => {
-      const held = new JobTally(selection.keys);
-      // One key for each worker of the backup. It may still be running, so the log must not delete its lease.
-      const leases = new Set<string>();
-      const result = await work({
-        holdsBack({ kind }, change) {
-          if (kind !== "txn") return false;
-          const { key, value } = change;
-          if (value === undefined) return leases.has(latin1(key));
-          if (!isHeld(change)) return false;
-          if (!startsWork(key)) leases.add(latin1(key));
-          pauses.add(change);
-          // A copy, because a view would keep a whole block of the backup.
-          held.cover({ start: new Uint8Array(key), end: nextKey(key) });
-          return true;
-        },
-        implied({ kind }, { key, value }) {
-          if (kind !== "txn" || value !== undefined || !startsWork(key)) return undefined;
-          // With --force, the range may have a job that an earlier restore has requeued.
-          const requeued = requeuedKey(key);
-          return requeued && selection.keys.has(requeued) ? deletionOf(requeued) : undefined;
-        },
-      });
-      const { span } = held;
-      if (span === undefined) return result;
-      await pauses.begin();
-      const queue = new ImportQueue(writer);
-      for await (const pair of pastPairs(point, part, span)) {
-        const role = isHeld(pair) ? roleOf(pair) : "stays";
-        if (role !== "stays") await queue.put(role ? { key: role.key, value: role.value, expiresTs: 0n } : pair);
-      }
-      await queue.end();
-      return result;
-    }),
+    QueuePauses.outcomeOf({ command, writer, timestamp, advice }, (pauses) =>
+      work(async ({ kind }, changes) => {
+        if (kind !== "txn") return;
+        for (const change of changes) pauses.addQueueOf(change);
+        await pauses.begin();
+      }),
+    ),
   );
 }
