@@ -20,7 +20,7 @@ export { checkNoColumnFamily } from "./options/rules.js";
 export { parseTarget } from "./options/target.js";
 export { toWireTtl } from "./options/ttl.js";
 export type { ClientTime } from "./ports.js";
-export { type CarriedJob, carried, type PauseChange, pauseChange } from "./queue/carried.js";
+export { type CarriedJob, carried, type PauseChange, pauseChange, requeuedKey } from "./queue/carried.js";
 export { findQueues } from "./queue/catalog.js";
 export { msOf, stampOf } from "./queue/layout.js";
 export { choicesEndMs } from "./queue/worker/job_selector.js";

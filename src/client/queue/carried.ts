@@ -4,8 +4,8 @@
  * while it writes the jobs.
  */
 import type { KeyRange } from "../../base/index.js";
-import { arrayPrefixRange, type KeyPart } from "../../format/codec/index.js";
-import { queueRecordOf } from "../records/recognize.js";
+import { arrayPrefixRange, decodeArrayKey, type KeyPart } from "../../format/codec/index.js";
+import { type QueuePlace, queuePlaceOf, queueRecordOf } from "../records/recognize.js";
 import { decodeJob, encodeJob, encodeLease, QueueLayout } from "./layout.js";
 
 /** A job that waits or runs. A failed one is a pair like any other. */
@@ -19,23 +19,28 @@ export interface CarriedJob {
   readonly value: Uint8Array;
 }
 
+/** The job's place is deterministic and unique. */
+function waitingKeyOfActive({ queue, rest: [worker, claim] }: QueuePlace): Uint8Array {
+  return new QueueLayout(queue).key("waiting", 0, `${worker}r${Number(claim).toString(36).padStart(7, "0")}`);
+}
+
+/** Returns the key that carried() gives to the job of an active key; undefined for any other key. */
+export function requeuedKey(key: Uint8Array): Uint8Array | undefined {
+  const place = queuePlaceOf(decodeArrayKey(key) ?? []);
+  return place?.section === "active" ? waitingKeyOfActive(place) : undefined;
+}
+
 /** Classifies a pair; undefined if it is neither a lease nor a job that waits or runs. */
 export function carried(key: Uint8Array, value: Uint8Array): CarriedJob | "lease" | undefined {
-  const { queue: name = [], rest: [first, last] = [], section } = queueRecordOf(key, value) ?? {};
-  if (section === "lease") return section;
-  if (section !== "waiting" && section !== "active") return undefined;
+  const place = queueRecordOf(key, value);
+  if (place?.section === "lease") return "lease";
+  if (place?.section !== "waiting" && place?.section !== "active") return undefined;
   const job = decodeJob(value, () => "");
-  const layout = new QueueLayout(name);
-  const waiting = (dueMs: number, place: string, stored: Uint8Array): CarriedJob => ({
-    id: job.id,
-    queue: arrayPrefixRange(name),
-    key: layout.key("waiting", dueMs, place),
-    value: stored,
-  });
-  if (section === "waiting") return waiting(Number(first), `${last}`, value);
-  // The attempt that the claim counted is undone. The job's place is deterministic and unique.
-  const place = `${first}r${Number(last).toString(36).padStart(7, "0")}`;
-  return waiting(0, place, encodeJob({ ...job, attempts: Math.max(0, job.attempts - 1) }));
+  const [id, queue] = [job.id, arrayPrefixRange(place.queue)];
+  if (place.section === "waiting") return { id, queue, key, value };
+  // The attempt that the claim counted is undone.
+  const attempts = Math.max(0, job.attempts - 1);
+  return { id, queue, key: waitingKeyOfActive(place), value: encodeJob({ ...job, attempts }) };
 }
 
 /** A change of a pause. Its transaction must also delete `notification`. */

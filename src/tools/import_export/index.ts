@@ -21,6 +21,7 @@ export {
 } from "./history.js";
 export { type ImportPlan, importPairs } from "./import.js";
 export { ImportQueue } from "./import_queue.js";
+export { startsWork } from "./jobs_last.js";
 export { liveTxnWriter } from "./live_writer.js";
 export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";
 export { askPd, checkOwnPd, isOwnPd, leaderUrl, type Method, needsOwnPd, PdRefusal, unlessMissing } from "./pd_http.js";

@@ -7,7 +7,7 @@ import { hash } from "node:crypto";
 import { assert, latin1, MIB, RecentMap, ToolError } from "../../base/index.js";
 import { poll, raiseAssertion, Serial, startTimer, type Timer } from "../../base/timers/index.js";
 import { choicesEndMs, msOf, type PauseChange, pauseChange, queueRecordOf } from "../../client/internal.js";
-import { decodeArrayKey, encodeArrayKey, queueSectionOf } from "../../format/codec/index.js";
+import { decodeArrayKey, encodeArrayKey } from "../../format/codec/index.js";
 import { ImportQueue } from "./import_queue.js";
 import { startsWork } from "./jobs_last.js";
 import { deletionOf, type KeyChange, type Writer } from "./sides.js";
@@ -75,13 +75,8 @@ export class QueuePauses {
   }
 
   /** Lists the queue of a transactional pair for begin(), if the pair is a job or a schedule. */
-  add(change: Pick<KeyChange, "key" | "value">): void {
-    if (startsWork(change.key)) this.addQueueOf(change);
-  }
-
-  /** As add(), for any pair of a queue. */
-  addQueueOf({ key, value }: Pick<KeyChange, "key" | "value">): void {
-    const record = value && queueSectionOf(key) !== undefined ? queueRecordOf(key, value) : undefined;
+  add({ key, value }: Pick<KeyChange, "key" | "value">): void {
+    const record = value && startsWork(key) ? queueRecordOf(key, value) : undefined;
     if (record === undefined) return;
     const name = encodeArrayKey(record.queue);
     if (this.known.get(latin1(name))) return;

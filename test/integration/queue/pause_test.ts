@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import { encodeJob, encodeLease, idOf, QueueLayout, stampOf } from "../../../src/client/queue/layout.js";
+import { encodeJob, idOf, QueueLayout } from "../../../src/client/queue/layout.js";
 import { isSurelyOfQueue } from "../../../src/client/records/recognize.js";
 import { composeTs, encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
 import { type Client, open } from "../../../src/open/index.js";
@@ -98,8 +98,7 @@ test("an open worker runs just the jobs that waited or ran at the time to which 
     for (const name of ["done", "running", "waiting"]) await queue.add(name);
     await db.put(["shop", "zone"], "1");
     let finish: (() => void) | undefined;
-    const hold = () => new Promise<void>((resolve) => (finish = resolve));
-    const worker = queue.work(({ value }) => value !== "running" || hold(), { leaseMs: 5000 });
+    const worker = queue.work(({ value }) => value !== "running" || new Promise<void>((resolve) => (finish = resolve)));
     await eventually("the second job runs", () => finish !== undefined);
     const at = await shop.mark(db, "marked", "1");
     finish?.();
@@ -112,7 +111,7 @@ test("an open worker runs just the jobs that waited or ran at the time to which 
       await eventually("the worker is idle", async () => (await live.count({ prefix: ["shop"] })) === 0);
       await done("--data-dir", dir, "restore", shop.target, "--at", `${at}`, "--prefix", '["shop"]');
       await eventually("only the record is left", async () => (await live.count({ prefix: ["shop"] })) === 1);
-      assert.equal(seen.map(String).sort(), ["own,", "running,1", "waiting,1"]);
+      assert.equal(seen.map(String), ["own,", "running,1", "waiting,1"]);
     });
   });
 });
@@ -140,9 +139,10 @@ test("a forced restore of a range deletes the jobs and schedules that the log de
   });
 });
 
-test("a forced restore deletes a running job that has ended, and a record like a lease", async () => {
+test("a forced restore deletes an ended job and a record like a lease, but no worker's lease", async () => {
   const shop = new Shop();
   const record = ["shop", "car", "lease", "0123456789abcdef"];
+  const unseen = ["shop", "mail", "lease", "0123456789abcdef"];
   await shop.with(async (db) => {
     const queue = db.json.queue<string>(["shop", "mail"]);
     await shop.mark(db, "begun", "1");
@@ -155,18 +155,41 @@ test("a forced restore deletes a running job that has ended, and a record like a
     finish?.();
     await worker.close();
     await db.delete(record);
+    // As for a lease that ends between the start of the log and the snapshot of the base.
+    await db.delete(unseen);
     const late = await shop.mark(db, "marked", "2");
 
     await withStore(async (live, dir) => {
       const command = ["--data-dir", dir, "restore", shop.target, "--prefix", '["shop"]', "--force"];
       await done(...command, "--at", `${early}`);
-      const active = await live.count({ prefix: ["shop", "mail", "active"] });
-      assert.equal([active, await live.text.get(record)], [1, "Ann"]);
+      assert.equal([await live.count({ prefix: ["shop"] }), await live.text.get(record)], [2, "Ann"]);
+      const [job] = await live.scan({ prefix: ["shop", "mail", "waiting"] }).toArray();
+      assert.ok(job);
+      // The place of a requeued job begins with its worker.
+      const lease = ["shop", "mail", "lease", `${job.key.at(-1)}`.slice(0, 16)];
+      for (const key of [lease, unseen]) await live.put(key, "renewed");
       await done(...command, "--at", `${late}`);
-      assert.is(await live.count({ prefix: ["shop"] }), 0);
+      const left = [await live.count({ prefix: ["shop"] }), await live.text.get(lease), await live.text.get(unseen)];
+      assert.equal(left, [2, "renewed", "renewed"]);
     });
   });
 });
+
+test("a forced restore takes a job from the attempt that still runs it", () =>
+  withStore(async (db, dir) => {
+    const [queue, folder] = [db.json.queue("a"), join(tmpDir("pause"), "backup")];
+    await queue.add(1);
+    let finish: (() => void) | undefined;
+    const worker = queue.work(() => new Promise<void>((resolve) => (finish = resolve)), { concurrency: 1 });
+    await eventually("the job runs", () => finish !== undefined);
+    await done("--data-dir", dir, "backup", folder);
+    await done("--data-dir", dir, "restore", folder, "--prefix", '["a"]', "--force");
+    const { active, waiting } = await queue.counts();
+    const closed = worker.close();
+    finish?.();
+    await closed;
+    assert.equal([active, waiting], [0, 1]);
+  }));
 
 test("the restore of a range is complete although its pause has expired, and says so", async () => {
   const { ready, stop } = await startRutile({
@@ -222,22 +245,6 @@ test("a pause, as the fixture has it, stops jobs and schedules, but not adds", (
       const [stored] = await db.text.scan({ prefix: ["fresh"] }).toArray();
       assert.is(stored?.value.replace(/\d+/, "9000000000000"), pairs[0]?.[1]);
     });
-  }));
-
-test("a paused worker leaves an ended lease, whose jobs may be yet to come", () =>
-  withStore(async (db) => {
-    const [layout, worker, { value }] = [new QueueLayout(["a"]), stampOf(1n), jobOf("a")];
-    const seen: unknown[] = [];
-    await QueuePauses.during(planOf(db), async (pauses) => {
-      pauses.add(jobOf("a"));
-      await pauses.begin();
-      await db.put(layout.key("lease", worker), encodeLease({ worker, untilMs: 1, firstClaim: 0, process: undefined }));
-      db.json.queue("a").work(async (job) => seen.push(job.value));
-      await sleep(QUIET_MS);
-      assert.is(await leasesOf(db, "a"), 2);
-      await db.put(layout.key("active", worker, 0), value ?? "");
-    });
-    await eventually("the job is recovered", () => seen.length === 1);
   }));
 
 test("a worker does not claim a job that it chose before the pause", () =>

@@ -350,8 +350,7 @@ export class Rounds {
     if (isPaused) this.selector.rewind();
     const ended = others.filter((lease) => this.#isOver(lease, txn));
     this.#others = others;
-    // A restore may not yet have written the jobs of a lease, or their deletions.
-    for (const lease of isPaused ? [] : ended) if (await this.#recover(txn, writes, lease)) return 0;
+    for (const lease of ended) if (await this.#recover(txn, writes, lease)) return 0;
     const living = others.filter((lease) => !ended.includes(lease));
     const waitMs = Math.min(isPaused ? Infinity : dueMs, ...living.map(({ untilMs }) => untilMs)) - nowMs;
     return waitMs > 0 ? this.#nowMs() + Math.max(waitMs, LOOK_PAUSE_MIN_MS) : 0;

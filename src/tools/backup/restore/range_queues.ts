@@ -1,38 +1,99 @@
 /**
- * The queues in a restored range. Workers may be running, so a queue is paused from its first restored key until the
- * end: they would run a job that the log deletes later, or remove a lease whose jobs are still to come. The keys are
- * written as they were, so a job that was running is recovered as after a crash of its worker.
+ * The queues in a restored range. Workers may be running, so jobs and schedules are written last, under a pause, and
+ * only as they were at the restore point: a worker would run a job of the base that the log deletes later.
  */
-import { toHex } from "../../../base/index.js";
-import { type KeyChange, type PausedOutcome, patiently, QueuePauses } from "../../import_export/index.js";
+import { equalBytes, latin1, nextKey, toHex } from "../../../base/index.js";
+import { queueRecordOf, requeuedKey } from "../../../client/internal.js";
+import { queueSectionOf } from "../../../format/codec/index.js";
+import {
+  deletionOf,
+  ImportQueue,
+  type KeyChange,
+  type PausedOutcome,
+  patiently,
+  QueuePauses,
+  startsWork,
+} from "../../import_export/index.js";
 import type { Part } from "../snapshot/manifest.js";
 import { type Access, changingPart } from "../snapshot/parts.js";
+import { pastPairs } from "./past.js";
 import type { RestorePoint } from "./point.js";
 import { type KeySelection, selectsPart } from "./selection.js";
+import { JobTally, roleOf } from "./undo_jobs.js";
 
-/** Resolves when the changes may be written. */
-export type PauseQueues = (part: Part, changes: Iterable<Pick<KeyChange, "key" | "value">>) => Promise<void>;
+type Change = Pick<KeyChange, "key" | "value">;
 
-/** Runs `work`, which writes the selection, and then resumes its queues. A whole cluster has no workers. */
-export async function withQueuesPaused<T>(
+/** Sees the selected changes in the order in which they were made. */
+export interface QueueFilter {
+  /** Returns true for a pair or deletion that the caller must not write. */
+  holdsBack(part: Part, change: Change): boolean;
+  /** Returns a deletion that the caller must write beside the change. */
+  implied(part: Part, change: Change): KeyChange | undefined;
+}
+
+const NO_FILTER: QueueFilter = { holdsBack: () => false, implied: () => undefined };
+
+const isLikeLease = (key: Uint8Array): boolean => queueSectionOf(key) === "lease";
+
+/** A program's key may have the same shape, so the value must match too. */
+function isHeld({ key, value }: Change): boolean {
+  const hasShape = startsWork(key) || isLikeLease(key);
+  return hasShape && value !== undefined && queueRecordOf(key, value) !== undefined;
+}
+
+/** Runs `work`, which writes the selection, and then writes what it has held back. A whole cluster has no workers. */
+export async function withQueuesLast<T>(
   access: Access,
   point: RestorePoint,
   selection: KeySelection | undefined,
-  work: (pause: PauseQueues) => Promise<T>,
+  work: (filter: QueueFilter) => Promise<T>,
 ): Promise<PausedOutcome<T>> {
   const part: Part = { kind: "txn", cf: "", keyspace: access.mode === "V2" ? (selection?.keyspace ?? "") : "" };
-  if (selection === undefined || !selectsPart(point, selection, part)) return { result: await work(async () => {}) };
+  if (selection === undefined || !selectsPart(point, selection, part)) return { result: await work(NO_FILTER) };
   const bounds = selection.keys.ranges.flatMap(({ end, start }) => [toHex(start), toHex(end)]);
   const command = `restore ${bounds.join()}`;
   const timestamp = (): Promise<bigint> => patiently(() => access.pd.getTimestamps(1));
   const advice = "the restore is complete, so check the results of its jobs";
   return changingPart(access, part, (writer) =>
-    QueuePauses.outcomeOf({ command, writer, timestamp, advice }, (pauses) =>
-      work(async ({ kind }, changes) => {
-        if (kind !== "txn") return;
-        for (const change of changes) pauses.addQueueOf(change);
-        await pauses.begin();
-      }),
-    ),
+    QueuePauses.outcomeOf({ command, writer, timestamp, advice }, async (pauses) => {
+      const held = new JobTally(selection.keys);
+      // A program's records with the key of a lease. The log deletes no other such key, because its worker may still be
+      // running. The backup may have only the deletion of a lease, since the log begins before the base's snapshot.
+      const records = new Set<string>();
+      const result = await work({
+        holdsBack({ kind }, change) {
+          if (kind !== "txn") return false;
+          const { key, value } = change;
+          if (value === undefined) return isLikeLease(key) && !records.delete(latin1(key));
+          if (!isHeld(change)) {
+            if (isLikeLease(key)) records.add(latin1(key));
+            return false;
+          }
+          pauses.add(change);
+          // A copy, because a view would keep a whole block of the backup.
+          held.cover({ start: new Uint8Array(key), end: nextKey(key) });
+          return true;
+        },
+        implied({ kind }, { key, value }) {
+          if (kind !== "txn" || value !== undefined || !startsWork(key)) return undefined;
+          // With --force, the range may have a job that an earlier restore has requeued.
+          const requeued = requeuedKey(key);
+          return requeued && selection.keys.has(requeued) ? deletionOf(requeued) : undefined;
+        },
+      });
+      const { span } = held;
+      if (span === undefined) return result;
+      await pauses.begin();
+      const queue = new ImportQueue(writer);
+      for await (const pair of pastPairs(point, part, span)) {
+        const role = isHeld(pair) ? roleOf(pair) : "stays";
+        if (role === "stays") continue;
+        // With --force, the job may still run in the target. As in an undo, that attempt loses it.
+        if (role && !equalBytes(role.key, pair.key)) await queue.put(deletionOf(pair.key));
+        await queue.put(role ? { key: role.key, value: role.value, expiresTs: 0n } : pair);
+      }
+      await queue.end();
+      return result;
+    }),
   );
 }

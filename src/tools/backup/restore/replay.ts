@@ -4,7 +4,7 @@ import { ImportQueue, type KeyChange, type ProgressLine } from "../../import_exp
 import { type Part, partName } from "../snapshot/manifest.js";
 import { type Access, changingPart } from "../snapshot/parts.js";
 import { eachLogged, type RestorePoint } from "./point.js";
-import type { PauseQueues } from "./range_queues.js";
+import type { QueueFilter } from "./range_queues.js";
 import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 
 /** Of this many bytes of changes, only the last one of each key is written. Two such rounds are in memory. */
@@ -62,10 +62,10 @@ export function replay(
   point: RestorePoint,
   selection: KeySelection | undefined,
   progress: ProgressLine,
-  pause: PauseQueues,
+  filter: QueueFilter,
 ): Promise<number> {
   const writers = new PartWriters(access);
-  return writeRounds(writers, point, selection, progress, pause).finally(() => writers.close());
+  return writeRounds(writers, point, selection, progress, filter).finally(() => writers.close());
 }
 
 async function writeRounds(
@@ -73,7 +73,7 @@ async function writeRounds(
   point: RestorePoint,
   selection: KeySelection | undefined,
   progress: ProgressLine,
-  pause: PauseQueues,
+  filter: QueueFilter,
 ): Promise<number> {
   let round: Round = new Map();
   let writing = Promise.resolve();
@@ -81,7 +81,6 @@ async function writeRounds(
   let [roundBytes, count] = [0, 0];
   const endRound = async (): Promise<void> => {
     await writing;
-    for (const { newest, part } of round.values()) await pause(part, newest.values());
     writing = writers.write(round);
     // The next await reports its failure.
     writing.catch(reportedElsewhere);
@@ -96,7 +95,9 @@ async function writeRounds(
       roundBytes += bytes + CHANGE_OVERHEAD_BYTES;
       seen.bytes += bytes;
       if (!isSelected(selection, change.key)) continue;
-      newest.set(latin1(change.key), change);
+      if (!filter.holdsBack(part, change)) newest.set(latin1(change.key), change);
+      const implied = filter.implied(part, change);
+      if (implied !== undefined) newest.set(latin1(implied.key), implied);
       count++;
     }
     if (newest.size > 0) round.set(partName(part), { part, newest });

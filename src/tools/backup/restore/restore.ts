@@ -23,7 +23,7 @@ import { type Access, accessTo, partsOf, readingPart, writingPart } from "../sna
 import { checkKeyspaces, keyspacesOf, restoreKeyspaces, restorePdState } from "../snapshot/pd_state.js";
 import { saveOrigin } from "./origin.js";
 import type { RestorePoint } from "./point.js";
-import { type PauseQueues, withQueuesPaused } from "./range_queues.js";
+import { type QueueFilter, withQueuesLast } from "./range_queues.js";
 import { replay } from "./replay.js";
 import { isSelected, type KeySelection, selectsPart } from "./selection.js";
 
@@ -87,10 +87,10 @@ export async function restore(point: RestorePoint, session: Session, options: Re
     await restoreKeyspaces(pd, manifest.pd);
   }
   const files: BackupFile[] = [];
-  const { lapse, result: changes } = await withQueuesPaused(access, point, selection, async (pause) => {
+  const { lapse, result: changes } = await withQueuesLast(access, point, selection, async (filter) => {
     for (const file of manifest.files.filter((it) => selectsPart(point, selection, it)))
-      files.push(await restoreFile(access, point, file, session, options, pause));
-    return replay(access, point, selection, progress, pause);
+      files.push(await restoreFile(access, point, file, session, options, filter));
+    return replay(access, point, selection, progress, filter);
   });
   if (beginsHistory) await noteRestore(pd);
   if (selection !== undefined) return { files, changes, lapse };
@@ -129,7 +129,7 @@ async function restoreFile(
   file: BackupFile,
   { progress }: Session,
   { note, selection }: RestoreOptions,
-  pause: PauseQueues,
+  filter: QueueFilter,
 ): Promise<BackupFile> {
   const input = await base.input(file.name);
   if (input === undefined) throw new ToolError(`${file.name} was removed during the restore`);
@@ -140,12 +140,17 @@ async function restoreFile(
       input,
       format: "binary",
       identity: undefined,
-      writer,
-      prepare: async (pairs) => {
+      writer: {
+        most: writer.most,
+        get expired() {
+          return writer.expired;
+        },
+        // Not in `prepare`, so that the totals include what is held back.
+        write: (pairs) => writer.write(pairs.filter((pair) => !filter.holdsBack(file, pair))),
+      },
+      prepare: (pairs) => {
         hasClientKeys ||= file.kind === "etcd" && pairs.some((pair) => !isPdsOwn(pair));
-        const selected = pairs.filter(({ key }) => isSelected(selection, key));
-        await pause(file, selected);
-        return selected;
+        return pairs.filter(({ key }) => isSelected(selection, key));
       },
       saveMs: SAVE_MS,
       progress,
