@@ -23,6 +23,7 @@ import type { Region } from "../../format/region/index.js";
 import { checkKeyModeSwitch } from "./key_mode.js";
 import { gcSafePointRecord } from "./shared/gc_safe_point.js";
 import { recordTxnOnly } from "./shared/txn_only.js";
+import { withSnapshot } from "./shared/with_snapshot.js";
 import {
   encodeRaftApplyState,
   encodeRaftLocalState,
@@ -45,16 +46,6 @@ function firstKey(snapshot: Snapshot, cf: CfName, lower: Uint8Array, upper: Uint
     return iter.seekToFirst() ? iter.key() : undefined;
   } finally {
     iter.close();
-  }
-}
-
-/** Runs `read` on a snapshot that is closed afterwards. */
-function withSnapshot<T>(engine: Engine, read: (snapshot: Snapshot) => T): T {
-  const snapshot = engine.snapshot();
-  try {
-    return read(snapshot);
-  } finally {
-    snapshot.close();
   }
 }
 

@@ -14,6 +14,7 @@ export {
 } from "./region/request_check.js";
 export { GcSafePoint, readGcSafePoint } from "./shared/gc_safe_point.js";
 export { readStoreMemory } from "./shared/marks.js";
+export { withSnapshot } from "./shared/with_snapshot.js";
 export { deleteSpan } from "./snapshot/delete_range.js";
 export { MemorySnapDisk, MemorySnapFiles, type SnapFiles } from "./snapshot/files.js";
 export { xxh64 } from "./snapshot/hash.js";

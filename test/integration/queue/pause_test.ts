@@ -247,32 +247,13 @@ test("a pause, as the fixture has it, stops jobs and schedules, but not adds", (
     });
   }));
 
-test("a worker does not claim a job that it chose before the pause", () =>
-  withStore(async (db) => {
-    const queue = db.json.queue<number>("a");
-    await Promise.all([queue.add(1), queue.add(2)]);
-    let [runs, finish] = [0, (): void => {}];
-    // Choices end with the second, so this leaves them the most time.
-    await sleep(1100 - (Date.now() % 1000));
-    queue.work(() => ++runs > 1 || new Promise<void>((resolve) => (finish = resolve)));
-    await eventually("the first job runs", () => runs === 1);
-    await QueuePauses.during(planOf(db), async (pauses) => {
-      pauses.add(jobOf("a"));
-      await pauses.begin();
-      finish();
-      await sleep(QUIET_MS);
-      assert.is(runs, 1);
-    });
-    await eventually("the second job runs", () => runs === 2);
-  }));
-
-test("while PD's time stands still, a pause begins all the same, and ends the choices of a worker", async () => {
-  const nowMs = Date.now();
-  const db = await open(":memory:", { config: SMALL, clock: () => nowMs });
+/** Pauses a queue of two jobs while the first runs. `beforeWork` is awaited just before the worker starts. */
+async function checkChosenJobWaits(db: Client, beforeWork = async (): Promise<void> => {}): Promise<void> {
   const queue = db.json.queue<number>("a");
   let [runs, finish] = [0, (): void => {}];
   try {
     await Promise.all([queue.add(1), queue.add(2)]);
+    await beforeWork();
     queue.work(() => ++runs > 1 || new Promise<void>((resolve) => (finish = resolve)));
     await eventually("the first job runs", () => runs === 1);
     await QueuePauses.during(planOf(db), async (pauses) => {
@@ -285,8 +266,17 @@ test("while PD's time stands still, a pause begins all the same, and ends the ch
     await eventually("the second job runs", () => runs === 2);
   } finally {
     finish();
-    await db.close();
   }
+}
+
+test("a worker does not claim a job that it chose before the pause", () =>
+  // Choices end with the second, so this leaves them the most time.
+  withStore((db) => checkChosenJobWaits(db, () => sleep(1100 - (Date.now() % 1000)))));
+
+test("while PD's time stands still, a pause begins all the same, and ends the choices of a worker", async () => {
+  const nowMs = Date.now();
+  const db = await open(":memory:", { config: SMALL, clock: () => nowMs });
+  await checkChosenJobWaits(db).finally(() => db.close());
 });
 
 for (const isBusy of [false, true]) {

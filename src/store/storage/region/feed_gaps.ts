@@ -6,11 +6,11 @@
  * Invariant: no watch is resolved while a gap that it has met is open. Closing the gap ends the watch.
  */
 import { type KeyRange, type Logger, MINUTE_MS, rethrowAssertion } from "../../../base/index.js";
-import type { Engine, Snapshot, WriteBatch } from "../../../engine/index.js";
+import type { Engine, WriteBatch } from "../../../engine/index.js";
 import { composeTs } from "../../../format/codec/index.js";
 import { NO_TIMESTAMP } from "../../../format/region/index.js";
 import { type FeedGap, gapBound, gapKey, isMissed, joinGaps, keysMeet, putGap, storedGaps } from "../../mvcc/index.js";
-import type { PdPort, ReadDelegate } from "../../raftstore/index.js";
+import { type PdPort, type ReadDelegate, withSnapshot } from "../../raftstore/index.js";
 import { busyFailure, closingFailure, type Failure } from "../errors.js";
 import type { Reply } from "../request.js";
 import type { KvEngine } from "./kv_engine.js";
@@ -44,15 +44,6 @@ const PRUNED_AT_ONCE = 512;
 /** An open record has the time before its write. A watch that begins during the write needs it too. */
 const WRITE_TS_MAX = composeTs(BigInt(10 * MINUTE_MS), 0n);
 
-function reading<T>(engine: Engine, read: (snapshot: Snapshot) => T): T {
-  const snapshot = engine.snapshot();
-  try {
-    return read(snapshot);
-  } finally {
-    snapshot.close();
-  }
-}
-
 /** Deletes the records that no watch can need, because it cannot begin below `safePoint`. */
 export async function pruneGaps(engine: Engine, safePoint: bigint, isStopped: () => boolean): Promise<void> {
   for (const isOpen of [false, true]) {
@@ -60,7 +51,7 @@ export async function pruneGaps(engine: Engine, safePoint: bigint, isStopped: ()
     if (belowTs <= 0n) continue;
     for (let from = gapBound(isOpen, 0n); !isStopped(); ) {
       const batch = engine.newWriteBatch();
-      reading(engine, (snapshot) => {
+      withSnapshot(engine, (snapshot) => {
         for (const gap of storedGaps(snapshot, from, gapBound(isOpen, belowTs))) {
           from = gapKey(gap);
           batch.delete("raft", from);
@@ -146,7 +137,7 @@ export class FeedGaps {
 
   /** Returns the timestamp of the newest closed gap that a new watch has missed. Adopts the open ones. */
   meet(checkpointTs: bigint, keys: KeyRange): bigint | undefined {
-    return reading(this.deps.engine, (snapshot) => {
+    return withSnapshot(this.deps.engine, (snapshot) => {
       let newestTs: bigint | undefined;
       for (const gap of storedGaps(snapshot, gapBound(false, checkpointTs))) {
         if (!isMissed(gap, checkpointTs, keys)) continue;
