@@ -28,7 +28,7 @@ import type { ClientTls } from "../rpc/tls/index.js";
 import { PdCaller } from "./caller.js";
 import { converted, keyspaceInfo, storeMessage } from "./convert.js";
 import { isUnimplemented, unavailable } from "./failure.js";
-import { agreeOnFeeds } from "./feed_terms.js";
+import { agreeOnFeeds, checkPdVersion } from "./feed_terms.js";
 import * as gc from "./gc.js";
 import { type OnRegionOrder, RegionHeartbeats, reportMinResolvedTs, storeHeartbeat } from "./heartbeat.js";
 import { exchangeMarks } from "./marks.js";
@@ -118,8 +118,8 @@ export class PdClient {
 
   /** Registers a store, or its new address, labels and version. Refused under a PD that is older than 0.7.0. */
   async putStore(store: StoreInfo): Promise<PdReply<void>> {
-    const terms = await this.agreeOnFeeds({});
-    if (!terms.ok) return terms;
+    const checked = await checkPdVersion(this.caller);
+    if (!checked.ok) return checked;
     const message = storeMessage(store);
     const reply = await this.caller.call(PUT_STORE, (header) => ({ header, store: message }));
     return reply.ok ? ok(undefined) : reply;

@@ -3,6 +3,7 @@ import { BACKUP_NOTICES, err, FEATURES_OF_0_7, ok, RAW_FEED } from "../base/inde
 import { fromBigInt, methodInfo, toBigInt } from "../format/pb/index.js";
 import type { FeedQuestion, FeedTerms, PdReply } from "../format/region/index.js";
 import type { PdCaller } from "./caller.js";
+import { GET_MEMBERS } from "./cluster_ids.js";
 import { isUnimplemented } from "./failure.js";
 
 const AGREE = methodInfo("rutilepb.Capabilities", "Agree");
@@ -10,6 +11,18 @@ const AGREE = methodInfo("rutilepb.Capabilities", "Agree");
 const PD_TOO_OLD =
   "PD runs a version of Rutile before 0.7.0, which is too old: stop all members, and start them on the same data " +
   "directories with this version";
+
+/** Fails with "refused" under a PD that is older than 0.7.0. */
+export async function checkPdVersion(caller: PdCaller): Promise<PdReply<void>> {
+  const terms = await agreeOnFeeds(caller, {});
+  if (!terms.ok) return terms;
+  if (terms.value !== undefined) return ok(undefined);
+  // Both TiKV's PD and version 0.1.0 lack the call. TiKV's PD never names a version without the hash of its commit.
+  const reply = await caller.call(GET_MEMBERS, (header) => ({ header }));
+  if (!reply.ok) return reply;
+  const { binaryVersion, gitHash } = reply.value.leader ?? {};
+  return binaryVersion && !gitHash ? err({ kind: "refused", message: PD_TOO_OLD }) : ok(undefined);
+}
 
 /** See PdClient.agreeOnFeeds. */
 export async function agreeOnFeeds(caller: PdCaller, question: FeedQuestion): Promise<PdReply<FeedTerms | undefined>> {

@@ -146,4 +146,13 @@ test("the commands that show the cluster work", async () => {
     assert.not.match(await site.ctl(...command.split(" ")), /\[object|undefined/, command);
 });
 
+test("a PD of 0.1.0, which lacks the same calls, is refused", async () => {
+  const { pd, proxy } = site;
+  const [store] = await patiently(() => pd.getAllStores());
+  assert.ok(store !== undefined && (await pd.putStore(store)).ok);
+  proxy.namesVersion = true;
+  const reply = await pd.putStore(store);
+  assert.match(reply.ok ? "" : reply.error.message, "PD runs a version of Rutile before 0.7.0");
+});
+
 test.run();

@@ -77,8 +77,8 @@ export class TikvPd {
   /** The requests over HTTP that have reached PD and may have changed something, as "METHOD path". */
   readonly changes: string[] = [];
   hasRules = true;
-  /** While set, a method's path is UNIMPLEMENTED too. */
-  hidden: RegExp | undefined;
+  /** As Rutile's PD of 0.1.0 does. */
+  namesVersion = false;
   /** Awaited before the answer of a method is passed on. */
   beforeAnswer: ((method: string) => Promise<void>) | undefined;
   private readonly proxy: GrpcProxy;
@@ -91,7 +91,7 @@ export class TikvPd {
 
   private constructor(private readonly target: string) {
     this.proxy = new GrpcProxy(target, (method) => this.tapOf(method), {
-      lacks: (path) => (this.hidden?.test(path) ? `unknown service ${path}` : lacks(path)),
+      lacks,
       onHttp: (socket) => this.http.emit("connection", socket),
     });
   }
@@ -122,7 +122,11 @@ export class TikvPd {
   /** Keeps clients at the proxy, and drops Rutile's own fields. */
   private members(message: Buffer): Uint8Array {
     const { etcdLeader, header, leader, members } = pdpb.GetMembersResponse.decode(message);
-    for (const member of [etcdLeader, leader, ...members]) if (member) member.clientUrls = [`http://${this.address}`];
+    for (const member of [etcdLeader, leader, ...members]) {
+      if (!member) continue;
+      member.clientUrls = [`http://${this.address}`];
+      if (!this.namesVersion) member.binaryVersion = "";
+    }
     return pdpb.GetMembersResponse.encode({ etcdLeader, header, leader, members }).finish();
   }
 
