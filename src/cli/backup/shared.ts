@@ -2,10 +2,10 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { type KeyRange, toHex } from "../../base/index.js";
 import { type BackupLocation, backupLocation, readBackupKey } from "../../engine/external_storage/index.js";
-import { arrayKeyText, parseArrayKey, textOrHex } from "../../format/codec/index.js";
+import { arrayKeyText, omittedByText, parseArrayKey, textOrHex } from "../../format/codec/index.js";
 import { filesByPart, type Manifest, type Session } from "../../tools/backup/index.js";
 import { ProgressLine, RangeSet, summedTotals } from "../../tools/import_export/index.js";
-import { bytesOf, countFrom, spelledKeyOf, spelledPrefixOf } from "../ctl/arguments.js";
+import { countFrom, spelledKeyOf, spelledPrefixOf } from "../ctl/arguments.js";
 import { checkBounds, unionOfNonEmpty } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
 import { listOption } from "../repeats.js";
@@ -52,8 +52,12 @@ function nonEmpty<T>(parse: (text: string) => T): (text: string) => T {
 }
 
 function prefixOf(text: string): Prefix {
-  const word = parseArrayKey(text) === undefined ? `0x${toHex(bytesOf(text))}` : text;
-  return { range: spelledPrefixOf(text), word };
+  const range = spelledPrefixOf(text);
+  if (parseArrayKey(text) !== undefined) return { range, word: text };
+  const word = `0x${toHex(range.start)}`;
+  // These commands write the whole range, so it must hold no keys that the user has not named.
+  if (text.startsWith("0x") || omittedByText(range.start) === undefined) return { range, word };
+  throw new InvalidArgumentError(`array keys lie among the strings with this prefix; to select both, pass ${word}`);
 }
 
 export function addRangeFlags(command: Command): Command {

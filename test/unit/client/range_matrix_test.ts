@@ -3,6 +3,7 @@
  * The model knows no ranges. It looks at the parts of each key, and uses the encoding only for the order.
  */
 import { inspect, isDeepStrictEqual } from "node:util";
+import { Command } from "commander";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
@@ -15,7 +16,7 @@ import {
   toHex,
   utf8,
 } from "../../../src/base/index.js";
-import { keysOfFlags } from "../../../src/cli/backup/shared.js";
+import { addRangeFlags, keysOfFlags } from "../../../src/cli/backup/shared.js";
 import { bytesOf, spelledKeyOf, spelledPrefixOf } from "../../../src/cli/ctl/arguments.js";
 import { keysNamed } from "../../../src/cli/ctl/array_keys.js";
 import { toReadRange } from "../../../src/client/arguments.js";
@@ -190,6 +191,16 @@ test("ctl: a prefix whose range holds strings too is refused", async () => {
   const range = { prefix: [true] as never, start: "", end: "" };
   await check(range, "refused", () => scanned(range, KEYS), /the prefix \[true\]; .* 0x27$/);
   assert.throws(() => undone(range), /string keys lie among/);
+});
+
+test("undo and restore: a string prefix whose range holds arrays too needs hex", () => {
+  const wordOf = (prefix: string) =>
+    addRangeFlags(new Command().exitOverride().configureOutput({ writeErr: () => {} }))
+      .parse(["--prefix", prefix], { from: "user" })
+      .opts().prefix[0].word;
+  assert.throws(() => wordOf("!"), /array keys lie among .* 0x21$/);
+  assert.throws(() => wordOf("'"), /array keys lie among .* 0x27$/);
+  assert.equal(["0x21", "'x", "a", '["a"]'].map(wordOf), ["0x21", "0x2778", "0x61", '["a"]']);
 });
 
 test.run();
