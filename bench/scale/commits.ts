@@ -1,9 +1,9 @@
 /** Each way of a commit (src/client/txn/commit/README.md) beside the way that takes over when it is switched off. */
 import { assert } from "../../src/base/index.js";
 import { BYTES } from "../../src/client/coding.js";
-import { connectParts } from "../../src/client/connect.js";
 import { TXN_CLIENT_DEFAULTS } from "../../src/client/options/txn.js";
 import { Transactions } from "../../src/client/txn/transactions.js";
+import { connectParts } from "../../test/support/client/ports.js";
 import { chosen } from "../failover/support/options.js";
 import { BINDINGS, type Binding, goalOptions, positive } from "../goals/options.js";
 import type { BenchContext, Report } from "../harness.js";

@@ -7,7 +7,7 @@ import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { Link } from "../rpc/link/index.js";
 import { PORT_FULL_TEXT } from "../rpc/tls/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
-import { type KeyMode, keyModeOf } from "./key_mode.js";
+import type { KeyMode } from "./key_mode.js";
 import { type ApiVersionName, CLIENT_DEFAULTS, type ClientOptions, FOR_BACKUPS } from "./options/client.js";
 import type { ClientTime, PdPort, StoreRpc } from "./ports.js";
 import { awakeTime, REAL_TIME } from "./real_time.js";
@@ -188,15 +188,4 @@ async function keyspaceIdOf(options: ClientOptions, pd: PdClient, op: Backoffer)
   const meta = await untilAnswered(op, () => pd.loadKeyspace(name));
   if (meta.enabled || FOR_BACKUPS in options) return meta.id;
   throw new ClientError("RUTILE:Client:PdRefused", `keyspace "${name}" is not enabled`);
-}
-
-/** Opens a connection and builds the parts for one kind of keys, without a Client. See TxnAdmin. */
-export async function connectParts(
-  options: ClientOptions & Linked & { readonly signal?: AbortSignal },
-  kind: "raw" | "txn",
-): Promise<ClientParts & { readonly pd: PdClient }> {
-  const connection = await openConnection(options, options);
-  const { apiVersion, keyspaceId, pd, spans, ...ports } = connection;
-  const mode = keyModeOf(apiVersion, kind, keyspaceId);
-  return { ...assembleParts({ ...ports, pd, mode }, options, spans), pd };
 }

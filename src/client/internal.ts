@@ -36,7 +36,7 @@ export {
   connectTool,
 } from "./setup/open.js";
 export { openTls, tlsOptionOf } from "./tls.js";
-export { connectTxnAdmin, type TxnAdmin, txnAdminOver } from "./txn/admin.js";
+export { connectTxnAdmin, type TxnAdmin } from "./txn/admin.js";
 export { secondsLeft } from "./txn/expiry.js";
 export {
   type ExportPage,

@@ -1,18 +1,20 @@
 /**
- * A client for administration: lists locks, resolves those of ended transactions, shows all
- * versions of a key. Used by PD's GC leader and `rutile ctl`; not a part of the published client.
+ * A client's calls for administration: they list locks, resolve those of ended transactions, and show all
+ * versions of a key. PD's GC leader and `rutile ctl` use them; they are not published.
  */
 
 import type { kvrpcpb } from "../../format/pb/index.js";
-import { assembleParts, type ClientParts, type ClientPorts, connectParts, type Linked } from "../connect.js";
-import { TXN_CLIENT_DEFAULTS, type TxnClientOptions } from "../options/txn.js";
-import { TxnClientContext } from "./context.js";
+import { sharedOf } from "../client.js";
+import type { Linked } from "../connect.js";
+import { ClientError } from "../errors.js";
+import type { ClientConfig } from "../options/connect.js";
+import { connectClient } from "../setup/open.js";
 import { GcLocks, type GcLocksResult } from "./lock/gc_locks.js";
-import { LockResolver } from "./lock/resolver.js";
 import { lockPages } from "./lock/scan.js";
 import type { LockView } from "./lock/view.js";
 import { SnapshotReader } from "./snapshot_reader.js";
 import { txnUsageSource, type Usage, usageBelow } from "./sums/usage.js";
+import type { Transactions } from "./transactions.js";
 
 export interface TxnAdmin {
   /**
@@ -37,26 +39,20 @@ export interface TxnAdmin {
 }
 
 /** Connects to a cluster. Throws when PD does not respond, or `signal` ends the attempt. */
-export async function connectTxnAdmin(
-  config: Pick<TxnClientOptions, "pdEndpoints"> &
-    Partial<TxnClientOptions> &
-    Linked & { readonly signal?: AbortSignal },
-): Promise<TxnAdmin> {
-  const options = { ...TXN_CLIENT_DEFAULTS, ...config };
-  return adminOf(await connectParts(options, "txn"), options);
+export async function connectTxnAdmin({ link, ...config }: ClientConfig & Linked): Promise<TxnAdmin> {
+  // The kind "txn" would refuse stores in the mode --ttl, on which `ctl usage` works too.
+  const client = await connectClient({ ...config, internalKeys: true }, { kind: "raw", link, waitsForPd: true });
+  const { transactions } = sharedOf(client);
+  const close = (): void => {
+    transactions.abort(new ClientError("RUTILE:Client:Closed", "the client was closed"));
+    void client.close();
+  };
+  return { ...adminOf(transactions), close };
 }
 
-/** Returns the same on the caller's ports, for tests and simulators. */
-export function txnAdminOver(ports: ClientPorts, config: Partial<TxnClientOptions> = {}): TxnAdmin {
-  const options = { ...TXN_CLIENT_DEFAULTS, pdEndpoints: [], ...config };
-  return adminOf(assembleParts(ports, options), options);
-}
-
-function adminOf(parts: ClientParts, options: TxnClientOptions): TxnAdmin {
-  const closing = new AbortController();
-  const context = new TxnClientContext(parts, options, closing.signal);
-  const resolver = new LockResolver(context);
-  const { mode, sender } = parts;
+export function adminOf(transactions: Transactions): Omit<TxnAdmin, "close"> {
+  const { context, resolver } = transactions.machinery;
+  const { mode, sender } = context.parts;
   return {
     resolve: (safePoint) => new GcLocks(context, resolver, safePoint).resolve(),
     endAll: async (isDead) => new GcLocks(context, resolver, await context.timestamp(context.newOp())).resolve(isDead),
@@ -78,11 +74,6 @@ function adminOf(parts: ClientParts, options: TxnClientOptions): TxnAdmin {
     async usage(prefix, limit) {
       const reader = new SnapshotReader(await context.timestamp(context.newOp()), context, resolver);
       return usageBelow(txnUsageSource(context, reader), prefix, limit);
-    },
-    close: () => {
-      closing.abort();
-      parts.rpc.close();
-      parts.pd.close();
     },
   };
 }

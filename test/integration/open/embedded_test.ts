@@ -113,7 +113,7 @@ test("old versions and expired values are deleted in the background", async () =
   });
   const node = await startEmbedded("", config, NULL_LOGGER);
   const db = await connectInside(linkTo(node), "V1", { ...node, stampsWrites: true, release: node.stop });
-  const admin = await connectTxnAdmin({ pdEndpoints: LINK_ENDPOINTS, link: linkTo(node) });
+  const admin = await connectTxnAdmin({ pdEndpoints: LINK_ENDPOINTS, link: linkTo(node), apiVersion: node.keyMode });
   try {
     for (const value of ["1", "2", "3"]) await db.put("kept", value);
     await db.put("brief", "1", { ttlSeconds: 1 });

@@ -42,7 +42,7 @@ async function withStore(
   };
   const db = await call(connectInside(link(), node.keyMode, { ...node, stampsWrites: true, release: node.stop }));
   const versions = async (key: string): Promise<number> => {
-    const admin = await connectTxnAdmin({ pdEndpoints: LINK_ENDPOINTS, link: link() });
+    const admin = await connectTxnAdmin({ pdEndpoints: LINK_ENDPOINTS, link: link(), apiVersion: node.keyMode });
     const { writes: records } = await admin.mvcc(utf8(key)).finally(() => admin.close());
     return records?.length ?? 0;
   };

@@ -5,7 +5,7 @@
  */
 import { EMPTY_BYTES, type KeyRange, type Prng, utf8 } from "../../../src/base/index.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
-import { txnAdminOver } from "../../../src/client/internal.js";
+import { txnAdminOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import { CheckFailed } from "../cluster/view.js";
 import type { SimHost } from "../machine/host.js";

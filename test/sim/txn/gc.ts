@@ -5,9 +5,9 @@
  */
 import { err, NULL_LOGGER, ok, type Prng, type Result } from "../../../src/base/index.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
-import { txnAdminOver } from "../../../src/client/internal.js";
 import { GcLeader } from "../../../src/node/gc_leader.js";
 import type { PdGc } from "../../../src/pd/index.js";
+import { txnAdminOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import { exponential, type SimOptions } from "../options.js";

@@ -1,9 +1,9 @@
 /** GC a few seconds behind. Unlike in ../txn/gc.ts, only the barriers that the clients set at PD hold it back. */
 import { assert, NULL_LOGGER, ok } from "../../../src/base/index.js";
 import type { ClientPorts } from "../../../src/client/connect.js";
-import { txnAdminOver } from "../../../src/client/internal.js";
 import { HOLD_AFTER_MS } from "../../../src/client/txn/gc_hold.js";
 import { GcLeader } from "../../../src/node/gc_leader.js";
+import { txnAdminOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
 import { PdLine } from "../pd/line.js";

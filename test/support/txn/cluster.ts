@@ -5,7 +5,7 @@
 
 import type { Test } from "uvu";
 import { err, utf8 } from "../../../src/base/index.js";
-import { assembleParts, type ClientParts, connectParts } from "../../../src/client/connect.js";
+import { assembleParts, type ClientParts } from "../../../src/client/connect.js";
 import type { Client } from "../../../src/client/index.js";
 import type { TxnClientOptions } from "../../../src/client/options/txn.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
@@ -17,7 +17,7 @@ import { Transactions } from "../../../src/client/txn/transactions.js";
 import { encodeBytes } from "../../../src/format/codec/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../client/cluster.js";
-import { clientOver } from "../client/ports.js";
+import { clientOver, connectParts } from "../client/ports.js";
 import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
 import { setUp } from "../set_up.js";
 import type { HeldClock } from "../time/held_clock.js";

@@ -1,12 +1,13 @@
 /** No swap undoes an acknowledged raw write. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { assembleParts, connectParts } from "../../../../../src/client/connect.js";
+import { assembleParts } from "../../../../../src/client/connect.js";
 import { type Client, connect } from "../../../../../src/client/index.js";
 import { RAW_CLIENT_DEFAULTS } from "../../../../../src/client/options/client.js";
 import { RawPairs } from "../../../../../src/client/raw/pairs.js";
 import { RawRequests } from "../../../../../src/client/raw/requests.js";
 import { NO_DEADLINES, PATIENT } from "../../../../support/client/cluster.js";
+import { connectParts } from "../../../../support/client/ports.js";
 import { startTxnCluster, Wire } from "../../../../support/txn/cluster.js";
 
 const ROUNDS = 12;

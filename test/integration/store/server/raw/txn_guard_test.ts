@@ -3,7 +3,6 @@ import { setTimeout } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { DataDir } from "../../../../../src/cli/directory/data_dir.js";
-import { connectParts } from "../../../../../src/client/connect.js";
 import { type Client, type ClientError, connect } from "../../../../../src/client/index.js";
 import { FOR_BACKUPS } from "../../../../../src/client/internal.js";
 import { RAW_CLIENT_DEFAULTS } from "../../../../../src/client/options/client.js";
@@ -13,6 +12,7 @@ import type { kvrpcpb } from "../../../../../src/format/pb/index.js";
 import { open } from "../../../../../src/open/index.js";
 import type { Cluster, ClusterOptions } from "../../../../../src/testing/index.js";
 import { NO_DEADLINES, PATIENT } from "../../../../support/client/cluster.js";
+import { connectParts } from "../../../../support/client/ports.js";
 import { copyFixture } from "../../../../support/engine/fixture.js";
 import { failure, startTxnCluster, text, Wire, wiredClient } from "../../../../support/txn/cluster.js";
 
