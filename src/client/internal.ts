@@ -29,6 +29,7 @@ export { BY_NAME, type Presence, processName } from "./records/presence.js";
 export { isLockKey, queueRecordOf } from "./records/recognize.js";
 export { recordText } from "./records/text.js";
 export { checkOneCluster } from "./region/cluster_check.js";
+export { connectTxnAdmin } from "./setup/admin.js";
 export { defaultKind, hasRecords, PROBED_PAIRS, RECORD_CFS } from "./setup/default_kind.js";
 export {
   checkedOptions,
@@ -36,7 +37,7 @@ export {
   connectTool,
 } from "./setup/open.js";
 export { openTls, tlsOptionOf } from "./tls.js";
-export { connectTxnAdmin, type TxnAdmin } from "./txn/admin.js";
+export type { TxnAdmin } from "./txn/admin.js";
 export { secondsLeft } from "./txn/expiry.js";
 export {
   type ExportPage,

@@ -4,11 +4,6 @@
  */
 
 import type { kvrpcpb } from "../../format/pb/index.js";
-import { sharedOf } from "../client.js";
-import type { Linked } from "../connect.js";
-import { ClientError } from "../errors.js";
-import type { ClientConfig } from "../options/connect.js";
-import { connectClient } from "../setup/open.js";
 import { GcLocks, type GcLocksResult } from "./lock/gc_locks.js";
 import { lockPages } from "./lock/scan.js";
 import type { LockView } from "./lock/view.js";
@@ -36,18 +31,6 @@ export interface TxnAdmin {
   usage(prefix: Uint8Array, limit: number): Promise<Usage[]>;
   /** Closes the client; pending operations reject. */
   close(): void;
-}
-
-/** Connects to a cluster. Throws when PD does not respond, or `signal` ends the attempt. */
-export async function connectTxnAdmin({ link, ...config }: ClientConfig & Linked): Promise<TxnAdmin> {
-  // The kind "txn" would refuse stores in the mode --ttl, on which `ctl usage` works too.
-  const client = await connectClient({ ...config, internalKeys: true }, { kind: "raw", link, waitsForPd: true });
-  const { transactions } = sharedOf(client);
-  const close = (): void => {
-    transactions.abort(new ClientError("RUTILE:Client:Closed", "the client was closed"));
-    void client.close();
-  };
-  return { ...adminOf(transactions), close };
 }
 
 export function adminOf(transactions: Transactions): Omit<TxnAdmin, "close"> {
