@@ -23,6 +23,7 @@ export type { ClientTime } from "./ports.js";
 export { type CarriedJob, carried, type PauseChange, pauseChange, requeuedKey } from "./queue/carried.js";
 export { findQueues } from "./queue/catalog.js";
 export { msOf, stampOf } from "./queue/layout.js";
+export { withFreedKeys, withoutTakenKeys } from "./queue/restored_keys.js";
 export { choicesEndMs } from "./queue/worker/job_selector.js";
 export { unlessRawRefused } from "./raw/ranges.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";

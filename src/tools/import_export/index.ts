@@ -32,6 +32,7 @@ export { confinedReader, type RangeBounds, RangeSet } from "./range_set.js";
 export { RegionShare } from "./region_share.js";
 export { RepeatedKeys } from "./repeated_keys.js";
 export {
+  type AdjustChanges,
   deletionOf,
   type KeyChange,
   type Reader,

@@ -8,9 +8,10 @@ import { txnWriter, type Writer } from "./sides.js";
  * locks, and calls `onLock` for each: an old lease would give a lock a second holder, and take its token back.
  */
 export function liveTxnWriter(client: Client, onLock: () => void): Writer {
-  const pairWriter = txnWriter(client);
+  const internal = import("../../client/internal.js");
+  const pairWriter = txnWriter(client, async (txn, pairs) => (await internal).withoutTakenKeys(txn, pairs));
   const write = async (given: readonly DataPair[]): Promise<void> => {
-    const { carried, isLockKey } = await import("../../client/internal.js");
+    const { carried, isLockKey } = await internal;
     const pairs: DataPair[] = [];
     for (const pair of given) {
       const job = carried(pair.key, pair.value);

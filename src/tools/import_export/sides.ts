@@ -2,7 +2,7 @@
 
 import { MIB, reportedElsewhere, TikvError, ToolError } from "../../base/index.js";
 import { EXPORT_BLOCK_BYTES, EXPORT_BLOCK_PAIRS } from "../../base/kernel/index.js";
-import type { Client, KeyRange, KvPair, Snapshot } from "../../client/index.js";
+import type { Client, KeyRange, KvPair, Snapshot, Transaction } from "../../client/index.js";
 import type { ClientConfig } from "../../client/internal.js";
 import { type ExportPage, type PairWithTtl, toWireTtl } from "../../client/internal.js";
 import { expiresTsAfter, hasExpired, tsPhysical } from "../../format/codec/index.js";
@@ -264,7 +264,7 @@ function halving<P>(write: Writer<P>["write"]): Writer<P>["write"] {
  * Returns a writer that uses one transaction for each call. It leaves out the pairs that have expired
  * by the cluster's time.
  */
-export function txnWriter(client: Client): Writer {
+export function txnWriter(client: Client, adjust?: AdjustChanges): Writer {
   let expired = 0;
   const internal = import("../../client/internal.js");
   const tsOf = (expires: number): bigint => (expires === 0 ? 0n : tsOfSeconds(expires));
@@ -273,7 +273,7 @@ export function txnWriter(client: Client): Writer {
     const leftOut = await client.transaction(async (txn) => {
       const isAlive = (expires: number): boolean => !hasExpired({ expiresTs: tsOf(expires) }, txn.startTs);
       let gone = 0;
-      for (const pair of pairs) {
+      for (const pair of (await adjust?.(txn, pairs)) ?? pairs) {
         if (isAlive(pair.expires)) adoptWrite(txn, pair.key, pair.value, tsOf(pair.expires));
         else {
           gone++;
@@ -308,13 +308,19 @@ export function rawChangeWriter(client: Client): Writer<KeyChange> {
   return { most: pairs.most, expired: 0, write };
 }
 
+/** Returns what a transaction writes in place of `changes`. */
+export type AdjustChanges = <C extends Pick<KeyChange, "key" | "value">>(
+  txn: Transaction,
+  changes: readonly C[],
+) => Promise<readonly C[]>;
+
 /** As rawChangeWriter, with one transaction for each call. */
-export function txnChangeWriter(client: Client): Writer<KeyChange> {
+export function txnChangeWriter(client: Client, adjust?: AdjustChanges): Writer<KeyChange> {
   const internal = import("../../client/internal.js");
   const write = async (changes: readonly KeyChange[]): Promise<void> => {
     const { adoptWrite } = await internal;
     await client.transaction(async (txn) => {
-      for (const change of changes) {
+      for (const change of (await adjust?.(txn, changes)) ?? changes) {
         const value = hasExpired(change, txn.startTs) ? undefined : change.value;
         adoptWrite(txn, change.key, value, change.expiresTs);
       }

@@ -10,8 +10,14 @@ import { utf8 } from "../../../src/base/index.js";
 import { encodeJob, idOf, QueueLayout } from "../../../src/client/queue/layout.js";
 import { isSurelyOfQueue } from "../../../src/client/records/recognize.js";
 import { composeTs, encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
-import { type Client, open } from "../../../src/open/index.js";
-import { type KeyChange, QueuePauses, txnChangeWriter } from "../../../src/tools/import_export/index.js";
+import { type Client, open, type Queue } from "../../../src/open/index.js";
+import {
+  type DataPair,
+  type KeyChange,
+  liveTxnWriter,
+  QueuePauses,
+  txnChangeWriter,
+} from "../../../src/tools/import_export/index.js";
 import type { PausePlan } from "../../../src/tools/import_export/queue_pauses.js";
 import { SpillingList, SpillingPages } from "../../../src/tools/import_export/spilling.js";
 import { done, refused } from "../../support/backup/moments.js";
@@ -41,6 +47,21 @@ function jobOf(queue: string): KeyChange {
   const id = idOf(1n, 0);
   const value = encodeJob({ id, attempts: 0, bytes: utf8("1") });
   return { key: new QueueLayout([queue]).key("waiting", 0, id), value, expiresTs: 0n };
+}
+
+/** Fails the first attempt of each job, and expects a second attempt of `values`. */
+async function areRetried(queue: Queue<string>, values: readonly string[]): Promise<void> {
+  const retried: string[] = [];
+  queue.work(({ attempt, value }) => (attempt > 1 ? retried.push(value) : Promise.reject(new Error("once"))), {
+    backoffMs: 1,
+  });
+  await eventually("all jobs are retried", () => retried.length === values.length);
+  assert.equal(retried.sort(), values);
+}
+
+async function mailPairs(db: Client, section: string): Promise<DataPair[]> {
+  const pairs = await db.scan({ prefix: ["mail", section] }).toArray();
+  return pairs.map(({ key, value }) => ({ key: encodeArrayKey(key), value, expires: 0 }));
 }
 
 const leasesOf = (db: Client, queue: string): Promise<number> => db.count({ prefix: [queue, "lease"] });
@@ -174,6 +195,95 @@ test("a forced restore deletes an ended job and a record like a lease, but no wo
     });
   });
 });
+
+test("a forced restore leaves the keys of newer jobs alone, so that they are retried", async () => {
+  const shop = new Shop();
+  await shop.with(async (db) => {
+    const queue = db.json.queue<string>(["shop", "mail"]);
+    const record = ["shop", "car", "job-key", "Ann"];
+    await shop.mark(db, "begun", "1");
+    await db.put(record, "1");
+    await db.delete(record);
+    for (const key of ["ended", "shared", "free"]) await queue.add(`old ${key}`, { key });
+    await queue.cancel({ key: "ended" });
+    const at = await shop.mark(db, "marked", "1");
+    await queue.clear();
+    await db.put(record, "2");
+    for (const key of ["ended", "shared"]) await queue.add(`new ${key}`, { key });
+
+    await done("--data-dir", shop.dir, "restore", shop.target, "--prefix", '["shop"]', "--force", "--at", `${at}`);
+    const holders = await Promise.all(["ended", "shared", "free"].map((key) => queue.get({ key })));
+    const values = holders.map((job) => job?.value);
+    assert.equal([values, await db.get(record)], [["new ended", "new shared", "old free"], undefined]);
+    await areRetried(queue, ["new ended", "new shared", "old free", "old shared"]);
+  });
+});
+
+test("an import leaves the keys of newer jobs alone, so that they are retried", () =>
+  withStore(async (db, dir) => {
+    const [queue, file] = [db.json.queue<string>("mail"), join(dir, "..", "all.jsonl")];
+    for (const key of ["shared", "free"]) await queue.add(`old ${key}`, { key });
+    await done("--data-dir", dir, "export", file);
+    await queue.clear();
+    await queue.add("new shared", { key: "shared" });
+    await done("--data-dir", dir, "import", file);
+    const holders = await Promise.all(["shared", "free"].map((key) => queue.get({ key })));
+    assert.equal([holders[0]?.value, holders[1]?.value], ["new shared", "old free"]);
+    await areRetried(queue, ["new shared", "old free", "old shared"]);
+  }));
+
+test("an imported job gets its key if that is freed after the import has passed the pointers", () =>
+  withStore(async (db) => {
+    const queue = db.json.queue<string>("mail");
+    for (const key of ["before", "between"]) await queue.add(`old ${key}`, { key });
+    const [pointers, jobs] = [await mailPairs(db, "job-key"), await mailPairs(db, "waiting")];
+    await queue.clear();
+    const writer = liveTxnWriter(db, () => {});
+    await queue.add("new", { key: "before" });
+    await writer.write(pointers);
+    await queue.add("new", { key: "between" });
+    await queue.clear();
+    await writer.write(jobs);
+    assert.equal(await mailPairs(db, "job-key"), pointers);
+    await areRetried(queue, ["old before", "old between"]);
+  }));
+
+test("an import takes a key whose job does not exist, but not that of a running job", () =>
+  withStore(async (db) => {
+    const [queue, writer] = [db.json.queue<string>("mail"), liveTxnWriter(db, () => {})];
+    await queue.add("never written", { key: "stale" });
+    const leftOver = await mailPairs(db, "job-key");
+    await queue.clear();
+    for (const key of ["stale", "running"]) await queue.add("imported", { key });
+    const file = [await mailPairs(db, "job-key"), await mailPairs(db, "waiting")];
+    await queue.clear();
+    await queue.add("own", { key: "running" });
+    let finish: (() => void) | undefined;
+    const worker = queue.work(() => new Promise<void>((resolve) => (finish = resolve)));
+    await eventually("the job runs", () => finish !== undefined);
+    const closed = worker.close();
+    for (const pairs of [leftOver, ...file]) await writer.write(pairs);
+    const holders = await Promise.all(["stale", "running"].map((key) => queue.get({ key })));
+    finish?.();
+    await closed;
+    assert.equal([holders[0]?.value, holders[1]?.value], ["imported", "own"]);
+  }));
+
+test("a restored job that was replaced while it ran leaves the key to its successor", () =>
+  withStore(async (db, dir) => {
+    const [queue, folder] = [db.json.queue<string>("a"), join(tmpDir("pause"), "backup")];
+    await queue.add("replaced", { key: "k" });
+    let finish: (() => void) | undefined;
+    const worker = queue.work(() => new Promise<void>((resolve) => (finish = resolve)));
+    await eventually("the job runs", () => finish !== undefined);
+    await queue.add("successor", { key: "k", replace: true, delayMs: 3_600_000 });
+    await done("--data-dir", dir, "backup", folder);
+    finish?.();
+    await worker.close();
+    await queue.clear();
+    await done("--data-dir", dir, "restore", folder, "--prefix", '["a"]');
+    assert.equal([(await queue.get({ key: "k" }))?.value, (await queue.counts()).waiting], ["successor", 1]);
+  }));
 
 test("a forced restore takes a job from the attempt that still runs it", () =>
   withStore(async (db, dir) => {

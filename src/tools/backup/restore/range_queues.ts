@@ -3,9 +3,10 @@
  * only as they were at the restore point: a worker would run a job of the base that the log deletes later.
  */
 import { equalBytes, latin1, nextKey, toHex } from "../../../base/index.js";
-import { queueRecordOf, requeuedKey } from "../../../client/internal.js";
+import { queueRecordOf, requeuedKey, withFreedKeys, withoutTakenKeys } from "../../../client/internal.js";
 import { queueSectionOf } from "../../../format/codec/index.js";
 import {
+  type AdjustChanges,
   deletionOf,
   ImportQueue,
   type KeyChange,
@@ -13,6 +14,7 @@ import {
   patiently,
   QueuePauses,
   startsWork,
+  type Writer,
 } from "../../import_export/index.js";
 import type { Part } from "../snapshot/manifest.js";
 import { type Access, changingPart } from "../snapshot/parts.js";
@@ -29,15 +31,21 @@ export interface QueueFilter {
   holdsBack(part: Part, change: Change): boolean;
   /** Returns a deletion that the caller must write beside the change. */
   implied(part: Part, change: Change): KeyChange | undefined;
+  /** For the transactions that write the log. */
+  readonly adjust?: AdjustChanges;
 }
 
 const NO_FILTER: QueueFilter = { holdsBack: () => false, implied: () => undefined };
 
-const isLikeLease = (key: Uint8Array): boolean => queueSectionOf(key) === "lease";
+/** The target may use such a key for a worker or a job that the backup does not know. */
+function mayBeInUse(key: Uint8Array): boolean {
+  const section = queueSectionOf(key);
+  return section === "lease" || section === "job-key";
+}
 
 /** A program's key may have the same shape, so the value must match too. */
 function isHeld({ key, value }: Change): boolean {
-  const hasShape = startsWork(key) || isLikeLease(key);
+  const hasShape = startsWork(key) || mayBeInUse(key);
   return hasShape && value !== undefined && queueRecordOf(key, value) !== undefined;
 }
 
@@ -54,19 +62,20 @@ export async function withQueuesLast<T>(
   const command = `restore ${bounds.join()}`;
   const timestamp = (): Promise<bigint> => patiently(() => access.pd.getTimestamps(1));
   const advice = "the restore is complete, so check the results of its jobs";
-  return changingPart(access, part, (writer) =>
+  const paused = (writer: Writer<KeyChange>): Promise<PausedOutcome<T>> =>
     QueuePauses.outcomeOf({ command, writer, timestamp, advice }, async (pauses) => {
       const held = new JobTally(selection.keys);
-      // A program's records with the key of a lease. The log deletes no other such key, because its worker may still be
-      // running. The backup may have only the deletion of a lease, since the log begins before the base's snapshot.
+      // A program's records with the key of a lease or a pointer. The log deletes no other such key. The backup may
+      // have only the deletion of a lease or a pointer, since the log begins before the base's snapshot.
       const records = new Set<string>();
       const result = await work({
+        adjust: withFreedKeys,
         holdsBack({ kind }, change) {
           if (kind !== "txn") return false;
           const { key, value } = change;
-          if (value === undefined) return isLikeLease(key) && !records.delete(latin1(key));
+          if (value === undefined) return mayBeInUse(key) && !records.delete(latin1(key));
           if (!isHeld(change)) {
-            if (isLikeLease(key)) records.add(latin1(key));
+            if (mayBeInUse(key)) records.add(latin1(key));
             return false;
           }
           pauses.add(change);
@@ -85,15 +94,21 @@ export async function withQueuesLast<T>(
       if (span === undefined) return result;
       await pauses.begin();
       const queue = new ImportQueue(writer);
+      // These follow the pointers, or a running job that was replaced would take the key from its successor.
+      const requeued: KeyChange[] = [];
       for await (const pair of pastPairs(point, part, span)) {
         const role = isHeld(pair) ? roleOf(pair) : "stays";
         if (role === "stays") continue;
+        const change = role ? { key: role.key, value: role.value, expiresTs: 0n } : pair;
+        const wasRunning = !equalBytes(change.key, pair.key);
+        if (wasRunning) requeued.push(change);
         // With --force, the job may still run in the target. As in an undo, that attempt loses it.
-        if (role && !equalBytes(role.key, pair.key)) await queue.put(deletionOf(pair.key));
-        await queue.put(role ? { key: role.key, value: role.value, expiresTs: 0n } : pair);
+        await queue.put(wasRunning ? deletionOf(pair.key) : change);
       }
       await queue.end();
+      for (const job of requeued) await queue.put(job);
+      await queue.end();
       return result;
-    }),
-  );
+    });
+  return changingPart(access, part, paused, withoutTakenKeys);
 }

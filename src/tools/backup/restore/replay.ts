@@ -1,6 +1,6 @@
 /** Writes the changes of a log into a cluster, in memory that does not grow with the log. */
 import { latin1, MIB, reportedElsewhere } from "../../../base/index.js";
-import { ImportQueue, type KeyChange, type ProgressLine } from "../../import_export/index.js";
+import { ImportQueue, type KeyChange, type ProgressLine, type Writer } from "../../import_export/index.js";
 import { type Part, partName } from "../snapshot/manifest.js";
 import { type Access, changingPart } from "../snapshot/parts.js";
 import { eachLogged, type RestorePoint } from "./point.js";
@@ -22,7 +22,10 @@ class PartWriters {
     this.release = resolve;
   });
 
-  constructor(private readonly access: Access) {}
+  constructor(
+    private readonly access: Access,
+    private readonly filter: QueueFilter,
+  ) {}
 
   /** Resolves when the last writes of the round are under way. The queues keep the order of each key. */
   async write(round: Round): Promise<void> {
@@ -47,10 +50,11 @@ class PartWriters {
 
   private connect(part: Part): Promise<ImportQueue<KeyChange>> {
     return new Promise((resolve, reject) => {
-      const client = changingPart(this.access, part, (writer) => {
+      const work = (writer: Writer<KeyChange>): Promise<void> => {
         resolve(new ImportQueue(writer));
         return this.released;
-      });
+      };
+      const client = changingPart(this.access, part, work, this.filter.adjust);
       this.clients.push(client.catch(reject));
     });
   }
@@ -64,7 +68,7 @@ export function replay(
   progress: ProgressLine,
   filter: QueueFilter,
 ): Promise<number> {
-  const writers = new PartWriters(access);
+  const writers = new PartWriters(access, filter);
   return writeRounds(writers, point, selection, progress, filter).finally(() => writers.close());
 }
 

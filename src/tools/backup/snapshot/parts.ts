@@ -6,6 +6,7 @@ import type { ClientConfig } from "../../../client/internal.js";
 import { FOR_BACKUPS, hasRecords } from "../../../client/internal.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {
+  type AdjustChanges,
   type Batch,
   type KeyChange,
   type Reader,
@@ -154,8 +155,9 @@ export async function changingPart<T>(
   access: Access,
   part: Part,
   work: (writer: Writer<KeyChange>) => Promise<T>,
+  adjust?: AdjustChanges,
 ): Promise<T> {
   const config = await configForWrites(access, part);
   if (part.kind === "raw") return withClient(config, (client) => work(rawChangeWriter(client)));
-  return withClient(config, (client) => work(txnChangeWriter(client)));
+  return withClient(config, (client) => work(txnChangeWriter(client, adjust)));
 }
