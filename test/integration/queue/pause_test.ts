@@ -285,6 +285,34 @@ test("a restored job that was replaced while it ran leaves the key to its succes
     assert.equal([(await queue.get({ key: "k" }))?.value, (await queue.counts()).waiting], ["successor", 1]);
   }));
 
+test("a forced restore leaves a running job alone until it can requeue it", () =>
+  withStore(async (db, dir) => {
+    const [queue, folder] = [db.json.queue("a"), join(tmpDir("pause"), "backup")];
+    let finish: (() => void) | undefined;
+    const worker = queue.work(() => new Promise<void>((resolve) => (finish = resolve)));
+    await queue.add("runs");
+    await eventually("the job runs", () => finish !== undefined);
+    const later = db.json.queue("z");
+    await db.json.transaction(async (txn) => {
+      for (let id = 0; id < JOBS; id++) await later.add(id, { txn });
+    });
+    const [last] = await db.reverseScan({ prefix: ["z", "waiting"], limit: 1 }).toArray();
+    assert.ok(last);
+    await done("--data-dir", dir, "backup", folder);
+    await later.clear();
+    const holder = await db.begin({ pessimistic: true });
+    await holder.lockKeys([last.key]);
+    const restored = done("--data-dir", dir, "restore", folder, "--start", '["a"]', "--force");
+    await eventually("the first jobs are back", async () => (await later.counts()).waiting > 0);
+    const { active } = await queue.counts();
+    await holder.rollback();
+    await restored;
+    const closed = worker.close();
+    finish?.();
+    await closed;
+    assert.is(active, 1);
+  }));
+
 test("a forced restore takes a job from the attempt that still runs it", () =>
   withStore(async (db, dir) => {
     const [queue, folder] = [db.json.queue("a"), join(tmpDir("pause"), "backup")];

@@ -24,6 +24,7 @@ import { type KeySelection, selectsPart } from "./selection.js";
 import { JobTally, roleOf } from "./undo_jobs.js";
 
 type Change = Pick<KeyChange, "key" | "value">;
+type Requeued = KeyChange & { readonly activeKey: Uint8Array };
 
 /** Sees the selected changes in the order in which they were made. */
 export interface QueueFilter {
@@ -48,6 +49,17 @@ function isHeld({ key, value }: Change): boolean {
   const hasShape = startsWork(key) || mayBeInUse(key);
   return hasShape && value !== undefined && queueRecordOf(key, value) !== undefined;
 }
+
+const isRequeued = (change: Change): change is Requeued => "activeKey" in change;
+
+/**
+ * With --force, a job may still run in the target. As in an undo, that attempt loses it, but only in the transaction
+ * that requeues it.
+ */
+const asRestored: AdjustChanges = async (txn, changes) => {
+  const taken = changes.flatMap((it) => (isRequeued(it) ? [{ ...it, key: it.activeKey, value: undefined }] : []));
+  return [...taken, ...(await withoutTakenKeys(txn, changes))];
+};
 
 /** Runs `work`, which writes the selection, and then writes what it has held back. A whole cluster has no workers. */
 export async function withQueuesLast<T>(
@@ -95,20 +107,18 @@ export async function withQueuesLast<T>(
       await pauses.begin();
       const queue = new ImportQueue(writer);
       // These follow the pointers, or a running job that was replaced would take the key from its successor.
-      const requeued: KeyChange[] = [];
+      const requeued: Requeued[] = [];
       for await (const pair of pastPairs(point, part, span)) {
         const role = isHeld(pair) ? roleOf(pair) : "stays";
         if (role === "stays") continue;
         const change = role ? { key: role.key, value: role.value, expiresTs: 0n } : pair;
-        const wasRunning = !equalBytes(change.key, pair.key);
-        if (wasRunning) requeued.push(change);
-        // With --force, the job may still run in the target. As in an undo, that attempt loses it.
-        await queue.put(wasRunning ? deletionOf(pair.key) : change);
+        if (equalBytes(change.key, pair.key)) await queue.put(change);
+        else requeued.push({ activeKey: new Uint8Array(pair.key), ...change });
       }
       await queue.end();
       for (const job of requeued) await queue.put(job);
       await queue.end();
       return result;
     });
-  return changingPart(access, part, paused, withoutTakenKeys);
+  return changingPart(access, part, paused, asRestored);
 }
