@@ -14,6 +14,8 @@ const PD_TOO_OLD =
 
 /** Fails with "refused" under a PD that is older than 0.7.0. */
 export async function checkPdVersion(caller: PdCaller): Promise<PdReply<void>> {
+  // A store's link leads to the PD in its own process, and the question would delay each open().
+  if (caller.options.link !== undefined) return ok(undefined);
   const terms = await agreeOnFeeds(caller, {});
   if (!terms.ok) return terms;
   if (terms.value !== undefined) return ok(undefined);
