@@ -140,3 +140,7 @@ export function refusal(command: string, text: string): ClientError {
   const code = STORE_TEXTS.find(([pattern]) => pattern.test(text))?.[1] ?? "RUTILE:Client:Refused";
   return new ClientError(code, `${command}: ${text}`);
 }
+
+export function closedError(): ClientError {
+  return new ClientError("RUTILE:Client:Closed", "the client was closed");
+}

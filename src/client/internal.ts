@@ -3,7 +3,7 @@ export { ADMISSION } from "./admission.js";
 export { toKeyBytes } from "./arguments.js";
 export { type LogFeed, type LoggedChange, type LogWatch, logFeedOf } from "./change_feed.js";
 export { VALUES } from "./coding.js";
-export { invalidArgument, WARNING_NAME } from "./errors.js";
+export { closedError, invalidArgument, WARNING_NAME } from "./errors.js";
 export {
   type ExportScanner,
   exportScannerOf,

@@ -17,6 +17,7 @@ import {
   type Backups,
   type BackupTask,
   CALL_KINDS,
+  closedError,
   invalidArgument,
 } from "../client/internal.js";
 import { type OpenOptions, pathOf } from "./target.js";
@@ -44,7 +45,7 @@ export class BackupThreads implements Backups {
     if (problem !== undefined) throw invalidArgument(problem);
     const configured = this.config?.["backup.key-path"];
     const keyFile = options.keyFile ?? (configured ? `${configured}` : undefined);
-    if (this.isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    if (this.isClosed) throw closedError();
     if (targets.has(target)) {
       throw invalidArgument(`a backup to ${withoutSecrets(target)} is already running; await it`);
     }

@@ -1,7 +1,7 @@
 /** The locks of one client: manages each from the wait to the release, and ends them when the client closes. */
 import { logAssertion, numberFrom, optionsProblem } from "../../base/index.js";
 import { mapKey, toKeyBytes } from "../arguments.js";
-import { ClientError, invalidArgument } from "../errors.js";
+import { ClientError, closedError, invalidArgument } from "../errors.js";
 import { CALL_KINDS } from "../options/kinds.js";
 import type { AcquireOptions, Lock } from "../options/lock.js";
 import { UNDO_WAIT_MS } from "../options/txn.js";
@@ -123,7 +123,7 @@ export class Locks {
 
   #endAll(reason?: unknown): void {
     if (reason instanceof ClientError) this.#closedBy ??= reason;
-    this.#closedBy ??= new ClientError("RUTILE:Client:Closed", "the client was closed");
+    this.#closedBy ??= closedError();
     for (const end of [...this.#open.values()]) end?.(this.#closedBy);
   }
 

@@ -3,7 +3,7 @@ import { RecentMap } from "../../base/index.js";
 import { offAbort, onAbort } from "../../base/timers/index.js";
 import { decodeArrayKey, type KeyPart } from "../../format/codec/index.js";
 import { isArrayKey, toKeyBytes, toWireKey } from "../arguments.js";
-import { ClientError, invalidArgument } from "../errors.js";
+import { type ClientError, closedError, invalidArgument } from "../errors.js";
 import { NAMELESS } from "../records/presence.js";
 import { KeyLatches } from "../txn/order/latches.js";
 import type { Transactions } from "../txn/transactions.js";
@@ -60,7 +60,7 @@ export class Queues {
 
   /** Throws Closed, ReadOnly. */
   startWorker(setup: WorkerSetup, signal: AbortSignal | undefined): QueueWorker {
-    if (this.#isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    if (this.#isClosed) throw closedError();
     this.checkWritable();
     this.#watches ??= new Watches(this.#transactions);
     const worker = new OpenWorker(setup, this.#watches);

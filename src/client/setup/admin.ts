@@ -1,7 +1,7 @@
 /** Connects a client for the administration of transactions. */
 import { sharedOf } from "../client.js";
 import type { Linked } from "../connect.js";
-import { ClientError } from "../errors.js";
+import { closedError } from "../errors.js";
 import type { ClientConfig } from "../options/connect.js";
 import { adminOf, type TxnAdmin } from "../txn/admin.js";
 import { connectClient } from "./open.js";
@@ -12,7 +12,7 @@ export async function connectTxnAdmin({ link, ...config }: ClientConfig & Linked
   const client = await connectClient({ ...config, internalKeys: true }, { kind: "raw", link, waitsForPd: true });
   const { transactions } = sharedOf(client);
   const close = (): void => {
-    transactions.abort(new ClientError("RUTILE:Client:Closed", "the client was closed"));
+    transactions.abort(closedError());
     void client.close();
   };
   return { ...adminOf(transactions), close };

@@ -4,7 +4,7 @@ import { RecentMap } from "../../base/index.js";
 import { tsPhysical } from "../../format/codec/index.js";
 import { PD_CLIENT_DEFAULTS } from "../../pd_client/index.js";
 import { type ClientParts, newBackoffer, untilAnswered } from "../connect.js";
-import { ClientError, invalidArgument } from "../errors.js";
+import { closedError, invalidArgument } from "../errors.js";
 import { TXN_BATCH_BYTES_MAX, type TxnClientOptions } from "../options/txn.js";
 import type { ClientTime } from "../ports.js";
 import { type Backoffer, beforeEnd } from "../region/backoff.js";
@@ -194,7 +194,7 @@ class RunningCommits {
 
   /** Throws Closed during close(), because a commit that began then could be cut off with an unknown outcome. */
   begin(): void {
-    if (this.#isClosed) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    if (this.#isClosed) throw closedError();
     this.#count++;
   }
 

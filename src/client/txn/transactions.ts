@@ -7,7 +7,7 @@ import { composeTsUnchecked, TS_MAX } from "../../format/codec/index.js";
 import { type Admission, EXEMPT } from "../admission.js";
 import type { Coding, Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
-import { ClientError, invalidArgument, readOnlyError } from "../errors.js";
+import { type ClientError, closedError, invalidArgument, readOnlyError } from "../errors.js";
 import type { Lock } from "../options/lock.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, OF_SNAPSHOT, takes, WITH_VALUES } from "../options/rules.js";
 import { type BeginOptions, RETRIES_DEFAULT, type TransactionOptions, type TxnClientOptions } from "../options/txn.js";
@@ -107,7 +107,7 @@ export class Transactions {
     const { guard, start } = opening;
     try {
       checkOptions(options, BEGIN_NAMES, NO_EXPIRY, NO_RANGE, WITH_VALUES);
-      if (this.#closed !== undefined) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+      if (this.#closed !== undefined) throw closedError();
       guard?.check();
     } catch (error) {
       await start?.locks.release();

@@ -2,7 +2,7 @@
 import { setMaxListeners } from "node:events";
 import { HOUR_MS } from "../../base/index.js";
 import type { ClientParts } from "../connect.js";
-import { ClientError } from "../errors.js";
+import { type ClientError, closedError } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import type { WatchBarrier } from "../region/watch_barrier.js";
 import type { Transactions } from "../txn/transactions.js";
@@ -72,7 +72,7 @@ export class Watches {
 
   /** Ends all watches without an error for their readers. */
   close(): void {
-    this.#closedBy ??= new ClientError("RUTILE:Client:Closed", "the client was closed");
+    this.#closedBy ??= closedError();
     for (const watch of [...this.#open]) watch.close(this.#closedBy);
   }
 

@@ -8,7 +8,7 @@
  * CommitUndetermined.
  */
 import { mapKey } from "../../arguments.js";
-import { ClientError } from "../../errors.js";
+import { ClientError, closedError } from "../../errors.js";
 import type { BeginOptions } from "../../options/txn.js";
 import { type Backoffer, beforeEnd } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
@@ -117,7 +117,7 @@ export class SingleWriter {
 
   /** Throws Closed, or TooManyPending if `waiting` writes are already the most that may wait. */
   admit(waiting: number): void {
-    if (this.#isClosing) throw new ClientError("RUTILE:Client:Closed", "the client was closed");
+    if (this.#isClosing) throw closedError();
     checkPending(waiting, this.#context.options.pendingMax);
   }
 
