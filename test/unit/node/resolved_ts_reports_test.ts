@@ -1,4 +1,5 @@
 /** When a store tells PD its resolved timestamp. */
+import { performance } from "node:perf_hooks";
 import { mock } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { suite } from "uvu";
@@ -9,14 +10,18 @@ import { startResolvedTsReports } from "../../../src/node/resolved_ts_reports.js
 const test = suite("reports of the resolved timestamp");
 const REAL_TIMERS = { ...NODE_TIMERS };
 let stop = () => {};
+let nowMs = 0;
 
 test.before.each(() => {
+  // The checks are aligned with the monotonic clock, so it must run with the timers.
+  nowMs = 0;
+  mock.method(performance, "now", () => nowMs);
   mock.timers.enable({ apis: ["setTimeout"] });
   Object.assign(NODE_TIMERS, { setTimeout, clearTimeout });
 });
 test.after.each(() => {
   stop();
-  mock.timers.reset();
+  mock.reset();
   Object.assign(NODE_TIMERS, REAL_TIMERS);
 });
 
@@ -32,6 +37,7 @@ function started() {
   /** Returns what was sent in the next seconds. */
   const sentIn = async (seconds: number) => {
     for (let i = 0; i < seconds; i++) {
+      nowMs += 1000;
       mock.timers.tick(1000);
       await settle();
     }
