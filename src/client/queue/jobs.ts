@@ -11,7 +11,6 @@ import type { KeyReads } from "../txn/key_reads.js";
 import type { LockResolver } from "../txn/lock/resolver.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { KeyLatches } from "../txn/order/latches.js";
-import { joinUnseen } from "../txn/order/own_calls.js";
 import { bytesViewOf, innerOf, type Transaction } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KvPair, OperationOptions } from "../types.js";
@@ -114,7 +113,7 @@ export class Jobs {
     if (txn === undefined) {
       const op = this.context.newOp(operation);
       const run = (): Promise<T> => this.transact(work, { retry: KEYED_RETRIES, ...operation });
-      return this.#common.latches.run([key], run, (ready) => joinUnseen(ready, op, this.context.parts.time));
+      return this.#common.latches.run([key], run, (ready) => op.join(ready));
     }
     const open = innerOf(txn);
     const latches = LATCHES_OF_CALLERS.get(open) ?? new KeyLatches(this.context.options.pendingMax);

@@ -11,7 +11,6 @@ import { KeyExistsError } from "./errors.js";
 import type { Entry } from "./expiry.js";
 import { changed, checkKeys } from "./isolation/changes.js";
 import type { ReadSet } from "./isolation/read_set.js";
-import { onOwnWrite } from "./order/own_calls.js";
 import type { LockedValues, LockRequest, PessimisticLocks } from "./pessimistic.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
 import type { UnionStore } from "./union_store.js";
@@ -137,7 +136,6 @@ export class LockedKeys {
     op: Backoffer,
   ): Promise<LockedValues> {
     const { isSerializable, lockWaitMs, reads } = this.#deps;
-    void onOwnWrite(keys, this.locks.startTs);
     const request = {
       keys,
       waitMs: Math.max(0, (options.lockWaitMs ?? lockWaitMs) - (options.waitedMs ?? 0)),

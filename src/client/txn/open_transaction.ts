@@ -37,7 +37,6 @@ import { SerialCheck } from "./isolation/serial_check.js";
 import type { LockResolver } from "./lock/resolver.js";
 import { LockedKeys } from "./locked_keys.js";
 import { KeyLatches, type KeySpan } from "./order/latches.js";
-import { onBegin, onEnd, onOwnWrite } from "./order/own_calls.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks } from "./pessimistic.js";
 import type { LockedStart } from "./retry/locked_start.js";
@@ -84,7 +83,6 @@ export class OpenTransaction {
   readonly #resolver: LockResolver;
   readonly #options: BeginOptions;
   readonly #isolation: IsolationName;
-  readonly #begun = onBegin();
   readonly #guard: Guard | undefined;
   readonly #own = new UnionStore();
   readonly #snapshot: SnapshotReader;
@@ -94,8 +92,10 @@ export class OpenTransaction {
   readonly #locks: PessimisticLocks | undefined;
   /** Only for a pessimistic transaction. */
   readonly #locked: LockedKeys | undefined;
-  /** Set once giveWay() has released the locks. The commit must then throw this error. */
-  #gaveWay: WriteConflictError | undefined;
+  /** Set once endLease() has begun to release the locks. */
+  #unlocking: Promise<void> | undefined;
+  /** Set once endLease() has released the locks of a pessimistic retry. Its lock calls and its commit throw this. */
+  #leaseError: WriteConflictError | undefined;
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
   #state: TxnState = "active";
@@ -182,27 +182,25 @@ export class OpenTransaction {
     return { written, reads: this.#reads?.without(written) };
   }
 
-  get hasGivenWay(): boolean {
-    return this.#gaveWay !== undefined;
-  }
-
-  /** Whether it is a retry that still holds the locks with which it began. */
-  get canGiveWay(): boolean {
-    return this.lockTs !== this.startTs && this.#state === "active" && !this.hasGivenWay;
+  /** Whether it has begun with locks, for which the program has not asked. */
+  get hasLockedInAdvance(): boolean {
+    return this.lockTs !== this.startTs;
   }
 
   /**
-   * Releases the locks of a retry, because a client call inside its function is waiting for `key`. The attempt then
-   * fails: it could continue only with another primary, while other clients may still check the old primary for its
-   * status.
+   * Gives up the locks that a retry has taken in advance. An optimistic retry can still commit, because the stores
+   * check unlocked keys for conflicts. A pessimistic retry keeps its locks if its function has asked for all of them by
+   * now. Otherwise it fails, because its other locks depend on its primary.
    */
-  async giveWay(key = this.#locks?.primary as Uint8Array): Promise<void> {
-    if (!this.canGiveWay) return;
-    const reason =
-      "aborted, because a call on the client inside this transaction's function " +
-      "appeared to be waiting for the transaction's lock";
-    this.#gaveWay = new WriteConflictError(this.#context.parts.mode.fromWire(key), 0n, 0n, reason);
-    await this.#locks?.release();
+  endLease(): void {
+    const locks = this.#locks;
+    if (locks === undefined || this.#state !== "active") return;
+    if (this.isPessimistic) {
+      if (locks.holdsOnly(this.usedKeys().written)) return;
+      const key = this.#context.parts.mode.fromWire(locks.primary as Uint8Array);
+      this.#leaseError = new WriteConflictError(key, 0n, 0n, "the retry has outlasted the lease of its locks");
+    }
+    this.#unlocking = locks.unlock();
   }
 
   /** The commit will throw anyway, so the locks need not stay until a function that ignores the signal returns. */
@@ -374,8 +372,10 @@ export class OpenTransaction {
     let committed: readonly CommitMutation[] = [];
     try {
       if (this.#changes.size > 0 || this.#atCommit) await this.#completeWrites(op);
-      const advanceLocks = this.lockTs === this.startTs || this.#own.isEmpty ? undefined : this.#locks;
-      if (advanceLocks && this.#gaveWay) throw this.#gaveWay;
+      const advanceLocks = this.hasLockedInAdvance && !this.#own.isEmpty ? this.#locks : undefined;
+      if (advanceLocks && this.#leaseError) throw this.#leaseError;
+      // The prewrite would conflict with a shared lock of its own transaction.
+      if (this.#unlocking !== undefined) await this.#unlocking;
       // The other locks name the primary, so it is part of the commit even if this attempt has not written it.
       if (advanceLocks) this.#own.lock(advanceLocks.primary as Uint8Array);
       const inserted = advanceLocks && !this.isPessimistic ? await reconcileLocks(advanceLocks, this.#own, op) : [];
@@ -389,11 +389,10 @@ export class OpenTransaction {
       }
       // change() has not checked the writes that were made to `own` directly.
       if (this.#context.options.isReadOnly) throw readOnlyError();
-      const keys = input.mutations.map(({ key }) => key);
-      const released = onOwnWrite(keys, this.lockTs);
-      if (released !== undefined) await released;
-      if (this.mayRetry && this.#locks === undefined && !this.#context.retrying.isEmpty)
+      if (this.mayRetry && this.#locks === undefined && !this.#context.retrying.isEmpty) {
+        const keys = input.mutations.map(({ key }) => key);
         checkNoQueue(keys, this.#context);
+      }
       const commit = (): Promise<bigint | undefined> => {
         heartbeat = new Heartbeat(this.#context, this.lockTs, this.#elapsedMs);
         heartbeat.start(input.primary, LOCK_TTL_MS / 2);
@@ -403,7 +402,6 @@ export class OpenTransaction {
       const commitTs = await (isSingleCall ? commit() : this.#inWindows(input.mutations, op, commit));
       committed = input.mutations;
       this.#state = "committed";
-      onEnd(this.#begun);
       return this.#own.isReadOnly ? undefined : commitTs;
     } catch (error) {
       // After an unexpected error in the middle of the protocol, the outcome is unknown.
@@ -542,10 +540,10 @@ export class OpenTransaction {
     const locking = this.#latches.run(keys, async () => {
       await before;
       if (this.#state !== "committing") this.#checkActive();
-      // A call that failed because giveWay() released the locks reports that reason instead.
+      // A call that failed because endLease() released the locks reports that reason instead.
       return work(this.#newOp(options)).catch((error: unknown) => {
         rethrowAssertion(error);
-        throw this.#gaveWay ?? this.#withLongKey(error, () => ("start" in keys ? [] : keys));
+        throw this.#leaseError ?? this.#withLongKey(error, () => ("start" in keys ? [] : keys));
       });
     });
     // Assertions: the caller gets the error through `locking`.

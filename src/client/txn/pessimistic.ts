@@ -26,14 +26,12 @@ import type { TxnClientContext } from "./context.js";
 import { noteFailure } from "./direct/calls.js";
 import { withContext } from "./direct/prewrite_bytes.js";
 import { hasDirectCalls, leadingPart } from "./direct/routes.js";
-import { DeadlockError, LockTimeoutError, WriteConflictError } from "./errors.js";
+import { LockTimeoutError, TxnAbortedError, WriteConflictError } from "./errors.js";
 import type { OnExpiry } from "./isolation/read_set.js";
 import { errorOf, locksOf } from "./key_error.js";
 import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
-import type { QueuedCall } from "./order/latches.js";
-import { awaitersOf, patienceMs, type TracedRun } from "./order/own_calls.js";
 import type { Place } from "./order/places.js";
 
 /** The keys to lock, and how. */
@@ -50,8 +48,6 @@ export interface LockRequest {
   /** Whether readers may push the commit above their timestamps; a prewrite inherits that from the lock. */
   readonly isPushable?: boolean;
   readonly onExpiry?: OnExpiry | undefined;
-  /** The single write for which the keys are locked. */
-  readonly write?: QueuedCall | undefined;
 }
 
 /** Newest values by map key, undefined for missing keys; empty unless `returnValues` was set. */
@@ -68,8 +64,6 @@ interface Call {
   storeWaitMs: number;
   /** The holders of that lock that were alive at the last check. */
   liveTxns: readonly bigint[];
-  /** The retries whose functions wait for this call, as the latest request has named them to the deadlock detector. */
-  awaiters: TracedRun[];
   /** The keys to read at a new timestamp once all locks are held. */
   readonly reads?: readonly Uint8Array[];
   /** The response to that read. If it is missing, no store has taken the new timestamp. */
@@ -105,6 +99,8 @@ export class PessimisticLocks {
   #pending: readonly Uint8Array[] = [];
   /** The call's place among this client's waiters for its first key, until the transaction holds a lock. */
   #place: Place | undefined;
+  /** The place of a retry among its client's retries with the same primary, until its locks are released. */
+  #retryPlace: Place | undefined;
   #primary: Uint8Array | undefined;
   /** Runs from when the primary is locked. */
   #heartbeat: Heartbeat | undefined;
@@ -161,6 +157,18 @@ export class PessimisticLocks {
     this.#releaseGc = this.#context.gcHold.add(this, this.startTs);
   }
 
+  /** Waits in the client, behind its other retries with the same `primary`. After an error, call `release`. */
+  async queueAsRetry(primary: Uint8Array, op: Backoffer): Promise<void> {
+    this.#retryPlace = this.#context.retrying.enter(primary);
+    if (this.#retryPlace.ready !== undefined) await op.join(this.#retryPlace.ready);
+  }
+
+  /** Whether every lock is an exclusive lock on one of `keys`. */
+  holdsOnly(keys: readonly Uint8Array[]): boolean {
+    const names = new Set(keys.map(mapKey));
+    return this.#shared.size === 0 && [...this.#locked.keys()].every((name) => names.has(name));
+  }
+
   has(key: Uint8Array): boolean {
     return this.#locked.has(mapKey(key));
   }
@@ -197,7 +205,8 @@ export class PessimisticLocks {
   /**
    * Takes the first locks of a transaction, and then a new for_update_ts, at which the transaction can read. Those of
    * `request.keys` that are in `shared` get shared locks where a store offers them, and otherwise none. Returns the
-   * response to a direct read of `reads` at that timestamp, if a store has given one. After an error, call `release`.
+   * response to a direct read of `reads` at that timestamp, if a store has given one. Throws TxnAborted if a
+   * direct call gets no response. After an error, call `release`.
    */
   async lockBeforeReading(
     request: LockRequest,
@@ -225,15 +234,21 @@ export class PessimisticLocks {
     });
   }
 
+  /** Like `unlock`, for a transaction that has ended. */
+  release(committed: readonly { readonly key: Uint8Array }[] = []): Promise<void> {
+    this.#releaseGc?.();
+    return this.unlock(committed);
+  }
+
   /**
    * Ends all locking, and removes all locks except on the keys in `committed`. It waits up to UNDO_WAIT_MS for the
    * removal, because a commit that met one of the locks would conflict. A lock call in flight releases what it acquires
    * later, and throws.
    */
-  async release(committed: readonly { readonly key: Uint8Array }[] = []): Promise<void> {
+  async unlock(committed: readonly { readonly key: Uint8Array }[] = []): Promise<void> {
     this.#isEnded = true;
     this.#place?.leave();
-    this.#releaseGc?.();
+    this.#retryPlace?.leave();
     this.#stopHeartbeat();
     for (const { key } of committed) this.#locked.delete(mapKey(key));
     const pending = this.#pending.filter((key) => !this.shares(key));
@@ -256,7 +271,6 @@ export class PessimisticLocks {
       beganMs: this.elapsedMs(),
       storeWaitMs: STORE_WAIT_MS,
       liveTxns: [],
-      awaiters: [],
     };
   }
 
@@ -273,13 +287,8 @@ export class PessimisticLocks {
     const name = mapKey(request.keys[0] as Uint8Array);
     const early = request.ahead && this.#ahead.get(name);
     if (early === undefined) {
-      // A single write never waits in the client: a transaction's function may start to await it at any time, and each
-      // client has only one such write per key anyway.
-      const cannotDeadlock =
-        this.#heartbeat === undefined &&
-        request.write === undefined &&
-        awaitersOf(this.startTs, undefined).length === 0;
-      this.#place = cannotDeadlock ? this.#context.locking.enter(primary) : undefined;
+      // Nobody waits for a transaction that holds no lock, so its wait cannot be part of a deadlock.
+      this.#place = this.#heartbeat === undefined ? this.#context.locking.enter(primary) : undefined;
       try {
         await this.#lockInOrder(call, op);
       } finally {
@@ -305,8 +314,11 @@ export class PessimisticLocks {
     const ahead = request.ahead?.filter((key) => isAhead(key) && !this.has(key) && !this.shares(key)) ?? [];
     for (let left = [...request.keys, ...ahead]; left.length > ahead.length; ) {
       const sentMs = this.elapsedMs();
-      this.#findAwaiters(call, op);
       let step = await this.#sendDirect(call, left, op);
+      // Under this start_ts, only requests by Region are safe now (see `expected`), and a distant client never wins
+      // those. A transaction that has read nothing can queue again under a new start_ts instead.
+      if (this.#expected !== undefined && call.reads !== undefined)
+        throw new TxnAbortedError(this.startTs, "its request for a lock got no response");
       if (step === undefined && this.shares(left[0] as Uint8Array)) {
         left = left.filter((key) => !this.shares(key));
         continue;
@@ -357,25 +369,6 @@ export class PessimisticLocks {
     const cancel = this.#context.parts.time.after(this.#leftMs(call), place.leave);
     await op.join(place.ready).finally(cancel);
     this.#checkNotEnded();
-  }
-
-  /** Decides which retries the next request names as waiting for it. */
-  #findAwaiters(call: Call, op: Backoffer): void {
-    const waitedMs = this.elapsedMs() - call.beganMs;
-    call.awaiters = [];
-    for (const run of awaitersOf(this.startTs, call.request.write)) {
-      const givesWayMs = patienceMs(run, waitedMs + Math.min(op.leftMs(), this.#leftMs(call)));
-      // A call that has not met a lock is in no cycle, however short its limit.
-      if (waitedMs >= givesWayMs && call.liveTxns.length > 0) {
-        void run.txn.giveWay();
-        continue;
-      }
-      const isAwaited = waitedMs >= run.awaitedAfterMs;
-      // The request must return by then, because nothing else checks the time.
-      const nextMs = isAwaited ? givesWayMs : Math.min(givesWayMs, run.awaitedAfterMs);
-      call.storeWaitMs = Math.min(call.storeWaitMs, Math.max(1, Math.ceil(nextMs - waitedMs)));
-      if (isAwaited) call.awaiters.push(run);
-    }
   }
 
   /** Locks as many of the first keys as fit into one request. Returns undefined if their Region has changed. */
@@ -473,7 +466,7 @@ export class PessimisticLocks {
   }
 
   #body(
-    { awaiters, liveTxns, primary, request }: Call,
+    { liveTxns, primary, request }: Call,
     keys: readonly Uint8Array[],
     waitMs: number,
   ): kvrpcpb.IPessimisticLockRequest {
@@ -491,8 +484,7 @@ export class PessimisticLocks {
       lockTtl: fromMs(this.elapsedMs() + this.#ttlMs),
       forUpdateTs: fromBigInt(this.#forUpdateTs),
       // If nobody can be waiting for this transaction, its wait cannot be part of a deadlock.
-      isFirstLock: this.#heartbeat === undefined && awaiters.length === 0,
-      awaitedBy: awaiters.map(({ txn }) => fromBigInt(txn.lockTs)),
+      isFirstLock: this.#heartbeat === undefined,
       waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
       currentMs: fromMs(Number(tsPhysical(this.startTs)) + this.elapsedMs()),
       liveTxns: liveTxns.map((ts) => fromBigInt(ts)),
@@ -512,7 +504,6 @@ export class PessimisticLocks {
     const conflict = errors.find((error) => error.conflict !== null || error.deadlock !== null);
     if (conflict !== undefined) {
       const error = errorOf(conflict, this.startTs, mode);
-      if (error instanceof DeadlockError) return this.#onDeadlock(error, call, op);
       if (!(error instanceof WriteConflictError)) throw error;
       // The key was written after for_update_ts, or its wait has ended without the lock.
       op.note(error.message);
@@ -535,17 +526,6 @@ export class PessimisticLocks {
     // free. So is a request that the store may have rejected only because a holder seemed dead.
     if (last.hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
     else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
-  }
-
-  /** Throws `error`, unless the cycle leads through a retry that awaits this call. Only that retry can break it. */
-  async #onDeadlock(error: DeadlockError, { awaiters }: Call, op: Backoffer): Promise<void> {
-    for (const { txn } of awaiters) {
-      const edge = error.chain.find(({ waitForTxn }) => waitForTxn === txn.lockTs);
-      if (edge === undefined) continue;
-      op.note(error.withoutRemedy);
-      return txn.giveWay(this.#context.parts.mode.toWire(edge.key));
-    }
-    throw error;
   }
 
   /** Advances for_update_ts to a new timestamp. */

@@ -158,15 +158,13 @@ export class Transactions {
           return result;
         } catch (error) {
           await txn.rollback();
-          start?.place?.leave();
-          explainFailure(error, open.lockTs, retries.hasWrittenItself);
+          explainFailure(error, open.lockTs, retries.hasLeaseExpired);
           retries.onFailure(error);
           if (txn.state !== "rolledBack" || !isRetryable(error) || !mayRetry) throw error;
           start = await retries.next(open, options);
         }
       }
     } finally {
-      start?.place?.leave();
       retries.end(open?.state === "committed");
     }
   }

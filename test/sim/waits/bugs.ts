@@ -80,16 +80,16 @@ const RETRY_BUGS: readonly Omit<Bug, "workload">[] = [
     edits: [{ find: "await this.locks.renew(op);", replace: ";" }],
   },
   {
-    name: "retries_cycle_through_latch",
+    name: "retries_lease_never_ends",
     what: "a retry keeps its locks while its function's call follows a batch that waits for them",
-    file: "src/client/txn/single/writer.ts",
-    edits: [{ find: "onQueued(queued, parts.time);", replace: ";" }],
+    file: RETRIES,
+    edits: [{ find: "run.endLease();", replace: ";" }],
   },
   {
     name: "retries_blocked_function_starves",
     what: "the locks of every retry expire while its function blocks the event loop",
     file: RETRIES,
-    edits: [{ find: "this.#stalls.ttlMs", replace: "0" }],
+    edits: [{ find: "this.runs > 1 ? this.#leaseMs : 0", replace: "0" }],
   },
 ];
 

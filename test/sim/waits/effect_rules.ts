@@ -1,14 +1,5 @@
 /** The rules on what calls have written, and after how many runs: 4 to 6. */
-import {
-  type Call,
-  type History,
-  isCalm,
-  type Run,
-  SLACK_MS,
-  type Version,
-  type Violation,
-  type Write,
-} from "./history.js";
+import { type Call, type History, isCalm, SLACK_MS, type Version, type Violation, type Write } from "./history.js";
 
 /** A run that meets no new key may be the second or the third. */
 const REPEATS_MAX = 2;
@@ -103,17 +94,6 @@ export function hasExpiry({ checked }: Call, fromMs: number, toMs: number, { ver
   });
 }
 
-/** A retry gives its locks up if its function awaits a call behind a batch of its client, which waits for them. */
-function mayGiveWay({ name }: Call, { inner }: Run, { calls }: History): boolean {
-  if (inner === undefined) return false;
-  return calls
-    .filter(
-      (other) => other.name.split("#")[0] === name.split("#")[0] && other.writes.length > 1 && other.runs.length === 0,
-    )
-    .flatMap(({ phases }) => phases)
-    .some(({ fromUs, toUs }) => fromUs <= inner.fromUs && toUs > inner.fromUs);
-}
-
 export function checkRuns(history: History): Violation[] {
   return history.calls.flatMap((call) => {
     const known = new Set<string>();
@@ -121,8 +101,7 @@ export function checkRuns(history: History): Violation[] {
     for (const [i, { clockMs, keys }] of call.runs.entries()) {
       const before = call.runs[i - 1];
       const isRepeat = before !== undefined && [...keys].every((key) => known.has(key));
-      if (isRepeat && !hasExpiry(call, before.clockMs, clockMs, history) && !mayGiveWay(call, before, history))
-        repeats++;
+      if (isRepeat && !hasExpiry(call, before.clockMs, clockMs, history) && !before.mayHaveExpired) repeats++;
       for (const key of keys) known.add(key);
     }
     if (repeats <= REPEATS_MAX || !isCalm(call, history)) return [];

@@ -22,6 +22,12 @@ export interface Limits {
   readonly abortUs?: number | undefined;
 }
 
+/** When the lease of a retry ends. Programs cannot see when a failed commit has ended, so they know only bounds. */
+export interface Lease {
+  readonly earliestUs: number;
+  readonly latestUs: number;
+}
+
 /** A call is in one phase at a time: it waits for Rutile, runs its own function, or has died with its client. */
 export interface Phase {
   readonly kind: "wait" | "function" | "dead";
@@ -36,6 +42,8 @@ export interface Phase {
   readonly limits?: Limits | undefined;
   /** Whether it is a function whose locks may expire, because it blocks their heartbeat. */
   mayLapse?: boolean;
+  /** Set if it is a step in the function of a retry. */
+  lease?: Lease | undefined;
   /** The last part of the code of the error with which it has ended. */
   error?: string;
   message?: string;
@@ -51,6 +59,8 @@ export interface Run {
   span?: { readonly fromUs: number; readonly commit: Phase };
   /** The phase in which its function has awaited a call on its client. */
   inner?: Phase;
+  /** Whether it is a retry whose function has run until its lease may have ended. */
+  mayHaveExpired?: boolean;
   /** By key: a lower bound of PD's time when a pessimistic run first asked for its lock. */
   readonly lockedMs?: Map<string, number>;
 }
@@ -107,6 +117,8 @@ export interface History {
 /** "A few message delays": the longest time for which a wait may go on without a cause. */
 export const SLACK_MS = 100;
 export const SLACK_US = 1000 * SLACK_MS;
+/** Timers round to milliseconds. */
+export const ROUNDING_US = 2_000;
 
 /** A broken rule. */
 export interface Violation {

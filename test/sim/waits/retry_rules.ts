@@ -34,9 +34,11 @@ function checkCommit(call: Call, history: History): string | undefined {
 /** A key that a run only reads is no cause while another function holds it: only a commit can change it. */
 function checkLosses(call: Call, history: History): string | undefined {
   const others = history.calls.flatMap((other) => (other === call ? [] : other.phases));
-  const lost = call.runs.findIndex(({ clockMs, span }, i) => {
+  const lost = call.runs.findIndex(({ clockMs, mayHaveExpired, span }, i) => {
     const next = call.runs[i + 1];
     if (span === undefined || next === undefined || hasExpiry(call, clockMs, next.clockMs, history)) return false;
+    // A pessimistic run fails when its lease ends.
+    if (mayHaveExpired && call.runs[i]?.lockedMs?.size) return false;
     const { share, write = [] } = span.commit.wants;
     return !others
       .filter(({ fromUs, toUs }) => toUs > span.fromUs - SLACK_US && fromUs < span.commit.fromUs + SLACK_US)

@@ -4,7 +4,7 @@ import type { Lock, TextForm, Transaction } from "../../../src/client/index.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
 import { INNER_KEY, LEASE, type Mode } from "./draw.js";
-import type { Limits, Phase, Run, Write } from "./history.js";
+import { type Lease, type Limits, type Phase, ROUNDING_US, type Run, type Write } from "./history.js";
 import type { ClientProcess } from "./process.js";
 import type { Recorder } from "./recorder.js";
 import type { Stage } from "./stage.js";
@@ -31,6 +31,10 @@ interface Step {
 const RETRIES = 5;
 /** How long a dead client's pessimistic locks stay, by the manual. */
 const DEAD_PESSIMISTIC_MS = TXN_CLIENT_DEFAULTS.managedTtlMs + 1_000;
+
+/** The manual's figures for the lease of a retry. */
+const LEASE_LEAST_US = 1_000_000;
+const LEASE_PER_RUN = 4;
 
 function readStep(stage: Stage): Step {
   if (stage.prng.ratio(1, 6)) {
@@ -126,6 +130,9 @@ class Drawn {
   private readonly checked: string[];
   /** The keys of a pessimistic run that a conflict has ended. Nobody knows which of them it would have written. */
   private readWhenCutShort: string[] = [];
+  /** When each run has begun, and how long the function of the first has taken. */
+  private readonly begunUs: number[] = [];
+  private firstFunctionUs = 0;
 
   constructor(
     private readonly steps: readonly Step[],
@@ -153,6 +160,8 @@ class Drawn {
     const lockedMs = new Map<string, number>();
     const run: Run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>(), lockedMs };
     const fromUs = recorder.clocks.nowUs();
+    this.begunUs.push(fromUs);
+    const lease = call.runs.length > 0 ? this.leaseFrom(fromUs) : undefined;
     const mayWrite = call.runs.length > 1 ? this.readWhenCutShort : [];
     if (call.runs.push(run) > 1) recorder.holds = { write: [...locked, ...mayWrite], share: checked };
     this.readWhenCutShort = [];
@@ -164,6 +173,7 @@ class Drawn {
           if (this.mode.pessimistic && !lockedMs.has(key)) lockedMs.set(key, recorder.clocks.pdMs());
         this.enter(step, `run ${call.runs.length}: ${step.label}`);
         const phase = recorder.phase as Phase;
+        phase.lease = lease;
         if (step.isInner) run.inner = phase;
         if (step.blocks && call.runs.length === 2) phase.mayLapse = true;
         const write = await step.run(txn);
@@ -174,6 +184,10 @@ class Drawn {
       if (this.mode.pessimistic) this.readWhenCutShort = [...run.keys];
       this.enterEnd("roll back");
       throw error;
+    } finally {
+      const nowUs = recorder.clocks.nowUs();
+      if (lease === undefined) this.firstFunctionUs = nowUs - fromUs;
+      else run.mayHaveExpired = nowUs >= lease.earliestUs;
     }
     this.enterEnd("commit");
     run.span = { fromUs, commit: recorder.phase as Phase };
@@ -182,6 +196,21 @@ class Drawn {
   /** The last wait has turned out to be a commit, and no wait for another run. */
   onCommitted(): void {
     (this.recorder.phase as Phase).wants = { write: this.locked, read: this.checked };
+  }
+
+  private leaseFrom(fromUs: number): Lease {
+    const leastUs = Math.max(LEASE_LEAST_US, LEASE_PER_RUN * this.firstFunctionUs);
+    return { earliestUs: fromUs + leastUs - ROUNDING_US, latestUs: fromUs + this.longestLeaseUs() };
+  }
+
+  /** Returns a bound for the lease of the next run. It is based on the first run, or on the first complete one. */
+  private longestLeaseUs(): number {
+    const { begunUs, recorder } = this;
+    const { runs } = recorder.call;
+    const lengthOf = (i: number): number => (begunUs[i + 1] ?? recorder.clocks.nowUs()) - (begunUs[i] ?? Infinity);
+    const runUs = Math.max(lengthOf(0), lengthOf(runs.findIndex(({ span }) => span !== undefined)));
+    const expiries = runs.filter(({ mayHaveExpired }) => mayHaveExpired).length;
+    return Math.max(LEASE_LEAST_US, LEASE_PER_RUN * runUs) * 2 ** expiries;
   }
 
   private enter({ isFunction, isInner, isReading, locks = [], reads = [] }: Step, label: string): void {
@@ -203,6 +232,9 @@ class Drawn {
     const { checked, limits, locked, mode, recorder } = this;
     const lockWaitMs = this.lockWaitMs ?? (mode.pessimistic ? TXN_CLIENT_DEFAULTS.lockWaitMs : Infinity);
     const both = { ...limits, leastMs: Math.min(limits.leastMs, lockWaitMs), parts: 2 };
+    // From the third run on, the locks live for as long as the lease.
+    if (!mode.pessimistic && recorder.call.runs.length > 1)
+      recorder.deadHoldMs = Math.min(this.longestLeaseUs() / 1000 + 1_000, DEAD_PESSIMISTIC_MS);
     const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
     const mayWrite = recorder.call.runs.length > 1 ? this.readWhenCutShort : [];
     recorder.enter("wait", text, { write: [...locked, ...mayWrite], share: checked }, both);

@@ -3,16 +3,12 @@
  * time. So at each moment of a wait, one of them is among its blockers, or a blocker has just moved on.
  */
 import { type Party, type Stretch, stretchesOf } from "./causes.js";
-import { type History, isCalm, keysOf, type Phase, SLACK_US, seconds, type Violation } from "./history.js";
+import { type History, isCalm, keysOf, type Phase, ROUNDING_US, SLACK_US, seconds, type Violation } from "./history.js";
 
 type Finding = Omit<Violation, "call"> | undefined;
 
 const CONFLICTS = ["WriteConflict", "Deadlock"];
 const ENDS_BY_CALLER = ["Timeout", "LockTimeout", "Aborted", "CommitUndetermined"];
-/** Timers round to milliseconds. */
-const ROUNDING_US = 2_000;
-const PATIENCE_US = 5_000_000;
-const STORE_WAIT_US = 1_000_000;
 
 function names(parties: readonly Party[]): string {
   return parties.map(({ call, phase }) => `${call.name} (${phase.label})`).join(", ") || "nobody";
@@ -40,29 +36,19 @@ function standstill(
   return undefined;
 }
 
-/** Whether it is a call on the client in a third or later run, for which a retry may take PATIENCE_US to give way. */
-function isPatient({ call, phase }: Party): boolean {
-  return call.runs.slice(2).some(({ inner }) => inner === phase);
+/** Whether it is a call on the client that a retry awaits, which may keep its locks until `toUs`. */
+function isUnderLease({ call, phase }: Party, toUs: number): boolean {
+  return call.runs.some(({ inner }) => inner === phase) && toUs <= (phase.lease?.latestUs ?? -Infinity) + SLACK_US;
 }
 
-/**
- * Whether it is a call on the client in a second run that began while one of `parties`, a write, was waiting. If the
- * call is queued behind that write, the detector hears of it only with the write's next request.
- */
-function followsWaiter({ call, phase }: Party, parties: readonly Party[]): boolean {
-  const isEarlierWrite = (it: Party): boolean => it.call.runs.length === 0 && it.phase.fromUs < phase.fromUs;
-  return call.runs[1]?.inner === phase && parties.some(isEarlierWrite);
+function mayEndLease({ lease }: Phase, us: number): boolean {
+  return lease !== undefined && us >= lease.earliestUs && us <= lease.latestUs + SLACK_US;
 }
 
 function checkCause(waiter: Party, stretches: readonly Stretch[], all: readonly Party[]): Finding {
-  const hasCause = ({ blockers }: Stretch): boolean => blockers.some(({ phase }) => phase.kind !== "wait");
-  const isSlow = (it: Stretch): boolean => hasCause(it) || [waiter, ...it.blockers].some(isPatient);
-  const isUnheard = ({ blockers }: Stretch): boolean =>
-    [waiter, ...blockers].some((party, _, parties) => followsWaiter(party, parties));
-  const idle =
-    standstill(stretches, SLACK_US, (it) => isSlow(it) || isUnheard(it)) ??
-    standstill(stretches, STORE_WAIT_US + SLACK_US, isSlow) ??
-    standstill(stretches, PATIENCE_US + SLACK_US, hasCause);
+  const hasCause = ({ blockers, toUs }: Stretch): boolean =>
+    blockers.some(({ phase }) => phase.kind !== "wait") || [waiter, ...blockers].some((it) => isUnderLease(it, toUs));
+  const idle = standstill(stretches, SLACK_US, hasCause);
   if (idle === undefined) return undefined;
   const { blockers, fromUs, toUs } = idle;
   const waits = `waits ${seconds(toUs - fromUs)} s from ${seconds(fromUs)} without a cause`;
@@ -95,20 +81,21 @@ function checkDeadline({ fromUs, limits, toUs }: Phase, stretches: readonly Stre
 }
 
 /** Returns whether something has happened to the blockers just before the end, which can explain it. */
-function endsAtEvent({ fromUs, toUs }: Phase, stretches: readonly Stretch[]): boolean {
+function endsAtEvent(waiting: Phase, stretches: readonly Stretch[]): boolean {
+  const { fromUs, toUs } = waiting;
   const sinceUs = toUs - SLACK_US;
   // A call that fails frees its keys just before it ends.
   const isRecent = (us: number): boolean => us >= sinceUs && us <= toUs + ROUNDING_US;
   return (
     isRecent(fromUs) ||
+    mayEndLease(waiting, toUs) ||
     stretches.some(
       (stretch) =>
         stretch.toUs >= sinceUs &&
         stretch.blockers.some(
-          ({ call, phase }) =>
+          ({ phase }) =>
             phase.kind === "dead" ||
-            isPatient({ call, phase }) ||
-            followsWaiter({ call, phase }, stretch.blockers) ||
+            mayEndLease(phase, toUs) ||
             phase.mayLapse ||
             // A signal frees the keys of a function that goes on.
             [phase.fromUs, phase.toUs, phase.limits?.abortUs ?? Infinity].some(isRecent),

@@ -79,6 +79,15 @@ test("3: a deadlock is no cause", () => {
   assert.equal(broken([other, waiter(1005, A, { holds: B })]), ["other 3", "waiter 3"]);
 });
 
+test("3: a cycle through the call of a retry lasts until its lease ends, and no longer", () => {
+  const cycle = (to: number): string[] => {
+    const inner = wait(0, to + 5, B, { holds: A, lease: { earliestUs: 1_000_000, latestUs: 1_000_000 } });
+    const retry = call("retry", [inner], { runs: [{ clockMs: 0, keys: new Set(), inner }] });
+    return broken([retry, waiter(to, A, { holds: B })]);
+  };
+  assert.equal([cycle(500), cycle(1005), cycle(2000)], [["waiter 3"], [], ["retry 3", "waiter 3"]]);
+});
+
 test("3: only the caller's deadline gives a time-out, and a single call throws no conflict", () => {
   const ending = (error: string, ms: number) => waiter(510, A, { error, limits: within(ms) });
   assert.equal(broken([holder(1000, A), ending("Timeout", 500)]), []);

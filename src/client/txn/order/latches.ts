@@ -12,13 +12,6 @@ import { type NamedRange, namedRange, RangeMap } from "./range_map.js";
 /** What a call works on: some keys, or all of a range. */
 export type KeySpan = readonly Uint8Array[] | WireRange;
 
-/** Lets others see what a call waits for. */
-export interface QueuedCall {
-  readonly span: KeySpan;
-  /** The calls that it directly follows on its keys. Undefined unless it holds its latches or waits for them. */
-  ahead: readonly QueuedCall[] | undefined;
-}
-
 export interface LatchEntry {
   /** Resolves when the earlier calls on the keys have ended; undefined if there are none. */
   readonly ready: Promise<unknown> | undefined;
@@ -38,7 +31,7 @@ export function checkPending(waiting: number, pendingMax: number): void {
 
 export class KeyLatches {
   readonly #pendingMax: number;
-  readonly #calls = new Map<Call, QueuedCall | undefined>();
+  readonly #calls = new Set<Call>();
   /** By map key: the last call on it, if that entered after the last range. Only a range needs keys sorted. */
   readonly #recent = new Map<string, Call>();
   /** For every other key, the last call on it, which may have ended. */
@@ -57,7 +50,7 @@ export class KeyLatches {
   }
 
   /** Enters the queues of all keys at once; `span` must not change afterwards. Throws TooManyPending. */
-  enter(span: KeySpan, queued?: QueuedCall): LatchEntry {
+  enter(span: KeySpan): LatchEntry {
     checkPending(this.#calls.size, this.#pendingMax);
     let resolve = (): void => {};
     const call = new Promise<void>((done) => {
@@ -74,12 +67,10 @@ export class KeyLatches {
     const isPending = (other: Call | undefined): other is Call => other !== undefined && this.#calls.has(other);
     const earlier = this.isIdle ? [] : take().filter(isPending);
     const ready = earlier.length === 0 ? undefined : Promise.all(new Set(earlier));
-    this.#calls.set(call, queued);
-    if (queued) queued.ahead = earlier.flatMap((other) => this.#calls.get(other) ?? []);
+    this.#calls.add(call);
     const end = (): void => {
       for (const name of names) if (this.#recent.get(name) === call) this.#recent.delete(name);
       this.#calls.delete(call);
-      if (queued) queued.ahead = undefined;
       if (this.#nameSingle === take) this.#nameSingle = undefined;
       else if (this.isIdle) this.#sweep();
       resolve();
@@ -104,7 +95,7 @@ export class KeyLatches {
 
   /** Resolves when all calls that have entered so far have ended. */
   async idle(): Promise<void> {
-    await Promise.all(this.#calls.keys());
+    await Promise.all(this.#calls);
   }
 
   /** Makes `call` the last one on some keys, and returns its predecessors. */

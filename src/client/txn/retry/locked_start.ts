@@ -17,8 +17,6 @@ import type { TxnClientContext } from "../context.js";
 import { shareOf, storeParts } from "../direct/routes.js";
 import { DeadlockError, isRetryable, WriteConflictError } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
-import type { QueuedCall } from "../order/latches.js";
-import type { Place } from "../order/places.js";
 import { PessimisticLocks } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
 import type { UnionStore } from "../union_store.js";
@@ -33,10 +31,8 @@ export interface WantedLocks {
   readonly isPessimistic: boolean;
   /** The longest wait for each lock. `op` bounds the total. */
   readonly waitMs: number;
-  /** How long the locks must live without a heartbeat, if that is longer than usual. */
+  /** How long the locks must live without a heartbeat, if that is longer than usual. At most managedTtlMs counts. */
   readonly ttlMinMs?: number;
-  /** The single write for which the keys are locked. */
-  readonly write?: QueuedCall;
   /** Whether the attempt first queues in the client, behind other retries with the same primary key. */
   readonly queuesHere?: boolean;
 }
@@ -45,8 +41,6 @@ export interface LockedStart {
   readonly locks: PessimisticLocks;
   /** The values of `reads` that a store has returned, at the locks' for_update_ts. */
   readonly known: KnownValues | undefined;
-  /** Only with `queuesHere`. The caller must leave this place when the transaction has ended. */
-  readonly place: Place | undefined;
 }
 
 /** Waits for the locks. After an error, no lock is held and no request is left waiting. */
@@ -91,25 +85,22 @@ function explained(error: ClientError, first: Uint8Array, count: number, { parts
 async function attempt(
   primary: Uint8Array,
   all: readonly Uint8Array[],
-  { isPessimistic, queuesHere, reads: likelyReads, shared, ttlMinMs = 0, waitMs, write }: WantedLocks,
+  { isPessimistic, queuesHere, reads: likelyReads, shared, ttlMinMs = 0, waitMs }: WantedLocks,
   { context, op, resolver }: { context: TxnClientContext; resolver: LockResolver; op: Backoffer },
 ): Promise<LockedStart> {
   const { managedTtlMs } = context.options;
-  const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, RETRY_LOCK_TTL_MS);
-  const locks = new PessimisticLocks(await context.timestamp(op), context, resolver, Math.max(ttlMs, ttlMinMs));
+  const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, Math.max(RETRY_LOCK_TTL_MS, ttlMinMs));
+  const locks = new PessimisticLocks(await context.timestamp(op), context, resolver, ttlMs);
   locks.holdGcUntilRelease();
   const keys = [primary, ...all.filter((key) => key !== primary)];
-  let place: Place | undefined;
   try {
-    if (queuesHere) place = context.retrying.enter(primary);
-    if (place?.ready !== undefined) await op.join(place.ready);
+    if (queuesHere) await locks.queueAsRetry(primary, op);
     const reads = readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
-    const read = await locks.lockBeforeReading({ keys, waitMs, write }, sharedKeys, reads, op);
-    return { locks, known: read && knownValues(reads, read), place };
+    const read = await locks.lockBeforeReading({ keys, waitMs }, sharedKeys, reads, op);
+    return { locks, known: read && knownValues(reads, read) };
   } catch (error) {
     await locks.release();
-    place?.leave();
     throw error;
   }
 }

@@ -9,6 +9,9 @@
  * earlier, because most such keys rarely change, and a shared lock blocks their writers for as long as the function
  * runs. If retries of this client have recently conflicted on a key, second attempts lock it too, because they would
  * conflict again. That only takes one of the third attempt's locks earlier. Isolation depends on none of these locks.
+ *
+ * The program has not asked for these locks, and its function may wait for something that waits for them: a write on
+ * the client, an application lock, a mutex, a pool. No detector sees such a cycle, so the locks have a lease.
  */
 
 import { keyInRange, MIB } from "../../../base/index.js";
@@ -18,7 +21,6 @@ import { mapKey } from "../../arguments.js";
 import type { WireRange } from "../../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../../options/client.js";
 import type { TransactionOptions } from "../../options/txn.js";
-import type { ClientTime } from "../../ports.js";
 import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
 import { scanForward } from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
@@ -26,7 +28,6 @@ import { leadingPart } from "../direct/routes.js";
 import { DeadlockError, WriteConflictError } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
-import { awaitersOf, hasEnclosedWrite, onBegin, type TracedRun, traced } from "../order/own_calls.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
 
@@ -38,31 +39,31 @@ const SLOW_MS = 1000;
  */
 const CONFLICT_MEMORY_MS = 30_000;
 /**
- * See TracedRun. Once a retry has given way, it allows its function twice the time of the first run, up to `most`. A
- * function that does not await its call ends by then, and so does not give way again and again.
+ * The lease lasts `attempts` times as long as the first attempt, and at least `leastMs`. It doubles at each expiry.
+ * After `expiriesMax` expiries, the transaction takes no locks in advance.
  */
-const AWAITED_AFTER_MS = { least: 50, most: 5000 };
+const LEASE = { leastMs: 1000, attempts: 4, expiriesMax: 3 };
 
 /**
  * The keys that one attempt locks, within the limits on their number and size. Keys that are added first have priority.
  */
 class KeyChoice {
-  /** By map key. */
-  readonly all = new Map<string, Uint8Array>();
   readonly exclusive: Uint8Array[] = [];
   readonly shared: Uint8Array[] = [];
+  /** Map keys. */
+  readonly #names = new Set<string>();
   #bytes = 0;
 
   get room(): number {
-    return this.#bytes > LOCKED_BYTES_MAX ? 0 : LOCKED_KEYS_MAX - this.all.size;
+    return this.#bytes > LOCKED_BYTES_MAX ? 0 : LOCKED_KEYS_MAX - this.#names.size;
   }
 
   add(keys: Iterable<Uint8Array>, how: "exclusive" | "shared"): void {
     for (const key of keys) {
       if (this.room === 0) return;
       const name = mapKey(key);
-      if (this.all.has(name)) continue;
-      this.all.set(name, key);
+      if (this.#names.has(name)) continue;
+      this.#names.add(name);
       this[how].push(key);
       this.#bytes += key.length;
     }
@@ -73,20 +74,17 @@ export class Retries {
   runs = 0;
   /** The time spent waiting for locks, and in the pauses between attempts. */
   waitedMs = 0;
-  /** Whether the latest attempt was blocked by a write that its own function made through a client. */
-  hasWrittenItself = false;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #beganMs: number;
   /** The keys on which attempts have conflicted, the latest first. */
   readonly #conflictKeys: Uint8Array[] = [];
-  /** The keys that the latest attempt locked in advance. */
-  #keys: KeyChoice | undefined;
-  /** Undefined during the first attempt, which is the only one for most transactions. */
-  #stalls: StallMeter | undefined;
-  #isTraced = false;
-  #timesGivenWay = 0;
+  #expiries = 0;
+  #attemptBeganMs = 0;
+  /** The duration on which the lease is based. */
   #firstAttemptMs = 0;
+  /** Whether #firstAttemptMs is final. A conflict can end a pessimistic function before its slow part. */
+  #isMeasured = false;
   /** Whether the function of the latest attempt ran to its end, so that all its writes are known. */
   #isComplete = false;
 
@@ -96,20 +94,26 @@ export class Retries {
     this.#beganMs = this.#nowMs();
   }
 
+  get hasLeaseExpired(): boolean {
+    return this.#expiries > 0;
+  }
+
+  get #leaseMs(): number {
+    return Math.max(LEASE.leastMs, LEASE.attempts * this.#firstAttemptMs) * 2 ** this.#expiries;
+  }
+
   /** Runs the function for one attempt. */
   async follow<T>(run: OpenTransaction, work: () => Promise<T>): Promise<T> {
-    const [begun, keys] = [onBegin(), this.#keys?.all];
     this.runs++;
-    this.hasWrittenItself = false;
     this.#isComplete = false;
-    const stopWatch = this.#stalls?.watch();
+    this.#attemptBeganMs = this.#nowMs();
+    const stopLease = run.hasLockedInAdvance ? this.#startLease(run) : undefined;
     try {
-      const result = await (keys && this.#isTraced ? traced(this.#tracedRun(run, keys), work) : work());
+      const result = await work();
       this.#isComplete = true;
       return result;
     } finally {
-      stopWatch?.();
-      this.#isTraced ||= hasEnclosedWrite(begun);
+      stopLease?.();
     }
   }
 
@@ -127,15 +131,13 @@ export class Retries {
   async next(last: OpenTransaction, options: TransactionOptions): Promise<LockedStart | undefined> {
     const context = this.#context;
     const [op, beganMs] = [context.newOp(options), this.#nowMs()];
-    if (this.runs === 1) this.#firstAttemptMs = beganMs - this.#beganMs;
-    if (last.hasGivenWay) this.#timesGivenWay++;
-    this.#stalls ??= new StallMeter(context.parts.time);
+    if (!this.#isMeasured && (this.runs === 1 || this.#isComplete))
+      this.#firstAttemptMs = Math.max(this.#firstAttemptMs, beganMs - this.#attemptBeganMs);
+    this.#isMeasured ||= this.#isComplete;
     try {
-      this.#keys = await this.#choose(last, op);
-      const { exclusive, shared } = this.#keys;
-      // Locks do not help a function that conflicts with its own client calls. Nor do they cover a key that differs in
-      // each attempt; there, a random pause keeps the same transactions from conflicting again.
-      if (this.hasWrittenItself) return undefined;
+      const { exclusive, shared } = this.#expiries < LEASE.expiriesMax ? await this.#choose(last, op) : new KeyChoice();
+      // Locks do not cover a key that differs in each attempt. A random pause keeps the same transactions from
+      // conflicting again.
       if (this.runs > 2 || this.#conflictKeys.length < this.runs) await this.#pause(op);
       if (exclusive.length === 0) return undefined;
       const { isPessimistic, firstReads: reads } = last;
@@ -146,9 +148,10 @@ export class Retries {
         reads,
         isPessimistic,
         waitMs,
-        ttlMinMs: Math.min(this.#stalls.ttlMs, context.options.lifetimeMaxMs),
-        // If another retry awaits this transaction, it must wait in the store, where the deadlock detector sees it.
-        queuesHere: !isPessimistic && awaitersOf(0n, undefined).length === 0,
+        // A function that blocks the event loop sends no heartbeats. But a long TTL also makes others wait for a client
+        // that has died, so the second attempt, in which most transactions commit, does without it.
+        ttlMinMs: this.runs > 1 ? this.#leaseMs : 0,
+        queuesHere: !isPessimistic,
       };
       return await lockThenBegin(wanted, context, this.#resolver, op);
     } finally {
@@ -170,13 +173,20 @@ export class Retries {
     });
   }
 
-  #tracedRun(txn: OpenTransaction, keys: TracedRun["keys"]): TracedRun {
-    const [{ least, most }, timesGivenWay] = [AWAITED_AFTER_MS, this.#timesGivenWay];
-    const awaitedAfterMs = timesGivenWay > 0 ? Math.min(least + 2 * this.#firstAttemptMs, most) : least;
-    const onWrittenItself = (): void => {
-      this.hasWrittenItself = true;
+  /** Returns the function to call when the attempt's function has ended. */
+  #startLease(run: OpenTransaction): () => void {
+    const leaseMs = this.#leaseMs;
+    let hasFired = false;
+    const endLease = (): void => {
+      hasFired = true;
+      run.endLease();
     };
-    return { txn, keys, awaitedAfterMs, timesGivenWay, onWrittenItself };
+    const cancel = this.#context.parts.time.after(leaseMs, endLease, true);
+    return () => {
+      cancel();
+      // A function that blocks the event loop can end before the timer fires.
+      if (hasFired || this.#nowMs() - this.#attemptBeganMs >= leaseMs) this.#expiries++;
+    };
   }
 
   async #choose(last: OpenTransaction, op: Backoffer): Promise<KeyChoice> {
@@ -252,50 +262,5 @@ export class Retries {
 
   #nowMs(): number {
     return this.#context.parts.time.nowMs();
-  }
-}
-
-const TICK_MS = 250;
-/**
- * A lock has about half of its TTL left when a heartbeat is due, so this factor covers a stall of almost twice the
- * longest one measured.
- */
-const TTL_PER_STALL = 4;
-
-/**
- * Measures how long a transaction's function blocks the event loop. No heartbeat is sent meanwhile, so the locks of the
- * next attempt need a TTL that long. Time that the function spends awaiting does not count, because a longer TTL also
- * makes others wait longer for a client that has died.
- */
-class StallMeter {
-  readonly #time: ClientTime;
-  #longestMs = 0;
-
-  constructor(time: ClientTime) {
-    this.#time = time;
-  }
-
-  /** The TTL with which locks outlast the stalls that were measured. */
-  get ttlMs(): number {
-    return TTL_PER_STALL * this.#longestMs;
-  }
-
-  /** Measures until the returned function is called. */
-  watch(): () => void {
-    let lastMs = this.#time.nowMs();
-    const note = (): void => {
-      const nowMs = this.#time.nowMs();
-      this.#longestMs = Math.max(this.#longestMs, nowMs - lastMs);
-      lastMs = nowMs;
-    };
-    const tick = (): void => {
-      note();
-      cancel = this.#time.after(TICK_MS, tick, true);
-    };
-    let cancel = this.#time.after(TICK_MS, tick, true);
-    return () => {
-      note();
-      cancel();
-    };
   }
 }

@@ -14,8 +14,6 @@ import { CommitUndeterminedError } from "../errors.js";
 import { expiryAfter } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
-import type { QueuedCall } from "../order/latches.js";
-import { onOwnWrite, onQueued } from "../order/own_calls.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import type { LatchedCall, Outcome, SingleWrite, SingleWriter } from "./writer.js";
 
@@ -27,19 +25,16 @@ const DIRECT_ATTEMPT = { startTs: 0n, state: "committing" } as const;
 const SHARED = { timeoutMs: Infinity };
 
 /** The increments that share a write. */
-class IncrementRound implements QueuedCall, SingleWrite<Respond> {
+class IncrementRound implements SingleWrite<Respond> {
   readonly keys: readonly [Uint8Array];
-  readonly span: readonly Uint8Array[];
   readonly bytes = 0;
   readonly calls: Increments;
-  ahead: readonly QueuedCall[] | undefined;
   readonly #resolver: LockResolver;
   /** The latest attempt to write the sum. A call that times out during one cannot know its outcome. */
   #attempt: Pick<OpenTransaction, "startTs" | "state"> | undefined;
 
   constructor(key: Uint8Array, context: TxnClientContext, resolver: LockResolver) {
     this.keys = [key];
-    this.span = this.keys;
     this.#resolver = resolver;
     this.calls = new Increments(context.parts.time, (end) =>
       this.#attempt === undefined || this.#attempt.state === "rolledBack"
@@ -99,13 +94,12 @@ export class TxnCounters {
       // In a shared round, an increment that has timed out or was aborted could still be committed.
       const isAlone = Object.keys(options).some((name) => name !== "ttlSeconds" && name !== "initialTtlSeconds");
       if (isAlone) this.endRound(key);
-      void onOwnWrite([key]);
       const name = mapKey(key);
       const gathering = this.#gathering.get(name);
       const round = gathering ?? new IncrementRound(key, this.#context, this.#resolver);
       this.#writer.admit(round.calls.size);
       round.calls.add({ by, op, resolve, reject, ...lifetimesOf(options) });
-      if (gathering !== undefined) return onQueued(round, this.#context.parts.time);
+      if (gathering !== undefined) return;
       if (!isAlone) this.#gathering.set(name, round);
       void this.#run(round, isAlone ? options : SHARED);
     });
@@ -125,7 +119,7 @@ export class TxnCounters {
     const { calls } = round;
     let call: LatchedCall | undefined;
     try {
-      call = this.#writer.latch(round.keys, options, round);
+      call = this.#writer.latch(round.keys, options);
       // Even without a wait, this lets the increments that are called before the next await join the round.
       await call.ready;
       this.#seal(round);

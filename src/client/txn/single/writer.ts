@@ -16,8 +16,7 @@ import { hasDirectCalls } from "../direct/routes.js";
 import { CommitUndeterminedError, isRetryable } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { OpenTransaction } from "../open_transaction.js";
-import { checkPending, KeyLatches, type KeySpan, type QueuedCall } from "../order/latches.js";
-import { onBegin, onEnd, onOwnWrite, onQueued } from "../order/own_calls.js";
+import { checkPending, KeyLatches, type KeySpan } from "../order/latches.js";
 import type { WindowEntry } from "../order/window.js";
 import { type LockedStart, lockThenBegin } from "../retry/locked_start.js";
 
@@ -43,7 +42,6 @@ export interface SingleWrite<T> {
 export interface LatchedCall {
   readonly options: BeginOptions;
   readonly op: Backoffer;
-  readonly queued: QueuedCall;
   /** Resolves when no earlier write of this client can change the keys any more; undefined if that is so already. */
   readonly ready: Promise<unknown> | undefined;
   release(): void;
@@ -95,24 +93,17 @@ export class SingleWriter {
   }
 
   /** Queues a call for the latches of `span`, which it must release. Throws Closed or TooManyPending. */
-  latch(span: KeySpan, given: BeginOptions, queued: QueuedCall = { span, ahead: undefined }): LatchedCall {
+  latch(span: KeySpan, given: BeginOptions): LatchedCall {
     // A copy: the caller may change its object while the write waits.
     const options = { ...given };
     const { parts, undetermined } = this.#context;
     const op = this.#context.newOp(options);
     this.admit(0);
-    void onOwnWrite(span);
-    const entry = this.#latches.enter(span, queued);
-    const begun = onBegin();
-    if (entry.ready) onQueued(queued, parts.time);
+    const entry = this.#latches.enter(span);
     const ready = entry.ready
       ? beforeEnd(op, parts.time, entry.ready).then(() => undetermined.fence(span, "all", op))
       : undetermined.fence(span, "all", op);
-    const release = (): void => {
-      entry.leave();
-      onEnd(begun);
-    };
-    return { options, op, queued, ready, release };
+    return { options, op, ready, release: entry.leave };
   }
 
   /** Throws Closed, or TooManyPending if `waiting` writes are already the most that may wait. */
@@ -149,7 +140,7 @@ export class SingleWriter {
       try {
         // See the invariant of order/large_writes.ts.
         if (locksFirst) memory?.leave();
-        const start = locksFirst ? await this.#lock(keys, call, lostReads, op) : undefined;
+        const start = locksFirst ? await this.#lock(keys, options, lostReads, op) : undefined;
         txn = await this.#begin(options, start, op);
         const { isChanged, result } = await write.runIn(txn);
         if (isChanged) await txn.commit({ timeoutMs: op.leftMs() }, !locksFirst);
@@ -170,13 +161,13 @@ export class SingleWriter {
 
   #lock(
     keys: readonly Uint8Array[],
-    { options, queued }: LatchedCall,
+    options: BeginOptions,
     reads: readonly Uint8Array[],
     op: Backoffer,
   ): Promise<LockedStart> {
     const exclusive = [...new Map(keys.map((key) => [mapKey(key), key])).values()];
     const waitMs = options.lockWaitMs ?? Infinity;
-    const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs, write: queued };
+    const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs };
     return lockThenBegin(wanted, this.#context, this.#resolver, op);
   }
 

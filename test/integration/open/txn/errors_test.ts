@@ -1,5 +1,4 @@
 /** What the error of a write tells: its caller, its key, and a call on the client inside its own transaction. */
-import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
@@ -15,21 +14,11 @@ import { usePlace } from "../../../support/open/places.js";
 type Txn = Transaction<JsonForm>;
 const MISTAKE = /on db inside its own transaction/;
 const { each, options, target } = usePlace();
-const { run } = AsyncLocalStorage.prototype;
 let db: Client<JsonForm>;
-let traces = 0;
 test.before.each(async () => {
   db = (await open(target(), options())).json;
-  traces = 0;
-  AsyncLocalStorage.prototype.run = function (this: unknown, ...given: unknown[]) {
-    traces++;
-    return Reflect.apply(run, this, given);
-  };
 });
-test.after.each(() => {
-  AsyncLocalStorage.prototype.run = run;
-  return db.close();
-});
+test.after.each(() => db.close());
 
 async function failureOf(call: Promise<unknown>): Promise<ClientError> {
   try {
@@ -108,31 +97,12 @@ each("such a call works in some runs only, or if nobody awaits it", async () => 
   assert.is(await later, 101);
 });
 
-each("a retry that awaits a write from elsewhere ends when that gives up", async () => {
-  const asks: (() => void)[] = [];
-  const writes = [{ lockWaitMs: 50, ttlSeconds: Infinity }, {}].map((limit) =>
-    new Promise<void>((ask) => asks.push(ask)).then(() => db.put("k", 1, limit)),
-  );
-  const work = async (txn: Txn) => {
-    await txn.put("k", 0);
-    asks.pop()?.();
-    await writes.pop();
-  };
-  const error = await failureOf(db.transaction(work));
+each("a call that gives up before the lease of its retry ends names the mistake", async () => {
+  const limits = [{ lockWaitMs: 0, ttlSeconds: Infinity }, {}];
+  const error = await failureOf(db.transaction((txn) => txn.put("k", 0).then(() => db.put("k", 1, limits.pop()))));
   assert.is(error.code, "RUTILE:Client:LockTimeout");
   assert.match(error.message, MISTAKE);
   assert.is(await db.get("k"), 1);
-});
-
-each("a retry is traced only after a write has begun and ended within a run", async () => {
-  const earlier = await db.begin();
-  await earlier.put("k", 1);
-  let runs = 0;
-  await db.transaction(async (txn) => {
-    await txn.put("k", 0);
-    if (++runs === 1) await earlier.commit();
-  });
-  assert.equal([runs, traces], [2, 0]);
 });
 
 test.run();

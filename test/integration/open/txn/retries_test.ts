@@ -1,12 +1,12 @@
 /**
- * Retries beside other features: fences, expiry, other calls of the client, and functions that block.
+ * Retries beside other features: fences, expiry, other calls of the client, and functions that outlast their lease.
  * @variants PLACE=directory,librocksdb,server,cluster
  */
 import { mock } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RegionSender } from "../../../../src/client/region/request.js";
+import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import {
   type Client,
   type JsonForm,
@@ -14,9 +14,10 @@ import {
   type Transaction,
   type TransactionOptions,
 } from "../../../../src/open/index.js";
+import { DIRECT } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { usePlace } from "../../../support/open/places.js";
-import { lockCalls } from "../../../support/open/stepped.js";
+import { lockCalls, openWithHeldLeases, stepped } from "../../../support/open/stepped.js";
 import { failure } from "../../../support/txn/cluster.js";
 
 type Txn = Transaction<JsonForm>;
@@ -45,19 +46,19 @@ async function retryOn(key: string, work: (run: number, txn: Txn) => Promise<unk
   return runs;
 }
 
-/** Prepares a call that does not count as made by the function that starts it. */
-function outside(call: () => Promise<unknown>) {
-  let start = () => {};
-  const done = new Promise<void>((resolve) => {
-    start = resolve;
-  }).then(call);
-  return { start: async () => start(), done };
+/** Replaces `db` by a client whose leases end only when the test says so. */
+async function holdLeases() {
+  await db.close();
+  const held = await openWithHeldLeases(target(), options());
+  db = held.db;
+  return held;
 }
 
 const batchOf = (client: Client<JsonForm>, ...keys: string[]) =>
   client.batchPut(keys.map((key) => ({ key, value: 10 })));
 
 each("the request of a retry does not commit after its fence", async () => {
+  await holdLeases();
   await db.put("balance", 100);
   const holder = await other.begin({ pessimistic: true });
   const { send, sendDirectNow } = RegionSender.prototype;
@@ -81,6 +82,7 @@ each("the request of a retry does not commit after its fence", async () => {
 });
 
 each("a key that was locked in advance expires for the calls of a pessimistic retry", async () => {
+  await holdLeases();
   const keys = ["expire", "increment", "read", "insert"];
   await db.batchPut(
     keys.map((key) => ({ key, value: 5 })),
@@ -104,6 +106,7 @@ each("a key that was locked in advance expires for the calls of a pessimistic re
 });
 
 each("a serializable transaction that only reads a key does not wait for a retry of its client", async () => {
+  await holdLeases();
   let runs = 0;
   const order = async (txn: Txn) => txn.put("order", [++runs, await txn.get("price")]);
   await retryOn("price", () => db.transaction(order, { isolation: "serializable", retry: 1 }));
@@ -122,36 +125,19 @@ for (const [name, call] of Object.entries({
       [other, "a"],
       [db, "z"],
     ] as const) {
-      const [batch, count] = [outside(() => batchOf(client, "m", key)), lockCalls()];
+      const count = lockCalls();
+      let batch: Promise<unknown> | undefined;
       const runs = await retryOn("m", async (run) => {
         if (run > 2) return;
         const before = count();
-        await batch.start();
+        batch = batchOf(client, "m", key);
         await eventually("the batch waits", () => count() > before);
         await call(key);
-      }).finally(() => batch.done);
+      }).finally(() => batch);
       assert.ok(runs <= 3, `${key}: ${runs} runs`);
       mock.restoreAll();
     }
   });
-
-each("a cycle through earlier writes of the client is found, and they keep their order", async () => {
-  for (const client of [db, other]) {
-    const count = lockCalls();
-    const batch = outside(() => batchOf(client, "a", "m"));
-    const between = outside(() => Promise.all([batchOf(db, "a", "b"), db.increment("b")]));
-    await retryOn("m", async (run) => {
-      if (run > 2) return;
-      const before = count();
-      await batch.start();
-      await eventually("the batch waits", () => count() > before);
-      await between.start();
-      assert.is(await db.increment("b"), 12, "the increment follows the batch and the other increment");
-    });
-    await Promise.all([batch.done, between.done]);
-    mock.restoreAll();
-  }
-});
 
 each("two retries that write each other's keys through the client both end", async () => {
   let holders = 0;
@@ -162,124 +148,164 @@ each("two retries that write each other's keys through the client both end", asy
       await eventually("both hold their keys", () => holders === 2);
       await db.put(wanted, 1);
     });
-  assert.is(Math.max(...(await Promise.all([cross("x", "y"), cross("y", "x")]))), 3);
+  assert.ok(Math.max(...(await Promise.all([cross("x", "y"), cross("y", "x")]))) <= 3);
 });
 
-each("a transaction that closes a cycle through a retry's call waits, and the retry gives way", async () => {
-  const bystander = await other.begin({ pessimistic: true });
-  await bystander.put("b", 1);
-  const closing = outside(() => bystander.put("z", 1).then(() => bystander.commit()));
-  const runs = await retryOn("z", async (run) => {
-    if (run > 2) return;
-    const [count, call] = [lockCalls(), db.increment("b")];
-    await eventually("the call names the retry", () => count() > 1);
-    await closing.start();
-    await Promise.all([call, closing.done]);
-  });
-  assert.equal([runs, await db.get("b")], [3, 2]);
+each("a retry that writes the same key in another database keeps its lock", async () => {
+  await holdLeases();
+  const second = (await open(":memory:")).json;
+  let runs = 0;
+  const work = async (txn: Txn) => {
+    await txn.put("mirrored", ++runs);
+    await second.put("mirrored", runs);
+    if (runs === 1) return other.put("mirrored", 0);
+    assert.is((await failure(other.put("mirrored", 0, NO_WAIT))).code, "RUTILE:Client:LockTimeout");
+  };
+  await db.transaction(work).finally(() => second.close());
+  assert.is(await db.get("mirrored"), 2);
 });
 
-async function breakUnseenCycles(timeoutMs: number): Promise<void> {
-  const cycles = [1, 2].map(() => {
-    const begun = other.begin({ pessimistic: true });
-    return { begun, hidden: outside(() => other.put("z", 1).then(async () => (await begun).commit())) };
-  });
-  const runs = await retryOn("z", async (run) => {
-    const cycle = cycles[run - 2];
-    if (cycle === undefined) return;
-    await (await cycle.begun).put(`unseen ${run}`, 1);
-    await cycle.hidden.start().then(() => db.increment(`unseen ${run}`, 1, { timeoutMs }));
-  });
-  assert.equal([runs, await db.batchGet(["unseen 2", "unseen 3"])], [4, [2, 2]]);
-}
+each("a retry that waits for an application lock lets the holder of that lock write its key", async () => {
+  for (const pessimistic of [false, true]) {
+    const printer = await other.lock("printer");
+    let write: Promise<unknown> | undefined;
+    const print = async () => {
+      write ??= other.put("invoices", 1).finally(() => printer.release());
+      await (await db.lock("printer")).release();
+    };
+    assert.ok((await retryOn("invoices", print, { pessimistic })) > 2, "the write conflicts with the retry");
+    await write;
+  }
+});
 
-for (const timeoutMs of [2000, 60_000]) {
-  each(`cycles that no detector sees end before the call's ${timeoutMs} ms do, also the second one`, () =>
-    breakUnseenCycles(timeoutMs),
+each("the lease is four times the first attempt, doubles at each expiry, and ends locking after three", async () => {
+  const [{ leases, pause }, count] = [await holdLeases(), lockCalls()];
+  const slow = stepped(db, (txn) => txn.put("slow", "mine"));
+  await slow.reaches(1);
+  pause(300);
+  for (const run of [1, 2, 3, 4]) {
+    await slow.reaches(run);
+    leases[run - 2]?.end();
+    await other.put("slow", run);
+    slow.next();
+  }
+  await slow.reaches(5);
+  const before = count();
+  await other.put("slow", 5, NO_WAIT);
+  slow.next();
+  await slow.reaches(6);
+  slow.next();
+  await slow.result;
+  const [first = 0, ...later] = leases.map(({ ms }) => ms);
+  assert.ok(first >= 4 * 300, `${first} ms`);
+  assert.equal([later, count()], [[2 * first, 4 * first], before]);
+});
+
+each("a retry whose lease has ended commits, unless its keys have changed since its snapshot", async () => {
+  const { leases } = await holdLeases();
+  for (const isChanged of [false, true]) {
+    await db.put("sum", 0);
+    const holder = await other.begin({ pessimistic: true });
+    await holder.put("sum", 10);
+    const count = lockCalls();
+    const late = stepped(db, (txn) => txn.increment("sum"), { retry: 1 });
+    await late.reaches(1);
+    late.next();
+    await eventually("the retry waits", () => count() > 0);
+    await holder.commit();
+    await late.reaches(2);
+    leases.pop()?.end();
+    if (isChanged) await other.increment("sum", 100);
+    late.next();
+    if (isChanged) assert.match((await failure(late.result)).message, "may write the key on db");
+    else await late.result;
+    assert.is(await db.get("sum"), isChanged ? 110 : 11);
+  }
+});
+
+each("a pessimistic retry keeps the locks for which its function has asked", async () => {
+  const { leases } = await holdLeases();
+  const work = async (_: number, txn: Txn) => {
+    await txn.lockKeys(["asked"]);
+    leases[0]?.end();
+    assert.is((await failure(other.put("asked", 1, NO_WAIT))).code, "RUTILE:Client:LockTimeout");
+  };
+  assert.equal([await retryOn("asked", work, { pessimistic: true }), leases.length], [2, 1]);
+});
+
+each("a pause of the client does not keep its keys for long after its death", async () => {
+  const { leases, pause } = await holdLeases();
+  const sent = mock.method(kvrpcpb.PessimisticLockRequest, "encode");
+  const heldForMs = async (pausedRun: number): Promise<number> => {
+    let runs = 0;
+    await db.transaction(async (txn) => {
+      await txn.put("paused", ++runs);
+      if (runs === pausedRun) pause(17_000);
+      if (runs > 2) return;
+      leases.pop()?.end();
+      await other.put("paused", 0);
+    });
+    leases.length = 0;
+    return Number(sent.mock.calls.at(-1)?.arguments[0].lockTtl);
+  };
+  const [second, first] = [await heldForMs(2), await heldForMs(1)];
+  assert.ok(second < 17_000, `${second} ms after a pause in a retry`);
+  assert.ok(
+    first < 2 * 17_000,
+    `${first} ms after a pause in the first attempt, which could be a function that blocks`,
   );
-}
-
-each("a retry keeps its locks beside a call that may not wait, and need not", async () => {
-  const inner = () => db.transaction((txn) => txn.increment("free"), { pessimistic: true, ...NO_WAIT });
-  assert.equal([await retryOn("z", inner), await db.get("free")], [2, 1]);
 });
 
-each("a retry commits although its call times out in every attempt", async () => {
-  const add = (client: Client<JsonForm>, how: { txn?: Txn; timeoutMs?: number } = {}) =>
-    client.queue("blocked").add(1, { key: "k", replace: true, ...how });
+each("aborted retries whose functions continue leave their key to the client's other retries", async () => {
+  await holdLeases();
+  const aborted = [];
+  for (let i = 0; i < 9; i++) {
+    const stop = new AbortController();
+    const retry = stepped(db, (txn) => txn.put("free", i), { signal: stop.signal });
+    await retry.reaches(1);
+    await other.put("free", 0);
+    retry.next();
+    await retry.reaches(2);
+    stop.abort();
+    aborted.push(retry);
+  }
+  await db.transaction((txn) => txn.put("free", "next"));
+  for (const { next, result } of aborted) {
+    next();
+    assert.is((await failure(result)).code, "RUTILE:Client:Aborted");
+  }
+});
+
+each("a retry whose connection breaks queues again, under a new start_ts", async () => {
+  const { sendDirect } = RegionSender.prototype;
+  const asked = mock.method(kvrpcpb.PessimisticLockRequest, "encode");
+  const byRegion = mock.method(RegionSender.prototype, "send");
+  let calls = 0;
+  async function lose(this: RegionSender, ...given: Parameters<typeof sendDirect>) {
+    const reply = await sendDirect.apply(this, given);
+    const isLost = given[1] === DIRECT.lockRead && ++calls === 1;
+    return isLost ? { ok: false, error: { sent: true, message: "the connection broke" } } : reply;
+  }
+  mock.method(RegionSender.prototype, "sendDirect", lose);
+  assert.is(await retryOn("far", async () => {}), 2);
+  assert.not(
+    byRegion.mock.calls.some((it) => it.arguments[1] === "PessimisticLock"),
+    "no unfair request",
+  );
+  assert.is(new Set(asked.mock.calls.map((it) => `${it.arguments[0].startVersion}`)).size, 2);
+});
+
+each("a retry commits although its call is slower than its lease", async () => {
+  const { leases } = await holdLeases();
   const holder = await other.begin({ pessimistic: true });
-  await add(other, { txn: holder });
-  const count = lockCalls();
-  const earlier = add(db);
-  await eventually("the earlier add waits", () => count() > 0);
-  const runs = await retryOn("z", () => failure(add(db, { timeoutMs: 300 })));
-  assert.ok(runs <= 5, `${runs} attempts`);
-  await holder.rollback();
-  await earlier;
-});
-
-each("a cycle through an earlier add of the same job key ends", async () => {
-  const add = (client: Client<JsonForm>, txn?: Txn) => client.queue("latched").add(1, { key: "k", replace: true, txn });
-  const holder = await other.begin({ pessimistic: true });
-  await add(other, holder);
-  const earlier = outside(() => Promise.all([add(db), holder.put("z", 1).then(() => holder.commit())]));
-  const runs = await retryOn("z", async (run) => {
-    if (run !== 2) return;
-    const count = lockCalls();
-    await earlier.start();
-    await eventually("the earlier add waits", () => count() > 0);
-    await add(db);
-  });
-  await earlier.done;
-  assert.is(runs, 3);
-});
-
-each("a transaction inside a retry does not wait behind its client's other retries", async () => {
-  const holder = await other.begin({ pessimistic: true });
-  await holder.put("queued", 0);
-  const increment = () => db.transaction((txn) => txn.increment("queued"));
-  const rivals = outside(() => Promise.all(Array.from({ length: 12 }, increment)));
-  const closing = outside(() => holder.put("z", 1).then(() => holder.commit()));
-  await retryOn("z", async (run) => {
-    if (run !== 2) return;
-    const count = lockCalls();
-    await rivals.start();
-    await eventually("the rivals have filled the key's places", () => count() >= 8);
-    await closing.start();
-    await increment();
-  });
-  await Promise.all([rivals.done, closing.done]);
-  assert.is(await db.get("queued"), 13);
-});
-
-each("a retry that does not await its call commits, although a batch comes between in every run", async () => {
-  const batches = [1, 2, 3].map(() => outside(() => batchOf(db, "b", "z")));
-  const calls: Promise<unknown>[] = [];
-  await db.transaction(async (txn) => {
-    await txn.put("z", 1);
-    const batch = batches[calls.length];
-    await batch?.start();
-    calls.push(db.increment("b"));
-    if (calls.length < 3) await batch?.done;
-    await sleep(calls.length === 1 ? 500 : 100);
-  });
-  await Promise.all(calls);
-  assert.is(calls.length, 3);
-});
-
-each("a retry keeps its locks while a call on another key is slow", async () => {
-  const holder = await other.begin({ pessimistic: true });
-  await holder.lockKeys(["slow"]);
-  const beganMs = performance.now();
-  const runs = await retryOn("hot", async (run) => {
-    if (run > 2) return;
-    const count = lockCalls();
-    const put = db.put("slow", 1);
-    await eventually("a whole wait in the store has passed", () => count() > 2);
+  await holder.lockKeys(["held"]);
+  const runs = await retryOn("hot", async () => {
+    const put = db.put("held", 1);
+    leases.pop()?.end();
     await holder.rollback();
     await put;
   });
-  assert.ok(runs === 2 || performance.now() - beganMs > 5000, "only a call that waits for 5 s is taken for a cycle");
+  assert.is(runs, 2);
 });
 
 each("the locks of a third attempt outlast a function that blocks the event loop", async () => {
@@ -288,11 +314,11 @@ each("the locks of a third attempt outlast a function that blocks the event loop
   mock.method(RegionSender.prototype, "sendTo", function (this: RegionSender, ...given: Parameters<typeof sendTo>) {
     return given[1] === "TxnHeartBeat" ? Promise.resolve({}) : sendTo.apply(this, given);
   });
-  const rivals = [outside(() => other.put("count", 1)), outside(() => failure(other.put("count", 1, NO_WAIT)))];
-  const runs = await retryOn("count", async (run) => {
+  let runs = 0;
+  await db.transaction(async (txn) => {
+    await txn.put("count", ++runs);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2200);
-    await rivals[run - 2]?.start();
-    await rivals[run - 2]?.done;
+    await (runs < 3 ? other.put("count", 0) : failure(other.put("count", 0, NO_WAIT)));
   });
   assert.is(runs, 3);
 });

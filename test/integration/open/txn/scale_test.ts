@@ -19,6 +19,7 @@ import { PATIENT } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
+import { openWithHeldLeases } from "../../../support/open/stepped.js";
 import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
@@ -32,6 +33,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
   let cluster: Cluster;
   let clients: Client["text"][];
   let db: Client["text"];
+  let leases: { end(): void }[];
   const ctl = async (...args: string[]) => {
     const { code, error, out } = await runCtl("--pd", cluster.pdEndpoints.join(), ...args);
     assert.is(code, 0, error);
@@ -48,10 +50,10 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
       error: quiet,
       warn: (...line: unknown[]) => warnings.push(JSON.stringify(line)),
     };
-    clients = await Promise.all(
-      times(4, async () => (await open(`rutile://${cluster.pdEndpoints}`, { ...PATIENT, log: logger })).text),
-    );
-    db = clients[0] as Client["text"];
+    const [target, options] = [`rutile://${cluster.pdEndpoints}`, { ...PATIENT, log: logger }];
+    const held = await openWithHeldLeases(target, options);
+    [db, leases] = [held.db.text, held.leases];
+    clients = [db, ...(await Promise.all(times(3, async () => (await open(target, options)).text)))];
   });
   test.after.each(() => mock.restoreAll());
   test.after(() => Promise.all(clients.map((it) => it.close())).then(() => cluster.stop()));
@@ -120,7 +122,8 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     let runs = 0;
     await db.transaction(async (txn) => {
       await txn.put("slow", "mine");
-      if (++runs < 3) await clients[1]?.put("slow", "theirs");
+      if (++runs === 2) leases.at(-1)?.end();
+      if (runs < 3) await clients[1]?.put("slow", "theirs");
       if (runs === 2) await sleep(1000);
     });
     assert.is(await db.get("slow"), "mine");

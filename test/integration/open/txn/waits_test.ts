@@ -9,17 +9,11 @@ import * as assert from "uvu/assert";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { TS_MAX } from "../../../../src/format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
-import {
-  type Client,
-  type JsonForm,
-  open,
-  type Transaction,
-  type TransactionOptions,
-} from "../../../../src/open/index.js";
+import type { Client, JsonForm, Transaction, TransactionOptions } from "../../../../src/open/index.js";
 import { DIRECT } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { usePlace } from "../../../support/open/places.js";
-import { lockCalls, stepped } from "../../../support/open/stepped.js";
+import { lockCalls, openWithHeldLeases, stepped } from "../../../support/open/stepped.js";
 import { failure } from "../../../support/txn/cluster.js";
 
 type Txn = Transaction<JsonForm>;
@@ -27,7 +21,7 @@ const SERIALIZABLE = { isolation: "serializable" } as const;
 const { each, options, target } = usePlace();
 let db: Client<JsonForm>;
 test.before.each(async () => {
-  db = (await open(target(), options())).json;
+  ({ db } = await openWithHeldLeases(target(), options()));
 });
 test.after.each(() => {
   mock.restoreAll();
