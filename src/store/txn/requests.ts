@@ -198,8 +198,6 @@ export interface AcquirePessimisticLockRequest {
   readonly currentMs?: number | undefined;
   /** Transactions whose primaries the client has found alive. The TTLs of their other locks mean nothing. */
   readonly liveTxns?: readonly bigint[];
-  /** Transactions that wait in the client for this request. */
-  readonly awaitedBy?: readonly bigint[];
   readonly returnValues: boolean;
   readonly checkExistence: boolean;
   readonly minCommitTs: bigint;

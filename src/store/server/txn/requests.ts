@@ -227,7 +227,6 @@ export function pessimisticLockRequest(
     forUpdateTs: toBigInt(request.forUpdateTs),
     waitTimeoutMs: toNumberSaturating(request.waitTimeout),
     currentMs: toNumberSaturating(request.currentMs) || undefined,
-    awaitedBy: request.awaitedBy.map((ts) => toBigInt(ts)),
     liveTxns: request.liveTxns.map((ts) => toBigInt(ts)),
     returnValues: request.returnValues,
     checkExistence: request.checkExistence,

@@ -9,7 +9,7 @@
  */
 import { assert } from "../../../base/index.js";
 import type { WaitForEntry } from "../errors.js";
-import { type DeadlockFound, IN_CLIENT } from "./lock_wait.js";
+import type { DeadlockFound } from "./lock_wait.js";
 
 /** Most edges in the table; further edges are not registered, and their waits can only time out. */
 const DETECT_EDGES_MAX = 1_000_000;
@@ -109,26 +109,15 @@ export class DetectTable {
   /**
    * Searches, depth first, for a path from the transaction that is waited for to the one that
    * waits.
-   *
-   * A cycle with a wait in a client is reported only to a request that is awaited in that way, because its client can
-   * break the cycle without failing a call. If another request closes the cycle, the awaited one finds it when
-   * it asks again.
    */
-  private search(nowMs: number, closing: WaitForEntry, throughClients = false): DeadlockFound | undefined {
+  private search(nowMs: number, closing: WaitForEntry): DeadlockFound | undefined {
     const { txn, waitForTxn } = closing;
-    let hasSkipped = false;
     /** Transaction → the transaction from which the search reached it. */
     const cameFrom = new Map<bigint, bigint | undefined>([[waitForTxn, undefined]]);
     const stack = [waitForTxn];
     for (let at = stack.pop(); at !== undefined; at = stack.pop()) {
       for (const [next, edge] of this.liveEdges(nowMs, at)) {
-        const isInClient = edge.keys.every(({ hash }) => hash === IN_CLIENT);
-        if (isInClient && !throughClients) {
-          hasSkipped = true;
-          continue;
-        }
         if (next === txn) {
-          if (throughClients && !isInClient) continue;
           const waitChain = [...this.chainTo(at, cameFrom), entryOf(at, next, edge)];
           const deadlockKeyHash = (edge.keys[0] as Edge["keys"][number]).hash;
           return { edge: closing, deadlockKeyHash, waitChain };
@@ -138,7 +127,7 @@ export class DetectTable {
         stack.push(next);
       }
     }
-    return hasSkipped ? this.search(nowMs, closing, true) : undefined;
+    return undefined;
   }
 
   /** Returns the edges by which the search reached `end`, in their order. */

@@ -31,9 +31,6 @@ export type LockWaitEffect =
       readonly deadlineMs: number;
     };
 
-/** The key hash of an edge that stands for a wait in a client (`awaitedBy`), and not for a lock. */
-export const IN_CLIENT = 0n;
-
 /** The deadlock that the detector found: `edge` closed a cycle. */
 export interface DeadlockFound {
   readonly edge: WaitForEntry;

@@ -14,14 +14,7 @@ import { keyToRaw, LOCK_TYPE, type Lock, tsPhysical } from "../../../format/code
 import { holderOf, holdersOf, type ReleasedLock } from "../../mvcc/index.js";
 import type { LockInfo, TxnError, WaitForEntry } from "../errors.js";
 import type { PessimisticRollbackRequest } from "../requests.js";
-import {
-  type DeadlockDetector,
-  type DeadlockFound,
-  IN_CLIENT,
-  type LockWait,
-  type LockWaitEffect,
-  type LockWaitToken,
-} from "./lock_wait.js";
+import type { DeadlockDetector, DeadlockFound, LockWait, LockWaitEffect, LockWaitToken } from "./lock_wait.js";
 import { LockWaitQueues, type QueueEntry, type Woken } from "./wait_queue.js";
 
 export interface LockManagerOptions {
@@ -76,9 +69,6 @@ const TICK_EFFECTS_MAX = 512;
 
 /** Deleted entries that may stay in the heap beside the live ones. */
 const STALE_DUE_MAX = 64;
-
-/** Further transactions in `awaitedBy` are ignored, and a deadlock through one of them ends by a timeout. */
-const AWAITERS_MAX = 256;
 
 export class LockManager {
   private readonly waiters = new Map<LockWaitToken, Waiter>();
@@ -142,8 +132,6 @@ export class LockManager {
     const refused = this.waiters.size >= this.options.waitersMax || deadlineMs <= nowMs;
     if (refused) return { token, effects: [answer(token, lockedError(wait.lock))] };
     const waiter = this.add(nowMs, token, wait, deadlineMs);
-    // These edges come first, so that a cycle is closed by the waiter's own edge, for which it can be answered.
-    for (const edge of edgesInClient(waiter)) this.detector.detect(nowMs, edge);
     return { token, effects: this.detect(nowMs, waiter) };
   }
 
@@ -356,7 +344,6 @@ export class LockManager {
     const id = digest(waiter.keyHash, waiter.startTs);
     if (this.digests.get(id) === waiter) this.digests.delete(id);
     this.removeEdges(nowMs, waiter);
-    for (const edge of edgesInClient(waiter)) this.detector.cleanUpWaitFor(nowMs, edge);
   }
 }
 
@@ -404,14 +391,6 @@ function blockersOf(waiter: Waiter): Set<bigint> {
   const holders = new Set(holdersOf(lockOf(waiter).lock).map((holder) => holder.startTs));
   if (holders.size > 1) holders.delete(waiter.startTs);
   return holders;
-}
-
-/** Returns the edges from the transactions that wait for this request in its client. */
-function edgesInClient(waiter: Waiter): WaitForEntry[] {
-  const { awaitedBy = [] } = waiter.wait.request;
-  return awaitedBy
-    .slice(0, AWAITERS_MAX)
-    .map((txn) => ({ ...edgeOf(waiter, waiter.startTs), txn, keyHash: IN_CLIENT }));
 }
 
 function edgeOf({ startTs, keyHash, userKey, wait }: Waiter, waitForTxn: bigint): WaitForEntry {

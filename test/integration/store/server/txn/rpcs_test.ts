@@ -345,7 +345,6 @@ test("KvPessimisticLock: values and flags in normal mode, one result in force-lo
       resourceGroupTag: k("tag"),
       currentMs: undefined,
       liveTxns: [],
-      awaitedBy: [],
     });
   });
   storage.answer({ results: [{ type: "existence", exists: true }, { type: "existence" }] });
