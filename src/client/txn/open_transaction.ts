@@ -94,7 +94,6 @@ export class OpenTransaction {
   readonly #locked: LockedKeys | undefined;
   /** Set once endLease() has begun to release the locks. */
   #unlocking: Promise<void> | undefined;
-  /** Set once endLease() has released the locks of a pessimistic retry. Its lock calls and its commit throw this. */
   #leaseError: WriteConflictError | undefined;
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
@@ -185,6 +184,11 @@ export class OpenTransaction {
   /** Whether it has begun with locks, for which the program has not asked. */
   get hasLockedInAdvance(): boolean {
     return this.lockTs !== this.startTs;
+  }
+
+  /** Set once endLease() has released the locks of a pessimistic retry. Its lock calls and its commit throw this. */
+  get leaseError(): WriteConflictError | undefined {
+    return this.#leaseError;
   }
 
   /**
@@ -376,8 +380,8 @@ export class OpenTransaction {
       if (advanceLocks && this.#leaseError) throw this.#leaseError;
       // The prewrite would conflict with a shared lock of its own transaction.
       if (this.#unlocking !== undefined) await this.#unlocking;
-      // The other locks name the primary, so it is part of the commit even if this attempt has not written it.
-      if (advanceLocks) this.#own.lock(advanceLocks.primary as Uint8Array);
+      // While other locks name the primary, it is part of the commit even if this attempt has not written it.
+      if (advanceLocks && this.#unlocking === undefined) this.#own.lock(advanceLocks.primary as Uint8Array);
       const inserted = advanceLocks && !this.isPessimistic ? await reconcileLocks(advanceLocks, this.#own, op) : [];
       const absent = [...inserted, ...this.#own.keepLocksOfUndoneInserts()];
       if (absent.length > 0) await this.#checkAbsent(absent, op);
@@ -612,8 +616,8 @@ export class OpenTransaction {
   }
 }
 
-/** Returns the primary's key as it is in `mutations`: the first locked key, if there is one. */
+/** Returns the primary's key as it is in `mutations`: the first locked key, if that is part of the commit. */
 function primaryOf(mutations: readonly CommitMutation[], locked: Uint8Array | undefined): Uint8Array | undefined {
   if (locked === undefined) return choosePrimary(mutations);
-  return mutations.find(({ key }) => mapKey(key) === mapKey(locked))?.key;
+  return mutations.find(({ key }) => mapKey(key) === mapKey(locked))?.key ?? choosePrimary(mutations);
 }

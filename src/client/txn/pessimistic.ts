@@ -68,6 +68,8 @@ interface Call {
   readonly reads?: readonly Uint8Array[];
   /** The response to that read. If it is missing, no store has taken the new timestamp. */
   read?: Part;
+  /** Whether a direct call got neither a response nor an error from its store. */
+  isUnanswered?: boolean;
 }
 
 /** The response to one request. */
@@ -317,7 +319,7 @@ export class PessimisticLocks {
       let step = await this.#sendDirect(call, left, op);
       // Under this start_ts, only requests by Region are safe now (see `expected`), and a distant client never wins
       // those. A transaction that has read nothing can queue again under a new start_ts instead.
-      if (this.#expected !== undefined && call.reads !== undefined)
+      if (call.isUnanswered && call.reads !== undefined)
         throw new TxnAbortedError(this.startTs, "its request for a lock got no response");
       if (step === undefined && this.shares(left[0] as Uint8Array)) {
         left = left.filter((key) => !this.shares(key));
@@ -420,7 +422,11 @@ export class PessimisticLocks {
     const sent = sender
       .sendDirect(route, path, request, keys[0] as Uint8Array, mayGiveUp ? context.backgroundOp() : op)
       .then((reply) => {
-        if (!reply.ok && reply.error.sent) this.#expected ??= new Map();
+        if (!reply.ok && reply.error.sent) {
+          this.#expected ??= new Map();
+          // A store would fail in the same way again, and only a request by Region reports its error.
+          call.isUnanswered = reply.error.kind !== "protocol";
+        }
         return reply.ok ? lockResponseOf(reply.value) : noteFailure(op, route, reply.error);
       });
     try {

@@ -144,12 +144,12 @@ export class Transactions {
     { admission, guard }: Opening,
     retries: Retries,
   ): Promise<T> {
-    const retry = options.retry ?? RETRIES_DEFAULT;
+    let retriesLeft = options.retry ?? RETRIES_DEFAULT;
     let start: LockedStart | undefined;
     let open: OpenTransaction | undefined;
     try {
       for (;;) {
-        const mayRetry = retries.runs < retry;
+        const mayRetry = retriesLeft > 0 && retries.takesLocks;
         open = await this.#open(options, { admission, guard, mayRetry, start });
         const txn = new Transaction(open, this.#context.parts, coding);
         try {
@@ -160,7 +160,9 @@ export class Transactions {
           await txn.rollback();
           explainFailure(error, open.lockTs, retries.hasLeaseExpired);
           retries.onFailure(error);
-          if (txn.state !== "rolledBack" || !isRetryable(error) || !mayRetry) throw error;
+          if (txn.state !== "rolledBack" || !isRetryable(error)) throw error;
+          // The program has not asked for the lease, so its end must not use up the last retry.
+          if (error !== open.leaseError && retriesLeft-- <= 0) throw error;
           start = await retries.next(open, options);
         }
       }

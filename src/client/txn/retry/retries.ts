@@ -83,7 +83,10 @@ export class Retries {
   #attemptBeganMs = 0;
   /** The duration on which the lease is based. */
   #firstAttemptMs = 0;
-  /** Whether #firstAttemptMs is final. A conflict can end a pessimistic function before its slow part. */
+  /**
+   * Whether #firstAttemptMs is final. A conflict can end a pessimistic function before its slow part, so attempts count
+   * until one has run to its end or has outlasted its lease.
+   */
   #isMeasured = false;
   /** Whether the function of the latest attempt ran to its end, so that all its writes are known. */
   #isComplete = false;
@@ -96,6 +99,11 @@ export class Retries {
 
   get hasLeaseExpired(): boolean {
     return this.#expiries > 0;
+  }
+
+  /** Whether further attempts lock keys in advance. */
+  get takesLocks(): boolean {
+    return this.#expiries < LEASE.expiriesMax;
   }
 
   get #leaseMs(): number {
@@ -131,11 +139,10 @@ export class Retries {
   async next(last: OpenTransaction, options: TransactionOptions): Promise<LockedStart | undefined> {
     const context = this.#context;
     const [op, beganMs] = [context.newOp(options), this.#nowMs()];
-    if (!this.#isMeasured && (this.runs === 1 || this.#isComplete))
-      this.#firstAttemptMs = Math.max(this.#firstAttemptMs, beganMs - this.#attemptBeganMs);
-    this.#isMeasured ||= this.#isComplete;
+    if (!this.#isMeasured) this.#firstAttemptMs = Math.max(this.#firstAttemptMs, beganMs - this.#attemptBeganMs);
+    this.#isMeasured ||= this.#isComplete || this.hasLeaseExpired;
     try {
-      const { exclusive, shared } = this.#expiries < LEASE.expiriesMax ? await this.#choose(last, op) : new KeyChoice();
+      const { exclusive, shared } = this.takesLocks ? await this.#choose(last, op) : new KeyChoice();
       // Locks do not cover a key that differs in each attempt. A random pause keeps the same transactions from
       // conflicting again.
       if (this.runs > 2 || this.#conflictKeys.length < this.runs) await this.#pause(op);

@@ -57,8 +57,8 @@ async function holdLeases() {
 const batchOf = (client: Client<JsonForm>, ...keys: string[]) =>
   client.batchPut(keys.map((key) => ({ key, value: 10 })));
 
-each("the request of a retry does not commit after its fence", async () => {
-  await holdLeases();
+async function deliverAfterFence(endsLease: boolean): Promise<void> {
+  const { leases } = await holdLeases();
   await db.put("balance", 100);
   const holder = await other.begin({ pessimistic: true });
   const { send, sendDirectNow } = RegionSender.prototype;
@@ -75,11 +75,15 @@ each("the request of a retry does not commit after its fence", async () => {
   const runs = await retryOn("orders", async (run, txn) => {
     await txn.increment("balance", -30);
     if (run > 2) return;
+    if (endsLease) leases.pop()?.end();
     await holder.lockKeys(["balance"]);
     mock.method(RegionSender.prototype, "sendDirectNow", delay, { times: 1 });
   });
   assert.equal([runs, await db.get("balance")], [3, 70]);
-});
+}
+
+each("the request of a retry does not commit after its fence", () => deliverAfterFence(false));
+each("nor does the request of a retry whose lease has ended", () => deliverAfterFence(true));
 
 each("a key that was locked in advance expires for the calls of a pessimistic retry", async () => {
   await holdLeases();
@@ -223,6 +227,65 @@ each("a retry whose lease has ended commits, unless its keys have changed since 
   }
 });
 
+each("a serializable retry that has given its shared locks up still checks its reads", async () => {
+  const { leases } = await holdLeases();
+  let runs = 0;
+  const work = async (txn: Txn) => {
+    await txn.put("copy", (await txn.get("source")) ?? 0);
+    if (++runs > 2) leases.pop()?.end();
+    if (runs < 4) await other.put("source", runs);
+    else await txn.put("source", "taken");
+  };
+  await db.transaction(work, { isolation: "serializable" });
+  assert.equal([runs, await db.batchGet(["copy", "source"])], [4, [3, "taken"]]);
+});
+
+each("after its lease, a retry does not conflict on a key that only the attempt before has written", async () => {
+  const { leases } = await holdLeases();
+  let runs = 0;
+  const work = async (txn: Txn) => {
+    await txn.put(`slot ${++runs}`, "mine");
+    leases.pop()?.end();
+    await other.put("slot 1", runs);
+  };
+  await db.transaction(work, { retry: 1 });
+  assert.equal(await db.batchGet(["slot 1", "slot 2"]), [2, "mine"]);
+});
+
+each("after three expiries, a transaction still removes the lock of a dead client", async () => {
+  const { leases } = await holdLeases();
+  const dead = (await open(target(), { ...options(), managedTtlMs: 1, lifetimeMaxMs: 1 })).json;
+  let runs = 0;
+  const work = async (txn: Txn) => {
+    await txn.put("orphan", ++runs);
+    leases.pop()?.end();
+    if (runs < 5) await other.put("orphan", 0);
+    else if (runs === 5) await (await dead.begin({ pessimistic: true })).put("orphan", 0);
+    assert.ok(runs < 16, "the lock is gone before the last attempt");
+  };
+  await db.transaction(work).finally(() => dead.close());
+});
+
+each("the end of a lease does not use up the retries of a pessimistic transaction", async () => {
+  const { leases } = await holdLeases();
+  assert.is(await retryOn("last", async () => leases.pop()?.end(), { pessimistic: true, retry: 1 }), 5);
+});
+
+each("the lease covers a slow part that a conflict has kept the first attempt from reaching", async () => {
+  const { leases, pause } = await holdLeases();
+  let runs = 0;
+  const work = async (txn: Txn) => {
+    await txn.batchGet(["early", "late"]);
+    if (++runs === 1) await other.put("early", 0);
+    await txn.put("early", 1);
+    pause(10_000);
+    if (runs === 2) await other.put("late", 0);
+    await txn.put("late", 1);
+  };
+  await db.transaction(work, { pessimistic: true });
+  assert.ok((leases[1]?.ms ?? 0) > 10_000, `${leases.map(({ ms }) => ms)} ms`);
+});
+
 each("a pessimistic retry keeps the locks for which its function has asked", async () => {
   const { leases } = await holdLeases();
   const work = async (_: number, txn: Txn) => {
@@ -293,6 +356,22 @@ each("a retry whose connection breaks queues again, under a new start_ts", async
     "no unfair request",
   );
   assert.is(new Set(asked.mock.calls.map((it) => `${it.arguments[0].startVersion}`)).size, 2);
+});
+
+each("a retry reports the error with which its store fails, and does not queue again", async () => {
+  const { send, sendDirect } = RegionSender.prototype;
+  const damage = new Error("the table is damaged");
+  let calls = 0;
+  mock.method(RegionSender.prototype, "send", function (this: RegionSender, ...given: Parameters<typeof send>) {
+    return given[1] === "PessimisticLock" ? Promise.reject(damage) : send.apply(this, given);
+  });
+  async function fail(this: RegionSender, ...given: Parameters<typeof sendDirect>) {
+    if (given[1] !== DIRECT.lockRead) return sendDirect.apply(this, given);
+    assert.is(++calls, 1, "one request for the lock");
+    return { ok: false, error: { kind: "protocol", sent: true, message: damage.message } };
+  }
+  mock.method(RegionSender.prototype, "sendDirect", fail);
+  assert.is(await retryOn("damaged", async () => {}).catch((error: unknown) => error), damage);
 });
 
 each("a retry commits although its call is slower than its lease", async () => {
