@@ -6,17 +6,20 @@ import {
   ClientError,
   type JsonForm,
   type KeyExistsError,
-  open,
   type Transaction,
 } from "../../../../src/open/index.js";
 import { usePlace } from "../../../support/open/places.js";
+import { openWithHeldLeases } from "../../../support/open/stepped.js";
 
 type Txn = Transaction<JsonForm>;
 const MISTAKE = /on db inside its own transaction/;
+/** The last attempt follows three expiries, and takes no locks. */
+const FIVE_RUNS = { retry: 4 };
 const { each, options, target } = usePlace();
 let db: Client<JsonForm>;
+let leases: { end(): void }[];
 test.before.each(async () => {
-  db = (await open(target(), options())).json;
+  ({ db, leases } = await openWithHeldLeases(target(), options()));
 });
 test.after.each(() => db.close());
 
@@ -64,7 +67,12 @@ each("an error has its key as it was written", async () => {
 
 each("a conflict with the function's own call names the mistake", async () => {
   for (const write of [() => db.increment("k"), () => db.transaction((txn) => txn.put("k", 1))]) {
-    const error = await failureOf(db.transaction((txn) => txn.put("k", 0).then<unknown>(write)));
+    const work = async (txn: Txn) => {
+      await txn.put("k", 0);
+      leases.pop()?.end();
+      await write();
+    };
+    const error = await failureOf(db.transaction(work, FIVE_RUNS));
     assert.is(error.code, "KV:Storage:WriteConflict");
     assert.match(error.message, MISTAKE);
     assert.match(String(error.stack), MISTAKE);
@@ -82,12 +90,14 @@ each("a wait for the lock of the own transaction names the mistake", async () =>
 });
 
 each("such a call works in some runs only, or if nobody awaits it", async () => {
-  for (const times of [1, 2, 16]) {
+  for (const times of [1, 2, 4]) {
     let runs = 0;
     await db.transaction(async (txn) => {
       await txn.put("k", times);
-      if (runs++ < times) await db.put("k", 0);
-    });
+      if (runs++ === times) return;
+      leases.pop()?.end();
+      await db.put("k", 0);
+    }, FIVE_RUNS);
     assert.is(await db.get("k"), times);
   }
   const txn = await db.begin({ pessimistic: true });
