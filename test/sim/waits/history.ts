@@ -42,7 +42,7 @@ export interface Phase {
   readonly limits?: Limits | undefined;
   /** Whether it is a function whose locks may expire, because it blocks their heartbeat. */
   mayLapse?: boolean;
-  /** Set if it is a step in the function of a retry. */
+  /** Set if it is a step in the function of a retry that gives its locks up when the lease ends. */
   lease?: Lease | undefined;
   /** The last part of the code of the error with which it has ended. */
   error?: string;
@@ -59,7 +59,7 @@ export interface Run {
   span?: { readonly fromUs: number; readonly commit: Phase };
   /** The phase in which its function has awaited a call on its client. */
   inner?: Phase;
-  /** Whether it is a retry whose function has run until its lease may have ended. */
+  /** Whether it is a retry that may have given its locks up at the end of its lease. */
   mayHaveExpired?: boolean;
   /** By key: a lower bound of PD's time when a pessimistic run first asked for its lock. */
   readonly lockedMs?: Map<string, number>;

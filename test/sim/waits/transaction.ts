@@ -4,7 +4,8 @@ import type { Lock, TextForm, Transaction } from "../../../src/client/index.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
 import { INNER_KEY, LEASE, type Mode } from "./draw.js";
-import { type Lease, type Limits, type Phase, ROUNDING_US, type Run, type Write } from "./history.js";
+import { type Limits, type Phase, type Run, SLACK_US, type Write } from "./history.js";
+import { LeaseBounds } from "./lease_bounds.js";
 import type { ClientProcess } from "./process.js";
 import type { Recorder } from "./recorder.js";
 import type { Stage } from "./stage.js";
@@ -31,10 +32,6 @@ interface Step {
 const RETRIES = 5;
 /** How long a dead client's pessimistic locks stay, by the manual. */
 const DEAD_PESSIMISTIC_MS = TXN_CLIENT_DEFAULTS.managedTtlMs + 1_000;
-
-/** The manual's figures for the lease of a retry. */
-const LEASE_LEAST_US = 1_000_000;
-const LEASE_PER_RUN = 4;
 
 function readStep(stage: Stage): Step {
   if (stage.prng.ratio(1, 6)) {
@@ -130,9 +127,6 @@ class Drawn {
   private readonly checked: string[];
   /** The keys of a pessimistic run that a conflict has ended. Nobody knows which of them it would have written. */
   private readWhenCutShort: string[] = [];
-  /** When each run has begun, and how long the function of the first has taken. */
-  private readonly begunUs: number[] = [];
-  private firstFunctionUs = 0;
 
   constructor(
     private readonly steps: readonly Step[],
@@ -140,6 +134,7 @@ class Drawn {
     private readonly limits: Limits,
     private readonly lockWaitMs: number | undefined,
     private readonly recorder: Recorder,
+    private readonly leases: LeaseBounds,
   ) {
     this.locked = steps.flatMap(({ locks = [] }) => locks);
     const isChecked = mode.isolation === "serializable";
@@ -155,17 +150,20 @@ class Drawn {
 
   /** The function. A run after the first may hold all keys of the transaction. */
   async run(txn: Txn): Promise<void> {
-    const { checked, locked, recorder } = this;
+    const { checked, leases, locked, mode, recorder } = this;
     const { call } = recorder;
     const lockedMs = new Map<string, number>();
     const run: Run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>(), lockedMs };
     const fromUs = recorder.clocks.nowUs();
-    this.begunUs.push(fromUs);
-    const lease = call.runs.length > 0 ? this.leaseFrom(fromUs) : undefined;
+    let lease = leases.begin(fromUs);
+    let isComplete = false;
     const mayWrite = call.runs.length > 1 ? this.readWhenCutShort : [];
     if (call.runs.push(run) > 1) recorder.holds = { write: [...locked, ...mayWrite], share: checked };
     this.readWhenCutShort = [];
     call.writes = [];
+    const held = [...locked, ...mayWrite, ...checked];
+    // The keys of a job differ in each run.
+    const mayKeepLocks = mode.pessimistic && !recorder.addsJob;
     try {
       for (const step of this.steps) {
         for (const key of [...(step.reads ?? []), ...(step.locks ?? [])]) run.keys.add(key);
@@ -178,7 +176,10 @@ class Drawn {
         if (step.blocks && call.runs.length === 2) phase.mayLapse = true;
         const write = await step.run(txn);
         if (write) call.writes.push(write);
+        const isInTime = recorder.clocks.nowUs() < (lease?.earliestUs ?? 0);
+        if (mayKeepLocks && isInTime && held.every((key) => lockedMs.has(key))) lease = undefined;
       }
+      isComplete = true;
     } catch (error) {
       recorder.onError(error);
       if (this.mode.pessimistic) this.readWhenCutShort = [...run.keys];
@@ -186,8 +187,9 @@ class Drawn {
       throw error;
     } finally {
       const nowUs = recorder.clocks.nowUs();
-      if (lease === undefined) this.firstFunctionUs = nowUs - fromUs;
-      else run.mayHaveExpired = nowUs >= lease.earliestUs;
+      run.mayHaveExpired = lease !== undefined && nowUs >= lease.earliestUs;
+      // An optimistic second run has no locks if it conflicted on a key that it only reads.
+      leases.end(nowUs, { isComplete, hasLocks: mode.pessimistic || call.runs.length > 2 });
     }
     this.enterEnd("commit");
     run.span = { fromUs, commit: recorder.phase as Phase };
@@ -196,21 +198,6 @@ class Drawn {
   /** The last wait has turned out to be a commit, and no wait for another run. */
   onCommitted(): void {
     (this.recorder.phase as Phase).wants = { write: this.locked, read: this.checked };
-  }
-
-  private leaseFrom(fromUs: number): Lease {
-    const leastUs = Math.max(LEASE_LEAST_US, LEASE_PER_RUN * this.firstFunctionUs);
-    return { earliestUs: fromUs + leastUs - ROUNDING_US, latestUs: fromUs + this.longestLeaseUs() };
-  }
-
-  /** Returns a bound for the lease of the next run. It is based on the first run, or on the first complete one. */
-  private longestLeaseUs(): number {
-    const { begunUs, recorder } = this;
-    const { runs } = recorder.call;
-    const lengthOf = (i: number): number => (begunUs[i + 1] ?? recorder.clocks.nowUs()) - (begunUs[i] ?? Infinity);
-    const runUs = Math.max(lengthOf(0), lengthOf(runs.findIndex(({ span }) => span !== undefined)));
-    const expiries = runs.filter(({ mayHaveExpired }) => mayHaveExpired).length;
-    return Math.max(LEASE_LEAST_US, LEASE_PER_RUN * runUs) * 2 ** expiries;
   }
 
   private enter({ isFunction, isInner, isReading, locks = [], reads = [] }: Step, label: string): void {
@@ -234,7 +221,7 @@ class Drawn {
     const both = { ...limits, leastMs: Math.min(limits.leastMs, lockWaitMs), parts: 2 };
     // From the third run on, the locks live for as long as the lease.
     if (!mode.pessimistic && recorder.call.runs.length > 1)
-      recorder.deadHoldMs = Math.min(this.longestLeaseUs() / 1000 + 1_000, DEAD_PESSIMISTIC_MS);
+      recorder.deadHoldMs = Math.min(this.leases.mostUs / 1000 + 1_000, DEAD_PESSIMISTIC_MS);
     const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
     const mayWrite = recorder.call.runs.length > 1 ? this.readWhenCutShort : [];
     recorder.enter("wait", text, { write: [...locked, ...mayWrite], share: checked }, both);
@@ -274,7 +261,9 @@ export function transact(stage: Stage, process: ClientProcess, { inner, lock }: 
     ...Object.entries(given).flatMap(([name, value]) => (typeof value === "number" ? [`${name} ${value}`] : [])),
   ].join(", ");
   const work = async (recorder: Recorder): Promise<boolean> => {
-    const drawn = new Drawn(steps, mode, limits, lockWaitMs, recorder);
+    // Only a dead client or a fault can make a commit slow.
+    const leases = new LeaseBounds(plan.hasDeath || plan.hasFaults ? Infinity : SLACK_US);
+    const drawn = new Drawn(steps, mode, limits, lockWaitMs, recorder, leases);
     await process.transactions.run(TEXT, (txn) => drawn.run(txn), given);
     drawn.onCommitted();
     return true;

@@ -88,7 +88,8 @@ function endsAtEvent(waiting: Phase, stretches: readonly Stretch[]): boolean {
   const isRecent = (us: number): boolean => us >= sinceUs && us <= toUs + ROUNDING_US;
   return (
     isRecent(fromUs) ||
-    mayEndLease(waiting, toUs) ||
+    // The end of its lease fails the lock call of a pessimistic retry.
+    (waiting.error === "WriteConflict" && mayEndLease(waiting, toUs)) ||
     stretches.some(
       (stretch) =>
         stretch.toUs >= sinceUs &&

@@ -88,6 +88,14 @@ test("3: a cycle through the call of a retry lasts until its lease ends, and no 
   assert.equal([cycle(500), cycle(1005), cycle(2000)], [["waiter 3"], [], ["retry 3", "waiter 3"]]);
 });
 
+test("3: the end of a lease may fail a lock call of its retry, but explains no other end of a wait", () => {
+  const ending = (how: Partial<Phase>): string[] => {
+    const asking = wait(10, 1000, A, { ...how, lease: { earliestUs: 1_000_000, latestUs: 1_000_000 } });
+    return broken([holder(5000, A), call("retry", [asking], { mayConflict: true })]);
+  };
+  assert.equal([ending({ error: "WriteConflict" }), ending({})], [[], ["retry 3"]]);
+});
+
 test("3: only the caller's deadline gives a time-out, and a single call throws no conflict", () => {
   const ending = (error: string, ms: number) => waiter(510, A, { error, limits: within(ms) });
   assert.equal(broken([holder(1000, A), ending("Timeout", 500)]), []);
