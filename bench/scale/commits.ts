@@ -1,5 +1,4 @@
 /** Each way of a commit (src/client/txn/commit/README.md) beside the way that takes over when it is switched off. */
-import { assert } from "../../src/base/index.js";
 import { BYTES } from "../../src/client/coding.js";
 import { TXN_CLIENT_DEFAULTS } from "../../src/client/options/txn.js";
 import { Transactions } from "../../src/client/txn/transactions.js";
@@ -13,7 +12,6 @@ import { ROWS } from "./support/shop.js";
 import { splitByTable } from "./support/shoppers.js";
 
 interface Switches {
-  readonly direct: boolean;
   readonly onePc: boolean;
   readonly asyncCommit: boolean;
 }
@@ -26,10 +24,8 @@ interface Way {
 }
 
 const WAYS: Readonly<Record<string, Way>> = {
-  "one phase, direct": { regions: 1, on: { direct: true, onePc: true, asyncCommit: true }, off: "direct" },
-  "async, direct": { regions: 3, on: { direct: true, onePc: false, asyncCommit: true }, off: "direct" },
-  "one phase by Region": { regions: 1, on: { direct: false, onePc: true, asyncCommit: true }, off: "onePc" },
-  "async by Region": { regions: 3, on: { direct: false, onePc: false, asyncCommit: true }, off: "asyncCommit" },
+  "one phase": { regions: 1, on: { onePc: true, asyncCommit: true }, off: "onePc" },
+  async: { regions: 3, on: { onePc: false, asyncCommit: true }, off: "asyncCommit" },
 };
 
 const TARGETS = { server: servers.server, hosts: (own: servers.Own) => servers.hosts(own, 0) };
@@ -41,12 +37,9 @@ type Load = (regions: number, callers: number, ms: number) => Promise<number>;
 
 let keysCount = 0;
 
-async function withLoad<T>(place: string, { direct, ...modes }: Switches, use: (load: Load) => Promise<T>): Promise<T> {
+async function withLoad<T>(place: string, modes: Switches, use: (load: Load) => Promise<T>): Promise<T> {
   const options = { ...TXN_CLIENT_DEFAULTS, ...modes, pdEndpoints: place.replace("rutile://", "").split(",") };
   const parts = await connectParts(options, "txn");
-  assert(parts.rpc.direct !== undefined, "a client over the network can make direct calls");
-  // To the client this is a store that serves no direct calls, such as TiKV.
-  if (!direct) parts.rpc.direct.reaches = () => false;
   const transactions = new Transactions(parts, options);
   const load: Load = async (regions, callers, ms) => {
     const beganMs = performance.now();

@@ -24,12 +24,12 @@ export interface GivenTxnOptions extends GivenOptions {
    */
   readonly isolation?: IsolationName | undefined;
   /**
-   * Whether small transactions are committed as soon as all their keys are locked.
+   * Whether small transactions are committed as soon as all their keys are locked. It has no effect on TiKV.
    * @default true
    */
   readonly asyncCommit?: boolean | undefined;
   /**
-   * Whether small transactions within one region are committed by a single request.
+   * Whether small transactions within one region are committed by a single request. It has no effect on TiKV.
    * @default true
    */
   readonly onePc?: boolean | undefined;
@@ -186,8 +186,6 @@ export const TXN_BATCH_GET_KEYS_MAX = 1024;
  */
 export const ASYNC_COMMIT_KEYS_MAX = 256;
 export const ASYNC_COMMIT_KEY_BYTES_MAX = 4096;
-/** How far the commit_ts of an async commit or 1PC may be ahead of its prewrite, ms. */
-export const SAFE_WINDOW_MS = 2000;
 /** From this number of keys on, all locks of a transaction in a region are resolved together. */
 export const BIG_TXN_KEYS = 16;
 /** How long the locks of a retry live without a heartbeat, ms. */

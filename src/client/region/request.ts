@@ -71,7 +71,7 @@ interface CachedContext {
 }
 
 /** Builds the body of each attempt just before it is sent. Returning RELOAD ends the attempts. */
-export type MakeBody<C extends CommandName> = () => Promise<RequestOf<C>> | RequestOf<C> | typeof RELOAD;
+export type MakeBody<C extends CommandName> = () => RequestOf<C> | typeof RELOAD;
 
 type Step = "again" | typeof RELOAD;
 
@@ -141,9 +141,8 @@ export class RegionSender {
         selector.giveUp(peer);
         continue;
       }
-      const made = typeof given === "function" ? given() : given;
-      if (made === RELOAD) return RELOAD;
-      const body = made instanceof Promise ? await made : made;
+      const body = typeof given === "function" ? given() : given;
+      if (body === RELOAD) return RELOAD;
       const context = this.#attempt(command, region, peer, attempts);
       const isNamed = isRawWrite(command) && stores.isRutile(peer.storeId);
       const writeId = isNamed ? this.#writeIds.next() : undefined;

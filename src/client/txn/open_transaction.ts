@@ -475,7 +475,6 @@ export class OpenTransaction {
     return {
       serialCheck,
       startTs: this.lockTs,
-      isSingleCall,
       mayRetry: this.mayRetry,
       nowTs: isSingleCall || this.#isStartRecent ? this.startTs : undefined,
       mutations,
@@ -484,6 +483,7 @@ export class OpenTransaction {
       // The store checks unlocked keys for versions above this timestamp, so for them it must be the snapshot's.
       forUpdateTs: this.#locked?.locks.forUpdateTs ?? (locks ? this.startTs : 0n),
       expectedLocks: locks?.expected,
+      maxCommitTs: serialCheck?.maxCommitTs,
       sizeBytes: this.#own.sizeBytes,
       elapsedMs: this.#elapsedMs,
       assertions,

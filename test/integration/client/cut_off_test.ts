@@ -10,7 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
-import { onTxnCluster, text, Wire } from "../../support/txn/cluster.js";
+import { DirectWire, HAS_LINK, onTxnCluster, text, Wire } from "../../support/txn/cluster.js";
 
 const onCluster = onTxnCluster(test, {
   stores: 3,
@@ -62,28 +62,29 @@ test("puts, swaps and commits go on at the next leader", () =>
     await cluster.ready();
   }));
 
-test("without a next leader, a commit that may yet happen is never called a failure", () =>
-  onCluster(async ({ cluster, connect: connectTxn }) => {
-    const wire = new Wire();
-    const client = await connectTxn({ ...ENDLESS, apiVersion: "V2" }, wire);
-    // If no store leads at the cut, each refuses the prewrite for certain. That failure must be true.
-    for (let tries = 1; ; tries++) {
-      await client.transaction((txn) => txn.put("f", "0"));
-      const txn = await client.begin();
-      await txn.put("f", "1");
-      cluster.dropRaft(1);
-      const ending = new AbortController();
-      const sent = wire.sent("Prewrite");
-      wire.before = (command) => {
-        if (command === "Prewrite" && wire.sent("Prewrite") > sent + 3) ending.abort();
-      };
-      const end = await rejection(txn.commit({ signal: ending.signal }));
-      cluster.heal();
-      if (end.startsWith("RUTILE:Client:CommitUndetermined")) return;
-      assert.ok(end.startsWith("RUTILE:Client:Aborted") && tries < 4, end);
-      await cluster.ready();
-      assert.is(text(await client.transaction((after) => after.get("f"))), "0", end);
-    }
-  }));
+if (HAS_LINK)
+  test("without a next leader, a commit that may yet happen is never called a failure", () =>
+    onCluster(async ({ cluster, connect: connectTxn }) => {
+      const wire = new DirectWire();
+      const client = await connectTxn({ ...ENDLESS, apiVersion: "V2" }, wire);
+      // If no store leads at the cut, each refuses the prewrite for certain. That failure must be true.
+      for (let tries = 1; ; tries++) {
+        await client.transaction((txn) => txn.put("f", "0"));
+        const txn = await client.begin();
+        await txn.put("f", "1");
+        cluster.dropRaft(1);
+        const ending = new AbortController();
+        const sent = wire.sent("Prewrite");
+        wire.before = (command) => {
+          if (command === "Prewrite" && wire.sent("Prewrite") > sent + 3) ending.abort();
+        };
+        const end = await rejection(txn.commit({ signal: ending.signal }));
+        cluster.heal();
+        if (end.startsWith("RUTILE:Client:CommitUndetermined")) return;
+        assert.ok(end.startsWith("RUTILE:Client:Aborted") && tries < 4, end);
+        await cluster.ready();
+        assert.is(text(await client.transaction((after) => after.get("f"))), "0", end);
+      }
+    }));
 
 test.run();

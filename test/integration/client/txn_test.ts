@@ -14,7 +14,7 @@ import {
   WriteConflictError,
 } from "../../../src/client/index.js";
 import { HeldClock } from "../../support/time/held_clock.js";
-import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
+import { DirectWire, failure, HAS_LINK, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
 
 const test = suite("txn");
 
@@ -28,17 +28,18 @@ async function putAll(client: Client, entries: Record<string, string>): Promise<
 }
 
 const MODES: readonly (readonly [string, BeginOptions, RegExp])[] = [
-  ["1PC", { onePc: true, asyncCommit: true }, /^Prewrite$/],
-  ["async commit", { onePc: false, asyncCommit: true }, /^Prewrite( Commit)?$/],
+  ["1PC", { onePc: true, asyncCommit: true }, /^DirectPrewrite$/],
+  ["async commit", { onePc: false, asyncCommit: true }, /^DirectPrewrite( Commit)?$/],
   ["two phases", { onePc: false, asyncCommit: false }, /^Prewrite Commit/],
 ];
 
 for (const pessimistic of [false, true]) {
   for (const [name, options, commands] of MODES) {
+    if (options.asyncCommit && !HAS_LINK) continue;
     const kind = pessimistic ? "pessimistic" : "optimistic";
     test(`${kind}, ${name}: a commit shows all writes at commit_ts, and none before`, () =>
       run(async ({ connect }) => {
-        const wire = new Wire();
+        const wire = new DirectWire();
         const client = await connect({}, wire);
         const at = (key: string): string => `${kind}/${name}/${key}`;
         await putAll(client, { [at("b")]: "old", [at("c")]: "old" });

@@ -10,6 +10,7 @@ import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { WINDOW_CALLS } from "../../../src/client/txn/order/window.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
+import type { kvrpcpb } from "../../../src/format/pb/index.js";
 import { type Client, connect, type Lock, open } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { connectParts } from "../../support/client/ports.js";
@@ -17,7 +18,7 @@ import { eventually } from "../../support/eventually.js";
 import { setUp } from "../../support/set_up.js";
 import { FakeTimers } from "../../support/time/fake_timers.js";
 import { HeldClock } from "../../support/time/held_clock.js";
-import { startTxnCluster, Wire } from "../../support/txn/cluster.js";
+import { DirectWire, startTxnCluster, text, Wire } from "../../support/txn/cluster.js";
 
 const OPTIONS = { ...PATIENT, ...NO_DEADLINES };
 const ONCE = { timeoutMs: 0 };
@@ -32,11 +33,11 @@ setUp(test, async () => {
 test.after(() => db.close().then(started.stop));
 
 /** Returns a client whose clock and timers stand still until the test lets time pass. */
-async function newUser(config = {}) {
+async function newUser(config = {}, wire = new Wire()) {
   const { pdEndpoints } = started.cluster;
   const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...config };
   const real = await connectParts(options, "txn");
-  const [wire, timers] = [new Wire(), new FakeTimers()];
+  const timers = new FakeTimers();
   let [nowMs, suspendedMs] = [0, 0];
   const time = {
     ...real.time,
@@ -92,7 +93,7 @@ test("the default outlasts a renewal of 60 s, whose time counts from before it w
   await using user = await newUser();
   const { signal } = await user.locks.acquire("slow", {});
   let resume = (): void => {};
-  user.wire.answer("Prewrite", () => {
+  user.wire.answer("Commit", () => {
     user.pass(60);
     user.wire.after = () => {};
     user.wire.before = () => stalled;
@@ -141,7 +142,7 @@ test("a release wakes a waiter whose timers never fire", async () => {
 
 test("a hand-over wakes only the next two of many clients", async () => {
   const held = await db.lock("many");
-  const users = await Promise.all(Array.from({ length: 12 }, () => newUser()));
+  const users = await Promise.all(Array.from({ length: 12 }, () => newUser({}, new DirectWire())));
   const looks = (wire: Wire): number => wire.of("Scan").filter(({ reverse }) => reverse).length;
   try {
     const [turns, tokens]: [Promise<void>[], bigint[]] = [[], []];
@@ -275,7 +276,8 @@ test("a renewal passes guarded commits that fill the client's window", async () 
   const before = await lease();
   let resume = (): void => {};
   const stalled = new Promise<void>((resolve) => (resume = resolve));
-  user.wire.before = (command) => (command === "Commit" ? stalled : undefined);
+  const isGuarded = ({ primaryKey }: kvrpcpb.ICommitRequest) => text(primaryKey ?? undefined)?.startsWith("busy");
+  user.wire.before = (command, request) => (command === "Commit" && isGuarded(request) ? stalled : undefined);
   const writes = Array.from({ length: WINDOW_CALLS + 20 }, (_, i) =>
     user.transactions.run(TEXT, (txn) => txn.put(`busy${i}`, ""), { lock }),
   );
@@ -287,8 +289,8 @@ test("a renewal passes guarded commits that fill the client's window", async () 
 });
 
 test("a call finds its own lock after an unknown outcome", async () => {
-  await using user = await newUser({ retryBudgetMs: 0 });
-  user.wire.unanswered.add("Prewrite");
+  await using user = await newUser({ retryBudgetMs: 0 }, new DirectWire());
+  user.wire.unanswered.add("DirectPrewrite").add("Prewrite");
   user.wire.before = () => {
     if (user.wire.sent("Scan") > 1) user.wire.unanswered.clear();
   };
@@ -297,14 +299,14 @@ test("a call finds its own lock after an unknown outcome", async () => {
 });
 
 test("a call that has given up is not made the holder by its late request", async () => {
-  await using user = await newUser();
+  await using user = await newUser({}, new DirectWire());
   const stopping = new AbortController();
-  user.wire.lost.add("Prewrite");
+  user.wire.lost.add("DirectPrewrite");
   let resume = (): void => {};
   const stalled = new Promise<void>((resolve) => (resume = resolve));
   user.wire.before = (command) => {
     if (stopping.signal.aborted) user.wire.lost.clear();
-    else if (command === "Prewrite") stopping.abort();
+    else if (command === "DirectPrewrite") stopping.abort();
     // The commit's own cleanup would refuse the late request too.
     return command === "CheckSecondaryLocks" || command === "BatchRollback" ? stalled : undefined;
   };

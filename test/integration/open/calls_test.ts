@@ -15,7 +15,7 @@ import { clientOver, connectParts } from "../../support/client/ports.js";
 import { finite } from "../../support/client/ttl.js";
 import { eventually } from "../../support/eventually.js";
 import { setUp } from "../../support/set_up.js";
-import { failure, startTxnCluster, Wire } from "../../support/txn/cluster.js";
+import { DirectWire, failure, startTxnCluster, Wire } from "../../support/txn/cluster.js";
 
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let db: Client;
@@ -38,6 +38,7 @@ test.after(async () => {
 async function onWire(
   config: Partial<TxnClientOptions>,
   body: (client: Client, wire: Wire, timestamps: () => number) => Promise<void>,
+  wire = new Wire(),
 ): Promise<void> {
   const { pdEndpoints } = started.cluster;
   const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...config };
@@ -49,28 +50,23 @@ async function onWire(
     timestamps++;
     return getTimestamps(count);
   };
-  const wire = new Wire();
   const rpc = { ...wire.over(parts.rpc), close: () => parts.rpc.close() };
   const client = clientOver({ ...parts, rpc }, { ...NO_DEADLINES, ...config }, "txn");
   await body(client, wire, () => timestamps).finally(() => client.close());
 }
 
-test("a get or a blind write is one timestamp and one request", () =>
+function onDirectWire(config: Partial<TxnClientOptions>, body: (client: Client, wire: Wire) => Promise<void>) {
+  return onWire(config, body, new DirectWire());
+}
+
+test("without direct calls, a get is one timestamp and one request, and a blind write is two of each", () =>
   onWire({}, async (client, wire, timestamps) => {
     await client.get("cost");
     assert.equal([wire.sent("Get"), timestamps()], [1, 1]);
-    // A store declines to commit in one request if the machine has stalled for seconds.
-    let declined = 0;
-    wire.answer("Prewrite", ({ onePcCommitTs }) => {
-      if (String(onePcCommitTs) === "0") declined++;
-    });
     await client.put("cost", "1");
     await client.delete("cost");
     await client.batch().put("cost/a", "1").delete("cost/b").write();
-    assert.equal(
-      [wire.sent("Get"), wire.sent("Prewrite"), wire.sent("Commit"), timestamps()],
-      [1, 3, declined, 4 + declined],
-    );
+    assert.equal([wire.sent("Get"), wire.sent("Prewrite"), wire.sent("Commit"), timestamps()], [1, 3, 3, 7]);
   }));
 
 test("a snapshot does not see a put that is called after it was taken", async () => {
@@ -207,36 +203,31 @@ test("a write waits for a lock, and one that gives up behind it writes nothing",
   }));
 
 test("a write whose answer is lost is said to be undetermined, and is done once", () =>
-  onWire({ retryBudgetMs: 250 }, async (client, wire) => {
-    wire.unanswered.add("Prewrite");
+  onDirectWire({ retryBudgetMs: 250 }, async (client, wire) => {
+    wire.unanswered.add("DirectPrewrite").add("Prewrite");
     const errors = await Promise.all([client.increment("lost"), client.increment("lost")].map(failure));
     for (const error of errors) assert.instance(error, CommitUndeterminedError);
-    // After a stall the store may have declined to commit at once; then the lock expires.
+    // A store that has declined the direct calls has committed nothing.
     assert.is((await db.json.get("lost")) ?? 2, 2);
   }));
 
 test("a write whose first answer is lost learns its outcome from the second", () =>
-  onWire({}, async (client, wire) => {
-    wire.unanswered.add("Prewrite");
-    wire.before = () => {
-      if (wire.sent("Prewrite") > 1) wire.unanswered.clear();
-    };
+  onDirectWire({}, async (client, wire) => {
+    wire.unanswered.add("DirectPrewrite");
     assert.is(await client.increment("again"), 1);
     assert.is(await db.json.get("again"), 1);
   }));
 
 test("a single write whose first request arrives after it has given way is done once", () =>
-  onWire({}, async (client, wire) => {
+  onDirectWire({}, async (client, wire) => {
     const holder = await db.begin({ pessimistic: true });
     await holder.lockKeys(["late"]);
-    wire.lost.add("Prewrite");
+    wire.lost.add("DirectPrewrite");
     wire.before = async (command) => {
       if (wire.late.length > 0) wire.lost.clear();
       if (command !== "PessimisticLock" || holder.state !== "active") return;
       await holder.rollback();
-      await eventually("a delivery that meets no lock", async () => {
-        return !JSON.stringify(await wire.late[0]?.()).includes('"locked"');
-      });
+      await wire.late[0]?.();
     };
     assert.equal([await client.increment("late"), await db.json.get("late")], [1, 1]);
   }));

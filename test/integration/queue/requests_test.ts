@@ -10,12 +10,11 @@ import { Queue } from "../../../src/client/queue/queue.js";
 import { Queues } from "../../../src/client/queue/queues.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { encodeArrayKey } from "../../../src/format/codec/index.js";
-import type { kvrpcpb } from "../../../src/format/pb/index.js";
 import type { Cluster } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../../support/client/cluster.js";
 import { connectParts } from "../../support/client/ports.js";
 import { eventually } from "../../support/eventually.js";
-import { Wire } from "../../support/txn/cluster.js";
+import { DirectWire, type Wire } from "../../support/txn/cluster.js";
 import { gate, HOUR_MS, onStore, reaches, refusalOf, upTo } from "./support.js";
 
 async function onWire(
@@ -27,7 +26,7 @@ async function onWire(
 ) {
   const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...more };
   const real = await connectParts(options, "txn");
-  const wire = new Wire();
+  const wire = new DirectWire();
   const openFeed = hasFeed && real.rpc.openFeed?.bind(real.rpc);
   const rpc = { ...wire.over(real.rpc), ...(openFeed && { openFeed }) };
   const transactions = new Transactions(
@@ -44,8 +43,12 @@ async function onWire(
   }
 }
 
-function hasOneTimestamp({ minCommitTs, startVersion }: kvrpcpb.IPrewriteRequest): boolean {
-  return BigInt(`${minCommitTs}`) === BigInt(`${startVersion}`) + 1n;
+/** A store takes a second timestamp for every commit in one phase. An async commit says whether it needs one. */
+const ASYNC = { onePc: false };
+
+/** Returns for each async commit whether its start_ts is its only timestamp. */
+function haveOneTimestamp({ requests }: Wire): boolean[] {
+  return requests.flatMap(({ request }) => ("takesTimestamp" in request ? [!request.takesTimestamp] : []));
 }
 
 test("the signal of a job aborts if its worker was suspended for longer than its lease", () =>
@@ -76,7 +79,7 @@ test("jobs share commits, an idle worker asks nothing, and its scans leave finis
       const [last] = await db.transaction((txn) => txn.reverseScan({ prefix: encodeArrayKey(["q"]) }).toArray());
       wired.work(() => {}, { concurrency: 8, leaseMs: HOUR_MS });
       await reaches(queue);
-      assert.is(wire.sent("Prewrite"), 80 / 8 + 1);
+      assert.is(wire.sent("DirectPrewrite"), 80 / 8 + 1);
       wire.requests.length = 0;
       await new Promise((resolve) => setTimeout(resolve, 1500));
       assert.equal(wire.requests, []);
@@ -92,17 +95,22 @@ test("jobs share commits, an idle worker asks nothing, and its scans leave finis
 
 test("a lone add and a round take one timestamp and one write, and few rounds read", () =>
   onStore({}, (db, cluster) =>
-    onWire(cluster, true, async (wired, wire) => {
-      for (const _ of upTo(40)) await wired.add("");
-      wired.work(() => {}, { leaseMs: HOUR_MS });
-      await reaches(db.queue("q"));
-      assert.equal(
-        wire.of("Prewrite").map(hasOneTimestamp),
-        upTo(81).map(() => true),
-      );
-      // A look makes two scans, and a slow machine more looks. After each, reads grow from 1 to 64 values.
-      assert.ok(wire.sent("BatchGet") <= 2 * wire.sent("Scan"));
-    }),
+    onWire(
+      cluster,
+      true,
+      async (wired, wire) => {
+        for (const _ of upTo(40)) await wired.add("");
+        wired.work(() => {}, { leaseMs: HOUR_MS });
+        await reaches(db.queue("q"));
+        assert.equal(
+          haveOneTimestamp(wire),
+          upTo(81).map(() => true),
+        );
+        // A look makes two scans, and a slow machine more looks. After each, reads grow from 1 to 64 values.
+        assert.ok(wire.sent("BatchGet") <= 2 * wire.sent("Scan"));
+      },
+      ASYNC,
+    ),
   ));
 
 test("a busy worker lets the store see the jobs and notifications that it has left behind", () =>
@@ -126,19 +134,14 @@ test("a worker goes on although its commits take longer than the client's timeou
     const work = async (wired: Queue<string>, wire: Wire): Promise<void> => {
       const queue = db.text.queue("q");
       await queue.add("");
-      // The first prewrite of each commit is lost, and only after the client's time is over.
-      const seen = new Set<string>();
-      wire.before = async (command, request) => {
-        if (command !== "Prewrite") return;
-        const startTs = `${(request as { startVersion: unknown }).startVersion}`;
-        if (seen.has(startTs)) return void wire.lost.delete(command);
-        seen.add(startTs);
-        await new Promise((resolve) => setTimeout(resolve, 250));
-        wire.lost.add(command);
+      // The direct call of each commit is lost, and only after the client's time is over.
+      wire.lost.add("DirectPrewrite");
+      wire.before = async (command) => {
+        if (command === "DirectPrewrite") await new Promise((resolve) => setTimeout(resolve, 250));
       };
       wired.work(() => {}, { leaseMs: HOUR_MS });
       await reaches(queue);
-      assert.ok(seen.size > 2, "a round has failed");
+      assert.ok(wire.sent("DirectPrewrite") > 2, "a round has failed");
     };
     return onWire(cluster, true, work, { timeoutMs: 200 });
   }));
@@ -148,10 +151,9 @@ test("a claim whose answer is lost still runs", () =>
     const work = async (wired: Queue<string>, wire: Wire): Promise<void> => {
       const queue = db.text.queue("q");
       await queue.add("");
-      wire.unanswered.add("Prewrite");
+      wire.unanswered.add("DirectPrewrite").add("Prewrite");
       wire.before = () => {
-        const commits = new Set(wire.of("Prewrite").map(({ startVersion }) => `${startVersion}`));
-        if (commits.size > 1) wire.unanswered.clear();
+        if (wire.sent("DirectPrewrite") > 1) wire.unanswered.clear();
       };
       let runs = 0;
       wired.work(() => runs++, { leaseMs: HOUR_MS });
@@ -163,17 +165,22 @@ test("a claim whose answer is lost still runs", () =>
 
 test("adds that run at once share commits, and keep their ids and their order", () =>
   onStore({}, (_, cluster) =>
-    onWire(cluster, true, async (queue, wire) => {
-      const ids = await Promise.all(upTo(80).map((i) => queue.add(`${i}`, i === 30 ? { timeoutMs: HOUR_MS } : {})));
-      assert.equal(wire.of("Prewrite").map(hasOneTimestamp).sort(), [false, false, true]);
-      const seen: string[] = [];
-      queue.work(({ id, value }) => seen.push(`${id} ${value}`), { concurrency: 64 });
-      await reaches(queue);
-      assert.equal(
-        seen,
-        ids.map((id, i) => `${id} ${i}`),
-      );
-    }),
+    onWire(
+      cluster,
+      true,
+      async (queue, wire) => {
+        const ids = await Promise.all(upTo(80).map((i) => queue.add(`${i}`, i === 30 ? { timeoutMs: HOUR_MS } : {})));
+        assert.equal(haveOneTimestamp(wire).sort(), [false, false, true]);
+        const seen: string[] = [];
+        queue.work(({ id, value }) => seen.push(`${id} ${value}`), { concurrency: 64 });
+        await reaches(queue);
+        assert.equal(
+          seen,
+          ids.map((id, i) => `${id} ${i}`),
+        );
+      },
+      ASYNC,
+    ),
   ));
 
 test("a worker that is cut off aborts its run, and an idle one takes the job", () =>

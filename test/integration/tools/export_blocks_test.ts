@@ -15,7 +15,7 @@ import { type Batch, exportPairs, type Reader, txnReader } from "../../../src/to
 import { readFileAs } from "../../support/client/files.js";
 import { boundaryAt, KEY_MODES } from "../../support/key_modes.js";
 import { tmpDir } from "../../support/tmp.js";
-import { failure, onTxnCluster, Wire } from "../../support/txn/cluster.js";
+import { DirectWire, failure, onTxnCluster, Wire } from "../../support/txn/cluster.js";
 
 const pairsOf = (prefix: string, count: number, bytes: number, ttlSeconds?: number) =>
   Array.from({ length: count }, (_, i) => ({
@@ -82,7 +82,7 @@ function suiteOf(mode: "V1" | "V2") {
 
   test("a page with a lock, or with a value beyond the kernel's memory, comes as pairs", () =>
     on(async ({ connect }) => {
-      const [wire, client] = [new Wire(), await connect(config)];
+      const [wire, client] = [new DirectWire(), await connect(config)];
       await write(client, pairsOf("b", 20, 5));
       await write(client, pairsOf("c", 1, 13 * MIB));
       // The commit is decided, but its secondary lock stays.

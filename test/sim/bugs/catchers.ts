@@ -25,6 +25,9 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     backup_drops_raw_keys: "API V1: raw keys that look like versions stay",
     backup_keeps_temporary_config: "PD: what lasts comes back",
   }),
+  ...inFile("integration/client/txn/mixed_locks", {
+    second_phase_without_fence: "a reader has committed the async locks",
+  }),
   ...inFile("integration/queue/calls", {
     queue_claims_taken_job: "a job that a worker has read ahead",
     queue_finishes_lost_job: "a job is finished once",

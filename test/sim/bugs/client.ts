@@ -31,14 +31,16 @@ export const CLIENT_BUGS: readonly Bug[] = [
   {
     name: "refusal_settles_earlier_attempt",
     what: "a commit whose repeat is refused counts as failed, although its first request may still arrive",
-    file: "src/client/txn/commit/plan.ts",
-    edits: [
-      {
-        find: "this.#isRefused ||= keys.some((key) => this.#unknown.has(mapKey(key)));",
-        replace: "for (const key of keys) this.#unknown.delete(mapKey(key));",
-      },
-    ],
+    file: "src/client/txn/commit/two_phase.ts",
+    edits: [{ find: "if (mayCommit(outcomes))", replace: "if (mayCommit(outcomes) && !prewriter.isRefused)" }],
     workload: "single",
+  },
+  {
+    name: "second_phase_without_fence",
+    what: "a commit takes a second phase although its direct call without an answer may have committed it",
+    file: "src/client/txn/commit/two_phase.ts",
+    edits: [{ find: 'outcomes.some(({ kind }) => kind === "unknown")', replace: "false" }],
+    workload: "txn",
   },
   {
     name: "batch_in_several_commits",

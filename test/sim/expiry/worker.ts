@@ -21,6 +21,7 @@ import { clientConfig } from "../txn/client.js";
 import { frailRpc } from "../txn/frail.js";
 import { pause } from "../txn/frail_steps.js";
 import { askReplica, clientPorts } from "../txn/ports.js";
+import { withPrewritePort } from "../txn/prewrite_port.js";
 import { at, type ExpiryModel, type ReadTime, SOME_VALUE } from "./model.js";
 
 /** The keys lie in two groups, with boundaries of Regions between them. */
@@ -65,7 +66,7 @@ export class ExpiryWorker {
   private readonly sent = new Map<bigint, Sent>();
 
   constructor(
-    cluster: SimCluster,
+    private readonly cluster: SimCluster,
     private readonly host: SimHost,
     private readonly prng: Prng,
     private readonly shared: ExpiryShared,
@@ -107,7 +108,7 @@ export class ExpiryWorker {
       if (command === "Commit") this.noteCommit(request as kvrpcpb.ICommitRequest);
       return rpc.send(address, command, request, ...rest);
     };
-    const ports = { ...this.ports, rpc: { send, close: () => rpc.close() } };
+    const ports = withPrewritePort(this.cluster, this.ports, { send, close: () => rpc.close() });
     return clientOver(ports, clientConfig(this.options));
   }
 

@@ -16,6 +16,7 @@ import type { SimOptions } from "../options.js";
 import type { Frailty, SimTxn, TxnAccess, TxnChoice } from "./access.js";
 import { frailRpc, lateCommitRpc } from "./frail.js";
 import { askReplica, clientPorts } from "./ports.js";
+import { withPrewritePort } from "./prewrite_port.js";
 
 const LOCK_WAIT_MS = 2_000;
 const TIMEOUT_MS = 15_000;
@@ -157,7 +158,7 @@ export function newAccess(cluster: SimCluster, host: SimHost, prng: Prng, option
     ...access,
     beginFrail: async (choice, frailty: Frailty) => {
       const rpc = frailRpc(ports.rpc, frailty, host, prng);
-      const txn = await begin(clientOver({ ...ports, rpc }, config), choice);
+      const txn = await begin(clientOver(withPrewritePort(cluster, ports, rpc), config), choice);
       return new OneTxn(txn, prng, frailty.kind === "dies" ? DEAD_MS : TIMEOUT_MS);
     },
     moveLeader: (key) => moveLeader(cluster, ports.mode.toPd(ports.mode.toWire(utf8(key)))),

@@ -24,6 +24,7 @@ import { callOver } from "../machine/rpc.js";
 import type { SimOptions } from "../options.js";
 import { PdLine } from "../pd/line.js";
 import { CLUSTER_ID } from "../pd/process.js";
+import { withPrewritePort } from "./prewrite_port.js";
 
 /** A store process that answers RPCs. */
 export interface RpcTarget {
@@ -164,8 +165,8 @@ export function clientPorts(cluster: SimCluster, host: SimHost, prng: Prng, kind
     cluster.directCalls[path] = (cluster.directCalls[path] ?? 0) + 1;
   };
   const link = linkPort(deps, count);
-  return {
-    pd: simClientPd(deps, options.namesWrites || options.usesLink ? BUILD_ID : ""),
+  const ports: ClientPorts = {
+    pd: simClientPd(deps, kind === "txn" || options.namesWrites || options.usesLink ? BUILD_ID : ""),
     rpc: {
       ...(options.deliversLate ? lateRpc(rpc, deps, onLate) : rpc),
       ...(options.usesLink && { direct: options.waits ? link : latePort(link, deps, onLate) }),
@@ -174,6 +175,7 @@ export function clientPorts(cluster: SimCluster, host: SimHost, prng: Prng, kind
     mode: keyModeFor(options, kind),
     clusterId: CLUSTER_ID,
   };
+  return kind === "txn" && !options.usesLink ? withPrewritePort(cluster, ports, ports.rpc) : ports;
 }
 
 /** A read of one key that any replica may answer. */

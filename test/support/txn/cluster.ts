@@ -4,17 +4,19 @@
  */
 
 import type { Test } from "uvu";
-import { err, utf8 } from "../../../src/base/index.js";
 import { assembleParts, type ClientParts } from "../../../src/client/connect.js";
+import { err, ok, utf8 } from "../../../src/base/index.js";
 import type { Client } from "../../../src/client/index.js";
 import type { TxnClientOptions } from "../../../src/client/options/txn.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
-import type { SendReply } from "../../../src/client/rpc/batch_conn.js";
 import type { CommandName, RequestOf, ResponseOf } from "../../../src/client/rpc/commands.js";
+import type { DirectPort } from "../../../src/client/rpc/direct_port.js";
 import type { TxnPairs } from "../../../src/client/txn/single/pairs.js";
 import { Transactions } from "../../../src/client/txn/transactions.js";
 import { encodeBytes } from "../../../src/format/codec/index.js";
+import { kvrpcpb } from "../../../src/format/pb/index.js";
+import { DECLINED, DIRECT, prewritePartOf, writeOf } from "../../../src/rpc/link/index.js";
 import { Cluster, type ClusterOptions } from "../../../src/testing/index.js";
 import { NO_DEADLINES } from "../client/cluster.js";
 import { clientOver, connectParts } from "../client/ports.js";
@@ -22,25 +24,30 @@ import { ENABLE_REQUEST_BATCH } from "../server/request_batch.js";
 import { setUp } from "../set_up.js";
 import type { HeldClock } from "../time/held_clock.js";
 
-/** What a test does with requests of one client. */
+/** See DirectWire. */
+export type WireCommand = CommandName | "DirectPrewrite";
+
+const LOST = err({ kind: "unreachable", message: "lost", sent: true } as const);
+
+/** What a test does with requests of one client. That client makes no direct calls, so it commits in two phases. */
 export class Wire {
   /** Commands that were sent. */
-  readonly log: CommandName[] = [];
-  readonly requests: { readonly command: CommandName; readonly request: object }[] = [];
+  readonly log: WireCommand[] = [];
+  readonly requests: { readonly command: WireCommand; readonly request: object }[] = [];
   /** Commands that never arrive, and get no answer. */
-  readonly lost = new Set<CommandName>();
+  readonly lost = new Set<WireCommand>();
   /** Commands that are executed, and whose answers never arrive. */
-  readonly unanswered = new Set<CommandName>();
+  readonly unanswered = new Set<WireCommand>();
   /** Delivers each request that was lost, after all. */
-  readonly late: (() => Promise<SendReply>)[] = [];
+  readonly late: (() => Promise<unknown>)[] = [];
   /** Timestamps that PD was asked for. */
   timestamps = 0;
   /** Called before a command is sent. */
-  before: (command: CommandName, request: object) => Promise<void> | void = () => {};
+  before: (command: WireCommand, request: object) => Promise<void> | void = () => {};
   /** Called with each answer; may change it. */
   after: (command: CommandName, response: object) => void = () => {};
 
-  sent(command: CommandName): number {
+  sent(command: WireCommand): number {
     return this.log.filter((sent) => sent === command).length;
   }
 
@@ -58,23 +65,56 @@ export class Wire {
 
   /** Returns `rpc` under this test's control. */
   over(rpc: StoreRpc): StoreRpc {
-    const lose = (): SendReply => err({ kind: "unreachable", message: "lost", sent: true });
     return {
       send: async (address, command, request, timeoutMs, signal) => {
-        this.log.push(command);
-        this.requests.push({ command, request });
-        await this.before(command, request);
-        if (this.lost.has(command)) {
-          this.late.push(() => rpc.send(address, command, request, timeoutMs));
-          return lose();
-        }
-        const reply = await rpc.send(address, command, request, timeoutMs, signal);
-        if (this.unanswered.has(command)) return lose();
+        const send = (isLate: boolean) => rpc.send(address, command, request, timeoutMs, isLate ? undefined : signal);
+        const reply = await this.pass(command, request, send);
         if (reply.ok) this.after(command, reply.value);
         return reply;
       },
       close: () => rpc.close(),
     };
+  }
+
+  protected async pass<R>(command: WireCommand, request: object, send: (isLate: boolean) => Promise<R>) {
+    this.log.push(command);
+    this.requests.push({ command, request });
+    await this.before(command, request);
+    if (this.lost.has(command)) {
+      this.late.push(() => send(true));
+      return LOST;
+    }
+    const reply = await send(false);
+    return this.unanswered.has(command) ? LOST : reply;
+  }
+}
+
+/** Whether the stores of onTxnCluster serve direct calls. Otherwise every commit takes two phases. */
+export const HAS_LINK = ENABLE_REQUEST_BATCH;
+
+/**
+ * Also passes the direct calls that commit in one phase or async, as the command "DirectPrewrite". Its request is the
+ * PrewriteRequest with the call's other fields. All other direct calls are declined, so the test sees them by Region.
+ */
+export class DirectWire extends Wire {
+  /** Decides, by its first key, what happens to a direct call in place of the rules of Wire. */
+  fateOf: (key: string) => "declined" | "lost" | undefined = () => undefined;
+
+  override over(rpc: StoreRpc): StoreRpc {
+    if (!HAS_LINK) return super.over(rpc);
+    const port = rpc.direct as DirectPort;
+    const call: DirectPort["call"] = async (path, bytes, limits, address) => {
+      if (path !== DIRECT.write && path !== DIRECT.prewrite) return ok(DECLINED);
+      const { prewrite, ...terms } = (path === DIRECT.write ? writeOf : prewritePartOf)(bytes);
+      const request = Object.assign(kvrpcpb.PrewriteRequest.decode(prewrite), terms);
+      const send = () => port.call(path, bytes, limits, address);
+      const fate = this.fateOf(text(request.mutations[0]?.key) ?? "");
+      if (fate === undefined) return this.pass("DirectPrewrite", request, send);
+      if (fate === "declined") return ok(DECLINED);
+      this.late.push(send);
+      return LOST;
+    };
+    return { ...super.over(rpc), direct: { ...port, call } };
   }
 }
 

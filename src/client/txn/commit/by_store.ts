@@ -1,9 +1,8 @@
 /**
  * Sends each phase of a commit as one direct call per store, however many Regions the store leads. Each call is sent
- * once. Keys that a store declines are sent again by Region (prewrite.ts, second_phase.ts). Hot path.
+ * once. Keys that a store declines are sent again by Region, in two phases (prewrite.ts, second_phase.ts). Hot path.
  */
 
-import { TS_MAX } from "../../../format/codec/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { DIRECT, packPrewritePart, writeResponseOf } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";
@@ -23,13 +22,10 @@ export function prewriteByStore(
   context: TxnClientContext,
   op: Backoffer,
 ): Promise<DirectPrewrite[]> | undefined {
-  const { expectedLocks, isSingleCall, modes, mutations, serialCheck, startTs } = input;
-  // Direct calls carry neither the expected for_update_ts of each lock, nor an upper bound for commit_ts.
-  if (expectedLocks !== undefined || (serialCheck !== undefined && serialCheck.cap(TS_MAX) !== TS_MAX))
-    return undefined;
-  // A single write has already tried a direct call to this Region, and already has its timestamp.
+  const { expectedLocks, modes, mutations, startTs } = input;
+  // Direct calls do not carry the expected for_update_ts of each lock.
+  if (expectedLocks !== undefined) return undefined;
   const write = modes.onePc ? directWrite(context, mutations, input) : undefined;
-  if (write !== undefined && isSingleCall && write.regions === undefined) return undefined;
   if (write === undefined) return modes.async ? prewriteAsync(input, context, op) : undefined;
   context.gcHold.check(startTs);
   return writeDirect(context, startTs, write, op).then((outcome) => [{ mutations, isOnePc: true, outcome }]);
@@ -40,9 +36,10 @@ function prewriteAsync(
   context: TxnClientContext,
   op: Backoffer,
 ): Promise<DirectPrewrite[]> | undefined {
-  const { forUpdateTs, mutations: all, nowTs, primary, sizeBytes, startTs } = input;
+  const { forUpdateTs, maxCommitTs, mutations: all, nowTs, primary, sizeBytes, startTs } = input;
   // TTLs must count from the same timestamp on all stores, but each store would take its own.
-  if (sizeBytes > directBytesMax(context) || all.some(({ expiry }) => expiry !== undefined)) return undefined;
+  if (sizeBytes > directBytesMax(context) || all.some(({ expiry }) => expiry && "afterSeconds" in expiry))
+    return undefined;
   const keys = all.map(({ key }) => key);
   const parts = storeParts(context, keys);
   if (parts === undefined) return undefined;
@@ -54,7 +51,7 @@ function prewriteAsync(
     const hasPrimary = mutations.some(({ key }) => key === primary);
     const secondaries = hasPrimary ? keys.filter((key) => key !== primary) : [];
     const locks = { ttlMs, txnSize: all.length, secondaries };
-    const prewrite = prewriteBytes(route.context, mutations, { primary, forUpdateTs, locks });
+    const prewrite = prewriteBytes(route.context, mutations, { primary, forUpdateTs, maxCommitTs, locks });
     const request = {
       startTs,
       prewrite,

@@ -5,13 +5,13 @@
  *
  * Invariant: all values of a transaction count from one origin, so values with equal TTLs expire together.
  */
-import { SAFE_WINDOW_MS } from "../../options/txn.js";
 import type { CommitMutation } from "./plan.js";
 
 /** An origin younger than this is not worth replacing by a round trip to PD. */
 const FRESH_MS = 100;
-/** The fraction of its TTL that a value may lose to a slow commit; never more than SAFE_WINDOW_MS. */
+/** The fraction of its TTL that a value may lose to a slow commit; never more than LOST_MS_MAX. */
 const LOST_SHARE_MAX = 1 / 4;
+const LOST_MS_MAX = 2000;
 /** The prewrite rate of a slow store. This time is tolerated too, because a renewal would take just as long again. */
 const KEYS_PER_MS = 4;
 const BYTES_PER_MS = 4096;
@@ -26,21 +26,21 @@ function lifeOf({ expiry }: CommitMutation): number {
 export class ExpiryOrigin {
   /** The mutations whose TTLs count from the origin. */
   readonly mutations: readonly CommitMutation[];
-  /** How long after the origin the transaction may commit, whole ms. */
-  readonly slackMs: number;
+  /** How long after the origin the transaction may commit. */
+  readonly #slackMs: number;
   readonly #elapsedMs: () => number;
   #ts = 0n;
+  /** Counts from the start of the transaction. */
   #takenMs = 0;
-  #hasMoved = false;
   #renewals = 0;
 
   constructor(all: readonly CommitMutation[], sizeBytes: number, elapsedMs: () => number) {
     this.mutations = all.filter((mutation) => lifeOf(mutation) < Infinity);
     const lostMs = this.mutations.reduce(
       (ms, mutation) => Math.min(ms, lifeOf(mutation) * 1000 * LOST_SHARE_MAX),
-      SAFE_WINDOW_MS,
+      LOST_MS_MAX,
     );
-    this.slackMs = Math.floor(lostMs + all.length / KEYS_PER_MS + sizeBytes / BYTES_PER_MS);
+    this.#slackMs = lostMs + all.length / KEYS_PER_MS + sizeBytes / BYTES_PER_MS;
     this.#elapsedMs = elapsedMs;
   }
 
@@ -48,33 +48,32 @@ export class ExpiryOrigin {
     return this.#ts;
   }
 
-  /** Whether a prewrite that is sent now should take a new origin. */
-  get isStale(): boolean {
-    return this.#isOlder(FRESH_MS);
-  }
-
   /** Whether the locks must be written again before the primary is committed. */
   get needsRenewal(): boolean {
-    return this.#renewals < RENEWALS_MAX && (this.#hasMoved || this.#isOlder(this.slackMs));
+    return this.#renewals < RENEWALS_MAX && this.#isOlder(this.#slackMs);
   }
 
-  /** Sets the origin before the first prewrite. `takenMs` counts from the start of the transaction. */
-  set(ts: bigint, takenMs = this.#elapsedMs()): void {
-    this.#ts = ts;
-    this.#takenMs = takenMs;
+  /** Sets the origin before the first prewrite: to the commit's `nowTs` if that is fresh, else to a new one. */
+  async begin(nowTs: bigint | undefined, timestamp: () => Promise<bigint>): Promise<void> {
+    if (this.mutations.length === 0) return;
+    if (nowTs !== undefined && !this.#isOlder(FRESH_MS)) this.#ts = nowTs;
+    else this.#set(await timestamp());
   }
 
-  /** Sets the origin for a retried prewrite, which may find its own locks with the earlier origin. */
-  move(ts: bigint): void {
-    this.set(ts);
-    this.#hasMoved = true;
+  /** Demands a renewal, because some locks may get another origin. */
+  outdate(): void {
+    this.#takenMs = -Infinity;
   }
 
   /** Sets the origin for a renewal of all locks. */
   renew(ts: bigint): void {
-    this.set(ts);
-    this.#hasMoved = false;
+    this.#set(ts);
     this.#renewals++;
+  }
+
+  #set(ts: bigint): void {
+    this.#ts = ts;
+    this.#takenMs = this.#elapsedMs();
   }
 
   #isOlder(ms: number): boolean {

@@ -1,13 +1,13 @@
 /**
- * The decisions of a commit: its mutations, its primary key, the TTL of its locks, and what the responses to its
- * prewrites imply. Pure. Source: client-go txnkv/transaction/2pc.go.
+ * The decisions of a commit: its mutations, its primary key, the TTL of its locks, and what the outcomes of its
+ * direct calls imply. Pure. Source: client-go txnkv/transaction/2pc.go.
  */
 
-import { assert, EMPTY_BYTES, MIB } from "../../../base/index.js";
-import { composeTs, tsPhysical } from "../../../format/codec/index.js";
+import { EMPTY_BYTES, MIB } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
+import type { WriteOutcome } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
-import { ASYNC_COMMIT_KEY_BYTES_MAX, ASYNC_COMMIT_KEYS_MAX, LOCK_TTL_MS, SAFE_WINDOW_MS } from "../../options/txn.js";
+import { ASYNC_COMMIT_KEY_BYTES_MAX, ASYNC_COMMIT_KEYS_MAX, LOCK_TTL_MS } from "../../options/txn.js";
 import type { Expiry } from "../expiry.js";
 import type { OwnWrite } from "../union_store.js";
 
@@ -91,24 +91,11 @@ export function fitsAsyncCommit(mutations: readonly CommitMutation[]): boolean {
   return bytes <= ASYNC_COMMIT_KEY_BYTES_MAX;
 }
 
-/** The default of raftstore.raft-entry-max-size, less the header of an entry. */
-const ENTRY_BYTES_MAX = 8 * MIB - 1024;
 /**
- * A store may have to read each key from disk, so many more keys would outlast the safe window. It also checks all keys
- * in one turn of its event loop, which delays every other request.
+ * A store may have to read each key from disk. It also checks all keys in one turn of its event loop, which delays
+ * every other request.
  */
 export const ONE_PC_KEYS_MAX = 8192;
-/** An upper bound for the size of a key's records, apart from the key and the value. */
-const RECORD_OVERHEAD_BYTES = 80;
-
-/** Returns whether a commit in one phase fits into one entry of a Region's log. */
-export function fitsOneEntry(mutations: readonly CommitMutation[]): boolean {
-  if (mutations.length > ONE_PC_KEYS_MAX) return false;
-  let bytes = 0;
-  // An encoded key is an eighth longer, and a long value or a lock repeats it.
-  for (const { key, value } of mutations) bytes += 2.25 * key.length + value.length + RECORD_OVERHEAD_BYTES;
-  return bytes <= ENTRY_BYTES_MAX;
-}
 
 /**
  * Returns the TTL of the locks of an optimistic transaction, ms, which counts from start_ts: the
@@ -120,117 +107,15 @@ export function lockTtlMs(bytes: number, elapsedMs: number, managedTtlMs: number
   return Math.ceil(Math.min(own, managedTtlMs) + elapsedMs);
 }
 
-/** Returns the latest commit_ts that a store may choose for a prewrite sent at `nowTs`. */
-export function maxCommitTs(nowTs: bigint, withinMs = SAFE_WINDOW_MS): bigint {
-  return composeTs(tsPhysical(nowTs) + BigInt(Math.min(withinMs, SAFE_WINDOW_MS)), 0n);
+/**
+ * Returns whether direct calls have committed their transaction, or still may. Each call is sent once, and nothing else
+ * writes an async lock. So a single call that is known to have had no effect rules the commit out for good.
+ */
+export function mayCommit(outcomes: readonly WriteOutcome[]): boolean {
+  return outcomes.length > 0 && outcomes.every(({ kind }) => kind === "written" || kind === "unknown");
 }
 
-/** What determines commit_ts: one store, all stores together, or the TSO after all prewrites. */
-export type CommitMode = "onePc" | "async" | "twoPhase";
-
-/**
- * Accumulates the responses to the prewrites of one commit. The mode only ever changes to a slower one.
- *
- * Invariant: when all keys are done, the transaction is committed at `commitTs` in modes "onePc" and "async". In mode
- * "twoPhase" it is not committed, unless `hasLostCommitRequest`.
- */
-export class PrewriteProgress {
-  readonly #keysCount: number;
-  readonly #done = new Set<string>();
-  /** Keys of requests that got no response: they may be locked, now or when such a request arrives. */
-  readonly #unknown = new Set<string>();
-  #hasLostCommitRequest = false;
-  #isRefused = false;
-  #mode: CommitMode;
-  readonly #fallback: CommitMode;
-  #commitTs = 0n;
-
-  /** `keysCount` different keys will be prewritten. */
-  constructor(keysCount: number, modes: { readonly onePc: boolean; readonly async: boolean }) {
-    this.#keysCount = keysCount;
-    this.#fallback = modes.async ? "async" : "twoPhase";
-    this.#mode = modes.onePc ? "onePc" : this.#fallback;
-  }
-
-  get mode(): CommitMode {
-    return this.#mode;
-  }
-
-  /** Whether prewrites request async commit: they list the secondaries and return min_commit_ts. */
-  get isAsync(): boolean {
-    return this.#mode === "async" || (this.#mode === "onePc" && this.#fallback === "async");
-  }
-
-  /** commit_ts in modes "onePc" and "async", after all keys are done. */
-  get commitTs(): bigint {
-    assert(this.#mode !== "twoPhase", "two phases take commit_ts from the TSO");
-    assert(this.#done.size === this.#keysCount, "all keys are prewritten");
-    return this.#commitTs;
-  }
-
-  /** Gives up 1PC, because the keys do not fit into one request or a store has declined it. */
-  leaveOnePc(): void {
-    if (this.#mode === "onePc") this.#mode = this.#fallback;
-  }
-
-  /**
-   * Records that a store has prewritten `keys`. A timestamp of 0 means that the store declined the corresponding mode.
-   */
-  onDone(keys: readonly Uint8Array[], minCommitTs: bigint, onePcCommitTs: bigint): void {
-    for (const key of keys) {
-      const name = mapKey(key);
-      this.#unknown.delete(name);
-      this.#done.add(name);
-    }
-    assert(this.#done.size <= this.#keysCount, "only the transaction's own keys are prewritten");
-    if (this.#mode === "onePc" && onePcCommitTs !== 0n) {
-      this.#commitTs = onePcCommitTs;
-      return;
-    }
-    this.leaveOnePc();
-    if (this.#mode !== "async") return;
-    if (minCommitTs === 0n) this.#mode = "twoPhase";
-    else if (minCommitTs > this.#commitTs) this.#commitTs = minCommitTs;
-  }
-
-  /** Records that a request for `keys` was sent and got no response. */
-  onOpen(keys: readonly Uint8Array[]): void {
-    if (this.#mode !== "twoPhase") this.#hasLostCommitRequest = true;
-    for (const key of keys) if (!this.#done.has(mapKey(key))) this.#unknown.add(mapKey(key));
-  }
-
-  /**
-   * Records that a store has refused `keys`. That says nothing about an earlier request for them, which may still
-   * arrive after the conflict is gone.
-   */
-  onRefused(keys: readonly Uint8Array[]): void {
-    this.#isRefused ||= keys.some((key) => this.#unknown.has(mapKey(key)));
-  }
-
-  /** Whether a store has refused the retry of a request that got no response. */
-  get isRepeatRefused(): boolean {
-    return this.#isRefused;
-  }
-
-  /** Whether a request that got no response could have committed the transaction. */
-  get hasLostCommitRequest(): boolean {
-    return this.#hasLostCommitRequest;
-  }
-
-  /** Whether a prewrite may have left a lock on any key. */
-  get mayHaveLocks(): boolean {
-    return this.#done.size + this.#unknown.size > 0;
-  }
-
-  /** Returns whether a prewrite may have left a lock on the key; a refused prewrite leaves none. */
-  mayBeLocked(key: Uint8Array): boolean {
-    return this.#done.has(mapKey(key)) || this.#unknown.has(mapKey(key));
-  }
-
-  /** Whether the transaction may be committed although some prewrites got no response. */
-  get mayBeCommitted(): boolean {
-    return (
-      this.#hasLostCommitRequest && this.#unknown.size > 0 && this.#done.size + this.#unknown.size === this.#keysCount
-    );
-  }
+/** Returns the greatest min_commit_ts of the async locks that direct calls have reported; 0n if there are none. */
+export function minCommitTsOf(outcomes: readonly WriteOutcome[]): bigint {
+  return outcomes.reduce((ts, it) => (it.kind === "written" && it.commitTs > ts ? it.commitTs : ts), 0n);
 }

@@ -19,10 +19,14 @@ import { type CommitInput, MUTATION_LIMIT, type PrewritePhase } from "./prewrite
 export class Committer {
   readonly #input: CommitInput;
   readonly #context: TxnClientContext;
+  /** The least commit_ts that all locks allow. */
+  readonly #leastTs: bigint;
   /** Keys that were committed in the same request as the primary. */
   readonly #withPrimary = new Set<Uint8Array>();
 
-  constructor(input: CommitInput, context: TxnClientContext) {
+  /** `minCommitTs` is the greatest min_commit_ts of the transaction's async locks, if it has any. */
+  constructor(input: CommitInput, context: TxnClientContext, minCommitTs = 0n) {
+    this.#leastTs = minCommitTs > input.forUpdateTs ? minCommitTs : input.forUpdateTs + 1n;
     this.#input = input;
     this.#context = context;
   }
@@ -97,22 +101,17 @@ export class Committer {
    */
   async #pushMinCommitTs(commitTs: bigint, op: Backoffer): Promise<void> {
     const { primary, startTs } = this.#input;
-    const body = {
-      primaryKey: primary,
-      lockTs: fromBigInt(startTs),
-      callerStartTs: fromBigInt(commitTs),
-      forceSyncCommit: true,
-    };
+    const body = { primaryKey: primary, lockTs: fromBigInt(startTs), callerStartTs: fromBigInt(commitTs) };
     await this.#context.parts.sender.sendTo(primary, "CheckTxnStatus", body, op);
   }
 
   async #newCommitTs(locks: PrewritePhase, op: Backoffer): Promise<bigint> {
     await locks.renew(op);
     let commitTs = await this.#context.timestamp(op);
-    // A pessimistic lock may have been taken over a version whose timestamp PD has not issued yet, because a reader
-    // made up its logical part. A commit below that version would be lost.
-    while (commitTs <= this.#input.forUpdateTs) {
-      await op.wait("maxTsNotSynced", `PD has not reached the timestamp ${this.#input.forUpdateTs} of a locked key`);
+    // A lock may lie above a timestamp that PD has not issued yet, because a reader made up its logical part. A commit
+    // below the version under a pessimistic lock would be lost, and an async lock would refuse it for ever.
+    while (commitTs < this.#leastTs) {
+      await op.wait("maxTsNotSynced", `PD has not reached the timestamp ${this.#leastTs} of a locked key`);
       commitTs = await this.#context.timestamp(op);
     }
     await this.#input.serialCheck?.run(commitTs, op);

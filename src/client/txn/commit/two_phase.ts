@@ -1,6 +1,6 @@
 /**
- * One commit from start to end: prewrite, decide, then commit or undo. The rules are in plan.ts,
- * the requests in prewrite.ts and second_phase.ts. Source: Percolator §2.2.
+ * One commit from start to end: by direct calls if they succeed, otherwise in two phases by Region. The rules are in
+ * plan.ts, the requests in by_store.ts, prewrite.ts and second_phase.ts. Source: Percolator §2.2.
  */
 
 import { rethrowAssertion } from "../../../base/index.js";
@@ -10,12 +10,13 @@ import type { Backoffer } from "../../region/backoff.js";
 import { sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
+import { hasDirectCalls, loadRoutes } from "../direct/routes.js";
 import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
 import { errorOf } from "../key_error.js";
-import { fenceOwn } from "../lock/fence.js";
+import { type FenceOutcome, fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { prewriteByStore } from "./by_store.js";
-import { type CommitMutation, leavesLock } from "./plan.js";
+import { type CommitMutation, leavesLock, mayCommit, minCommitTsOf } from "./plan.js";
 import { type CommitInput, type DirectPrewrite, MUTATION_LIMIT, PrewritePhase } from "./prewrite.js";
 import { Committer } from "./second_phase.js";
 
@@ -33,10 +34,11 @@ export async function commitTwoPhase(
   // An earlier blind write of this client may still be in flight. If it arrived after this commit, it would overwrite
   // it.
   if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input), "blind", op);
-  const sending = prewriteByStore(input, context, op);
-  const sent = sending === undefined ? [] : await sending;
+  const sent = await (prewriteByStore(input, context, op) ?? prewriteWithRoutes(input, context, op));
   const [first] = sent;
   if (first?.isOnePc && first.outcome.kind === "written") return first.outcome.commitTs;
+  if (first !== undefined && sent.every(({ outcome }) => outcome.kind === "written"))
+    return finish(input, minCommitTsOf(sent.map(({ outcome }) => outcome)), context);
   try {
     return await commitByRegion(input, sent, context, resolver, op);
   } catch (error) {
@@ -48,7 +50,26 @@ export async function commitTwoPhase(
   }
 }
 
-/** Continues the commit by Region, for whatever the direct calls `sent` have not done. */
+/** Direct calls use only cached routes. Two phases would have to load the missing ones too, so try again with them. */
+async function prewriteWithRoutes(
+  input: CommitInput,
+  context: TxnClientContext,
+  op: Backoffer,
+): Promise<readonly DirectPrewrite[]> {
+  if (!hasDirectCalls(context) || !(input.modes.onePc || input.modes.async)) return [];
+  await loadRoutes(context, input.mutations, op);
+  return prewriteByStore(input, context, op) ?? [];
+}
+
+/**
+ * Commits in two phases, and keeps the locks that the direct calls `sent` have written.
+ *
+ * A direct call without a response may commit the transaction at any time, in one phase or by completing its async
+ * locks. That ends as soon as one of its keys has a rollback record, or a lock for two phases: a store that finds such
+ * a lock locks the call's other keys for two phases too, and a resolver that finds one leaves the decision to the
+ * primary. But a Prewrite also succeeds on a key that is committed or has an async lock, and it changes neither. So
+ * only the fence shows which has come first, and it must precede the check of reads, the Commit and any rollback.
+ */
 async function commitByRegion(
   input: CommitInput,
   sent: readonly DirectPrewrite[],
@@ -56,39 +77,32 @@ async function commitByRegion(
   resolver: LockResolver,
   op: Backoffer,
 ): Promise<bigint | undefined> {
+  const outcomes = sent.map(({ outcome }) => outcome);
   const prewriter = new PrewritePhase(input, context, resolver);
-  const { progress } = prewriter;
   try {
     await prewriter.run(sent, op);
   } catch (error) {
-    // If the requests without a response did arrive, all keys are locked, and that alone commits the transaction. A
-    // rollback now could remove locks of a transaction that a reader has already found to be committed.
-    if (progress.mayBeCommitted) {
+    if (mayCommit(outcomes)) {
       // The outcome can be checked only if the stores respond, and if GC has not removed the records that show it.
-      const canAsk = progress.isRepeatRefused && !(error instanceof GcTooEarlyError);
-      if (!canAsk) {
+      if (!prewriter.isRefused || error instanceof GcTooEarlyError) {
         context.undetermined.add(input.startTs, lockedKeysOf(input), false);
         throw new CommitUndeterminedError(input.startTs, error);
       }
-      const commitTs = await settle(input, context, op);
-      if (commitTs !== undefined) return commitTs;
+      const fate = await settle(input, context, op);
+      if (fate.kind === "committed") return finish(input, fate.commitTs, context);
     }
     // A client that meets one of our locks checks the primary, and waits as long as the primary has neither a lock nor
     // a record. So the primary is rolled back even if it was never locked.
-    const needsRollback = ({ key }: CommitMutation): boolean => key === input.primary || progress.mayBeLocked(key);
-    if (progress.mayHaveLocks) await undo(input, input.mutations.filter(needsRollback), context);
+    const { mayBeLocked } = prewriter;
+    const needsRollback = (it: CommitMutation): boolean => it.key === input.primary || mayBeLocked.has(it);
+    if (mayBeLocked.size > 0) await undo(input, input.mutations.filter(needsRollback), context);
     throw error;
   }
   if (!input.mutations.some(leavesLock)) return undefined;
-  if (progress.mode === "onePc") return progress.commitTs;
-  const committer = new Committer(input, context);
-  if (progress.mode === "async") {
-    await committer.commitRest(progress.commitTs);
-    return progress.commitTs;
-  }
-  // A two-phase prewrite also succeeds on keys that an earlier request without a response has already committed.
-  const earlierTs = progress.hasLostCommitRequest ? await settle(input, context, op) : undefined;
-  if (earlierTs !== undefined) return earlierTs;
+  const fate = outcomes.some(({ kind }) => kind === "unknown") ? await settle(input, context, op) : undefined;
+  if (fate?.kind === "committed") return finish(input, fate.commitTs, context);
+  const minCommitTs = fate?.kind === "prewritten" ? fate.minCommitTs : minCommitTsOf(outcomes);
+  const committer = new Committer(input, context, minCommitTs);
   try {
     const commitTs = await committer.commitPrimary(prewriter, op);
     await committer.commitRest(commitTs);
@@ -104,18 +118,21 @@ function lockedKeysOf({ mutations }: CommitInput): Uint8Array[] {
 }
 
 /**
- * Returns commit_ts if prewrites without a response have committed the transaction. Otherwise it makes sure that they
- * never will. Throws CommitUndetermined.
+ * Finds out whether direct calls without a response have committed the transaction. If not, they never will. Throws
+ * CommitUndetermined.
  */
-async function settle(input: CommitInput, context: TxnClientContext, op: Backoffer): Promise<bigint | undefined> {
+function settle(input: CommitInput, context: TxnClientContext, op: Backoffer): Promise<FenceOutcome> {
   const keys = lockedKeysOf(input);
-  const outcome = await fenceOwn(input.startTs, keys, context, op).catch((error: unknown) => {
+  return fenceOwn(input.startTs, keys, context, op).catch((error: unknown) => {
     context.undetermined.add(input.startTs, keys, false);
     throw error;
   });
-  if (outcome.kind !== "committed") return undefined;
-  await new Committer(input, context).commitRest(outcome.commitTs);
-  return outcome.commitTs;
+}
+
+/** Commits the locks of a transaction that is committed at `commitTs`, in the background. Returns `commitTs`. */
+async function finish(input: CommitInput, commitTs: bigint, context: TxnClientContext): Promise<bigint> {
+  await new Committer(input, context).commitRest(commitTs);
+  return commitTs;
 }
 
 /** Commits or rolls back a transaction whose outcome is unknown, as another client would after its locks expired. */
@@ -131,7 +148,7 @@ async function decide(input: CommitInput, context: TxnClientContext): Promise<vo
     outcome = await fenceOwn(input.startTs, keys, context, op);
   }
   if (outcome.kind === "rolledBack") await rollBack(input, input.mutations.filter(leavesLock), context);
-  else if (outcome.kind === "committed") await new Committer(input, context).commitRest(outcome.commitTs);
+  else if (outcome.kind === "committed") await finish(input, outcome.commitTs, context);
 }
 
 /** Rolls keys back; continues in the background if that takes longer than UNDO_WAIT_MS. */

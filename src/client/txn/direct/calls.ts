@@ -148,12 +148,15 @@ export function directWrite(
   if (route === undefined) return undefined;
   let bytes = 0;
   let hasExpiries = false;
+  let hasFixedExpiries = false;
   for (const { expiry, key, value } of mutations) {
     bytes += key.length + value.length;
     if (expiry === undefined) continue;
-    if ("atTs" in expiry) return undefined;
-    hasExpiries = true;
+    if ("atTs" in expiry) hasFixedExpiries = true;
+    else hasExpiries = true;
   }
+  // The store counts either all expiries of a request from its own timestamp, or none.
+  if (hasExpiries && hasFixedExpiries) return undefined;
   if (bytes > directBytesMax(context) || mutations.length > ONE_PC_KEYS_MAX) return undefined;
   const prewrite = prewriteBytes(route.context, mutations, terms ?? { primary: first });
   const request = { prewrite, hasExpiries, isBlind: terms === undefined };

@@ -14,6 +14,8 @@ export interface PrewriteTerms {
   readonly primary: Uint8Array;
   /** Not 0n if the transaction is pessimistic. */
   readonly forUpdateTs?: bigint;
+  /** See CommitInput. */
+  readonly maxCommitTs?: bigint | undefined;
   /** Of an async commit. Without them, the request asks for one phase. */
   readonly locks?: {
     readonly ttlMs: number;
@@ -34,6 +36,7 @@ const REQUEST_TAG = {
   asyncCommit: 0x58,
   secondary: 0x62,
   onePc: 0x68,
+  maxCommitTs: 0x70,
   assertionLevel: 0x78,
 };
 const U64_FIELD_BYTES_MAX = 11;
@@ -63,11 +66,11 @@ function byKey(a: DirectMutation, b: DirectMutation): number {
   return compareBytes(a.key, b.key);
 }
 
-/** Each expiry must be one `afterSeconds`. Assertions are strict, and hold only in a request without expiries. */
+/** An `afterSeconds` counts from timestamp 0. Assertions are strict, and hold only in a request without one. */
 export function prewriteBytes(
   context: Uint8Array,
   mutations: readonly DirectMutation[],
-  { forUpdateTs = 0n, locks, primary }: PrewriteTerms,
+  { forUpdateTs = 0n, locks, maxCommitTs, primary }: PrewriteTerms,
 ): Uint8Array {
   const { secondaries = [], ttlMs = LOCK_TTL_MS, txnSize = mutations.length } = locks ?? {};
   const actions = forUpdateTs === 0n ? undefined : Uint8Array.from(mutations, actionOf);
@@ -80,6 +83,7 @@ export function prewriteBytes(
     fieldSize(txnSize) +
     fieldSize(1);
   if (actions) size += bytesSize(actions.length) + U64_FIELD_BYTES_MAX;
+  if (maxCommitTs) size += U64_FIELD_BYTES_MAX;
   for (const { length } of secondaries) size += bytesSize(length);
   const expiring = mutations.map(expiringBytes);
   for (let i = 0; i < mutations.length; i++)
@@ -100,6 +104,7 @@ export function prewriteBytes(
   }
   writer.field(locks ? REQUEST_TAG.asyncCommit : REQUEST_TAG.onePc, 1);
   for (const key of secondaries) writer.bytesField(REQUEST_TAG.secondary, key);
+  if (maxCommitTs) writer.u64Field(REQUEST_TAG.maxCommitTs, maxCommitTs);
   writer.field(REQUEST_TAG.assertionLevel, level);
   return writer.bytes.subarray(0, writer.at);
 }
@@ -116,13 +121,14 @@ function writePlain(writer: WireWriter, mutation: DirectMutation): void {
   writer.field(MUTATION_TAG.assertion, mutation.assertion ?? 0);
 }
 
-function expiringBytes({ expiry, key, op: plain, value }: DirectMutation): Uint8Array | undefined {
+function expiringBytes({ assertion, expiry, key, op: plain, value }: DirectMutation): Uint8Array | undefined {
   if (expiry === undefined) return undefined;
   const op = plain === Op.Insert ? Op.InsertExpiring : Op.PutExpiring;
   return kvrpcpb.Mutation.encode({
     op,
     key,
     value,
+    assertion: assertion || null,
     expiresTs: fromBigInt(expiresTsOf(expiry, 0n)),
   }).finish();
 }

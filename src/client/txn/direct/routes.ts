@@ -1,6 +1,8 @@
 /** Routes direct calls to stores, using only cached Regions. Hot path. */
 import { keyInRange } from "../../../base/index.js";
+import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
+import type { Keyed } from "../../region/chunks.js";
 import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
 
@@ -24,6 +26,13 @@ export function directRoute(context: TxnClientContext, keys: readonly Uint8Array
     if (!keyInRange(keys[i] as Uint8Array, region.startKey, region.endKey)) return undefined;
   }
   return sender.directRoute(region);
+}
+
+/** Loads the Regions of some keys into the cache, with the addresses of their leaders. */
+export function loadRoutes(context: TxnClientContext, items: readonly Keyed[], op: Backoffer): Promise<void> {
+  const keys = items.map(({ key }) => key);
+  const { sender } = context.parts;
+  return context.sendKeys(keys, op, (region, _, partOp) => sender.leaderAddress(region, partOp).then(() => region));
 }
 
 /** The keys of a call that one store leads. */

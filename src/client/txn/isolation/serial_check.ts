@@ -49,10 +49,10 @@ export class SerialCheck {
     return this.#reads.keys.length > 0 || this.#reads.ranges.length > 0 || this.#guard !== undefined;
   }
 
-  /** Returns `ts`, lowered if necessary to just before the first expiry of a value that was read. */
-  cap(ts: bigint): bigint {
+  /** The last timestamp before the first expiry of a value that was read; undefined if none expires. */
+  get maxCommitTs(): bigint | undefined {
     const expiresTs = this.#reads.firstExpiry?.expiresTs;
-    return expiresTs !== undefined && expiresTs <= ts ? expiresTs - 1n : ts;
+    return expiresTs && expiresTs - 1n;
   }
 
   /** Throws WriteConflict unless the transaction may commit at `commitTs`. All its keys are prewritten. */

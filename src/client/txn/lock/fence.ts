@@ -32,8 +32,8 @@ export type FenceOutcome =
   | { readonly kind: "committed"; readonly commitTs: bigint }
   /** No commit exists, and none can follow. */
   | { readonly kind: "rolledBack" }
-  /** All keys are locked for a commit in two phases, which the primary decides. */
-  | { readonly kind: "prewritten" };
+  /** All keys are locked, some for two phases, so the primary decides. `minCommitTs` is that of the async locks. */
+  | { readonly kind: "prewritten"; readonly minCommitTs: bigint };
 
 /**
  * No commit was found and none can follow, but GC may have removed the record of one. If the transaction still has a
@@ -64,11 +64,11 @@ export async function fence(
     gcSafePoint ||= toBigInt(response.gcSafePoint);
     for (const lock of response.locks.map(lockView)) {
       isAsync &&= lock.isAsync;
-      if (lock.minCommitTs > commitTs) commitTs = lock.minCommitTs;
+      if (lock.isAsync && lock.minCommitTs > commitTs) commitTs = lock.minCommitTs;
     }
     return response;
   });
-  if (decided === undefined && !isAsync) return { kind: "prewritten" };
+  if (decided === undefined && !isAsync) return { kind: "prewritten", minCommitTs: commitTs };
   commitTs = decided ?? commitTs;
   if (commitTs !== 0n) return { kind: "committed", commitTs };
   return gcSafePoint === 0n ? { kind: "rolledBack" } : { kind: "collected", gcSafePoint };

@@ -1,7 +1,7 @@
 /**
  * Bounds the calls that a client has in flight. The others wait here, before they take their timestamps. If a commit
- * queued behind thousands of others after taking its timestamp, it would be too old for one phase and its locks would
- * need heartbeats, so each call would cost more the more there are.
+ * queued behind thousands of others after taking its timestamp, its locks would need heartbeats, so each call would
+ * cost more the more there are.
  *
  * A call that runs for long is waiting for something, such as a lock or a lost store. It then stops counting, so that
  * it does not delay calls on other keys.
@@ -11,7 +11,7 @@ import type { ClientTime } from "../../ports.js";
 import { type Backoffer, beforeEnd } from "../../region/backoff.js";
 import { checkPending } from "./latches.js";
 
-/** Enough to fill the messages to several stores, and few enough to be answered well within SAFE_WINDOW_MS. */
+/** Enough to fill the messages to several stores, and few enough to be answered before their first heartbeat is due. */
 export const WINDOW_CALLS = 1024;
 /** A call stops counting after one to two such periods. */
 export const WINDOW_PATIENCE_MS = 1000;

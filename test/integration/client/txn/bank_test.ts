@@ -12,7 +12,7 @@ import type { BeginOptions, Client } from "../../../../src/client/index.js";
 import type { Cluster } from "../../../../src/testing/index.js";
 import { testPrng } from "../../../support/seeds.js";
 import { Bank } from "../../../support/txn/bank.js";
-import { splitAt, startTxnCluster, type TxnCluster, Wire, withClients } from "../../../support/txn/cluster.js";
+import { DirectWire, splitAt, startTxnCluster, type TxnCluster, withClients } from "../../../support/txn/cluster.js";
 
 const test = suite("txn bank");
 
@@ -35,7 +35,7 @@ interface Load {
 /** Works in all modes at once and audits, until all transfers are through. */
 async function load({ bank, connect, disturb, times }: Load): Promise<void> {
   const prng = testPrng(7);
-  const clients = await Promise.all(MODES.map(() => connect()));
+  const clients = await Promise.all(MODES.map(() => connect({}, new DirectWire())));
   let isOver = false;
   const audits = (async (): Promise<void> => {
     const auditor = await connect();
@@ -96,7 +96,7 @@ test("clients that die between the phases leave nothing half done", () =>
     ];
     const disturb = async (): Promise<void> => {
       for (const { mode, atCommit } of deaths) {
-        const wire = new Wire();
+        const wire = new DirectWire();
         wire.before = (command) => {
           if (command !== "Commit" || wire.sent("Commit") < atCommit) return;
           for (const end of ["Commit", "BatchRollback", "ResolveLock"] as const) wire.lost.add(end);

@@ -12,7 +12,7 @@ import type { DirectPort } from "../../../../src/client/rpc/direct_port.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
-import { failure, onTxnCluster, Wire, withSingleCalls } from "../../../support/txn/cluster.js";
+import { DirectWire, failure, HAS_LINK, onTxnCluster, Wire, withSingleCalls } from "../../../support/txn/cluster.js";
 
 const UNDETERMINED = "RUTILE:Client:CommitUndetermined";
 const clock = new HeldClock();
@@ -39,19 +39,20 @@ async function collect(key: string, client: Client, { sender, time }: ClientPart
 
 for (const pessimistic of [false, true]) {
   for (const command of ["Prewrite", "Commit"] as const) {
+    if (command === "Prewrite" && !HAS_LINK) continue;
     const key = `a repeated ${command}, pessimistic ${pessimistic}`;
     test(key, () =>
       run(async ({ cluster, connect }) => {
-        const [wire, other] = [new Wire(), await connect()];
+        const [wire, other] = [new DirectWire(), await connect()];
         const config = { onePc: command === "Prewrite", asyncCommit: false, gcHoldMaxMs: 1 };
         await withSingleCalls(
           cluster,
           config,
           ({ rpc }) => ({ rpc: wire.over(rpc) }),
           async (calls, parts) => {
-            wire.unanswered.add(command);
+            wire.unanswered.add(command === "Prewrite" ? "DirectPrewrite" : command);
             wire.before = async (sent) => {
-              if (sent !== command || wire.sent(command) !== 2) return;
+              if (sent !== command || wire.sent(command) + wire.sent("DirectPrewrite") !== 2) return;
               wire.unanswered.clear();
               await collect(key, other, parts);
             };

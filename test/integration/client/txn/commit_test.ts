@@ -8,14 +8,25 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { LOGICAL_BITS } from "../../../../src/base/index.js";
+import { LOGICAL_BITS, utf8 } from "../../../../src/base/index.js";
 import { type Client, CommitUndeterminedError } from "../../../../src/client/index.js";
 import type { StoreRpc } from "../../../../src/client/ports.js";
 import { errorpb, fromBigInt, toBigInt } from "../../../../src/format/pb/index.js";
 import { open } from "../../../../src/open/index.js";
 import { eventually } from "../../../support/eventually.js";
+import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
-import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../../support/txn/cluster.js";
+import {
+  DirectWire,
+  failure,
+  HAS_LINK,
+  onTxnCluster,
+  pairs,
+  splitAt,
+  text,
+  Wire,
+  withSingleCalls,
+} from "../../../support/txn/cluster.js";
 
 const test = suite("txn commit");
 
@@ -32,21 +43,22 @@ async function read(client: Client, prefix: string): Promise<string[]> {
   return pairs((await client.snapshot()).scan({ start: prefix, end: `${prefix}~` }));
 }
 
-for (const [name, mode, command] of [
-  ["two phases", TWO_PHASE, "Commit"],
-  ["async commit", ASYNC, "Prewrite"],
-  ["1PC", ONE_PC, "Prewrite"],
+for (const [name, mode, commands] of [
+  ["two phases", TWO_PHASE, ["Commit"]],
+  ["async commit", ASYNC, ["DirectPrewrite", "Prewrite"]],
+  ["1PC", ONE_PC, ["DirectPrewrite", "Prewrite"]],
 ] as const) {
+  if (mode !== TWO_PHASE && !HAS_LINK) continue;
   test(`${name}: an answer that is lost leaves the outcome open, and is not repeated`, () =>
     run(async ({ connect }) => {
-      const wire = new Wire();
+      const wire = new DirectWire();
       const client = await connect(SHORT, wire);
       let runs = 0;
       const transaction = client.transaction(
         async (txn) => {
           runs++;
           await txn.put(`lost/${name}`, "1");
-          wire.unanswered.add(command);
+          for (const command of commands) wire.unanswered.add(command);
         },
         { ...mode, retry: 5 },
       );
@@ -81,50 +93,86 @@ async function commitMany(client: Client, prefix: string, count: number, valueBy
   assert.is((await read(client, prefix)).length, count);
 }
 
-test("what fits into one entry commits in one phase, and what does not in two", () =>
+if (HAS_LINK)
+  test("what fits into a direct call commits in one phase, also with no Region cached, and what does not in two", () =>
+    run(async ({ connect }) => {
+      const wire = new DirectWire();
+      const client = await connect({}, wire);
+      await commitMany(client, "entry", 3000, 600);
+      assert.equal([wire.log[0], wire.sent("DirectPrewrite"), wire.sent("Commit")], ["DirectPrewrite", 1, 0]);
+      await commitMany(client, "entries", 300, 30_000);
+      await commitMany(client, "keys", 8193, 1);
+      assert.is(new Set(wire.of("Commit").map(({ startVersion }) => String(toBigInt(startVersion ?? 0)))).size, 2);
+    }));
+
+test("after a declined direct call, and without direct calls, a commit takes two phases", () =>
   run(async ({ connect }) => {
-    const wire = new Wire();
-    const client = await connect({}, wire);
-    await commitMany(client, "entry", 3000, 2500);
-    assert.ok(wire.of("Prewrite").every(({ mutations }) => mutations?.length === 3000));
-    assert.is(wire.sent("Commit"), 0);
-    await commitMany(client, "entries", 300, 30_000);
-    await commitMany(client, "keys", 8193, 1);
-    assert.is(new Set(wire.of("Commit").map(({ startVersion }) => String(toBigInt(startVersion ?? 0)))).size, 2);
+    const declining = new DirectWire();
+    declining.fateOf = () => "declined";
+    for (const wire of [declining, new Wire()]) {
+      const client = await connect({}, wire);
+      for (const mode of [ASYNC, ONE_PC]) await client.transaction((txn) => txn.put("declined", "1"), mode);
+      assert.equal(wire.log, ["Prewrite", "Commit", "Prewrite", "Commit"]);
+      assert.not(wire.of("Prewrite").some(({ tryOnePc, useAsyncCommit }) => tryOnePc || useAsyncCommit));
+    }
   }));
 
-test("a store with smaller entries gets the transaction in parts", () =>
-  run(async ({ connect }) => {
-    const wire = new Wire();
-    const regionError = errorpb.Error.create({ raftEntryTooLarge: { entrySize: 1 } });
-    const over = wire.over.bind(wire);
-    wire.over = (rpc) =>
-      over({
-        close: () => rpc.close(),
-        send: (address, command, request, ...rest) =>
-          ((request as { mutations?: unknown[] }).mutations?.length ?? 0) > 500
-            ? Promise.resolve({ ok: true, value: { regionError } })
-            : rpc.send(address, command, request, ...rest),
-      } as StoreRpc);
-    await commitMany(await connect({}, wire), "parts", 1000, 100);
-    assert.is(wire.of("Prewrite")[0]?.mutations?.length, 1000);
-    assert.ok(wire.sent("Commit") > 0);
-  }));
+for (const [name, mode] of Object.entries(HAS_LINK ? { ASYNC, ONE_PC } : {})) {
+  test(`${name}: a value that keeps its expiry needs no second phase, and is not committed after it`, () =>
+    run(async ({ connect }) => {
+      const [wire, key] = [new DirectWire(), `kept/${name}`];
+      const client = await connect({}, wire);
+      await client.transaction((txn) => txn.put(key, "1", { ttlSeconds: 100 }));
+      const options = { isolation: "serializable", ...mode } as const;
+      await client.transaction((txn) => txn.increment(key), options);
+      assert.equal([wire.sent("DirectPrewrite"), wire.sent("Prewrite")], [2, 0]);
+      const left = await client.transaction((txn) => txn.ttl(key));
+      assert.ok(left !== undefined && left > 90 && left <= 100, `${left}`);
+      const late = await client.begin(options);
+      await late.put(key, `${text(await late.get(key))}0`);
+      await passSeconds(clock, client, 101);
+      assert.is((await failure(late.commit())).code, "KV:Storage:WriteConflict");
+      assert.equal(await read(client, key), []);
+    }));
+}
+
+if (HAS_LINK)
+  test("a single write commits by a direct call when its Region is not cached, and after it has met a lock", () =>
+    run(async ({ cluster, connect }) => {
+      const wire = new DirectWire();
+      await withSingleCalls(
+        cluster,
+        {},
+        ({ rpc }) => ({ rpc: wire.over(rpc) }),
+        async (calls) => {
+          await calls.put(utf8("single"), utf8("1"), {});
+          const holder = await (await connect()).begin({ pessimistic: true });
+          await holder.put("single", "2");
+          wire.before = async (command) => {
+            if (command === "PessimisticLock" && holder.state === "active") await holder.commit();
+          };
+          await calls.put(utf8("single"), utf8("3"), {});
+          assert.ok(wire.sent("PessimisticLock") > 0);
+          assert.equal([wire.sent("Prewrite"), wire.sent("Commit")], [0, 0]);
+        },
+      );
+      assert.equal(await read(await connect(), "single"), ["single=3"]);
+    }));
 
 test("a retry is marked as one, and finds what the lost request has done", () =>
   run(async ({ connect }) => {
     for (const [name, mode] of Object.entries({ TWO_PHASE, ASYNC, ONE_PC })) {
-      const wire = new Wire();
+      const wire = new DirectWire();
       const client = await connect({}, wire);
       const txn = await client.begin(mode);
       await txn.put(`again/${name}`, "1");
-      wire.unanswered.add("Prewrite");
-      wire.before = (command) => {
-        if (command === "Prewrite" && wire.sent("Prewrite") === 2) wire.unanswered.clear();
+      wire.unanswered.add("Prewrite").add("DirectPrewrite");
+      wire.before = () => {
+        if (wire.log.length === 2) wire.unanswered.clear();
       };
       await txn.commit();
       const retries = wire.of("Prewrite").map(({ context }) => context?.isRetryRequest ?? false);
-      assert.equal(retries, [false, true], name);
+      assert.equal(retries, mode === TWO_PHASE || !HAS_LINK ? [false, true] : [true], name);
     }
     const names = ["ASYNC", "ONE_PC", "TWO_PHASE"].map((name) => `again/${name}=1`);
     assert.equal(await read(await connect(), "again/"), names);
@@ -182,11 +230,11 @@ test("splits between and within the phases", () =>
   run(async ({ connect, cluster }) => {
     for (const [name, mode] of Object.entries({ TWO_PHASE, ASYNC, ONE_PC })) {
       const prefix = `split/${name}/`;
-      const wire = new Wire();
+      const wire = new DirectWire();
       const client = await connect({}, wire);
       let splits = 0;
       wire.before = async (command) => {
-        if (command === "Prewrite" && splits === 0) {
+        if (command.endsWith("Prewrite") && splits === 0) {
           splits++;
           await splitAt(cluster, `${prefix}3`);
         } else if (command === "Commit" && splits === 1) {
@@ -204,40 +252,31 @@ test("splits between and within the phases", () =>
     }
   }));
 
-test("a transaction that could be 1PC is not when a split takes its keys apart", () =>
-  run(async ({ connect, cluster }) => {
-    const wire = new Wire();
-    const client = await connect({}, wire);
-    const txn = await client.begin(ONE_PC);
-    await txn.put("apart/a", "1");
-    await txn.put("apart/b", "1");
-    await (await client.snapshot()).get("apart/a");
-    await splitAt(cluster, "apart/b");
-    await txn.commit();
-    const tried = wire.of("Prewrite").map(({ tryOnePc }) => tryOnePc);
-    assert.is(tried[0], true);
-    assert.equal(tried.slice(-2), [false, false]);
-    assert.equal(await read(client, "apart/"), ["apart/a=1", "apart/b=1"]);
-  }));
+if (HAS_LINK)
+  test("a transaction that could be 1PC is not when a split takes its keys apart", () =>
+    run(async ({ connect, cluster }) => {
+      const wire = new DirectWire();
+      const client = await connect({}, wire);
+      const txn = await client.begin(ONE_PC);
+      await txn.put("apart/a", "1");
+      await txn.put("apart/b", "1");
+      await (await client.snapshot()).get("apart/a");
+      await splitAt(cluster, "apart/b");
+      await txn.commit();
+      assert.is(wire.sent("DirectPrewrite"), 1);
+      assert.ok(wire.sent("Commit") > 0);
+      assert.equal(await read(client, "apart/"), ["apart/a=1", "apart/b=1"]);
+    }));
 
-test("keys of two regions are no 1PC from the beginning, and cost no timestamp for it", () =>
+test("two phases take no timestamps but start_ts and commit_ts", () =>
   run(async ({ connect, cluster }) => {
     await splitAt(cluster, "two/b");
     const wire = new Wire();
     const client = await connect({}, wire);
-    const triedWith = async (key: string): Promise<boolean[]> => {
-      const sent = wire.sent("Prewrite");
-      const txn = await client.begin(ONE_PC);
-      await txn.put("two/a", "1");
-      await txn.put(key, "1");
-      await txn.commit();
-      return wire.of("Prewrite").flatMap(({ tryOnePc }, i) => (i < sent ? [] : [tryOnePc ?? false]));
-    };
-    assert.ok((await triedWith("two/aa")).every((isOnePc) => isOnePc));
     const before = wire.timestamps;
-    assert.ok((await triedWith("two/b")).every((isOnePc) => !isOnePc));
-    assert.is(wire.timestamps - before, 2, "start_ts and commit_ts");
-    assert.equal(await read(client, "two/"), ["two/a=1", "two/aa=1", "two/b=1"]);
+    await client.transaction((txn) => Promise.all([txn.put("two/a", "1"), txn.put("two/b", "1")]));
+    assert.is(wire.timestamps - before, 2);
+    assert.equal(await read(client, "two/"), ["two/a=1", "two/b=1"]);
   }));
 
 test("a commit of which the store does not know the end is repeated", () =>
@@ -254,41 +293,19 @@ test("a commit of which the store does not know the end is repeated", () =>
     assert.is(wire.sent("Commit"), 2);
   }));
 
-for (const [name, mode] of [
-  ["1PC", ONE_PC],
-  ["async commit", ASYNC],
-  ["two phases", TWO_PHASE],
-] as const) {
-  test(`${name}: a prewrite of which the store does not know the end is repeated`, () =>
-    run(async ({ connect }) => {
-      const wire = new Wire();
-      const client = await connect({}, wire);
-      let left = 1;
-      wire.answer("Prewrite", (response) => {
-        if (left-- <= 0) return;
-        const told = errorpb.Error.encode({ undeterminedResult: {} }).finish();
-        response.regionError = errorpb.Error.decode(told);
-      });
-      const txn = await client.begin(mode);
-      await txn.put(`open/${name}`, "1");
-      await txn.commit();
-      assert.is(wire.sent("Prewrite"), 2);
-      assert.equal(await clock.runUntil(read(client, `open/${name}`)), [`open/${name}=1`]);
-    }));
-}
-
-test("a store that answers min_commit_ts 0 gets a second phase", () =>
+test("a prewrite of which the store does not know the end is repeated", () =>
   run(async ({ connect }) => {
     const wire = new Wire();
     const client = await connect({}, wire);
+    let left = 1;
     wire.answer("Prewrite", (response) => {
-      response.minCommitTs = fromBigInt(0n);
+      if (left-- <= 0) return;
+      const told = errorpb.Error.encode({ undeterminedResult: {} }).finish();
+      response.regionError = errorpb.Error.decode(told);
     });
-    const txn = await client.begin(ASYNC);
-    await txn.put("zero", "1");
-    await txn.commit();
-    assert.is(wire.sent("Commit"), 1);
-    assert.is(text(await (await client.snapshot()).get("zero")), "1");
+    await client.transaction((txn) => txn.put("open", "1"), { retry: 0 });
+    assert.is(wire.sent("Prewrite"), 2);
+    assert.equal(await read(client, "open"), ["open=1"]);
   }));
 
 test("close() waits for the second half of commits, but not for ever", () =>
@@ -324,7 +341,7 @@ test("a reader of the future hides no commit", () =>
   run(async ({ connect }) => {
     // This client reads nothing ahead of the present, but others do.
     const ahead = new Wire();
-    const [reading, client] = [await connect({}, ahead), await connect()];
+    const [reading, client] = [await connect({}, ahead), await connect({}, new DirectWire())];
     for (const aheadMs of [60n, 1_000n]) {
       for (const [name, mode] of Object.entries({ ASYNC, ONE_PC })) {
         const key = `ahead/${aheadMs}/${name}`;

@@ -5,20 +5,20 @@
 
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { utf8 } from "../../../../src/base/index.js";
 import { type Client, KeyExistsError, WriteConflictError } from "../../../../src/client/index.js";
+import { scanWithExpiry } from "../../../../src/client/internal.js";
 import { TS_MAX } from "../../../../src/format/codec/index.js";
-import { toBigInt } from "../../../../src/format/pb/index.js";
 import { finite } from "../../../support/client/ttl.js";
 import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
-import { failure, onTxnCluster, pairs, text, Wire } from "../../../support/txn/cluster.js";
+import { DirectWire, failure, onTxnCluster, pairs, text, Wire } from "../../../support/txn/cluster.js";
 
 const TTL = { ttlSeconds: 1000 };
 const LONG = "x".repeat(300);
 const WAYS = {
   "1PC": {},
-  async: { onePc: false },
   "2PC": { onePc: false, asyncCommit: false },
 };
 
@@ -49,9 +49,8 @@ function suiteOf(mode: "V1" | "V2") {
 
   test("a value is gone from its expiry on, hides older ones, and old snapshots keep it", () =>
     run(async ({ cluster, connect }) => {
-      const wire = new Wire();
-      const client = await connect(config, wire);
-      await cluster.splitAt(boundaryAt(mode, "txn", "async/true/c"));
+      const client = await connect(config, new DirectWire());
+      for (const way of Object.keys(WAYS)) await cluster.splitAt(boundaryAt(mode, "txn", `${way}/true/c`));
       const written = [];
       for (const [way, options] of Object.entries(WAYS)) {
         for (const pessimistic of [false, true]) {
@@ -63,11 +62,11 @@ function suiteOf(mode: "V1" | "V2") {
           await txn.insert(`${p}c`, LONG, TTL);
           await txn.put(`${p}d`, "later", { ttlSeconds: 5000 });
           await txn.commit();
-          const sent = wire.of("Prewrite").flatMap(({ mutations }) => mutations ?? []);
-          const last = sent.findLast(({ key }) => text(key ?? undefined)?.endsWith("b"));
-          written.push({ p, expiresTs: toBigInt(last?.expiresTs ?? 0) });
+          for await (const { expiresTs } of scanWithExpiry(await client.snapshot(), { prefix: utf8(`${p}b`) }, 1))
+            written.push({ p, expiresTs });
         }
       }
+      assert.is(written.length, 4);
       const all = ["a=stays", "b=new", "c=long", "d=later"];
       for (const { p } of written) assert.equal(await seen(client, p, "abcd", TS_MAX), all, p);
       await passSeconds(clock, client, 1001);

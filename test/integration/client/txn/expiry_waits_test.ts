@@ -8,19 +8,26 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import type { Client } from "../../../../src/client/index.js";
 import { scanWithExpiry } from "../../../../src/client/internal.js";
-import type { CommandName } from "../../../../src/client/rpc/commands.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
-import { onTxnCluster, splitAt, Wire, withSingleCalls } from "../../../support/txn/cluster.js";
+import {
+  DirectWire,
+  HAS_LINK,
+  onTxnCluster,
+  splitAt,
+  Wire,
+  type WireCommand,
+  withSingleCalls,
+} from "../../../support/txn/cluster.js";
 
 const TTL = { ttlSeconds: 1000 };
 const WAIT_SECONDS = 600;
 const TWO_PHASES = { onePc: false, asyncCommit: false };
-const WAYS = { "1PC": {}, async: { onePc: false }, "2PC": TWO_PHASES };
+const WAYS = { "1PC": {}, "2PC": TWO_PHASES };
 const clock = new HeldClock();
 const run = onTxnCluster(test, { clock, config: { "gc.life-time": "100h" } });
 
-type Fault = readonly [command: CommandName, how: "lost" | "unanswered" | "slow"];
+type Fault = readonly [command: WireCommand, how: "lost" | "unanswered" | "slow"];
 
 /** Lets the next request of a command fail, after a long wait. */
 function disturb(wire: Wire, other: Client, [command, how]: Fault): void {
@@ -48,7 +55,7 @@ function check(way: keyof typeof WAYS, regions: number, fault: Fault, origin = "
     const prefix = `${way}, pessimistic ${pessimistic}, ${regions} regions, ${fault.join(" ")}`;
     test(`${prefix}: counts from ${origin} the wait`, () =>
       run(async ({ cluster, connect }) => {
-        const wire = new Wire();
+        const wire = new DirectWire();
         const [client, other] = [await connect({}, wire), await connect()];
         if (regions > 1) await splitAt(cluster, `${prefix}/b`);
         const txn = await client.begin({ pessimistic, ...WAYS[way] });
@@ -66,10 +73,13 @@ function check(way: keyof typeof WAYS, regions: number, fault: Fault, origin = "
   }
 }
 
-check("1PC", 1, ["Prewrite", "lost"]);
-check("1PC", 1, ["Prewrite", "slow"]);
-check("async", 1, ["Prewrite", "lost"]);
-check("async", 2, ["Prewrite", "lost"]);
+if (HAS_LINK) {
+  check("1PC", 1, ["DirectPrewrite", "lost"]);
+  check("1PC", 1, ["DirectPrewrite", "slow"]);
+  check("1PC", 2, ["DirectPrewrite", "lost"]);
+}
+check("2PC", 1, ["Prewrite", "slow"]);
+check("2PC", 2, ["Prewrite", "lost"]);
 check("2PC", 2, ["Prewrite", "unanswered"]);
 check("2PC", 2, ["Commit", "lost"]);
 // Others may have read what the first attempt has committed.

@@ -9,7 +9,7 @@ import { type Client, CommitUndeterminedError } from "../../../../src/client/ind
 import type { CommandName } from "../../../../src/client/rpc/commands.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
-import { failure, onTxnCluster, splitAt, Wire } from "../../../support/txn/cluster.js";
+import { DirectWire, failure, onTxnCluster, splitAt, Wire } from "../../../support/txn/cluster.js";
 
 const test = suite("late requests");
 const clock = new HeldClock();
@@ -21,20 +21,20 @@ const ONE_PC = { onePc: true, asyncCommit: false } as const;
 
 const read = async (client: Client, key: string, ts?: bigint) => (await client.snapshot(ts)).text.get(key);
 
-/** Holds the first request of a command back, and answers the second with an error in place of the store. */
+/** Holds the first request back, also a direct one, and answers the second with an error in place of the store. */
 function refusingRepeat(command: "Prewrite" | "Commit", meanwhile?: CommandName): Wire {
-  const wire = new Wire();
+  const wire = new DirectWire();
   const refusal = kvrpcpb.KeyError.decode(kvrpcpb.KeyError.encode({ abort: "not now" }).finish());
   const over = wire.over.bind(wire);
-  wire.lost.add(command);
+  wire.lost.add(command).add("DirectPrewrite");
   wire.before = async (sent) => {
     if (sent === meanwhile) await wire.late[0]?.();
   };
   wire.over = (rpc) => {
-    const { close, send } = over(rpc);
+    const { send, ...rest } = over(rpc);
     const value = { regionError: null, error: refusal, errors: [refusal] } as never;
     return {
-      close,
+      ...rest,
       send: async (...given) => (given[1] === command && wire.late.length > 0 ? { ok: true, value } : send(...given)),
     };
   };
@@ -44,13 +44,13 @@ function refusingRepeat(command: "Prewrite" | "Commit", meanwhile?: CommandName)
 for (const [name, mode] of Object.entries({ TWO_PHASE, ASYNC, ONE_PC })) {
   test(`${name}: a commit that gave way to a lock is not done when that lock is gone`, () =>
     run(async ({ connect }) => {
-      const [wire, key] = [new Wire(), `lock/${name}`];
+      const [wire, key] = [new DirectWire(), `lock/${name}`];
       const [client, other] = [await connect({}, wire), await connect()];
       const holder = await other.begin({ pessimistic: true });
       await holder.lockKeys([key]);
       const txn = await client.begin(mode);
       await txn.put(key, "1");
-      wire.lost.add("Prewrite");
+      wire.lost.add("Prewrite").add("DirectPrewrite");
       wire.before = () => {
         if (wire.late.length > 0) wire.lost.clear();
       };
@@ -113,6 +113,23 @@ for (const [name, mode] of Object.entries({ TWO_PHASE, ASYNC, ONE_PC })) {
         assert.is(await read(client, key, ts), "1");
       }));
 
+    for (const next of ["Prewrite", "CheckSecondaryLocks", "Commit"] as const) {
+      test(`${title}: a direct call that arrives just before ${next} leaves one commit, as reported`, () =>
+        run(async ({ connect }) => {
+          const [wire, key] = [new DirectWire(), `${next}/${title}`];
+          const client = await connect({}, wire);
+          wire.lost.add("DirectPrewrite");
+          wire.before = async (command) => {
+            if (command === next) await wire.late.pop()?.();
+          };
+          const ts = (await (await begin(client, key)).commit()) as bigint;
+          assert.equal(
+            [wire.late, await read(client, key, ts - 1n), await read(client, key, ts)],
+            [[], undefined, "1"],
+          );
+        }));
+    }
+
     test(`${title}: without a fence the outcome is open`, () =>
       run(async ({ connect }) => {
         const wire = refusingRepeat("Prewrite");
@@ -126,15 +143,13 @@ for (const [name, mode] of Object.entries({ TWO_PHASE, ASYNC, ONE_PC })) {
 
 test("a 1PC that is repeated in two phases after a split reports its own commit_ts", () =>
   run(async ({ cluster, connect }) => {
-    const wire = new Wire();
+    const wire = new DirectWire();
     const client = await connect({}, wire);
     const txn = await client.begin(ONE_PC);
     await Promise.all([txn.put("split/a", "1"), txn.put("split/b", "1")]);
-    wire.unanswered.add("Prewrite");
+    wire.unanswered.add("DirectPrewrite");
     wire.before = async (command) => {
-      if (command !== "Prewrite" || wire.sent(command) !== 2) return;
-      wire.unanswered.clear();
-      await splitAt(cluster, "split/b");
+      if (command === "Prewrite" && wire.sent(command) === 1) await splitAt(cluster, "split/b");
     };
     const ts = (await txn.commit()) as bigint;
     assert.is(await read(client, "split/b", ts - 1n), undefined);

@@ -21,7 +21,16 @@ import { tsPhysical } from "../../../../src/format/codec/index.js";
 import { toBigInt } from "../../../../src/format/pb/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
-import { failure, onTxnCluster, pairs, splitAt, text, Wire } from "../../../support/txn/cluster.js";
+import {
+  DirectWire,
+  failure,
+  HAS_LINK,
+  onTxnCluster,
+  pairs,
+  splitAt,
+  text,
+  Wire,
+} from "../../../support/txn/cluster.js";
 
 const test = suite("txn locks");
 
@@ -115,50 +124,28 @@ test("a client that dies after the commit of the primary has committed: readers 
     assert.equal(values.map(text), ["new", "new"]);
   }));
 
-test("an async commit whose client dies is committed by the reader that meets its locks", () =>
-  run(async ({ connect, cluster }) => {
-    await splitAt(cluster, "async/b");
-    const client = await connect();
-    await put(client, "async/a", "async/b");
-    const wire = new Wire();
-    wire.lost.add("Commit");
-    const dying = await connect(SHORT, wire);
-    const txn = await dying.begin(ASYNC);
-    await txn.put("async/a", "new");
-    await txn.put("async/b", "new");
-    const commitTs = (await txn.commit()) as bigint;
-    const seen = new Wire();
-    const reader = await connect({}, seen);
-    const snapshot = await reader.snapshot();
-    // Equal where no millisecond has passed: commit_ts is one above the last timestamp before it.
-    assert.ok(snapshot.ts >= commitTs);
-    assert.is(text(await clock.runUntil(snapshot.get("async/b"))), "new");
-    assert.is(seen.sent("CheckSecondaryLocks"), 1);
-    assert.equal(await read(client, "async/"), ["async/a=new", "async/b=new"]);
-  }));
-
-test("an async commit that has not locked all keys is rolled back", () =>
-  run(async ({ connect, cluster }) => {
-    await splitAt(cluster, "half/b");
-    const client = await connect();
-    await put(client, "half/a", "half/b");
-    const wire = new Wire();
-    wire.before = (command, request) => {
-      const { mutations } = request as { mutations?: { key: Uint8Array }[] };
-      if (command !== "Prewrite" || text(mutations?.[0]?.key) !== "half/b") return;
-      wire.lost.add("Prewrite").add("BatchRollback");
-    };
-    const dying = await connect(SHORT, wire);
-    const txn = await dying.begin(ASYNC);
-    await txn.put("half/a", "new");
-    await txn.put("half/b", "new");
-    assert.instance(await failure(txn.commit()), CommitUndeterminedError);
-    assert.equal(await clock.runUntil(read(client, "half/")), ["half/a=old", "half/b=old"]);
-    const writer = await client.begin();
-    await writer.put("half/b", "next");
-    await writer.commit();
-    assert.equal(await read(client, "half/"), ["half/a=old", "half/b=next"]);
-  }));
+if (HAS_LINK)
+  test("an async commit whose client dies is committed by the reader that meets its locks", () =>
+    run(async ({ connect, cluster }) => {
+      await splitAt(cluster, "async/b");
+      const client = await connect();
+      await put(client, "async/a", "async/b");
+      const wire = new DirectWire();
+      wire.lost.add("Commit");
+      const dying = await connect(SHORT, wire);
+      const txn = await dying.begin(ASYNC);
+      await txn.put("async/a", "new");
+      await txn.put("async/b", "new");
+      const commitTs = (await txn.commit()) as bigint;
+      const seen = new Wire();
+      const reader = await connect({}, seen);
+      const snapshot = await reader.snapshot();
+      // Equal where no millisecond has passed: commit_ts is one above the last timestamp before it.
+      assert.ok(snapshot.ts >= commitTs);
+      assert.is(text(await clock.runUntil(snapshot.get("async/b"))), "new");
+      assert.is(seen.sent("CheckSecondaryLocks"), 1);
+      assert.equal(await read(client, "async/"), ["async/a=new", "async/b=new"]);
+    }));
 
 test("readers do not wait for writers that live: they push them", () =>
   run(async ({ connect }) => {

@@ -12,7 +12,7 @@ import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
 import { setUp } from "../../../support/set_up.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
-import { onTxnCluster, Wire } from "../../../support/txn/cluster.js";
+import { DirectWire, onTxnCluster } from "../../../support/txn/cluster.js";
 
 /** Each case has the keys b, d and f behind its own prefix. */
 type Call = (txn: Transaction, p: string) => Promise<unknown>;
@@ -133,7 +133,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
 
   test("only reads of keys that are not written cost requests, and only with this isolation", () =>
     run(async ({ connect }) => {
-      const wire = new Wire();
+      const wire = new DirectWire();
       const client = await connect(config, wire);
       const p = await filled(client);
       const readsOf = async (written: string, options = {}): Promise<number> => {
@@ -145,7 +145,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
         return written === "" ? wire.log.length : wire.sent("Get") + wire.sent("BatchGet");
       };
       assert.equal([await readsOf(""), await readsOf("bd")], [0, 0]);
-      assert.ok(wire.of("Prewrite").at(-1)?.tryOnePc);
+      assert.equal(wire.log, ["DirectPrewrite"]);
       assert.is(await readsOf("b", { isolation: "snapshot" }), 0);
       assert.ok((await readsOf("b")) > 0);
     }));

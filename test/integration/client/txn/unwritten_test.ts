@@ -14,7 +14,7 @@ import {
   WriteConflictError,
 } from "../../../../src/client/index.js";
 import { setUp } from "../../../support/set_up.js";
-import { failure, onTxnCluster, splitAt, text, Wire } from "../../../support/txn/cluster.js";
+import { DirectWire, failure, onTxnCluster, splitAt, text, Wire } from "../../../support/txn/cluster.js";
 
 const test = suite("txn unwritten");
 
@@ -39,7 +39,7 @@ async function undoneInsert(txn: Transaction, key: string): Promise<void> {
 for (const [mode, options] of MODES) {
   test(`${mode}: an insert of a taken key fails although it was deleted again`, () =>
     run(async ({ connect }) => {
-      const wire = new Wire();
+      const wire = new DirectWire();
       const client = await connect({}, wire);
       for (const beside of [[], ["a/put"], ["z/put"]]) {
         const key = `a/${mode}/taken`;
@@ -49,7 +49,7 @@ for (const [mode, options] of MODES) {
         for (const other of beside) await txn.put(other, "1");
         wire.requests.length = 0;
         assert.instance(await failure(txn.commit()), KeyExistsError, `beside ${beside}`);
-        const isAsync = wire.of("Prewrite").some((request) => request.useAsyncCommit === true);
+        const isAsync = wire.requests.some(({ request }) => "useAsyncCommit" in request && request.useAsyncCommit);
         assert.not(isAsync, "the locks of an async commit would stand without the check");
         const after = await client.snapshot();
         assert.equal((await after.batchGet([key, "a/put", "z/put"])).map(text), ["theirs", undefined, undefined]);
@@ -58,7 +58,7 @@ for (const [mode, options] of MODES) {
 
   test(`${mode}: an insert of a free key that was deleted again writes nothing`, () =>
     run(async ({ connect }) => {
-      const wire = new Wire();
+      const wire = new DirectWire();
       const client = await connect({}, wire);
       const txn = await client.begin(options);
       await undoneInsert(txn, "a/free");
@@ -71,7 +71,7 @@ for (const [mode, options] of MODES) {
 
   test(`${mode}: keys that were only locked, or read for update, may not change`, () =>
     run(async ({ connect }) => {
-      const client = await connect();
+      const client = await connect({}, new DirectWire());
       const [a, z] = [`a/${mode}/locked`, `z/${mode}/locked`];
       await put(client, a, "old");
       const ways: readonly ((txn: Transaction) => Promise<unknown>)[] = [

@@ -1,4 +1,4 @@
-/** What a commit sends, and what replies to prewrites add up to. */
+/** What a commit sends, and what the outcomes of its direct calls add up to. */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
@@ -7,16 +7,15 @@ import {
   choosePrimary,
   fitsAsyncCommit,
   lockTtlMs,
-  maxCommitTs,
-  PrewriteProgress,
+  mayCommit,
+  minCommitTsOf,
   toMutations,
 } from "../../../../src/client/txn/commit/plan.js";
 import { UnionStore } from "../../../../src/client/txn/union_store.js";
-import { composeTs } from "../../../../src/format/codec/index.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
+import { WRITE_DECLINED } from "../../../../src/rpc/link/index.js";
 
 const b = utf8;
-const [A, B, C] = [b("a"), b("b"), b("c")];
 
 test("mutations are in key order, with what the store has to check", () => {
   const own = new UnionStore();
@@ -80,70 +79,24 @@ test("locks of larger transactions live longer, counted from the beginning", () 
   assert.is(lockTtlMs(100 * MIB, 0, 20_000), 20_000);
 });
 
-test("stores may choose commit_ts two seconds ahead", () => {
-  assert.is(maxCommitTs(composeTs(1000n, 7n)), composeTs(3000n, 0n));
+const written = (commitTs: bigint) => ({ kind: "written", commitTs }) as const;
+const UNKNOWN = { kind: "unknown", why: "lost" } as const;
+
+test("async locks allow no commit below their largest min_commit_ts", () => {
+  assert.is(minCommitTsOf([written(5n), written(8n), UNKNOWN, written(6n), WRITE_DECLINED]), 8n);
+  assert.is(minCommitTsOf([UNKNOWN]), 0n);
 });
 
-test("1PC: one store decides", () => {
-  const progress = new PrewriteProgress(2, { onePc: true, async: true });
-  assert.is(progress.isAsync, true);
-  progress.onDone([A, B], 0n, 7n);
-  assert.equal([progress.mode, progress.commitTs], ["onePc", 7n]);
-});
-
-test("1PC that the store refuses falls back to what it did instead", () => {
-  const both = new PrewriteProgress(1, { onePc: true, async: true });
-  both.onDone([A], 9n, 0n);
-  assert.equal([both.mode, both.commitTs], ["async", 9n]);
-  const neither = new PrewriteProgress(1, { onePc: true, async: true });
-  neither.onDone([A], 0n, 0n);
-  assert.is(neither.mode, "twoPhase");
-  const plain = new PrewriteProgress(1, { onePc: true, async: false });
-  assert.is(plain.isAsync, false);
-  plain.onDone([A], 9n, 0n);
-  assert.is(plain.mode, "twoPhase");
-});
-
-test("async commit takes the largest min_commit_ts, and ends with the first zero", () => {
-  const progress = new PrewriteProgress(3, { onePc: true, async: true });
-  progress.leaveOnePc();
-  progress.onDone([A], 5n, 0n);
-  progress.onDone([B], 8n, 0n);
-  assert.throws(() => progress.commitTs);
-  progress.onDone([C], 6n, 0n);
-  assert.equal([progress.mode, progress.commitTs], ["async", 8n]);
-  const zero = new PrewriteProgress(2, { onePc: false, async: true });
-  zero.onDone([A], 0n, 0n);
-  zero.onDone([B], 8n, 0n);
-  assert.is(zero.mode, "twoPhase");
-});
-
-test("a commit is in doubt only if no key is known not to be prewritten", () => {
-  const progress = new PrewriteProgress(2, { onePc: false, async: true });
-  progress.onOpen([A]);
-  assert.is(progress.mayBeCommitted, false, "b was not sent");
-  progress.onDone([B], 5n, 0n);
-  assert.is(progress.mayBeCommitted, true);
-  progress.onRefused([A]);
-  assert.is(progress.mayBeCommitted, true, "the first request for a may still arrive");
-  progress.onDone([A], 6n, 0n);
-  assert.is(progress.mayBeCommitted, false, "everything is known");
+test("a commit is in doubt only if no direct call is known to have had no effect", () => {
+  assert.ok(mayCommit([UNKNOWN]));
+  assert.ok(mayCommit([written(5n), UNKNOWN]));
+  const error = b("");
+  for (const refusal of [WRITE_DECLINED, { kind: "locked", error }, { kind: "conflict", error }] as const)
+    assert.not(mayCommit([written(5n), UNKNOWN, refusal]), refusal.kind);
 });
 
 test("prewrites of two phases decide nothing", () => {
-  const progress = new PrewriteProgress(1, { onePc: false, async: false });
-  progress.onOpen([A]);
-  assert.is(progress.mayBeCommitted, false);
-});
-
-test("1PC in doubt stays in doubt when its keys are sent one by one", () => {
-  const progress = new PrewriteProgress(2, { onePc: true, async: false });
-  progress.onOpen([A, B]);
-  progress.leaveOnePc();
-  assert.is(progress.mode, "twoPhase");
-  assert.is(progress.mayBeCommitted, true);
-  progress.onDone([A], 4n, 0n);
-  assert.is(progress.mayBeCommitted, true, "a may be done because all is committed");
+  assert.not(mayCommit([]));
 });
 
 test.run();
