@@ -8,7 +8,9 @@ import { concatBytes, errorMessage, type KeyRange, rethrowAssertion } from "../.
 import { kvrpcpb } from "../../format/pb/index.js";
 import {
   batchOf,
+  checkedWriteOf,
   DIRECT,
+  packCheckedWrite,
   FRAME,
   framesOf,
   LINK_MESSAGE,
@@ -52,13 +54,22 @@ function message<M extends object>(
   return { need: like(method, decoded), body: type.encode(decoded).finish() };
 }
 
+function judgeWrite(request: Uint8Array): { readonly need: Need; readonly body: Uint8Array } {
+  const write = writeOf(request);
+  const { body: prewrite, need } = message("KvPrewrite", kvrpcpb.PrewriteRequest, write.prewrite);
+  return { need, body: packWrite(write.startTs, { ...write, prewrite }) };
+}
+
 const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
   read: (request) => ({ need: like("KvBatchGet", readOf(request)) }),
   scan: (request) => ({ need: like("KvScan", pageRequestOf(request)) }),
-  write: (request) => {
-    const write = writeOf(request);
-    const { body: prewrite, need } = message("KvPrewrite", kvrpcpb.PrewriteRequest, write.prewrite);
-    return { need, body: packWrite(write.startTs, { ...write, prewrite }) };
+  write: judgeWrite,
+  checkedWrite: (request) => {
+    const { reads, write } = checkedWriteOf(request);
+    const { body, need } = judgeWrite(write);
+    const keys = [...reads.keys, ...(reads.held ? [reads.held.key] : [])].map(single);
+    const also = { right: "read", keys: [...keys, ...reads.ranges] } as const;
+    return { need, also, body: packCheckedWrite({ write: body, reads }) };
   },
   update: (request) => {
     const { key, kind } = updateOf(request);

@@ -15,6 +15,8 @@ export const DIRECT = {
   /** Reads the first page of a scan at a new timestamp. The response has that timestamp and a kvrpcpb.ScanResponse. */
   scan: "/link/Scan",
   write: "/link/Write",
+  /** A Write that commits only if the reads of its transaction still hold. Stores of 0.7.0 lack it. */
+  checkedWrite: "/link/CheckedWrite",
   update: "/link/Update",
   stamp: "/link/Stamp",
   prewrite: "/link/Prewrite",
@@ -26,8 +28,10 @@ export const DIRECT = {
   lockRead: "/link/LockRead",
 } as const;
 
+const WRITES = new Set<string>([DIRECT.write, DIRECT.checkedWrite, DIRECT.update, DIRECT.stamp, DIRECT.prewrite]);
+
 export function isDirectWrite(path: string): boolean {
-  return path === DIRECT.write || path === DIRECT.update || path === DIRECT.stamp || path === DIRECT.prewrite;
+  return WRITES.has(path);
 }
 
 /** The response to a call that has had no effect. */

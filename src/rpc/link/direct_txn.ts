@@ -1,4 +1,5 @@
-/** The direct calls (direct.ts) of transactions that span stores or lock keys. */
+/** The direct calls (direct.ts) of transactions that span stores, lock keys or have reads to check. */
+import type { KeyRange } from "../../base/index.js";
 import { flagOf, numberOf, type Part, packParts, partOf, partsOf, required } from "./parts.js";
 
 /** One store's part of an async commit. Its WriteResponse has min_commit_ts in place of commit_ts. */
@@ -10,6 +11,22 @@ export interface PrewritePart {
   readonly takesTimestamp: boolean;
   /** See WriteRequest. */
   readonly mustNotWait: boolean;
+}
+
+/** What a serializable transaction has read without a lock. */
+export interface CheckedReads {
+  readonly readTs: bigint;
+  readonly keys: readonly Uint8Array[];
+  /** An empty end is no bound. */
+  readonly ranges: readonly KeyRange[];
+  /** A pair that must exist at commit_ts, however often it has been written. */
+  readonly held: { readonly key: Uint8Array; readonly value: Uint8Array } | undefined;
+}
+
+export interface CheckedWrite {
+  /** The request of DIRECT.write. */
+  readonly write: Uint8Array;
+  readonly reads: CheckedReads;
 }
 
 export interface LockReadRequest {
@@ -39,6 +56,8 @@ export interface LockResponse {
 
 /** The maximum number of keys that one call locks. */
 export const LOCKED_KEYS_MAX = 4096;
+/** The maximum number of keys and ranges that one CheckedWrite checks. */
+export const CHECKED_READS_MAX = 1024;
 /** The maximum number of keys that one LockRead reads. */
 export const PREFETCHED_KEYS_MAX = 64;
 
@@ -57,6 +76,24 @@ export function prewritePartOf(bytes: Uint8Array): PrewritePart {
     takesTimestamp: takes !== undefined,
     mustNotWait: noWait !== undefined,
   };
+}
+
+export function packCheckedWrite({ reads, write }: CheckedWrite): Uint8Array {
+  const { held, keys, ranges, readTs } = reads;
+  const bounds = [ranges.map(({ start }) => start), ranges.map(({ end }) => end)].map(packParts);
+  return packParts([write, partOf(readTs), packParts(keys), ...bounds, held?.key, held?.value]);
+}
+
+export function checkedWriteOf(bytes: Uint8Array): CheckedWrite {
+  const [write, read, keys, starts, ends, key, value] = required(partsOf(bytes));
+  const endKeys = listOf(ends);
+  const reads = {
+    readTs: required(numberOf(read)),
+    keys: listOf(keys),
+    ranges: listOf(starts).map((start, i) => ({ start, end: required(endKeys[i]) })),
+    held: key && { key, value: required(value) },
+  };
+  return { write: required(write), reads };
 }
 
 export function packLockRead({ lock, reads }: LockReadRequest): Uint8Array {

@@ -3,7 +3,7 @@
  * opened when first needed and kept until `close`. Clients' reads at a timestamp are in
  * point_getter.ts and scanner/. Source: tikv src/storage/mvcc/reader/reader.rs. Hot path.
  */
-import { compareBytes, EMPTY_BYTES, TikvError, toHex } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, type KeyRange, TikvError, toHex } from "../../base/index.js";
 import {
   isVersionOf,
   keyAppendTs,
@@ -90,6 +90,8 @@ export class MvccReader {
   constructor(
     readonly snapshot: MvccSnapshot,
     readonly statistics: Statistics,
+    /** The only keys that are read. Without them, a seek may step over the tombstones of a whole Region. */
+    private readonly bounds: KeyRange = { start: EMPTY_BYTES, end: EMPTY_BYTES },
   ) {}
 
   /** Returns the lock of a key, in memory or stored. */
@@ -294,7 +296,7 @@ export class MvccReader {
   }
 
   private open(cf: MvccCf): EntryCursor {
-    const cursor = this.snapshot.cursor(cf, { lower: EMPTY_BYTES, upper: EMPTY_BYTES });
+    const cursor = this.snapshot.cursor(cf, { lower: this.bounds.start, upper: this.bounds.end });
     // The range cache may have the newest versions of a key without the entries that follow them.
     const options = { reverse: false, firstBlock: 1, avoidsDisk: cf === "write" };
     return new EntryCursor(cursor, this.statistics.of(cf), options);

@@ -49,7 +49,8 @@ import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
-import { ReadPreparer, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
+import { checkReads, keysOfReads } from "./read/commit_reads.js";
+import { ReadPreparer, type ReadPreparerDeps, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
 import type { FeedGaps } from "./region/feed_gaps.js";
@@ -73,6 +74,8 @@ import { Readers } from "./txn/readers.js";
 import { TxnScheduler } from "./txn/scheduler.js";
 import { COMMANDS_SHOWN, CONTENDED_SHOWN, type TxnStatusSources } from "./txn/status.js";
 import type {
+  CommitCheck,
+  CommitReads,
   ExecDetails,
   GetResult,
   GroupSink,
@@ -133,6 +136,7 @@ export class RaftTxnStorage implements TxnStorage {
   readonly commitWaits: CommitWaits;
   private readonly contention: ContendedKeys;
   private readonly preparer: ReadPreparer;
+  private readonly readDeps: ReadPreparerDeps;
   private readonly reads: TxnReads;
   private readonly points: TxnPoints;
   private readonly scans: TxnScans;
@@ -158,6 +162,7 @@ export class RaftTxnStorage implements TxnStorage {
     const readDeps = { ...shared, maxTs: this.maxTs, readers: this.readers, safeTs: deps.safeTs };
     const preparer = new ReadPreparer(readDeps);
     this.preparer = preparer;
+    this.readDeps = readDeps;
     deps.router.judgeReads?.((checks) => {
       const startedMs = deps.clock.monotonicMs();
       const verdict = judgeChecks(concurrencyManager, checks);
@@ -287,6 +292,12 @@ export class RaftTxnStorage implements TxnStorage {
       span === undefined || span.length === 1 ? { ...ctx, ...span?.[0]?.header } : { span, ...ctx };
     const span = this.deps.kv.spanOf(keys);
     return span instanceof Promise ? span.then(within) : within(span);
+  }
+
+  checkOf(given: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck> {
+    const checkIn = (ctx: TxnContext): CommitCheck => (commitTs) => checkReads(this.readDeps, ctx, reads, commitTs);
+    const ctx = this.across(given, keysOfReads(reads));
+    return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
   }
 
   readRanges<T>(

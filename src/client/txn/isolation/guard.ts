@@ -9,6 +9,8 @@ import type { BeginOptions } from "../../options/txn.js";
 export interface Guard {
   /** In request form. */
   readonly key: Uint8Array;
+  /** The value that the key has while the lock is held. */
+  readonly value: Uint8Array;
   /** Throws if the client already knows that the lock is lost. */
   check(): void;
   /** Like check(), and also throws unless `value`, the key's value at commit_ts, allows the commit. */

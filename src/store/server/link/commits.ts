@@ -6,8 +6,11 @@
 import { errorMessage, rethrowAssertion } from "../../../base/index.js";
 import { type Kernels, TXN_CONTEXT } from "../../../base/kernel/index.js";
 import { kvrpcpb, MalformedWire, StrictReader } from "../../../format/pb/index.js";
-import { WRITE_DECLINED, type WriteOutcome } from "../../../rpc/link/index.js";
+import { keyFromRaw } from "../../../format/codec/index.js";
+import { type CheckedReads, WRITE_DECLINED, type WriteOutcome } from "../../../rpc/link/index.js";
 import {
+  type CommitCheck,
+  type CommitReads,
   type GroupedCommand,
   isFinishing,
   newExecDetails,
@@ -28,6 +31,8 @@ export interface PrewriteTerms {
   readonly readTs?: bigint | undefined;
   /** Whether it may wait for a commit that is finishing. It never waits for any other lock. */
   readonly mayWait: boolean;
+  /** What must still hold at the commit_ts of a 1PC. */
+  readonly reads?: CheckedReads | undefined;
 }
 
 const RESOLVED = Promise.resolve();
@@ -65,14 +70,19 @@ export class DirectCommits {
   }
 
   /** Runs an encoded PrewriteRequest. */
-  async run(bytes: Uint8Array, { mayWait, readTs }: PrewriteTerms): Promise<WriteOutcome> {
+  async run(bytes: Uint8Array, { mayWait, readTs, reads }: PrewriteTerms): Promise<WriteOutcome> {
     const { txn } = this.storage;
     const parsed = this.parse(bytes, readTs);
     if (parsed === undefined) return WRITE_DECLINED;
     const { request } = parsed;
     const { startTs } = request;
     const keys = request.block?.keys ?? request.mutations.map(({ key }) => key);
-    const attempt = () => answered(txn.across(parsed.ctx, keys), (ctx) => this.prewrite(ctx, request));
+    // Any other prewrite would ignore the check.
+    if (reads !== undefined && !request.tryOnePc) return WRITE_DECLINED;
+    const attempt = () =>
+      answered(reads && txn.checkOf(parsed.ctx, encodedReads(reads, startTs)), (check) =>
+        answered(txn.across(parsed.ctx, keys), (ctx) => this.prewrite(ctx, request, check)),
+      );
     // Other parts of this transaction may hold prewritten locks meanwhile, for which the owner of `met` may wait in
     // turn. Only the younger of two prewrites waits, so they never wait for each other. A blind write holds no lock,
     // and is as young as its arrival.
@@ -100,10 +110,10 @@ export class DirectCommits {
     return reply.ok ? { kind: "written", commitTs: reply.value.commitTs } : outcomeOf(reply);
   }
 
-  private prewrite(ctx: TxnContext, request: PrewriteRequest): Promise<TxnReply<PrewriteResult>> {
+  private prewrite(ctx: TxnContext, request: PrewriteRequest, check: CommitCheck | undefined): Promise<TxnReply<PrewriteResult>> {
     const details = newExecDetails();
     return new Promise((answer, fail) => {
-      this.groupOf(ctx).push({ request, details, answer, fail });
+      this.groupOf(ctx).push({ request, details, answer, fail, check });
     });
   }
 
@@ -131,6 +141,17 @@ export class DirectCommits {
     const request = prewriteRequest(message);
     return request.ok ? { ctx: this.ctxOf(message.context), request: { readTs, ...request.value } } : undefined;
   }
+}
+
+function encodedReads({ held, keys, ranges, readTs }: CheckedReads, startTs: bigint): CommitReads {
+  const boundOf = (key: Uint8Array): Uint8Array => (key.length === 0 ? key : keyFromRaw(key));
+  return {
+    startTs,
+    readTs,
+    keys: keys.map((key) => keyFromRaw(key)),
+    ranges: ranges.map(({ end, start }) => ({ start: boundOf(start), end: boundOf(end) })),
+    held: held && { key: keyFromRaw(held.key), value: held.value },
+  };
 }
 
 function outcomeOf(reply: TxnReply<PrewriteResult>): WriteOutcome {

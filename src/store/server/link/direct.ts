@@ -15,6 +15,9 @@ import {
 import { fromBigInt, kvrpcpb, StrictReader, toBigInt, WireWriter } from "../../../format/pb/index.js";
 import {
   ADDEND_LIMIT,
+  CHECKED_READS_MAX,
+  type CheckedReads,
+  checkedWriteOf,
   DECLINED,
   type LinkCaller,
   type LinkResponse,
@@ -99,12 +102,21 @@ export class DirectCalls {
   }
 
   write(bytes: Uint8Array): Answer<LinkResponse> {
+    return this.writeIf(bytes, undefined);
+  }
+
+  checkedWrite(bytes: Uint8Array): Answer<LinkResponse> {
+    const { reads, write } = checkedWriteOf(bytes);
+    return reads.keys.length + reads.ranges.length > CHECKED_READS_MAX ? DECLINED : this.writeIf(write, reads);
+  }
+
+  private writeIf(bytes: Uint8Array, reads: CheckedReads | undefined): Answer<LinkResponse> {
     const { hasExpiries, isBlind, mustNotWait, prewrite, startTs } = writeOf(bytes);
     // Lifetimes count from `nowTs`, so a wait would shorten them.
     const mayWait = !mustNotWait && !hasExpiries;
     return this.writing(startTs, (times) => {
       const body = hasExpiries ? expiringFrom(prewrite, times.nowTs) : prewrite;
-      return this.commitAtOnce(body, times, { readTs: isBlind ? times.nowTs : undefined, mayWait });
+      return this.commitAtOnce(body, times, { readTs: isBlind ? times.nowTs : undefined, mayWait, reads });
     });
   }
 
@@ -217,11 +229,11 @@ export class DirectCalls {
   private async commitAtOnce(
     prewrite: Uint8Array,
     { nowTs, prefetchedTs, startTs }: WriteTimes,
-    { mayWait, readTs }: PrewriteTerms,
+    terms: PrewriteTerms,
     seen?: Seen,
   ): Promise<LinkResponse> {
     const whole = stamped(prewrite, startTs, nowTs);
-    const outcome = await this.commits.run(whole, { readTs, mayWait });
+    const outcome = await this.commits.run(whole, terms);
     if (outcome.kind !== "written") return answerOf(outcome, prefetchedTs);
     return answerOf({ kind: "written", commitTs: outcome.commitTs, seen }, prefetchedTs);
   }

@@ -97,7 +97,7 @@ export class TxnAdmission {
 
   private open<K extends TxnCommandKind>(
     ctx: TxnContext,
-    { answer, details, fail, request }: GroupedCommand<K>,
+    { answer, check, details, fail, request }: GroupedCommand<K>,
     command: TxnCommand<K>,
     keys: readonly Uint8Array[],
     lockDeadlineMs: number | undefined,
@@ -124,6 +124,7 @@ export class TxnAdmission {
       details,
       answer,
       fail,
+      check,
       isAnswered: false,
       misses: 0,
       block: blockOf(request),

@@ -26,6 +26,7 @@
  *   the guards, and then takes its snapshot. A writer takes its guard and then commits above max_ts. Both run on one
  *   thread, so whichever comes second sees the other. A follower's read has the leader make those first two steps,
  *   and its stale read stays below all guards (storage/resolved_ts).
+ * - A serializable 1PC has its reads checked between its rules and its write (storage/read/commit_reads.ts).
  * - The keys of a direct call may lie in a span: several Regions that this store leads. It has one snapshot, and a
  *   write for each Region with that Region's term. A 1PC needs Regions with a single replica, whose entries are then
  *   proposed all or none and stored in one engine write (raftstore/fsm/joint_write.ts).
@@ -68,7 +69,7 @@ import { type Running, TxnAdmission } from "./admission.js";
 import { attemptKernels, type Round } from "./attempt_kernels.js";
 import { attemptRules } from "./attempt_rules.js";
 import { type LeaderSnapshot, openOnLeader } from "./deps.js";
-import { deadlineFailure, fromFailure, type TxnFailure, txnFailure, txnRegionFailure } from "./errors.js";
+import { deadlineFailure, fromFailure, invalidRequest, type TxnFailure, txnFailure, txnRegionFailure } from "./errors.js";
 import { LatchQueue } from "./latches.js";
 import { Prefetch } from "./prefetch.js";
 import { attemptCounted, TxnSnapshot } from "./snapshot.js";
@@ -82,13 +83,14 @@ import {
   type SchedulerDeps,
   type Task,
 } from "./task.js";
-import type { ExecDetails, GroupedCommand, TxnContext, TxnReply, TxnStatusReport } from "./types.js";
+import type { CommitCheck, ExecDetails, GroupedCommand, TxnContext, TxnReply, TxnStatusReport } from "./types.js";
 import { changesOf, type WriteData, writeAcross, writeKindOf, writesOf } from "./write_data.js";
 
 /** Commands that share a snapshot; further commands form the next group. */
 const GROUP_COMMANDS_MAX = 256;
 
 const UNCHANGED: Reply<void> = ok(undefined);
+const LOCKS_HANDED_OVER = invalidRequest("the Region has stored its locks during the check of reads");
 const noLatches = (): void => {};
 
 export class TxnScheduler {
@@ -347,10 +349,59 @@ export class TxnScheduler {
       return round.miss;
     });
     if (miss !== undefined) this.setAside(leader, cold, miss, () => this.runRules(leader, cold));
-    for (const data of writesOf(this.deps, leader, changing)) this.write(leader, data);
+    const passed = changing.filter((member) => this.passesCheck(leader, member, ends));
+    for (const data of writesOf(this.deps, leader, passed)) this.write(leader, data);
     // Ending a member releases its latches, which can run a waiting command synchronously. Doing that last keeps other
     // commands from running between this group's rules and the submission of its writes.
     for (const end of ends) end();
+  }
+
+  /**
+   * Returns whether a member may be written now. If its check has to wait, it keeps its guards and latches, and is
+   * written alone. A check that fails releases the guards at once, so that they do not fail the next member too.
+   */
+  private passesCheck<K extends TxnCommandKind>(
+    leader: LeaderSnapshot,
+    member: Decided<K>,
+    ends: (() => void)[],
+  ): boolean {
+    const { check, keys } = member.task;
+    const commitTs = check && member.outcome.knownStatus[0]?.commitTs;
+    if (check === undefined || commitTs === undefined) return true;
+    const { commitWaits, contention, memoryLocks } = this.deps;
+    const abandon = (end: () => void): (() => void) => {
+      releaseGuards(member);
+      return () => {
+        commitWaits.onWritten(keys);
+        end();
+      };
+    };
+    const refuse = (failure: TxnFailure): (() => void) => {
+      const { error } = failure.error;
+      if (error.kind === "writeConflict") contention.note(error.key, "conflicts");
+      return abandon(() => this.refuse(member, failure));
+    };
+    const fail = (error: unknown): (() => void) => abandon(() => this.fail(member, error));
+    let verdict: ReturnType<CommitCheck>;
+    try {
+      verdict = check(commitTs);
+    } catch (error) {
+      ends.push(fail(error));
+      return false;
+    }
+    if (!(verdict instanceof Promise)) {
+      if (verdict !== undefined) ends.push(refuse(verdict));
+      return verdict === undefined;
+    }
+    const { handovers } = memoryLocks;
+    const onVerdict = (found: TxnFailure | undefined): void => {
+      // A handover has stored the locks that the rules found in memory, and this write would not remove them.
+      const failure = found ?? (memoryLocks.handovers === handovers ? undefined : LOCKS_HANDED_OVER);
+      if (failure !== undefined) refuse(failure)();
+      else for (const data of writesOf(this.deps, leader, [member])) this.write(leader, data);
+    };
+    verdict.then(onVerdict, (error: unknown) => fail(error)());
+    return false;
   }
 
   /**

@@ -29,6 +29,7 @@ import type { RegionSpan } from "../region/span.js";
 import type { Reply, RequestContext, TxnStorageError } from "../request.js";
 import type { ScanRows } from "../scan_rows.js";
 import type { Readers } from "./readers.js";
+import type { TxnFailure } from "./errors.js";
 
 export type { IsolationLevel };
 
@@ -183,6 +184,20 @@ export interface GroupedCommand<K extends TxnCommandKind> {
   readonly details: ExecDetails;
   readonly answer: (reply: TxnReply<ResultOf<K>>) => void;
   readonly fail: (error: unknown) => void;
+  /** Only for a 1PC: returns why it must not commit. It runs while the guards are held, before the write. */
+  readonly check?: CommitCheck | undefined;
+}
+
+export type CommitCheck = (commitTs: bigint) => TxnFailure | undefined | Promise<TxnFailure | undefined>;
+
+/** What a serializable transaction has read without a lock. */
+export interface CommitReads {
+  readonly startTs: bigint;
+  readonly readTs: bigint;
+  readonly keys: readonly Uint8Array[];
+  readonly ranges: readonly KeyRange[];
+  /** A pair that must exist at commit_ts, however often it has been written. */
+  readonly held: { readonly key: Uint8Array; readonly value: Uint8Array } | undefined;
 }
 
 /** Runs commands that arrived together. */
@@ -259,6 +274,8 @@ export interface TxnStorage {
    * they lie in. If there is none it returns `ctx`, and the command is refused.
    */
   across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext>;
+  /** Returns the check of reads in any Regions of this store; see read/commit_reads.ts. */
+  checkOf(ctx: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck>;
   readonly commitDelay: Pick<CommitDelay, "run">;
   readonly commitWaits: Pick<CommitWaits, "around">;
   readonly maxTs: { readonly pdClockMs: number };
