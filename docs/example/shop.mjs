@@ -66,13 +66,10 @@ export function logOutEverywhere(db, userId) {
 
 /** Serializable, so that concurrent requests cannot exceed the limit together. */
 export function addToCart(db, userId, products) {
-  return db.transaction(
-    async (txn) => {
-      await txn.batchPut(products.map(({ name, cents }) => ({ key: ["cart", userId, name], value: cents })));
-      if ((await txn.count({ prefix: ["cart", userId] })) > 100) throw new Error("the cart is full"); // rolls back
-    },
-    { isolation: "serializable" },
-  );
+  return db.transaction(async (txn) => {
+    await txn.batchPut(products.map(({ name, cents }) => ({ key: ["cart", userId, name], value: cents })));
+    if ((await txn.count({ prefix: ["cart", userId] })) > 100) throw new Error("the cart is full"); // rolls back
+  });
 }
 
 /** Stores the order, empties the cart and adds a job, atomically. */

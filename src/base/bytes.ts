@@ -160,3 +160,12 @@ export function hashBytes(bytes: Uint8Array, at = 0, end = bytes.length): number
   // Thirty bits are a small integer, which a Map holds without an object.
   return hash >>> 2;
 }
+
+/** Returns the least range that covers two. */
+export function hullOf(a: KeyRange, b: KeyRange): KeyRange {
+  const endsLater = a.end.length === 0 || (b.end.length > 0 && compareBytes(a.end, b.end) > 0);
+  return {
+    start: compareBytes(a.start, b.start) < 0 ? a.start : b.start,
+    end: endsLater ? a.end : b.end,
+  };
+}

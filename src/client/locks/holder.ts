@@ -1,7 +1,7 @@
 /** Holds a lock: renews it, and gives it up by its own clock. Its timers do not keep the process alive. */
 
 import { setMaxListeners } from "node:events";
-import { AssertionError, utf8Decode } from "../../base/index.js";
+import { AssertionError, equalBytes, utf8 } from "../../base/index.js";
 import type { KeyMode } from "../key_mode.js";
 import { atLeaseTime, leaseTimeOf } from "../lease_time.js";
 import type { Guard } from "../txn/isolation/guard.js";
@@ -11,8 +11,8 @@ import { renewalMs, retryMs, trustMs } from "./times.js";
 
 export class Holder implements Guard {
   readonly key: Uint8Array;
+  readonly value: Uint8Array;
   readonly #claim: LockClaim;
-  readonly #token: bigint;
   readonly #ended = new AbortController();
   #untilMs = 0;
   /** The error of the latest renewal, if it failed. */
@@ -23,7 +23,7 @@ export class Holder implements Guard {
   constructor(claim: LockClaim, { sentMs, token }: Taken, mode: KeyMode) {
     this.key = mode.toWire(claim.keys.token);
     this.#claim = claim;
-    this.#token = token;
+    this.value = utf8(`"${token}"`);
     setMaxListeners(0, this.#ended.signal);
     this.#trustFrom(sentMs);
   }
@@ -38,8 +38,8 @@ export class Holder implements Guard {
     this.signal.throwIfAborted();
   }
 
-  confirm(value: Uint8Array | undefined): void {
-    if (value === undefined || utf8Decode(value) !== `"${this.#token}"`) this.#onGone();
+  confirm(found: Uint8Array | undefined): void {
+    if (found === undefined || !equalBytes(found, this.value)) this.#onGone();
     this.check();
   }
 

@@ -20,7 +20,7 @@ export type IsolationName = "snapshot" | "readCommitted" | "serializable";
 export interface GivenTxnOptions extends GivenOptions {
   /**
    * The isolation level of transactions that do not specify one.
-   * @default "snapshot"
+   * @default "serializable"
    */
   readonly isolation?: IsolationName | undefined;
   /**
@@ -91,19 +91,17 @@ export interface GivenTxnOptions extends GivenOptions {
   readonly statusCacheMax?: number | undefined;
 }
 
-/** `isolation` is optional because programs that build these options themselves may not know about it. */
-export type TxnClientOptions = Complete<Omit<GivenTxnOptions, "isolation">> &
-  Pick<GivenTxnOptions, "isolation"> & {
-    /** The option `readOnly` of open(). */
-    readonly isReadOnly?: boolean;
-    /** The option of open() and connect(). */
-    readonly internalKeys?: boolean | undefined;
-  };
+export type TxnClientOptions = Complete<GivenTxnOptions> & {
+  /** The option `readOnly` of open(). */
+  readonly isReadOnly?: boolean;
+  /** The option of open() and connect(). */
+  readonly internalKeys?: boolean | undefined;
+};
 
 export const TXN_CLIENT_DEFAULTS: Omit<TxnClientOptions, "pdEndpoints"> = {
   ...CLIENT_DEFAULTS,
   retryBudgetMs: 40_000,
-  isolation: "snapshot",
+  isolation: "serializable",
   asyncCommit: true,
   onePc: true,
   assertions: "fast",

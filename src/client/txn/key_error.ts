@@ -17,7 +17,7 @@ import { type LockView, lockView } from "./lock/view.js";
 const CONFLICTS: Readonly<Record<number, string>> = {
   [kvrpcpb.WriteConflict.Reason.Optimistic]: "written since this transaction began",
   [kvrpcpb.WriteConflict.Reason.PessimisticRetry]: "written since the lock was requested",
-  [kvrpcpb.WriteConflict.Reason.RcCheckTs]: "written since the read began",
+  [kvrpcpb.WriteConflict.Reason.RcCheckTs]: "changed since this transaction read it",
   [kvrpcpb.WriteConflict.Reason.LazyUniquenessCheck]: "written since this transaction began",
   [kvrpcpb.WriteConflict.Reason.NotLockedKeyConflict]: "written, and not locked before",
 };

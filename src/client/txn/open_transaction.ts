@@ -123,7 +123,7 @@ export class OpenTransaction {
     this.startTs = startTs;
     this.lockTs = start?.locks.startTs ?? startTs;
     this.isPessimistic = options.pessimistic ?? false;
-    this.#isolation = options.isolation ?? context.options.isolation ?? "snapshot";
+    this.#isolation = options.isolation ?? context.options.isolation;
     this.rule = fixedAs(this.#isolation, this.isPessimistic);
     const isSerializable = this.#isolation === "serializable";
     const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
@@ -471,7 +471,6 @@ export class OpenTransaction {
     const primary = primaryOf(mutations, locks?.primary);
     if (primary === undefined) return undefined;
     const serialCheck = this.#serialCheck(mutations);
-    const allowsFastCommit = serialCheck?.needsTwoPhases !== true;
     return {
       serialCheck,
       startTs: this.lockTs,
@@ -488,8 +487,8 @@ export class OpenTransaction {
       elapsedMs: this.#elapsedMs,
       assertions,
       modes: {
-        onePc: allowsFastCommit && onePc && mutations.some(leavesLock),
-        async: allowsFastCommit && asyncCommit && fitsAsyncCommit(mutations),
+        onePc: onePc && mutations.some(leavesLock),
+        async: serialCheck?.hasReads !== true && asyncCommit && fitsAsyncCommit(mutations),
       },
     };
   }

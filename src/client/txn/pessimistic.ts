@@ -12,7 +12,7 @@
  * waiters, so this is only done for waits that cannot be part of a cycle.
  */
 
-import { assert, keyInRange } from "../../base/index.js";
+import { assert, type KeyRange, keyInRange } from "../../base/index.js";
 import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import { DIRECT, LOCKED_KEYS_MAX, lockResponseOf, type Part, packLockRead } from "../../rpc/link/index.js";
@@ -33,6 +33,7 @@ import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
 import type { Place } from "./order/places.js";
+import { holdRanges } from "./retry/range_holds.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -113,6 +114,7 @@ export class PessimisticLocks {
   #expected: Map<string, bigint> | undefined;
   /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
+  #endHold: (() => Promise<void>) | undefined;
   #isEnded = false;
 
   /** `startTs` must be a timestamp that PD has just issued. If the client dies, the locks expire within `ttlMs`. */
@@ -226,6 +228,12 @@ export class PessimisticLocks {
     return call.read;
   }
 
+  /** Keeps writers out of `ranges` until the locks are released, for at most `holdMs`. Call it after the locks. */
+  async hold(ranges: readonly KeyRange[], holdMs: number, op: Backoffer): Promise<void> {
+    const hold = { startTs: this.startTs, sinceTs: this.#forUpdateTs, holdMs, ranges };
+    this.#endHold = await holdRanges(hold, this.#context, op);
+  }
+
   /** Releases the shared locks among `keys`. A store does not let the holder of a shared lock upgrade it. */
   unshare(keys: readonly Uint8Array[], op: Backoffer): Promise<void> | undefined {
     const held = keys.filter((key) => this.shares(key));
@@ -252,6 +260,8 @@ export class PessimisticLocks {
     this.#place?.leave();
     this.#retryPlace?.leave();
     this.#stopHeartbeat();
+    if (this.#endHold !== undefined) void this.#context.background.run("end a hold", this.#endHold);
+    this.#endHold = undefined;
     for (const { key } of committed) this.#locked.delete(mapKey(key));
     const pending = this.#pending.filter((key) => !this.shares(key));
     const keys = [...this.#locked.values(), ...this.#shared.values(), ...pending, ...this.#dropAhead()];

@@ -10,17 +10,18 @@ import {
   batchOf,
   checkedWriteOf,
   DIRECT,
-  packCheckedWrite,
   FRAME,
   framesOf,
   LINK_MESSAGE,
   type LinkFrame,
   lockReadOf,
+  packCheckedWrite,
   packLockRead,
   packPrewritePart,
   packWrite,
   pageRequestOf,
   prewritePartOf,
+  rangeHoldOf,
   readOf,
   responseFrame,
   stampRequestOf,
@@ -92,6 +93,7 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const { body: lock, need } = message("KvPessimisticLock", kvrpcpb.PessimisticLockRequest, given);
     return { need, also: like("KvBatchGet", { keys: reads }), body: packLockRead({ lock, reads }) };
   },
+  hold: (request) => ({ need: { right: "write", keys: rangeHoldOf(request).ranges } }),
 };
 
 const BY_PATH = new Map<string, Judge>([

@@ -29,6 +29,16 @@ export interface CheckedWrite {
   readonly reads: CheckedReads;
 }
 
+/** Replaces the hold of the transaction `startTs`. Without ranges, it ends that hold. */
+export interface RangeHold {
+  readonly startTs: bigint;
+  /** A timestamp that the transaction took after its locks. */
+  readonly sinceTs: bigint;
+  readonly holdMs: number;
+  /** An empty end is no bound. */
+  readonly ranges: readonly KeyRange[];
+}
+
 export interface LockReadRequest {
   /** A PessimisticLockRequest. */
   readonly lock: Uint8Array;
@@ -58,10 +68,35 @@ export interface LockResponse {
 export const LOCKED_KEYS_MAX = 4096;
 /** The maximum number of keys and ranges that one CheckedWrite checks. */
 export const CHECKED_READS_MAX = 1024;
+/** The longest hold. It is a third of the default `timeoutMs`, so that the writers who wait for it do not fail. */
+export const RANGE_HOLD_MS_MAX = 20_000;
 /** The maximum number of keys that one LockRead reads. */
 export const PREFETCHED_KEYS_MAX = 64;
 
 const listOf = (part: Part): Uint8Array[] => required(partsOf(required(part))).map(required);
+
+function packRanges(ranges: readonly KeyRange[]): [starts: Uint8Array, ends: Uint8Array] {
+  return [packParts(ranges.map(({ start }) => start)), packParts(ranges.map(({ end }) => end))];
+}
+
+function rangesOf(starts: Part, ends: Part): KeyRange[] {
+  const endKeys = listOf(ends);
+  return listOf(starts).map((start, i) => ({ start, end: required(endKeys[i]) }));
+}
+
+export function packRangeHold({ holdMs, ranges, sinceTs, startTs }: RangeHold): Uint8Array {
+  return packParts([partOf(startTs), partOf(sinceTs), partOf(BigInt(Math.ceil(holdMs))), ...packRanges(ranges)]);
+}
+
+export function rangeHoldOf(bytes: Uint8Array): RangeHold {
+  const [start, since, ms, starts, ends] = required(partsOf(bytes));
+  return {
+    startTs: required(numberOf(start)),
+    sinceTs: required(numberOf(since)),
+    holdMs: Number(required(numberOf(ms))),
+    ranges: rangesOf(starts, ends),
+  };
+}
 
 export function packPrewritePart(part: PrewritePart): Uint8Array {
   const { mustNotWait, prewrite, startTs, takesTimestamp } = part;
@@ -80,17 +115,15 @@ export function prewritePartOf(bytes: Uint8Array): PrewritePart {
 
 export function packCheckedWrite({ reads, write }: CheckedWrite): Uint8Array {
   const { held, keys, ranges, readTs } = reads;
-  const bounds = [ranges.map(({ start }) => start), ranges.map(({ end }) => end)].map(packParts);
-  return packParts([write, partOf(readTs), packParts(keys), ...bounds, held?.key, held?.value]);
+  return packParts([write, partOf(readTs), packParts(keys), ...packRanges(ranges), held?.key, held?.value]);
 }
 
 export function checkedWriteOf(bytes: Uint8Array): CheckedWrite {
   const [write, read, keys, starts, ends, key, value] = required(partsOf(bytes));
-  const endKeys = listOf(ends);
   const reads = {
     readTs: required(numberOf(read)),
     keys: listOf(keys),
-    ranges: listOf(starts).map((start, i) => ({ start, end: required(endKeys[i]) })),
+    ranges: rangesOf(starts, ends),
     held: key && { key, value: required(value) },
   };
   return { write: required(write), reads };

@@ -9,7 +9,7 @@
  *
  *   FEED_GAP_PREFIX | 0 if closed, 1 if open | ts, u64 big-endian | length of start, u64 big-endian | start | end
  */
-import { compareBytes, concatBytes, EMPTY_BYTES, type KeyRange, prefixNext } from "../../base/index.js";
+import { concatBytes, EMPTY_BYTES, hullOf, type KeyRange, prefixNext } from "../../base/index.js";
 import type { Snapshot, WriteBatch } from "../../engine/index.js";
 import { decodeU64, encodeU64, FEED_GAP_PREFIX } from "../../format/codec/index.js";
 
@@ -84,15 +84,6 @@ export function carriedGaps(snapshot: Snapshot, keys: KeyRange): FeedGap[] {
 /** Returns a closed gap that concerns every watch that one of two closed gaps concerns. */
 export function joinGaps(a: FeedGap, b: FeedGap): FeedGap {
   return { isOpen: false, ts: a.ts > b.ts ? a.ts : b.ts, keys: hullOf(a.keys, b.keys) };
-}
-
-/** Returns the least range that covers two. */
-export function hullOf(a: KeyRange, b: KeyRange): KeyRange {
-  const endsLater = a.end.length === 0 || (b.end.length > 0 && compareBytes(a.end, b.end) > 0);
-  return {
-    start: compareBytes(a.start, b.start) < 0 ? a.start : b.start,
-    end: endsLater ? a.end : b.end,
-  };
 }
 
 /** Returns whether two ranges, of which an empty end means +inf, have a key in common. */

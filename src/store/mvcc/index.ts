@@ -5,7 +5,6 @@ export {
   gapBound,
   gapKey,
   gapOf,
-  hullOf,
   isMissed,
   joinGaps,
   keysMeet,

@@ -45,11 +45,12 @@ import { ContendedKeys } from "./lock/contended_keys.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
 import { KeyHolds } from "./lock/key_holds.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
+import { RangeHolds } from "./lock/range_holds.js";
 import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
+import { checkReads, keysOfReads } from "./read/commit_reads.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
-import { checkReads, keysOfReads } from "./read/commit_reads.js";
 import { ReadPreparer, type ReadPreparerDeps, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
@@ -134,6 +135,7 @@ export class RaftTxnStorage implements TxnStorage {
   readonly scheduler: TxnScheduler;
   readonly commitDelay: CommitDelay;
   readonly commitWaits: CommitWaits;
+  readonly rangeHolds: RangeHolds;
   private readonly contention: ContendedKeys;
   private readonly preparer: ReadPreparer;
   private readonly readDeps: ReadPreparerDeps;
@@ -187,6 +189,7 @@ export class RaftTxnStorage implements TxnStorage {
     const manager = new LockManager({ waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX }, this.deadlocks);
     this.manager = manager;
     this.holds = new KeyHolds(options.txn, deps);
+    this.rangeHolds = new RangeHolds(deps.timers);
     this.waits = new LockWaitDriver({
       ...deps,
       metrics: lockMetrics,
@@ -209,6 +212,7 @@ export class RaftTxnStorage implements TxnStorage {
       maxTs: this.maxTs,
       lockWaits: this.waits,
       holds: this.holds,
+      rangeHolds: this.rangeHolds,
       memoryLocks: this.memoryLocks,
     });
     this.flashbacks = new Flashbacks(deps, (ctx, request, details) => this.scheduler.run(ctx, request, details));
@@ -295,7 +299,10 @@ export class RaftTxnStorage implements TxnStorage {
   }
 
   checkOf(given: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck> {
-    const checkIn = (ctx: TxnContext): CommitCheck => (commitTs) => checkReads(this.readDeps, ctx, reads, commitTs);
+    const checkIn =
+      (ctx: TxnContext): CommitCheck =>
+      (commitTs) =>
+        checkReads(this.readDeps, ctx, reads, commitTs);
     const ctx = this.across(given, keysOfReads(reads));
     return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
   }
@@ -469,6 +476,7 @@ export class RaftTxnStorage implements TxnStorage {
     this.maxTs.stop();
     this.waits.close();
     this.holds.close();
+    this.rangeHolds.close();
     this.deadlocks.close();
   }
 }

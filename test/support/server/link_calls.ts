@@ -38,6 +38,14 @@ export function requestOf(
         reverse: false,
       }),
     write: () => link.packWrite(startTs, { prewrite, hasExpiries: true, isBlind: true, mustNotWait: false }),
+    checkedWrite: () => {
+      const prewrite = kvrpcpb.PrewriteRequest.encode({ ...whole, mutations: mutations.slice(0, 1) }).finish();
+      return link.packCheckedWrite({
+        write: link.packWrite(startTs, { prewrite, hasExpiries: false, isBlind: false, mustNotWait: false }),
+        reads: { readTs: id, keys: [key], ranges: [], held: undefined },
+      });
+    },
+    hold: () => link.packRangeHold({ startTs: id, sinceTs: id, holdMs: 0, ranges: [{ start: first, end: key }] }),
     update: () =>
       link.packUpdate(startTs, {
         context,

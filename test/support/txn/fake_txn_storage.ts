@@ -59,6 +59,8 @@ export class FakeTxnStorage implements TxnStorage {
   }
 
   readonly across: TxnStorage["across"] = (context) => context;
+  readonly checkOf: TxnStorage["checkOf"] = () => () => undefined;
+  readonly rangeHolds: TxnStorage["rangeHolds"] = { set: () => {} };
   readonly commitDelay: TxnStorage["commitDelay"] = { run: (commit) => commit() };
   readonly commitWaits: TxnStorage["commitWaits"] = { around: (run) => run() };
 

@@ -7,7 +7,14 @@ import { kvrpcpb } from "../../../format/pb/index.js";
 import { DIRECT, packPrewritePart, writeResponseOf } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
-import { afterEarlierReads, directBytesMax, directWrite, sendWrite, writeDirect } from "../direct/calls.js";
+import {
+  afterEarlierReads,
+  checkedWrite,
+  directBytesMax,
+  directWrite,
+  sendWrite,
+  writeDirect,
+} from "../direct/calls.js";
 import { prewriteBytes, withContext } from "../direct/prewrite_bytes.js";
 import { type StorePart, shareOf, storeParts } from "../direct/routes.js";
 import { type CommitMutation, fitsAsyncCommit } from "./plan.js";
@@ -22,10 +29,11 @@ export function prewriteByStore(
   context: TxnClientContext,
   op: Backoffer,
 ): Promise<DirectPrewrite[]> | undefined {
-  const { expectedLocks, modes, mutations, startTs } = input;
+  const { expectedLocks, modes, mutations, serialCheck, startTs } = input;
   // Direct calls do not carry the expected for_update_ts of each lock.
   if (expectedLocks !== undefined) return undefined;
-  const write = modes.onePc ? directWrite(context, mutations, input) : undefined;
+  let write = modes.onePc ? directWrite(context, mutations, input) : undefined;
+  if (write !== undefined && serialCheck?.hasReads) write = checkedWrite(context, write, serialCheck.forStore());
   if (write === undefined) return modes.async ? prewriteAsync(input, context, op) : undefined;
   context.gcHold.check(startTs);
   return writeDirect(context, startTs, write, op).then((outcome) => [{ mutations, isOnePc: true, outcome }]);

@@ -189,7 +189,7 @@ export class PrewritePhase {
     const { assertions, forUpdateTs, mutations, primary, startTs } = this.#input;
     // Readers wait for a lock that has no min_commit_ts. If they could push commit_ts instead, the serializable check
     // would restart after each push, and might never finish.
-    const isPushable = this.#input.serialCheck?.needsTwoPhases !== true;
+    const isPushable = this.#input.serialCheck?.hasReads !== true;
     const least = isPushable ? (forUpdateTs > startTs ? forUpdateTs : startTs) + 1n : 0n;
     return {
       mutations: part.map((mutation) => toProto(mutation, this.#origin.ts)),

@@ -7,8 +7,11 @@
 import { assert, COMMIT_WAIT_MS, equalBytes, MIB, rethrowAssertion } from "../../../base/index.js";
 import type { Part } from "../../../rpc/link/index.js";
 import {
+  CHECKED_READS_MAX,
+  type CheckedReads,
   DIRECT,
   type KnownOutcome,
+  packCheckedWrite,
   packRead,
   packWrite,
   READ_BYTES_MAX,
@@ -167,6 +170,23 @@ export function directWrite(
     key: first,
     pack: (startTs, mustNotWait) => packWrite(startTs, { ...request, mustNotWait }),
     fenceKeys: () => mutations.map(({ key }) => key),
+  };
+}
+
+/** Returns `write` with a check of `reads`; undefined unless its store leads them all. */
+export function checkedWrite(
+  context: TxnClientContext,
+  write: DirectWrite,
+  reads: CheckedReads,
+): DirectWrite | undefined {
+  const { held, keys, ranges } = reads;
+  if (keys.length + ranges.length > CHECKED_READS_MAX) return undefined;
+  const places = [write.key, ...keys, ...ranges.map(({ start }) => start), ...(held ? [held.key] : [])];
+  if (storeParts(context, places)?.length !== 1) return undefined;
+  return {
+    ...write,
+    path: DIRECT.checkedWrite,
+    pack: (startTs, mustNotWait) => packCheckedWrite({ write: write.pack(startTs, mustNotWait), reads }),
   };
 }
 

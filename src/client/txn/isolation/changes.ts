@@ -5,11 +5,11 @@ import { toBigInt } from "../../../format/pb/index.js";
 import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../../options/client.js";
-import { isSurelyOfQueue } from "../../records/recognize.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { withoutHidden } from "../../region/hidden_keys.js";
 import { type PagePair, scanForward } from "../../region/scan.js";
 import { WriteConflictError } from "../errors.js";
+import { hiddenIn } from "../internal_keys.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
 /** The keys that are compared at a time. Both values of each are in memory together. */
@@ -52,7 +52,7 @@ export async function checkKeys(keys: readonly Uint8Array[], times: TwoTimes, op
 /** Like checkKeys(), for all keys of a range, including keys that were inserted into it. */
 export async function checkRange(range: WireRange, seesJobs: boolean, times: TwoTimes, op: Backoffer): Promise<void> {
   const plan = { range, limit: Infinity, pageSize: SCAN_PAGE_DEFAULT, keyOnly: false };
-  const isHidden = seesJobs ? undefined : isSurelyOfQueue;
+  const isHidden = seesJobs ? undefined : hiddenIn(range, times.mode, {});
   const scan = (reader: SnapshotReader) =>
     scanForward(
       plan,

@@ -13,8 +13,8 @@ export interface Guard {
   readonly value: Uint8Array;
   /** Throws if the client already knows that the lock is lost. */
   check(): void;
-  /** Like check(), and also throws unless `value`, the key's value at commit_ts, allows the commit. */
-  confirm(value: Uint8Array | undefined): void;
+  /** Like check(), and also throws unless `found`, the key's value at commit_ts, is `value`. */
+  confirm(found: Uint8Array | undefined): void;
 }
 
 /**

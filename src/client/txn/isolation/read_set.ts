@@ -20,7 +20,7 @@ export type OnExpiry = (key: Uint8Array, expiresTs: bigint) => void;
 export interface UnlockedReads {
   readonly keys: readonly Uint8Array[];
   readonly ranges: readonly WireRange[];
-  /** False if all scans skipped the keys of queues. A change of such a key is then not a conflict. */
+  /** False if all scans skipped the keys of queues and locks. A change of such a key is then not a conflict. */
   readonly seesJobs: boolean;
   readonly firstExpiry: ReadExpiry | undefined;
 }

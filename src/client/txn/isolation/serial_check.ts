@@ -5,8 +5,11 @@
  * The result stays valid, because a read at commit_ts forces every later commit above that timestamp. Two transactions
  * that have read each other's keys cannot both pass, because each locked its keys before it took commit_ts.
  *
+ * If one store leads all keys, it runs the check within a commit in one phase (store/storage/read/commit_reads.ts).
+ *
  * A transaction's guard (guard.ts) is checked at the same point, at every isolation level.
  */
+import type { CheckedReads } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import type { LockResolver } from "../lock/resolver.js";
@@ -42,11 +45,16 @@ export class SerialCheck {
     this.#guard = guard;
   }
 
-  /**
-   * Whether the check needs requests to stores. If so, no prewrite may commit by itself, as with 1PC or async commit.
-   */
-  get needsTwoPhases(): boolean {
+  /** Whether anything must be read again. If so, the only prewrite that may commit by itself is a CheckedWrite. */
+  get hasReads(): boolean {
     return this.#reads.keys.length > 0 || this.#reads.ranges.length > 0 || this.#guard !== undefined;
+  }
+
+  /** Returns the check as a store runs it. Throws if the client already knows that the guard fails. */
+  forStore(): CheckedReads {
+    const { keys, ranges } = this.#reads;
+    this.#guard?.check();
+    return { readTs: this.#times.startTs, keys, ranges, held: this.#guard };
   }
 
   /** The last timestamp before the first expiry of a value that was read; undefined if none expires. */

@@ -6,7 +6,7 @@
  * also determines its position in the lock queues. It reads at for_update_ts.
  */
 
-import { compareBytes } from "../../../base/index.js";
+import { compareBytes, type KeyRange } from "../../../base/index.js";
 import { quoteKey } from "../../../format/codec/index.js";
 import { readResponseOf } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
@@ -25,6 +25,8 @@ export interface WantedLocks {
   /** Not empty. No key is in both lists, or twice in one. */
   readonly exclusive: readonly Uint8Array[];
   readonly shared: readonly Uint8Array[];
+  /** Ranges that nobody may write during the attempt. */
+  readonly held?: HeldRanges | undefined;
   /** Keys that the attempt is likely to read. They are fetched together with the last lock. */
   readonly reads: readonly Uint8Array[];
   /** Whether the locks belong to a pessimistic transaction, and so get its longer TTL. */
@@ -35,6 +37,13 @@ export interface WantedLocks {
   readonly ttlMinMs?: number;
   /** Whether the attempt first queues in the client, behind other retries with the same primary key. */
   readonly queuesHere?: boolean;
+}
+
+export interface HeldRanges {
+  readonly ranges: readonly KeyRange[];
+  /** The time for the writers that already have their locks. A commit after the snapshot would be a conflict. */
+  readonly drainMs: number;
+  readonly leaseMs: number;
 }
 
 export interface LockedStart {
@@ -85,7 +94,7 @@ function explained(error: ClientError, first: Uint8Array, count: number, { parts
 async function attempt(
   primary: Uint8Array,
   all: readonly Uint8Array[],
-  { isPessimistic, queuesHere, reads: likelyReads, shared, ttlMinMs = 0, waitMs }: WantedLocks,
+  { held, isPessimistic, queuesHere, reads: likelyReads, shared, ttlMinMs = 0, waitMs }: WantedLocks,
   { context, op, resolver }: { context: TxnClientContext; resolver: LockResolver; op: Backoffer },
 ): Promise<LockedStart> {
   const { managedTtlMs } = context.options;
@@ -98,7 +107,11 @@ async function attempt(
     const reads = readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
     const read = await locks.lockBeforeReading({ keys, waitMs }, sharedKeys, reads, op);
-    return { locks, known: read && knownValues(reads, read) };
+    if (held === undefined) return { locks, known: read && knownValues(reads, read) };
+    await locks.hold(held.ranges, held.drainMs + held.leaseMs, op);
+    await context.sleep(Math.min(held.drainMs, op.leftMs()), op);
+    await locks.renew(op);
+    return { locks, known: undefined };
   } catch (error) {
     await locks.release();
     throw error;

@@ -3,7 +3,8 @@
  *
  *     first attempt    none
  *     second attempt   the key on which the first attempt conflicted, if the transaction writes it
- *     later attempts   all keys that the last attempt wrote; with shared locks, all that it read and must not change
+ *     later attempts   all keys that the last attempt wrote; with shared locks, all that it read and must not change;
+ *                      and it holds the ranges that it read (range_holds.ts)
  *
  * So a transaction whose keys stay the same commits by its third attempt. A key that is only read is not locked
  * earlier, because most such keys rarely change, and a shared lock blocks their writers for as long as the function
@@ -14,7 +15,7 @@
  * the client, an application lock, a mutex, a pool. No detector sees such a cycle, so the locks have a lease.
  */
 
-import { keyInRange, MIB } from "../../../base/index.js";
+import { hullOf, keyInRange, MIB, nextKey } from "../../../base/index.js";
 import { quoteKey } from "../../../format/codec/index.js";
 import { LOCKED_KEYS_MAX } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
@@ -32,6 +33,8 @@ import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
 
 const LOCKED_BYTES_MAX = MIB;
+const DRAIN_MS_MAX = 50;
+const HELD_RANGES_MAX = 16;
 /** A transaction with a conflict is logged if it has taken this long in total. */
 const SLOW_MS = 1000;
 /**
@@ -50,6 +53,7 @@ const LEASE = { leastMs: 1000, attempts: 4, expiriesMax: 3 };
 class KeyChoice {
   readonly exclusive: Uint8Array[] = [];
   readonly shared: Uint8Array[] = [];
+  readonly ranges: WireRange[] = [];
   /** Map keys. */
   readonly #names = new Set<string>();
   #bytes = 0;
@@ -110,6 +114,11 @@ export class Retries {
     return Math.max(LEASE.leastMs, LEASE.attempts * this.#firstAttemptMs) * 2 ** this.#expiries;
   }
 
+  /** A long attempt loses more by a conflict than by a wait, and each conflict shows that the wait was too short. */
+  get #drainMs(): number {
+    return Math.min(this.#firstAttemptMs / 4, DRAIN_MS_MAX) * (this.runs - 1);
+  }
+
   /** Runs the function for one attempt. */
   async follow<T>(run: OpenTransaction, work: () => Promise<T>): Promise<T> {
     this.runs++;
@@ -142,7 +151,7 @@ export class Retries {
     if (!this.#isMeasured) this.#firstAttemptMs = Math.max(this.#firstAttemptMs, beganMs - this.#attemptBeganMs);
     this.#isMeasured ||= this.#isComplete || this.hasLeaseExpired;
     try {
-      const { exclusive, shared } = this.takesLocks ? await this.#choose(last, op) : new KeyChoice();
+      const { exclusive, ranges, shared } = this.takesLocks ? await this.#choose(last, op) : new KeyChoice();
       // Locks do not cover a key that differs in each attempt. A random pause keeps the same transactions from
       // conflicting again.
       if (this.runs > 2 || this.#conflictKeys.length < this.runs) await this.#pause(op);
@@ -152,6 +161,7 @@ export class Retries {
       const wanted = {
         exclusive,
         shared,
+        held: ranges.length === 0 ? undefined : { ranges, drainMs: this.#drainMs, leaseMs: this.#leaseMs },
         reads,
         isPessimistic,
         waitMs,
@@ -232,7 +242,12 @@ export class Retries {
     const how = wasInterrupted ? "exclusive" : "shared";
     choice.add(this.#conflictKeys, how);
     choice.add(reads.keys, how);
-    for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
+    if (wasInterrupted) for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
+    if (!last.isSerializable) return choice;
+    // What is too much to lock or to hold one by one is held as one range.
+    const unlocked = choice.room > 0 ? [] : reads.keys.map((key) => ({ start: key, end: nextKey(key) }));
+    const all = [...ranges, ...unlocked];
+    choice.ranges.push(...(all.length > HELD_RANGES_MAX ? [all.reduce(hullOf)] : all));
     return choice;
   }
 

@@ -3,10 +3,10 @@
  * as the prewrites of a turn of BatchCommands do. Hot path.
  */
 
-import { errorMessage, rethrowAssertion } from "../../../base/index.js";
+import { errorMessage, type KeyRange, rethrowAssertion } from "../../../base/index.js";
 import { type Kernels, TXN_CONTEXT } from "../../../base/kernel/index.js";
-import { kvrpcpb, MalformedWire, StrictReader } from "../../../format/pb/index.js";
 import { keyFromRaw } from "../../../format/codec/index.js";
+import { kvrpcpb, MalformedWire, StrictReader } from "../../../format/pb/index.js";
 import { type CheckedReads, WRITE_DECLINED, type WriteOutcome } from "../../../rpc/link/index.js";
 import {
   type CommitCheck,
@@ -110,7 +110,11 @@ export class DirectCommits {
     return reply.ok ? { kind: "written", commitTs: reply.value.commitTs } : outcomeOf(reply);
   }
 
-  private prewrite(ctx: TxnContext, request: PrewriteRequest, check: CommitCheck | undefined): Promise<TxnReply<PrewriteResult>> {
+  private prewrite(
+    ctx: TxnContext,
+    request: PrewriteRequest,
+    check: CommitCheck | undefined,
+  ): Promise<TxnReply<PrewriteResult>> {
     const details = newExecDetails();
     return new Promise((answer, fail) => {
       this.groupOf(ctx).push({ request, details, answer, fail, check });
@@ -143,13 +147,16 @@ export class DirectCommits {
   }
 }
 
+export function encodedRange({ end, start }: KeyRange): KeyRange {
+  return { start: keyFromRaw(start), end: end.length === 0 ? end : keyFromRaw(end) };
+}
+
 function encodedReads({ held, keys, ranges, readTs }: CheckedReads, startTs: bigint): CommitReads {
-  const boundOf = (key: Uint8Array): Uint8Array => (key.length === 0 ? key : keyFromRaw(key));
   return {
     startTs,
     readTs,
     keys: keys.map((key) => keyFromRaw(key)),
-    ranges: ranges.map(({ end, start }) => ({ start: boundOf(start), end: boundOf(end) })),
+    ranges: ranges.map(encodedRange),
     held: held && { key: keyFromRaw(held.key), value: held.value },
   };
 }

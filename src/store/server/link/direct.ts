@@ -3,7 +3,7 @@
  * meets anything unusual is declined, and the client asks again in the way that reports why. Hot path.
  */
 
-import { concatBytes, equalBytes, latin1, utf8 } from "../../../base/index.js";
+import { concatBytes, EMPTY_BYTES, equalBytes, latin1, utf8 } from "../../../base/index.js";
 import {
   decodeCounter,
   encodeArrayKey,
@@ -30,6 +30,7 @@ import {
   prewritePartOf,
   READ_BYTES_MAX,
   type ReadRequest,
+  rangeHoldOf,
   readOf,
   type Seen,
   type StampedPair,
@@ -43,7 +44,7 @@ import {
 import { newExecDetails } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
-import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
+import { type DirectCommits, decoded, encodedRange, type PrewriteTerms } from "./commits.js";
 import { lockInOrder } from "./locks.js";
 import { BATCH_GET, GET, LOCK, readPairs, SCAN, type ThrottleRead, valuesOf } from "./reads.js";
 
@@ -180,6 +181,12 @@ export class DirectCalls {
   lockRead(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkResponse> {
     const { lock, reads } = lockReadOf(bytes);
     return this.locking(lock, reads, admit, caller);
+  }
+
+  hold(bytes: Uint8Array): LinkResponse {
+    const { ranges, ...hold } = rangeHoldOf(bytes);
+    this.context.storage.txn.rangeHolds.set({ ranges: ranges.map(encodedRange), ...hold });
+    return EMPTY_BYTES;
   }
 
   private locking(

@@ -1,5 +1,5 @@
 /** Decides whether the subscriptions of a watch can share their resolved timestamps. */
-import { hullOf } from "../../mvcc/index.js";
+import { hullOf } from "../../../base/index.js";
 import { LeaderSet } from "../resolved_ts/leader_set.js";
 import type { TsResolver } from "../resolved_ts/resolver.js";
 import type { FeedGroup, Joint } from "./state.js";

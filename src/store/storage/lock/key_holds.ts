@@ -27,7 +27,7 @@ const DELAY_MIN_MS = 10;
 
 type LockRequest = RequestOf<"acquirePessimisticLock">;
 
-interface Command {
+export interface Command {
   readonly ctx: { readonly isOwnClient?: boolean };
   readonly request: RequestOf<TxnCommandKind>;
   readonly details: { readonly lockWaitMs: number };
@@ -38,15 +38,25 @@ interface Conflicts {
   readonly lastMs: number;
 }
 
-interface Hold {
+/** A key that is held for the transaction `startTs`. */
+export interface Obstacle {
   /** Encoded. */
   readonly key: Uint8Array;
   readonly startTs: bigint;
-  readonly forUpdateTs: bigint;
-  readonly beganMs: number;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: Set<() => void>;
+}
+
+interface Hold extends Obstacle {
+  readonly forUpdateTs: bigint;
+  readonly beganMs: number;
   readonly cancelTimer: () => void;
+}
+
+/** Returns the conflict of a request with a hold. */
+export function heldError({ primary, startTs }: Pick<LockRequest, "primary" | "startTs">, hold: Obstacle): TxnError {
+  const conflict = { conflictStartTs: hold.startTs, conflictCommitTs: 0n, key: keyToRaw(hold.key) };
+  return { kind: "writeConflict", reason: "pessimisticRetry", primary, startTs, ...conflict };
 }
 
 /** Returns the request, if it is for a lock, and another client has made it without fair locking. */
@@ -144,15 +154,13 @@ export class KeyHolds {
    * wait does. It must not stay longer, because the client has chosen the TTL of its locks by that wait, and can renew
    * none of them before it has the answer. `deadlineMs` is set if it has already waited for a lock.
    */
-  delay(hold: Hold, request: LockRequest, deadlineMs: number | undefined, answer: (error: TxnError) => void): void {
+  delay(hold: Obstacle, request: LockRequest, deadlineMs: number | undefined, answer: (error: TxnError) => void): void {
     const { clock, timers } = this.deps;
     const waitMs = deadlineMs === undefined ? request.waitTimeoutMs || Infinity : deadlineMs - clock.monotonicMs();
     const end = (): void => {
       cancel();
       hold.delayed.delete(end);
-      const { primary, startTs } = request;
-      const conflict = { conflictStartTs: hold.startTs, conflictCommitTs: 0n, key: keyToRaw(hold.key) };
-      answer({ kind: "writeConflict", reason: "pessimisticRetry", primary, startTs, ...conflict });
+      answer(heldError(request, hold));
     };
     const cancel = timers.after(Math.max(DELAY_MIN_MS, Math.min(waitMs, this.options.waitForLockTimeoutMs)), end);
     hold.delayed.add(end);

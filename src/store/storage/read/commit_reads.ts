@@ -11,7 +11,7 @@
  * and then it took its guards before that writer did. Commits at one timestamp are serialized in that order.
  */
 import { EMPTY_BYTES, equalBytes, type KeyRange } from "../../../base/index.js";
-import { hasExpired, keyToRaw, type Lock, queueSectionOf, WRITE_TYPE } from "../../../format/codec/index.js";
+import { hasExpired, keyToRaw, type Lock, mayBeInternalKey, WRITE_TYPE } from "../../../format/codec/index.js";
 import { belowSafePoint, lockConflict, MvccReader, type MvccSnapshot, Statistics } from "../../mvcc/index.js";
 import { keysFailure, rangeFailure } from "../region/key_check.js";
 import { type LeaderSnapshot, openOnLeader } from "../txn/deps.js";
@@ -142,13 +142,18 @@ class ReadsCheck {
 
   /** Whether the lock is another transaction's write that may commit at or below commit_ts. */
   private mayChange(key: Uint8Array, lock: Lock): boolean {
-    const point = { ts: this.commitTs, isolation: "si", bypassLocks: [this.reads.startTs], isReplicaRead: false } as const;
+    const point = {
+      ts: this.commitTs,
+      isolation: "si",
+      bypassLocks: [this.reads.startTs],
+      isReplicaRead: false,
+    } as const;
     return lockConflict(key, lock, point) !== undefined;
   }
 
-  /** A program's scans pass over the keys of queues. Only the client knows whether this one has. */
+  /** A program's scans pass over the keys of queues and locks. Only the client knows whether this one has. */
   private conflictInRange(key: Uint8Array): TxnFailure {
-    return queueSectionOf(keyToRaw(key)) === undefined ? this.conflict(key) : UNDECIDED;
+    return mayBeInternalKey(keyToRaw(key)) ? UNDECIDED : this.conflict(key);
   }
 
   private conflict(key: Uint8Array, conflictCommitTs = 0n): TxnFailure {

@@ -24,12 +24,13 @@ import type {
 } from "../../txn/index.js";
 import type { CommitDelay } from "../lock/commit_delay.js";
 import type { CommitWaits } from "../lock/commit_waits.js";
+import type { RangeHolds } from "../lock/range_holds.js";
 import type { Query } from "../query_request.js";
 import type { RegionSpan } from "../region/span.js";
 import type { Reply, RequestContext, TxnStorageError } from "../request.js";
 import type { ScanRows } from "../scan_rows.js";
-import type { Readers } from "./readers.js";
 import type { TxnFailure } from "./errors.js";
+import type { Readers } from "./readers.js";
 
 export type { IsolationLevel };
 
@@ -276,6 +277,7 @@ export interface TxnStorage {
   across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext>;
   /** Returns the check of reads in any Regions of this store; see read/commit_reads.ts. */
   checkOf(ctx: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck>;
+  readonly rangeHolds: Pick<RangeHolds, "set">;
   readonly commitDelay: Pick<CommitDelay, "run">;
   readonly commitWaits: Pick<CommitWaits, "around">;
   readonly maxTs: { readonly pdClockMs: number };

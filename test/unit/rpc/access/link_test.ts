@@ -21,6 +21,8 @@ const RIGHTS: Record<DirectName, "read" | "write"> = {
   commit: "write",
   lock: "write",
   lockRead: "write",
+  checkedWrite: "write",
+  hold: "write",
 };
 
 function rulesFor(more: object, isV2: boolean): AccessRules {

@@ -1,0 +1,165 @@
+/**
+ * The default isolation level: the check of reads in the store, and the ranges that a retry holds.
+ * @full
+ * @variants PLACE=directory,librocksdb,server,cluster
+ */
+import { mock } from "node:test";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { RegionSender } from "../../../../src/client/region/request.js";
+import { type Client, LockLostError, open, WriteConflictError } from "../../../../src/open/index.js";
+import { DIRECT } from "../../../../src/rpc/link/index.js";
+import { eventually } from "../../../support/eventually.js";
+import { usePlace } from "../../../support/open/places.js";
+
+type Db = Client["json"];
+type Txn = Awaited<ReturnType<Db["begin"]>>;
+
+const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
+const named = (prefix: string, i: number): string => `${prefix}${`${i}`.padStart(7, "0")}`;
+
+/** Runs `work` while `callers` loops repeat `write`, none of which may fail. */
+async function underTraffic<T>(callers: number, write: (n: number) => Promise<unknown>, work: () => Promise<T>) {
+  let [isOver, count] = [false, 0];
+  const loops = Promise.all(
+    times(callers, async () => {
+      while (!isOver) await write(count++);
+    }),
+  );
+  try {
+    return await Promise.race([work(), loops as Promise<never>]);
+  } finally {
+    isOver = true;
+    await loops;
+  }
+}
+
+const { each, options, target } = usePlace();
+let db: Db;
+test.before.each(async () => {
+  db = (await open(target(), options())).json;
+});
+test.after.each(async () => {
+  mock.restoreAll();
+  await db.close();
+});
+
+/** Returns whether a transaction commits if `meanwhile` runs after its reads. */
+async function commitsAfter(read: (txn: Txn) => Promise<unknown>, meanwhile: () => Promise<unknown>) {
+  const txn = await db.begin();
+  await read(txn);
+  await meanwhile();
+  await txn.put("a/out", 1);
+  return txn.commit().then(
+    () => true,
+    (error) => (error instanceof WriteConflictError ? false : Promise.reject(error)),
+  );
+}
+
+each("ten guests book three seats, and of two withdrawals only one passes", async () => {
+  const book = (guest: number) =>
+    db.transaction(async (txn) => {
+      if ((await txn.count({ prefix: ["seat"] })) < 3) await txn.put(["seat", guest], true);
+    });
+  await Promise.all(times(10, book));
+  assert.is(await db.count({ prefix: ["seat"] }), 3);
+
+  const accounts = ["cash", "savings"];
+  const total = (values: unknown[]) => Number(values[0]) + Number(values[1]);
+  for (let round = 0; round < 30; round++) {
+    await db.batchPut(accounts.map((key) => ({ key, value: 50 })));
+    const withdraw = (from: number) =>
+      db.transaction(async (txn) => {
+        const values = await txn.batchGet(accounts);
+        if (total(values) >= 100) await txn.put(accounts[from] as string, Number(values[from]) - 100);
+      });
+    await Promise.all(times(2, withdraw));
+    assert.is(total(await db.batchGet(accounts)), 0);
+  }
+});
+
+each("a commit fails if a key or range that it has read has changed, and only then", async () => {
+  const get = (txn: Txn) => txn.get("b/2");
+  const scan = (txn: Txn) => txn.scan({ prefix: "b/" }).toArray();
+  const first = (txn: Txn) => txn.scan({ prefix: "b/", limit: 1 }).toArray();
+  const lockOnly = () => db.transaction((txn) => txn.lockKeys(["b/2"]));
+  const cases = [
+    [get, () => db.put("b/2", 9), false],
+    [get, () => db.delete("b/2"), false],
+    [get, () => db.put("b/2", 9).then(lockOnly), false],
+    [(txn: Txn) => txn.get("b/3"), () => db.put("b/3", 9), false],
+    [scan, () => db.put("b/3", 9), false],
+    [scan, () => db.delete("b/1"), false],
+    [get, () => db.put("b/1", 9), true],
+    [get, lockOnly, true],
+    [scan, () => db.put("b0", 9), true],
+    [first, () => db.put("b/2", 9), true],
+    [(txn: Txn) => txn.scan().toArray(), () => db.queue("mail").add(1), true],
+    [(txn: Txn) => txn.scan().toArray(), async () => (await db.lock("leader")).release(), true],
+  ] as const;
+  for (const [i, [read, meanwhile, commits]] of cases.entries()) {
+    await db.batch().put("b/1", 1).put("b/2", 2).delete("b/3").write();
+    assert.is(await commitsAfter(read, meanwhile), commits, `case ${i}`);
+  }
+});
+
+each("one request commits a transaction with reads and a lock, unless the lock is gone", async () => {
+  const lock = await db.lock("once");
+  const run = () =>
+    db.transaction(async (txn) => txn.put("c/out", [await txn.get("c/in"), await txn.count({ prefix: "d/" })].length), {
+      lock,
+    });
+  const [direct, byRegion] = [
+    mock.method(RegionSender.prototype, "sendDirectNow"),
+    mock.method(RegionSender.prototype, "send"),
+  ];
+  await eventually("the commit is one request", async () => {
+    for (const spy of [direct, byRegion]) spy.mock.resetCalls();
+    await run();
+    const isChecked = direct.mock.calls.some((it) => it.arguments[1] === DIRECT.checkedWrite);
+    return isChecked && !byRegion.mock.calls.some((it) => it.arguments[1] === "Prewrite");
+  });
+  await db.batchDelete((await db.scan({ prefix: ["rutile", "lock"] }).toArray()).map(({ key }) => key));
+  assert.instance(await run().catch((error) => error), LockLostError);
+});
+
+each("a report on a table under traffic writes its total, and no writer fails", async () => {
+  const rows = 6000;
+  await db.batchPut(times(rows, (i) => ({ key: named("report/", i), value: 0 })));
+  const move = (n: number) =>
+    n % 2 === 0
+      ? db.put(named("report/", rows + n), 0)
+      : db.transaction(async (txn) => {
+          await txn.increment(named("report/", (n * 7919) % rows), 1);
+          await txn.increment(named("report/", (n * 104_729 + 1) % rows), -1);
+        });
+  const sumOf = (values: unknown[]) => values.reduce((sum: number, value) => sum + Number(value), 0);
+  const byScan = async (txn: Txn) => (await txn.scan({ prefix: "report/" }).toArray()).map(({ value }) => value);
+  const byKeys = (txn: Txn) => txn.batchGet(times(rows, (i) => named("report/", i)));
+  for (const read of [byScan, byKeys]) {
+    const report = () => db.transaction(async (txn) => txn.put(`total/${txn.startTs}`, sumOf(await read(txn))));
+    await underTraffic(8, move, report);
+  }
+  assert.equal(
+    (await db.scan({ prefix: "total/" }).toArray()).map(({ value }) => value),
+    [0, 0],
+  );
+});
+
+each("a paged migration reaches the end of a table that keeps growing", async () => {
+  await db.batchPut(times(600, (i) => ({ key: named("log/", i), value: "old" })));
+  const migrate = async (): Promise<void> => {
+    for (let after: string | undefined = "log/"; after !== undefined; ) {
+      const from: string = after;
+      after = await db.transaction(async (txn) => {
+        const page = await txn.scan({ prefix: "log/", after: from, limit: 500 }).toArray();
+        await txn.batchPut(page.map(({ key }) => ({ key, value: "new" })));
+        return page.length < 500 ? undefined : `${page.at(-1)?.key}`;
+      });
+    }
+  };
+  await underTraffic(4, (n) => db.put(named("log/", 600 + n), "new"), migrate);
+  assert.ok((await db.scan({ prefix: "log/" }).toArray()).every(({ value }) => value === "new"));
+});
+
+test.run();
