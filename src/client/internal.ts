@@ -36,6 +36,7 @@ export {
   checkedOptions,
   connectClient,
   connectTool,
+  TOOL_OPTIONS,
 } from "./setup/open.js";
 export { openTls, tlsOptionOf } from "./tls.js";
 export type { TxnAdmin } from "./txn/admin.js";

@@ -194,9 +194,9 @@ export class CtlContext {
 
   /** Runs `work` with a client such as open() returns. */
   async useClient<T>(work: (client: Client) => Promise<T>): Promise<T> {
-    const { connectClient } = await import("../../client/internal.js");
+    const { connectClient, TOOL_OPTIONS } = await import("../../client/internal.js");
     const options = await this.clientOptions();
-    const limits = { connectTimeoutMs: options.timeoutMs, internalKeys: true, ...options };
+    const limits = { connectTimeoutMs: options.timeoutMs, ...TOOL_OPTIONS, ...options };
     const client = await connectClient(limits, { kind: "txn" });
     return work(client).finally(() => client.close());
   }

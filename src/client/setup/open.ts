@@ -56,9 +56,15 @@ export async function connectClient(config: ClientConfig, setup: ConnectSetup): 
   return buildClient(connection, options, setup);
 }
 
-/** Returns a client for a tool, by default that of connect(). Its ranges include the keys of queues and locks. */
+/**
+ * What tools set in their clients. Their ranges include the keys of queues and locks. They write those keys by the
+ * rules of queues and locks, which need only snapshot isolation, and must not conflict with every add or waiter.
+ */
+export const TOOL_OPTIONS = { internalKeys: true, isolation: "snapshot" } as const;
+
+/** Returns a client for a tool, by default that of connect(). */
 export function connectTool(config: ClientConfig, kind: ClientSetup["kind"] = "raw"): Promise<Client> {
-  return connectClient({ internalKeys: true, ...config }, { kind, waitsForPd: true });
+  return connectClient({ ...TOOL_OPTIONS, ...config }, { kind, waitsForPd: true });
 }
 
 /** Checks the options for a directory before its store starts. Throws InvalidArgument, or Aborted. */

@@ -18,6 +18,7 @@ import {
   defaultKind,
   scanWithExpiry,
   secondsLeft,
+  TOOL_OPTIONS,
   type TxnAdmin,
   tlsOptionOf,
   toWireTtl,
@@ -212,7 +213,7 @@ export class ClientKeyReader implements KeyReader {
     return {
       pdEndpoints: [endpoint()],
       apiVersion: "auto",
-      internalKeys: true,
+      ...TOOL_OPTIONS,
       ...(keyspace !== undefined && { keyspace }),
       timeoutMs: TIMEOUT_MS,
       retryBudgetMs: TIMEOUT_MS,
