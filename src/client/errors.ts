@@ -56,9 +56,18 @@ export function userKeyOf(key: Uint8Array): UserKey {
 
 /** Ends the message of an error with another remedy. */
 export function replaceRemedy(error: ClientError, remedy: string): void {
+  replaceMessage(error, `${error.withoutRemedy}. ${remedy}`);
+}
+
+/** Ends the message of an error with a further remedy. */
+export function addRemedy(error: ClientError, remedy: string): void {
+  replaceMessage(error, `${error.message} ${remedy}`);
+}
+
+function replaceMessage(error: ClientError, text: string): void {
   const { message, stack = "" } = error;
-  error.message = `${error.withoutRemedy}. ${remedy}`;
-  error.stack = stack.replace(message, () => error.message);
+  error.message = text;
+  error.stack = stack.replace(message, () => text);
 }
 
 /** The errors that withCaller() has extended, each with its original stack. */

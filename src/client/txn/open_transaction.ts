@@ -6,12 +6,12 @@
  * before its first await.
  */
 
-import { assert, rethrowAssertion, TikvError, withDefaults } from "../../base/index.js";
+import { assert, equalBytes, rethrowAssertion, TikvError, withDefaults } from "../../base/index.js";
 import { offAbort, onAbort } from "../../base/timers/index.js";
 import { quoteKey } from "../../format/codec/index.js";
 import { ADMISSION, type Admission } from "../admission.js";
 import { mapKey } from "../arguments.js";
-import { ClientError, readOnlyError, withCaller, withLongKey } from "../errors.js";
+import { addRemedy, ClientError, readOnlyError, withCaller, withLongKey } from "../errors.js";
 import { fixedAs, type OptionRule } from "../options/rules.js";
 import {
   type BeginOptions,
@@ -371,6 +371,17 @@ export class OpenTransaction {
     if (this.#state === "committing") await this.#committed;
   }
 
+  /** Extends the remedy of an error that the program will get, if only the check of reads has failed the commit. */
+  suggestSnapshot(error: unknown): void {
+    if (!(error instanceof WriteConflictError && this.isSerializable && this.#committed !== undefined)) return;
+    const wire = this.#context.parts.mode.toWire(error.key);
+    if (this.#own.writes().some(({ key }) => equalBytes(key, wire))) return;
+    addRemedy(
+      error,
+      'If the transaction may commit although what it has only read changes, pass isolation: "snapshot".',
+    );
+  }
+
   async #commit(options: CommitOptions, isSingleCall: boolean, op: Backoffer): Promise<bigint | undefined> {
     let heartbeat: Heartbeat | undefined;
     let committed: readonly CommitMutation[] = [];
@@ -411,6 +422,7 @@ export class OpenTransaction {
       // After an unexpected error in the middle of the protocol, the outcome is unknown.
       const isOpen = error instanceof CommitUndeterminedError || (heartbeat && !(error instanceof TikvError));
       this.#state = isOpen ? "undetermined" : "rolledBack";
+      if (this.isManual) this.suggestSnapshot(error);
       throw this.#withLongKey(error, () => this.#own.writes().map(({ key }) => key));
     } finally {
       heartbeat?.stop();

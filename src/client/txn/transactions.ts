@@ -162,7 +162,10 @@ export class Transactions {
           retries.onFailure(error);
           if (txn.state !== "rolledBack" || !isRetryable(error)) throw error;
           // The program has not asked for the lease, so its end must not use up the last retry.
-          if (error !== open.leaseError && retriesLeft-- <= 0) throw error;
+          if (error !== open.leaseError && retriesLeft-- <= 0) {
+            open.suggestSnapshot(error);
+            throw error;
+          }
           start = await retries.next(open, options);
         }
       }

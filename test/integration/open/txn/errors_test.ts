@@ -2,6 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
+  type BeginOptions,
   type Client,
   ClientError,
   type JsonForm,
@@ -76,6 +77,28 @@ each("a conflict with the function's own call names the mistake", async () => {
     assert.is(error.code, "KV:Storage:WriteConflict");
     assert.match(error.message, MISTAKE);
     assert.match(String(error.stack), MISTAKE);
+  }
+});
+
+each("a conflict suggests snapshot isolation only if that would prevent it", async () => {
+  const work = (changed: string) => async (txn: Txn) => {
+    await txn.batchGet(["read", "written"]);
+    await txn.put("written", 0);
+    await db.put(changed, 1);
+  };
+  const begun = async (changed: string, how: BeginOptions) => {
+    const txn = await db.begin(how);
+    await work(changed)(txn);
+    await txn.commit();
+  };
+  for (const run of [
+    begun,
+    (changed: string, how: BeginOptions) => db.transaction(work(changed), { ...how, retry: 0 }),
+  ]) {
+    for (const how of [{}, { onePc: false }, { pessimistic: true }])
+      assert.match((await failureOf(run("read", how))).message, /read it\. .* pass isolation: "snapshot"\.$/);
+    assert.not.match((await failureOf(run("written", {}))).message, /snapshot/);
+    await run("read", { isolation: "snapshot" });
   }
 });
 
