@@ -15,7 +15,7 @@ type Call = (db: Client, key: string) => Promise<unknown>;
 
 function isolated(work: (txn: Transaction) => Promise<unknown>): Record<string, Call> {
   return {
-    snapshot: (db) => db.transaction(work),
+    snapshot: (db) => db.transaction(work, { isolation: "snapshot" }),
     serializable: (db) => db.transaction(work, { isolation: "serializable" }),
   };
 }

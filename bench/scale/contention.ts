@@ -14,15 +14,16 @@ interface Column {
   readonly mode?: keyof typeof MODES;
 }
 
+/** A column without a mode has the default isolation level, which `--server` compares between builds. */
 const COLUMNS: Readonly<Record<string, Column>> = {
   postgres: { start: servers.postgres },
   server: { start: servers.server },
   split: { start: servers.server, isSplit: true },
-  pessimistic: { start: servers.server, isSplit: true, mode: "pessimistic" },
-  serializable: { start: servers.server, isSplit: true, mode: "serializable" },
   directory: { start: servers.guest },
   hosts: { start: (own) => servers.hosts(own, 0) },
   "hosts-split": { start: (own) => servers.hosts(own, 0), isSplit: true },
+  pessimistic: { start: servers.server, isSplit: true, mode: "pessimistic" },
+  snapshot: { start: servers.server, isSplit: true, mode: "snapshot" },
 };
 
 async function measure(
