@@ -30,7 +30,7 @@ import {
   updateOf,
   writeOf,
 } from "../link/index.js";
-import { needOf } from "./needs.js";
+import { between, needOf } from "./needs.js";
 import { type Need, onEverything, single } from "./rules.js";
 
 /** What a call needs, and its request as it was understood, if another reader could understand it otherwise. */
@@ -55,6 +55,8 @@ function message<M extends object>(
   return { need: like(method, decoded), body: type.encode(decoded).finish() };
 }
 
+const inOrder = (ranges: readonly KeyRange[]): KeyRange[] => ranges.map(({ end, start }) => between(start, end));
+
 function judgeWrite(request: Uint8Array): { readonly need: Need; readonly body: Uint8Array } {
   const write = writeOf(request);
   const { body: prewrite, need } = message("KvPrewrite", kvrpcpb.PrewriteRequest, write.prewrite);
@@ -69,7 +71,7 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const { reads, write } = checkedWriteOf(request);
     const { body, need } = judgeWrite(write);
     const keys = [...reads.keys, ...(reads.held ? [reads.held.key] : [])].map(single);
-    const also = { right: "read", keys: [...keys, ...reads.ranges] } as const;
+    const also = { right: "read", keys: [...keys, ...inOrder(reads.ranges)] } as const;
     return { need, also, body: packCheckedWrite({ write: body, reads }) };
   },
   update: (request) => {
@@ -93,7 +95,7 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const { body: lock, need } = message("KvPessimisticLock", kvrpcpb.PessimisticLockRequest, given);
     return { need, also: like("KvBatchGet", { keys: reads }), body: packLockRead({ lock, reads }) };
   },
-  hold: (request) => ({ need: { right: "write", keys: rangeHoldOf(request).ranges } }),
+  hold: (request) => ({ need: { right: "write", keys: inOrder(rangeHoldOf(request).ranges) } }),
 };
 
 const BY_PATH = new Map<string, Judge>([

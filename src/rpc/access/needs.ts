@@ -47,7 +47,7 @@ type KeysOf = (request: Fields) => readonly KeyRange[];
 type NeedOf = (request: Fields) => Need;
 
 /** Reverse scans name the higher bound first. Bounds in the wrong order both count. */
-function between(from: Uint8Array = EMPTY_BYTES, to: Uint8Array = EMPTY_BYTES, isReverse = false): KeyRange {
+export function between(from: Uint8Array = EMPTY_BYTES, to: Uint8Array = EMPTY_BYTES, isReverse = false): KeyRange {
   const [low, high] = isReverse ? [to, from] : [from, to];
   return high.length > 0 && compareBytes(low, high) > 0 ? { start: high, end: low } : { start: low, end: high };
 }

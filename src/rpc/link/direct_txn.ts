@@ -31,6 +31,8 @@ export interface CheckedWrite {
 
 /** Replaces the hold of the transaction `startTs`. Without ranges, it ends that hold. */
 export interface RangeHold {
+  /** The kvrpcpb.Context of any Region of the store. */
+  readonly context: Uint8Array;
   readonly startTs: bigint;
   /** A timestamp that the transaction took after its locks. */
   readonly sinceTs: bigint;
@@ -84,13 +86,20 @@ function rangesOf(starts: Part, ends: Part): KeyRange[] {
   return listOf(starts).map((start, i) => ({ start, end: required(endKeys[i]) }));
 }
 
-export function packRangeHold({ holdMs, ranges, sinceTs, startTs }: RangeHold): Uint8Array {
-  return packParts([partOf(startTs), partOf(sinceTs), partOf(BigInt(Math.ceil(holdMs))), ...packRanges(ranges)]);
+export function packRangeHold({ context, holdMs, ranges, sinceTs, startTs }: RangeHold): Uint8Array {
+  return packParts([
+    context,
+    partOf(startTs),
+    partOf(sinceTs),
+    partOf(BigInt(Math.ceil(holdMs))),
+    ...packRanges(ranges),
+  ]);
 }
 
 export function rangeHoldOf(bytes: Uint8Array): RangeHold {
-  const [start, since, ms, starts, ends] = required(partsOf(bytes));
+  const [context, start, since, ms, starts, ends] = required(partsOf(bytes));
   return {
+    context: required(context),
     startTs: required(numberOf(start)),
     sinceTs: required(numberOf(since)),
     holdMs: Number(required(numberOf(ms))),

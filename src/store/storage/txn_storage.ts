@@ -45,13 +45,20 @@ import { ContendedKeys } from "./lock/contended_keys.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
 import { KeyHolds } from "./lock/key_holds.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
-import { RangeHolds } from "./lock/range_holds.js";
+import { type RangeHoldRequest, RangeHolds } from "./lock/range_holds.js";
 import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
 import { checkReads, keysOfReads } from "./read/commit_reads.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
-import { ReadPreparer, type ReadPreparerDeps, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
+import {
+  ReadPreparer,
+  type ReadPreparerDeps,
+  readPointOf,
+  refuseRange,
+  type SafeTsSource,
+  unwrap,
+} from "./read/prepare.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
 import type { FeedGaps } from "./region/feed_gaps.js";
@@ -63,7 +70,7 @@ import type { UnloggedWrites } from "./region/unlogged.js";
 import type { Reply } from "./request.js";
 import type { ScanRows } from "./scan_rows.js";
 import type { SlowCommands } from "./slow_commands.js";
-import { checkTxnRange, textOfInvalid } from "./txn/check.js";
+import { checkTxnKeySize, checkTxnRange, textOfInvalid } from "./txn/check.js";
 import type { TxnDeps } from "./txn/deps.js";
 import { failed } from "./txn/errors.js";
 import { Flashbacks } from "./txn/flashback.js";
@@ -135,7 +142,7 @@ export class RaftTxnStorage implements TxnStorage {
   readonly scheduler: TxnScheduler;
   readonly commitDelay: CommitDelay;
   readonly commitWaits: CommitWaits;
-  readonly rangeHolds: RangeHolds;
+  private readonly rangeHolds: RangeHolds;
   private readonly contention: ContendedKeys;
   private readonly preparer: ReadPreparer;
   private readonly readDeps: ReadPreparerDeps;
@@ -305,6 +312,15 @@ export class RaftTxnStorage implements TxnStorage {
         checkReads(this.readDeps, ctx, reads, commitTs);
     const ctx = this.across(given, keysOfReads(reads));
     return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
+  }
+
+  hold(ctx: TxnContext, request: RangeHoldRequest): void {
+    // The bounds stay in memory, so they may be no longer than keys.
+    const isRefused = ({ end, start }: KeyRange): boolean =>
+      (refuseRange(this.readDeps, "hold", ctx, start, end) ??
+        checkTxnKeySize([start, end], this.options.maxKeySizeBytes)) !== undefined;
+    // The context of another cluster names no Region.
+    if (ctx.regionId !== 0 && !request.ranges.some(isRefused)) this.rangeHolds.set(request);
   }
 
   readRanges<T>(

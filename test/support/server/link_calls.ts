@@ -38,14 +38,9 @@ export function requestOf(
         reverse: false,
       }),
     write: () => link.packWrite(startTs, { prewrite, hasExpiries: true, isBlind: true, mustNotWait: false }),
-    checkedWrite: () => {
-      const prewrite = kvrpcpb.PrewriteRequest.encode({ ...whole, mutations: mutations.slice(0, 1) }).finish();
-      return link.packCheckedWrite({
-        write: link.packWrite(startTs, { prewrite, hasExpiries: false, isBlind: false, mustNotWait: false }),
-        reads: { readTs: id, keys: [key], ranges: [], held: undefined },
-      });
-    },
-    hold: () => link.packRangeHold({ startTs: id, sinceTs: id, holdMs: 0, ranges: [{ start: first, end: key }] }),
+    checkedWrite: () => checkedRequestOf(wireContext, first, { keys: [key] }, startTs),
+    hold: () =>
+      link.packRangeHold({ context, startTs: id, sinceTs: id, holdMs: 0, ranges: [{ start: first, end: key }] }),
     update: () =>
       link.packUpdate(startTs, {
         context,
@@ -75,6 +70,22 @@ export function requestOf(
     lock: () => lock([first, key]),
     lockRead: () => link.packLockRead({ lock: lock([first]), reads: [key] }),
   }[name]();
+}
+
+/** Returns a CheckedWrite of `key`, by a transaction that has made `reads`. */
+export function checkedRequestOf(
+  context: kvrpcpb.IContext,
+  key: Uint8Array,
+  reads: Partial<link.CheckedReads>,
+  startTs?: bigint,
+  fields: kvrpcpb.IPrewriteRequest = {},
+): Uint8Array {
+  const whole = { context, mutations: [{ key, value: utf8("1") }], primaryLock: key, tryOnePc: true, ...fields };
+  const prewrite = kvrpcpb.PrewriteRequest.encode(whole).finish();
+  return link.packCheckedWrite({
+    write: link.packWrite(startTs, { prewrite, hasExpiries: false, isBlind: false, mustNotWait: false }),
+    reads: { readTs: startTs ?? 1n, keys: [], ranges: [], held: undefined, ...reads },
+  });
 }
 
 export function lockOf(keys: readonly Uint8Array[], ts: bigint): kvrpcpb.IPessimisticLockRequest {

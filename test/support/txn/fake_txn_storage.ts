@@ -60,7 +60,7 @@ export class FakeTxnStorage implements TxnStorage {
 
   readonly across: TxnStorage["across"] = (context) => context;
   readonly checkOf: TxnStorage["checkOf"] = () => () => undefined;
-  readonly rangeHolds: TxnStorage["rangeHolds"] = { set: () => {} };
+  readonly hold: TxnStorage["hold"] = () => {};
   readonly commitDelay: TxnStorage["commitDelay"] = { run: (commit) => commit() };
   readonly commitWaits: TxnStorage["commitWaits"] = { around: (run) => run() };
 

@@ -10,21 +10,28 @@ import type { TxnClientContext } from "../context.js";
  * that holds nothing only lets a conflict happen.
  */
 export async function holdRanges(
-  hold: RangeHold,
+  hold: Omit<RangeHold, "context">,
   context: TxnClientContext,
   op: Backoffer,
 ): Promise<() => Promise<void>> {
   const routes = await leadersOf(hold.ranges, context, op);
-  const send = (request: Uint8Array): Promise<unknown> =>
+  const send = (ranges: readonly KeyRange[]): Promise<unknown> =>
     Promise.all(
-      routes.map((route) =>
-        context.parts.sender.sendDirectNow(route, DIRECT.hold, request, route.region.startKey, context.backgroundOp()),
-      ),
+      routes.map((route) => {
+        const request = packRangeHold({ ...hold, context: route.context, ranges });
+        return context.parts.sender.sendDirectNow(
+          route,
+          DIRECT.hold,
+          request,
+          route.region.startKey,
+          context.backgroundOp(),
+        );
+      }),
     );
-  const sent = send(packRangeHold(hold));
+  const sent = send(hold.ranges);
   const end = async (): Promise<void> => {
     await sent;
-    await send(packRangeHold({ ...hold, ranges: [] }));
+    await send([]);
   };
   try {
     await op.join(sent);

@@ -184,8 +184,8 @@ export class DirectCalls {
   }
 
   hold(bytes: Uint8Array): LinkResponse {
-    const { ranges, ...hold } = rangeHoldOf(bytes);
-    this.context.storage.txn.rangeHolds.set({ ranges: ranges.map(encodedRange), ...hold });
+    const { context, ranges, ...hold } = rangeHoldOf(bytes);
+    this.context.storage.txn.hold(this.commits.contextOf(context).ctx, { ranges: ranges.map(encodedRange), ...hold });
     return EMPTY_BYTES;
   }
 

@@ -2,13 +2,19 @@
 import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Prng, utf8 } from "../../../../src/base/index.js";
+import { type KeyRange, Prng, utf8 } from "../../../../src/base/index.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { AccessRules } from "../../../../src/rpc/access/index.js";
 import { checkLink } from "../../../../src/rpc/access/link.js";
 import * as link from "../../../../src/rpc/link/index.js";
 import { seedOf } from "../../../support/seeds.js";
-import { DIRECT_NAMES, type DirectName, damaged, requestOf } from "../../../support/server/link_calls.js";
+import {
+  checkedRequestOf,
+  DIRECT_NAMES,
+  type DirectName,
+  damaged,
+  requestOf,
+} from "../../../support/server/link_calls.js";
 
 /** A new route needs a line here. */
 const RIGHTS: Record<DirectName, "read" | "write"> = {
@@ -87,6 +93,43 @@ test("a scan without an end, or in reverse, needs the whole range that it reads"
   );
 });
 
+/** May write "app/", and read "shared/". */
+const MIXED = new AccessRules(
+  [
+    { name: "mixed", tokenHash: "", prefix: utf8("app/"), allow: "write" },
+    { name: "mixed", tokenHash: "", prefix: utf8("shared/"), allow: "read" },
+  ],
+  [],
+);
+const range = (start: string, end: string) => ({ start: utf8(start), end: utf8(end) });
+/** Each reaches beyond the rules: as a whole, at one end, between two rules, or with its bounds in the wrong order. */
+const BEYOND = [range("x", "y"), range("", "app0"), range("app/", ""), range("app/", "shared0"), range("x", "app/")];
+
+test("a checked write needs to read each key, range and pair that it checks, and to write only its own keys", () => {
+  const checks = (reads: Partial<link.CheckedReads>, key = "app/a"): boolean =>
+    may(MIXED, "mixed", link.DIRECT.checkedWrite, checkedRequestOf({}, utf8(key), reads));
+  const pair = (key: string) => ({ key: utf8(key), value: utf8("1") });
+  const allowed = { keys: [utf8("shared/a")], ranges: [range("shared/", "shared0")], held: pair("shared/b") };
+  assert.equal([checks(allowed), checks(allowed, "shared/c")], [true, false]);
+  const others = [
+    { keys: [...allowed.keys, utf8("x")] },
+    { held: pair("x") },
+    ...BEYOND.map((it) => ({ ranges: [...allowed.ranges, it] })),
+  ];
+  for (const [i, other] of others.entries()) assert.not.ok(checks({ ...allowed, ...other }), `case ${i}`);
+});
+
+test("a hold needs to write each of its ranges, and its end needs a rule", () => {
+  const holds = (name: string, ...ranges: KeyRange[]): boolean => {
+    const hold = { context: utf8(""), startTs: 1n, sinceTs: 1n, holdMs: 1, ranges };
+    return may(MIXED, name, link.DIRECT.hold, link.packRangeHold(hold));
+  };
+  const own = range("app/", "app0");
+  assert.equal([holds("mixed", own), holds("mixed"), holds("stranger")], [true, true, false]);
+  for (const [i, other] of [range("shared/", "shared0"), ...BEYOND].entries())
+    assert.not.ok(holds("mixed", own, other), `case ${i}`);
+});
+
 test("timestamps need a rule, a look needs only to read, and every other route needs admin", () => {
   const body = new Uint8Array(16);
   assert.equal(
@@ -116,25 +159,39 @@ test("of a batch, the allowed calls go on and the others get their answers", () 
   );
 });
 
-test("whatever is damaged, no write that goes on has a key of others", () => {
-  const seed = seedOf(1);
-  const prng = new Prng(BigInt(seed));
-  const body = requestOf("write", {}, [utf8("app/a"), utf8("app/b")]);
-  let passed = 0;
-  for (let i = 0; i < 5000; i++) {
-    const whole = link.batchOf([frameOf(link.DIRECT.write, prng.ratio(1, 5) ? body : damaged(body, prng))]);
-    const batch = prng.ratio(1, 5) ? damaged(whole, prng) : whole;
-    if (link.framesOf(batch) === undefined) {
-      assert.throws(() => checked(V1, "write", batch), /not a link batch/);
-      continue;
+/** Returns the keys and bounds that a store would take from a request. */
+const KEYS_OF = {
+  write: (body: Uint8Array): Uint8Array[] =>
+    kvrpcpb.PrewriteRequest.decode(link.writeOf(body).prewrite).mutations.map(({ key }) => key),
+  checkedWrite: (body: Uint8Array): Uint8Array[] => {
+    const { reads, write } = link.checkedWriteOf(body);
+    const starts = reads.ranges.map(({ start }) => start);
+    return [...KEYS_OF.write(write), ...reads.keys, ...starts, ...(reads.held ? [reads.held.key] : [])];
+  },
+  hold: (body: Uint8Array): Uint8Array[] => link.rangeHoldOf(body).ranges.map(({ start }) => start),
+};
+
+for (const name of ["write", "checkedWrite", "hold"] as const) {
+  test(`whatever is damaged, no ${name} that goes on has a key of others`, () => {
+    const seed = seedOf(1);
+    const prng = new Prng(BigInt(seed));
+    const body = requestOf(name, {}, [utf8("app/a"), utf8("app/b")]);
+    let passed = 0;
+    for (let i = 0; i < 5000; i++) {
+      const whole = link.batchOf([frameOf(link.DIRECT[name], prng.ratio(1, 5) ? body : damaged(body, prng))]);
+      const batch = prng.ratio(1, 5) ? damaged(whole, prng) : whole;
+      if (link.framesOf(batch) === undefined) {
+        assert.throws(() => checked(V1, "write", batch), /not a link batch/);
+        continue;
+      }
+      for (const frame of link.framesOf(checked(V1, "write", batch).rest ?? Buffer.alloc(0)) ?? []) {
+        for (const key of KEYS_OF[name](frame.body))
+          assert.match(Buffer.from(key).toString(), /^app\//, `SEED=${seed}`);
+        passed++;
+      }
     }
-    for (const frame of link.framesOf(checked(V1, "write", batch).rest ?? Buffer.alloc(0)) ?? []) {
-      const { mutations } = kvrpcpb.PrewriteRequest.decode(link.writeOf(frame.body).prewrite);
-      for (const { key } of mutations) assert.match(Buffer.from(key).toString(), /^app\//, `SEED=${seed}`);
-      passed++;
-    }
-  }
-  assert.ok(passed > 500, `${passed}`);
-});
+    assert.ok(passed > 500, `${passed}`);
+  });
+}
 
 test.run();

@@ -13,6 +13,8 @@ const PARSERS = [
   link.readOf,
   link.pageRequestOf,
   link.writeOf,
+  link.checkedWriteOf,
+  link.rangeHoldOf,
   link.updateOf,
   link.stampRequestOf,
   link.firstPageResponseOf,

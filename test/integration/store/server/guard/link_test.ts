@@ -8,9 +8,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { MIB, Prng, utf8 } from "../../../../../src/base/index.js";
+import { type KeyRange, MIB, Prng, utf8 } from "../../../../../src/base/index.js";
 import { API_VERSION } from "../../../../../src/format/codec/index.js";
-import { fromBigInt, kvrpcpb, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
+import { CLIENT_SOURCE, fromBigInt, kvrpcpb, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
 import { callUnary } from "../../../../../src/pd_client/index.js";
 import * as link from "../../../../../src/rpc/link/index.js";
 import { whileServed } from "../../../../support/client/control_client.js";
@@ -22,6 +22,7 @@ import { FakePd } from "../../../../support/pd/fake_pd.js";
 import { startRutile } from "../../../../support/process/rutile_process.js";
 import { seedOf } from "../../../../support/seeds.js";
 import {
+  checkedRequestOf,
   DIRECT_NAMES,
   type DirectName,
   damaged,
@@ -34,6 +35,8 @@ import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 
 const { DIRECT, LINK_MESSAGE, LINK_PATH } = link;
 const KEYS = [utf8("a"), utf8("b")] as const;
+/** The routes whose responses show whether they were served. That of a hold does not. */
+const ANSWERING = DIRECT_NAMES.filter((name) => name !== "hold");
 /** SETTINGS_INITIAL_WINDOW_SIZE = 0: the server may send no byte of a body. */
 const NO_WINDOW = Buffer.from([0, 4, 0, 0, 0, 0]);
 
@@ -110,7 +113,7 @@ const routeServes = (served: Served, calls: LinkCalls, name: DirectName, keys: K
 
 /** Writes are declined until the store has seen a timestamp, and has agreed on expiries. */
 async function servesAll(served: Served, calls: LinkCalls, keys: readonly [Uint8Array, Uint8Array] = KEYS) {
-  for (const name of DIRECT_NAMES) await eventually(name, () => routeServes(served, calls, name, keys));
+  for (const name of ANSWERING) await eventually(name, () => routeServes(served, calls, name, keys));
 }
 
 test("each route keeps to the transactional keys of API V2, and to its cluster", () =>
@@ -120,7 +123,7 @@ test("each route keeps to the transactional keys of API V2, and to its cluster",
     await servesAll(served, calls, within("x\0\0\x01"));
     const v1 = { ...served.context, apiVersion: API_VERSION.V1 };
     const foreign = { ...served.context, clusterId: fromBigInt(12345n) };
-    for (const name of DIRECT_NAMES) {
+    for (const name of ANSWERING) {
       const answers = await calls.call(
         callOf(served, name, within("r\0\0\x01")),
         callOf(served, name, within("")),
@@ -278,7 +281,7 @@ for (const [what, guard] of Object.entries(GUARDS)) {
       const { context: wrong, keys = KEYS } = await guard(served, disk);
       const context = { ...served.context, ...wrong };
       let refused = 0;
-      for (const name of DIRECT_NAMES) {
+      for (const name of ANSWERING) {
         const expected = await asTransaction(served, name, keys, (ts) => methodServes(name, client, context, keys, ts));
         assert.is(await routeServes(served, calls, name, keys, context), expected, name);
         refused += Number(!expected);
@@ -287,6 +290,98 @@ for (const [what, guard] of Object.entries(GUARDS)) {
     });
   });
 }
+
+const range = (start: string, end: string): KeyRange => ({ start: utf8(start), end: utf8(end) });
+
+async function outcomeOf(calls: LinkCalls, path: string, body: Uint8Array): Promise<string> {
+  const [answer] = await calls.call([path, body]);
+  assert.is(answer?.kind, link.FRAME.message, `${answer?.body}`);
+  return link.writeResponseOf(answer?.body as Uint8Array).outcome.kind;
+}
+
+test("a checked write that is not written leaves nothing, whatever it asks the store to check", () =>
+  serving({}, async (served, logs) => {
+    const client = served.connect();
+    const calls = new LinkCalls(client);
+    const { context } = served;
+    const earlyTs = timestamps(1);
+    await servesAll(served, calls);
+    const [changed, absent, long] = [KEYS[0], utf8("absent"), Buffer.alloc(MIB, "x")];
+    const many = (length: number) => Array.from({ length }, (_, i) => utf8(`many${i}`));
+    const cases: [string, Partial<link.CheckedReads>, kvrpcpb.IPrewriteRequest?][] = [
+      ["written", {}],
+      ["written", { keys: [changed, changed], ranges: [range("", "")] }],
+      ["conflict", { keys: [absent, changed], readTs: earlyTs }],
+      ["conflict", { ranges: [range("", "")], readTs: earlyTs }],
+      ["conflict", { keys: [changed], readTs: 0n }],
+      ["written", { ranges: [range("a", "a"), range("b", "a")], readTs: earlyTs }],
+      ["written", { keys: [utf8(""), long], ranges: [{ start: long, end: utf8("") }] }],
+      ["written", { keys: [changed], readTs: 2n ** 64n - 1n }],
+      ["written", { keys: many(link.CHECKED_READS_MAX) }],
+      ["declined", { keys: many(link.CHECKED_READS_MAX), ranges: [range("c", "d")] }],
+      ["written", { held: { key: changed, value: utf8("1") } }],
+      ["declined", { held: { key: changed, value: utf8("2") } }],
+      ["declined", { held: { key: absent, value: utf8("") } }],
+      ["declined", { keys: [changed], readTs: earlyTs }, { tryOnePc: false }],
+      ["declined", { keys: [changed], readTs: earlyTs }, { tryOnePc: false, useAsyncCommit: true }],
+    ];
+    for (const [i, [expected, reads, fields]] of cases.entries()) {
+      const key = utf8(`out${i}`);
+      const request = checkedRequestOf(context, key, reads, timestamps(2), fields);
+      const outcome = await outcomeOf(calls, DIRECT.checkedWrite, request);
+      const { error, notFound } = await unary(client, "KvGet", { context, key, version: fromBigInt(timestamps(9)) });
+      assert.equal([outcome, error, notFound], [expected, null, expected !== "written"], `case ${i}`);
+    }
+    assert.equal(
+      logs.lines.filter(({ level }) => level === "error"),
+      [],
+    );
+  }));
+
+test("a hold keeps to its cluster, its kind of keys and its bounds, and ends by itself", () => {
+  const disk = { isLeftOut: false, watch: () => {} };
+  const options = { serverDeps: { timestamps, disk: disk as never }, storage: { apiVersion: API_VERSION.V2 } };
+  return serving(options, async (served) => {
+    const calls = new LinkCalls(served.connect());
+    const own = "x\0\0\x01";
+    const keys = [utf8(`${own}a`), utf8(`${own}b`)] as const;
+    await servesAll(served, calls, keys);
+    const startTs = timestamps(1);
+    const around = range(own, `${own}z`);
+    const hold = (ranges: KeyRange[], wrong: kvrpcpb.IContext = {}, holdMs = 60_000) => {
+      const context = kvrpcpb.Context.encode({ ...served.context, ...wrong }).finish();
+      return calls.call([DIRECT.hold, link.packRangeHold({ context, startTs, sinceTs: startTs, holdMs, ranges })]);
+    };
+    const write = (requestSource = CLIENT_SOURCE) =>
+      outcomeOf(calls, DIRECT.write, requestOf("write", { ...served.context, requestSource }, keys, timestamps(2)));
+    const idle = [
+      () => hold([around], { clusterId: 12345 }),
+      () => hold([around], { apiVersion: API_VERSION.V1 }),
+      () => hold([range("", "")]),
+      () => hold([range("r", `${own}z`)]),
+      () => hold([range(`${own}z`, own)]),
+      () => hold([around, range(own, own + "z".repeat(9000))]),
+      () => hold(Array(257).fill(around)),
+      async () => {
+        disk.isLeftOut = true;
+        await hold([around]);
+        disk.isLeftOut = false;
+      },
+    ];
+    for (const [i, ask] of idle.entries()) {
+      await ask();
+      assert.is(await write(), "written", `case ${i}`);
+    }
+    await hold([around]);
+    await hold([], { clusterId: 12345 });
+    assert.equal([await write(), await write("another client")], ["conflict", "written"]);
+    await hold([]);
+    assert.is(await write(), "written");
+    await hold([around]);
+    await hold([around], {}, 1);
+    await eventually("the shorter hold has replaced it, and ends", async () => (await write()) === "written");
+  });
+});
 
 for (const enableRequestBatch of [true, false]) {
   test(`each route that reads waits for the budget, and no answer is huge; kernels: ${enableRequestBatch}`, () => {
