@@ -1,7 +1,7 @@
 /**
  * The default isolation level: the check of reads in the store, and the ranges that a retry holds.
  * @full
- * @variants PLACE=directory,librocksdb,server,cluster
+ * @variants PLACE=directory,server,cluster,librocksdb
  */
 import { mock } from "node:test";
 import { test } from "uvu";
