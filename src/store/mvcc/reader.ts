@@ -205,13 +205,13 @@ export class MvccReader {
   }
 
   /**
-   * Returns the keys in `[start, end)`, empty end = +inf, whose newest Put or Delete was committed at a
-   * timestamp that `filter` accepts: at most `limit`, after scanning about `scannedMax` records.
+   * Returns the keys in `[start, end)`, empty end = +inf, whose newest Put or Delete
+   * `filter` accepts: at most `limit`, after scanning about `scannedMax` records.
    */
   scanChanged(
     start: Uint8Array,
     end: Uint8Array,
-    filter: (commitTs: bigint) => boolean,
+    filter: (commitTs: bigint, write: Write) => boolean,
     limit: number,
     scannedMax: number,
   ): ChangedKeys {
@@ -226,9 +226,9 @@ export class MvccReader {
         // Only between keys: a scan that continues begins with the newest record of its key.
         if (keys.length >= limit || scanned >= scannedMax) return { keys, nextKey: current };
       }
-      const { type } = parseWrite(cursor.value);
-      if (type === WRITE_TYPE.put || type === WRITE_TYPE.delete) {
-        if (filter(keyTs(cursor.key))) keys.push(current);
+      const write = parseWrite(cursor.value);
+      if (write.type === WRITE_TYPE.put || write.type === WRITE_TYPE.delete) {
+        if (filter(keyTs(cursor.key), write)) keys.push(current);
         on = cursor.seek(keyAppendTs(current, TS_ZERO));
       } else on = cursor.next();
     }

@@ -1,6 +1,7 @@
 /** Finds what has changed between two timestamps, by reading at both. */
 
 import { compareBytes, equalBytes } from "../../../base/index.js";
+import { hasExpired } from "../../../format/codec/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
 import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
@@ -43,8 +44,8 @@ export async function checkKeys(keys: readonly Uint8Array[], times: TwoTimes, op
       times.later.versions(part, op.fork()),
     ]);
     for (const key of part) {
-      const version = after.get(mapKey(key));
-      if (!isSame(before.get(mapKey(key)), version)) throw changed(key, version, times.mode);
+      const [was, is] = [before.get(mapKey(key)), after.get(mapKey(key))];
+      if (!isSame(was, is)) throw conflictOf(key, was, is, times);
     }
   }
 }
@@ -65,7 +66,20 @@ export async function checkRange(range: WireRange, seesJobs: boolean, times: Two
     const order = before && after ? compareBytes(before.key, after.key) : 0;
     const first = order > 0 ? after : (before ?? after);
     if (first === undefined) return;
-    if (order !== 0 || !isSame(before, after)) throw changed(first.key, undefined, times.mode);
+    const [was, is] = [order > 0 ? undefined : before, order < 0 ? undefined : after];
+    if (!isSame(was, is)) throw conflictOf(first.key, was, is, times);
+  }
+}
+
+function conflictOf(key: Uint8Array, was: Version | undefined, is: Version | undefined, times: TwoTimes): Error {
+  const isGone = is === undefined && hasExpired({ expiresTs: toBigInt(was?.expiresTs ?? 0) }, times.later.ts);
+  return isGone ? new ExpiredRead(key, times.mode) : changed(key, is, times.mode);
+}
+
+/** The one conflict that no lock or hold prevents. */
+export class ExpiredRead extends WriteConflictError {
+  constructor(key: Uint8Array, mode: KeyMode) {
+    super(mode.fromWire(key), 0n, 0n, "expired since this transaction read it");
   }
 }
 

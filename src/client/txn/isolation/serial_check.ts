@@ -14,7 +14,7 @@ import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
-import { changed, checkKeys, checkRange } from "./changes.js";
+import { checkKeys, checkRange, ExpiredRead } from "./changes.js";
 import type { Guard } from "./guard.js";
 import type { UnlockedReads } from "./read_set.js";
 
@@ -67,9 +67,7 @@ export class SerialCheck {
   async run(commitTs: bigint, op: Backoffer): Promise<void> {
     const { firstExpiry, keys, ranges, seesJobs } = this.#reads;
     const { mode } = this.#context.parts;
-    if (firstExpiry !== undefined && firstExpiry.expiresTs <= commitTs) {
-      throw changed(firstExpiry.key, undefined, mode);
-    }
+    if (firstExpiry !== undefined && firstExpiry.expiresTs <= commitTs) throw new ExpiredRead(firstExpiry.key, mode);
     const readerAt = (ts: bigint): SnapshotReader =>
       new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: this.#times.lockTs });
     const times = { earlier: readerAt(this.#times.startTs), later: readerAt(commitTs), mode };

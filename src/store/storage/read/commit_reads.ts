@@ -11,7 +11,7 @@
  * and then it took its guards before that writer did. Commits at one timestamp are serialized in that order.
  */
 import { EMPTY_BYTES, equalBytes, type KeyRange } from "../../../base/index.js";
-import { hasExpired, keyToRaw, type Lock, mayBeInternalKey, WRITE_TYPE } from "../../../format/codec/index.js";
+import { hasExpired, keyToRaw, type Lock, mayBeInternalKey, WRITE_TYPE, type Write } from "../../../format/codec/index.js";
 import { belowSafePoint, lockConflict, MvccReader, type MvccSnapshot, Statistics } from "../../mvcc/index.js";
 import { keysFailure, rangeFailure } from "../region/key_check.js";
 import { type LeaderSnapshot, openOnLeader } from "../txn/deps.js";
@@ -126,13 +126,17 @@ class ReadsCheck {
     const stored = reader.scanLocks(start, end, (key, lock) => this.mayChange(key, lock), 1, this.recordsLeft);
     if (stored.locks.length > 0 || stored.hasRemaining) return UNDECIDED;
     // Only the newest version of each key is looked at, so one above commit_ts counts too: it may hide one below.
-    const isNewer = (commitTs: bigint): boolean => {
+    const { readTs } = this.reads;
+    let hasLostValue = false;
+    const isNewer = (commitTs: bigint, write: Write): boolean => {
       this.recordsLeft--;
-      return commitTs > this.reads.readTs;
+      // The client bounds commit_ts by the expiries of its gets, but a scan or a count does not tell it any.
+      hasLostValue ||= hasExpired(write, this.commitTs) && !hasExpired(write, readTs);
+      return commitTs > readTs;
     };
     const { keys, nextKey } = reader.scanChanged(start, end, isNewer, 1, this.recordsLeft);
     if (keys[0] !== undefined) return this.conflictInRange(keys[0]);
-    return nextKey === undefined ? undefined : UNDECIDED;
+    return nextKey === undefined && !hasLostValue ? undefined : UNDECIDED;
   }
 
   private isLocked(reader: MvccReader, key: Uint8Array): boolean {

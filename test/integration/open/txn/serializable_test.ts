@@ -103,6 +103,25 @@ each("a commit fails if a key or range that it has read has changed, and only th
   }
 });
 
+each("a commit fails if a key has expired that it has read in any way", async () => {
+  const range = { prefix: "e/" };
+  const reads = [
+    (txn: Txn) => txn.get("e/1"),
+    (txn: Txn) => txn.count(range),
+    (txn: Txn) => txn.scan(range).toArray(),
+    (txn: Txn) => txn.reverseScan({ keyOnly: true, ...range }).toArray(),
+  ];
+  await db.put("e/1", 1, { ttlSeconds: 2 });
+  const txns = await Promise.all(reads.map(() => db.begin()));
+  await Promise.all(txns.map((txn, i) => reads[i]?.(txn)));
+  await eventually("the key has expired", async () => (await db.get("e/1")) === undefined);
+  for (const txn of txns) {
+    await txn.put("a/out", 1);
+    assert.match(`${await txn.commit().catch((error) => error)}`, /WriteConflictError.*expired since/);
+  }
+  assert.ok(await commitsAfter((txn) => txn.count(range), async () => {}));
+});
+
 each("one request commits a transaction with reads and a lock, unless the lock is gone", async () => {
   const lock = await db.lock("once");
   const run = () =>
