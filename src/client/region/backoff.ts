@@ -111,6 +111,7 @@ export class Backoffer {
   readonly #closing: AbortSignal | undefined;
   readonly #deps: BackoffDeps;
   readonly #budgetMs: number;
+  readonly #timeoutMs: number;
   #deadlineMs: number;
   /** Waits so far, by kind. Created at the first wait: most operations never wait. */
   #waits: Map<BackoffName, Waits> | undefined;
@@ -130,6 +131,7 @@ export class Backoffer {
   ) {
     this.#deps = deps;
     this.#budgetMs = options.budgetMs;
+    this.#timeoutMs = options.timeoutMs;
     this.#deadlineMs = deps.nowMs() + options.timeoutMs;
     this.signal = options.signal;
     this.#closing = options.closing;
@@ -138,6 +140,11 @@ export class Backoffer {
   /** When the operation times out, by the monotonic clock. */
   get deadlineMs(): number {
     return this.#deadlineMs;
+  }
+
+  /** Counts the timeout from now on, for an operation that has finished one of many pages. */
+  restart(): void {
+    this.#deadlineMs = this.#deps.nowMs() + this.#timeoutMs;
   }
 
   /** Waits for a request that is shared with other operations, but not beyond the end of this one. */
@@ -163,7 +170,7 @@ export class Backoffer {
   fork(): Backoffer {
     const options = {
       budgetMs: this.#budgetMs,
-      timeoutMs: 0,
+      timeoutMs: this.#timeoutMs,
       signal: this.signal,
       closing: this.#closing,
     };

@@ -29,6 +29,7 @@ export class ExpiryOrigin {
   /** How long after the origin the transaction may commit. */
   readonly #slackMs: number;
   readonly #elapsedMs: () => number;
+  #checkMs = 0;
   #ts = 0n;
   /** Counts from the start of the transaction. */
   #takenMs = 0;
@@ -50,7 +51,7 @@ export class ExpiryOrigin {
 
   /** Whether the locks must be written again before the primary is committed. */
   get needsRenewal(): boolean {
-    return this.#renewals < RENEWALS_MAX && this.#isOlder(this.#slackMs);
+    return this.#renewals < RENEWALS_MAX && this.#isOlder(this.#slackMs + this.#checkMs);
   }
 
   /** Sets the origin before the first prewrite: to the commit's `nowTs` if that is fresh, else to a new one. */
@@ -58,6 +59,11 @@ export class ExpiryOrigin {
     if (this.mutations.length === 0) return;
     if (nowTs !== undefined && !this.#isOlder(FRESH_MS)) this.#ts = nowTs;
     else this.#set(await timestamp());
+  }
+
+  /** Tolerates the time for a check of so many read keys, which a renewal would repeat too. */
+  allowForCheck(keys: number): void {
+    this.#checkMs = keys / KEYS_PER_MS;
   }
 
   /** Demands a renewal, because some locks may get another origin. */

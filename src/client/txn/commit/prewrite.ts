@@ -151,6 +151,12 @@ export class PrewritePhase {
     }
   }
 
+  /** Throws WriteConflict unless the reads of the transaction still hold at `commitTs`. */
+  async checkReads(commitTs: bigint, op: Backoffer): Promise<void> {
+    const { serialCheck } = this.#input;
+    if (serialCheck !== undefined) this.#origin.allowForCheck(await serialCheck.run(commitTs, op));
+  }
+
   #sendAll(mutations: readonly CommitMutation[], op: Backoffer): Promise<void> {
     const { locator } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;

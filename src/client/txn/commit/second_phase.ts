@@ -114,7 +114,7 @@ export class Committer {
       await op.wait("maxTsNotSynced", `PD has not reached the timestamp ${this.#leastTs} of a locked key`);
       commitTs = await this.#context.timestamp(op);
     }
-    await this.#input.serialCheck?.run(commitTs, op);
+    await locks.checkReads(commitTs, op);
     return commitTs;
   }
 

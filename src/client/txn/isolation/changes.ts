@@ -20,6 +20,8 @@ export interface TwoTimes {
   readonly earlier: SnapshotReader;
   readonly later: SnapshotReader;
   readonly mode: KeyMode;
+  /** Called between the parts of a long comparison, with the number of keys in the last part. */
+  readonly onProgress?: (keys: number) => void;
 }
 
 type Version = Omit<PagePair, "key">;
@@ -38,6 +40,7 @@ function isSame(a: Version | undefined, b: Version | undefined): boolean {
 /** Throws WriteConflict if a key was written, was deleted or has expired. */
 export async function checkKeys(keys: readonly Uint8Array[], times: TwoTimes, op: Backoffer): Promise<void> {
   for (let at = 0; at < keys.length; at += KEYS_AT_ONCE) {
+    if (at > 0) times.onProgress?.(KEYS_AT_ONCE);
     const part = keys.slice(at, at + KEYS_AT_ONCE);
     const [before, after] = await Promise.all([
       times.earlier.versions(part, op.fork()),
@@ -60,7 +63,8 @@ export async function checkRange(range: WireRange, seesJobs: boolean, times: Two
       withoutHidden(() => reader.scanDeps(false, false, () => op.fork(), { needExpiry: true }), false, isHidden),
     );
   const [earlier, later] = [scan(times.earlier), scan(times.later)];
-  for (;;) {
+  for (let count = 1; ; count++) {
+    if (count % KEYS_AT_ONCE === 0) times.onProgress?.(KEYS_AT_ONCE);
     const steps = await Promise.all([earlier.next(), later.next()]);
     const [before, after] = steps.map((step) => (step.done ? undefined : step.value));
     const order = before && after ? compareBytes(before.key, after.key) : 0;

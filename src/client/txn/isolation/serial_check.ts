@@ -63,14 +63,22 @@ export class SerialCheck {
     return expiresTs && expiresTs - 1n;
   }
 
-  /** Throws WriteConflict unless the transaction may commit at `commitTs`. All its keys are prewritten. */
-  async run(commitTs: bigint, op: Backoffer): Promise<void> {
+  /**
+   * Throws WriteConflict unless the transaction may commit at `commitTs`. All its keys are prewritten. Returns about how
+   * many keys it has compared. The timeout applies to each part, as it did to each of the reads.
+   */
+  async run(commitTs: bigint, op: Backoffer): Promise<number> {
     const { firstExpiry, keys, ranges, seesJobs } = this.#reads;
     const { mode } = this.#context.parts;
     if (firstExpiry !== undefined && firstExpiry.expiresTs <= commitTs) throw new ExpiredRead(firstExpiry.key, mode);
     const readerAt = (ts: bigint): SnapshotReader =>
       new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: this.#times.lockTs });
-    const times = { earlier: readerAt(this.#times.startTs), later: readerAt(commitTs), mode };
+    let compared = 0;
+    const onProgress = (count: number): void => {
+      compared += count;
+      op.restart();
+    };
+    const times = { earlier: readerAt(this.#times.startTs), later: readerAt(commitTs), mode, onProgress };
     this.#guard?.check();
     this.#guard?.confirm(await times.later.get(this.#guard.key, op));
     const checks = [
@@ -78,7 +86,10 @@ export class SerialCheck {
       ...ranges.map((range) => () => checkRange(range, seesJobs, times, op)),
     ];
     while (checks.length > 0) {
-      await Promise.all(checks.splice(-this.#context.options.concurrencyMax).map((check) => check()));
+      const part = checks.splice(-this.#context.options.concurrencyMax);
+      await Promise.all(part.map((check) => check()));
+      if (checks.length > 0) onProgress(part.length);
     }
+    return compared;
   }
 }
