@@ -39,6 +39,12 @@ export function locksOf(errors: readonly kvrpcpb.KeyError[], startTs: bigint, mo
   });
 }
 
+/** Whether the error is a conflict on a key that nobody has written, but that is locked or held. */
+export function isInUse({ conflict }: kvrpcpb.KeyError): boolean {
+  const { PessimisticRetry } = kvrpcpb.WriteConflict.Reason;
+  return conflict?.reason === PessimisticRetry && toBigInt(conflict.conflictCommitTs) === 0n;
+}
+
 /** Returns what to throw for a key error, with user keys. */
 export function errorOf(error: kvrpcpb.KeyError, startTs: bigint, mode: KeyMode): ClientError {
   const { alreadyExist, assertionFailed, conflict, deadlock } = error;
@@ -47,8 +53,7 @@ export function errorOf(error: kvrpcpb.KeyError, startTs: bigint, mode: KeyMode)
   }
   if (conflict !== null) {
     const commitTs = toBigInt(conflict.conflictCommitTs);
-    const isUnwritten = commitTs === 0n && conflict.reason === kvrpcpb.WriteConflict.Reason.PessimisticRetry;
-    const reason = isUnwritten
+    const reason = isInUse(error)
       ? "in use by another transaction"
       : (CONFLICTS[conflict.reason] ?? "written by another transaction");
     return new WriteConflictError(mode.fromWire(conflict.key), toBigInt(conflict.conflictTs), commitTs, reason);

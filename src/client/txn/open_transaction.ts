@@ -485,6 +485,7 @@ export class OpenTransaction {
     const serialCheck = this.#serialCheck(mutations);
     return {
       serialCheck,
+      onCommitTs: locks?.endHold,
       startTs: this.lockTs,
       mayRetry: this.mayRetry,
       nowTs: isSingleCall || this.#isStartRecent ? this.startTs : undefined,

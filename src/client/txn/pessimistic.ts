@@ -228,11 +228,20 @@ export class PessimisticLocks {
     return call.read;
   }
 
-  /** Keeps writers out of `ranges` until the locks are released, for at most `holdMs`. Call it after the locks. */
-  async hold(ranges: readonly KeyRange[], holdMs: number, op: Backoffer): Promise<void> {
+  /**
+   * Keeps writers out of `ranges` until the locks are released, for at most `holdMs`. Call it after the locks. Returns
+   * whether any store does so.
+   */
+  async hold(ranges: readonly KeyRange[], holdMs: number, op: Backoffer): Promise<boolean> {
     const hold = { startTs: this.startTs, sinceTs: this.#forUpdateTs, holdMs, ranges };
     this.#endHold = await holdRanges(hold, this.#context, op);
+    return this.#endHold !== undefined;
   }
+
+  readonly endHold = (): void => {
+    if (this.#endHold !== undefined) void this.#context.background.run("end a hold", this.#endHold);
+    this.#endHold = undefined;
+  };
 
   /** Releases the shared locks among `keys`. A store does not let the holder of a shared lock upgrade it. */
   unshare(keys: readonly Uint8Array[], op: Backoffer): Promise<void> | undefined {
@@ -260,8 +269,7 @@ export class PessimisticLocks {
     this.#place?.leave();
     this.#retryPlace?.leave();
     this.#stopHeartbeat();
-    if (this.#endHold !== undefined) void this.#context.background.run("end a hold", this.#endHold);
-    this.#endHold = undefined;
+    this.endHold();
     for (const { key } of committed) this.#locked.delete(mapKey(key));
     const pending = this.#pending.filter((key) => !this.shares(key));
     const keys = [...this.#locked.values(), ...this.#shared.values(), ...pending, ...this.#dropAhead()];

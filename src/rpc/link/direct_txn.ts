@@ -70,7 +70,7 @@ export interface LockResponse {
 export const LOCKED_KEYS_MAX = 4096;
 /** The maximum number of keys and ranges that one CheckedWrite checks. */
 export const CHECKED_READS_MAX = 1024;
-/** The longest hold. It is a third of the default `timeoutMs`, so that the writers who wait for it do not fail. */
+/** How long a hold outlives its client. A longer one must be requested again. */
 export const RANGE_HOLD_MS_MAX = 20_000;
 /** The maximum number of keys that one LockRead reads. */
 export const PREFETCHED_KEYS_MAX = 64;

@@ -48,6 +48,8 @@ export interface CommitInput {
   readonly modes: { readonly onePc: boolean; readonly async: boolean };
   /** Only for a serializable transaction. */
   readonly serialCheck?: SerialCheck | undefined;
+  /** Called when two phases have chosen commit_ts. Later commits of others cannot fail the check of reads. */
+  readonly onCommitTs?: (() => void) | undefined;
 }
 
 /** A direct call of by_store.ts, and its outcome. */
@@ -153,7 +155,8 @@ export class PrewritePhase {
 
   /** Throws WriteConflict unless the reads of the transaction still hold at `commitTs`. */
   async checkReads(commitTs: bigint, op: Backoffer): Promise<void> {
-    const { serialCheck } = this.#input;
+    const { onCommitTs, serialCheck } = this.#input;
+    onCommitTs?.();
     if (serialCheck !== undefined) this.#origin.allowForCheck(await serialCheck.run(commitTs, op));
   }
 

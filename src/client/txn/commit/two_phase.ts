@@ -4,7 +4,7 @@
  */
 
 import { rethrowAssertion } from "../../../base/index.js";
-import { fromBigInt } from "../../../format/pb/index.js";
+import { fromBigInt, kvrpcpb } from "../../../format/pb/index.js";
 import { UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { sendChunks } from "../../region/chunks.js";
@@ -12,13 +12,15 @@ import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { hasDirectCalls, loadRoutes } from "../direct/routes.js";
 import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
-import { errorOf } from "../key_error.js";
+import { errorOf, isInUse } from "../key_error.js";
 import { type FenceOutcome, fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { prewriteByStore } from "./by_store.js";
 import { type CommitMutation, leavesLock, mayCommit, minCommitTsOf } from "./plan.js";
 import { type CommitInput, type DirectPrewrite, MUTATION_LIMIT, PrewritePhase } from "./prewrite.js";
 import { Committer } from "./second_phase.js";
+
+const HELD_POLL_MS = 50;
 
 /**
  * Commits a transaction; returns commit_ts, undefined if its keys were only checked. Throws
@@ -34,7 +36,13 @@ export async function commitTwoPhase(
   // An earlier blind write of this client may still be in flight. If it arrived after this commit, it would overwrite
   // it.
   if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input), "blind", op);
-  const sent = await (prewriteByStore(input, context, op) ?? prewriteWithRoutes(input, context, op));
+  let sent = await prewriteDirectly(input, context, op);
+  // Without a next attempt that would wait, a commit waits for a held range itself, as long as that blocks no reader.
+  while (!input.mayRetry && isHeldBack(sent)) {
+    op.note("a retry of another transaction holds the range of a key");
+    await context.sleep(Math.min(HELD_POLL_MS, op.leftMs()), op);
+    sent = await prewriteDirectly(input, context, op);
+  }
   const [first] = sent;
   if (first?.isOnePc && first.outcome.kind === "written") return first.outcome.commitTs;
   if (first !== undefined && sent.every(({ outcome }) => outcome.kind === "written"))
@@ -48,6 +56,21 @@ export async function commitTwoPhase(
       await context.background.run("end a commit", () => decide(input, context));
     throw error;
   }
+}
+
+function prewriteDirectly(
+  input: CommitInput,
+  context: TxnClientContext,
+  op: Backoffer,
+): Promise<readonly DirectPrewrite[]> {
+  return prewriteByStore(input, context, op) ?? prewriteWithRoutes(input, context, op);
+}
+
+/** Whether held ranges have refused all direct calls, so that no key is locked. */
+function isHeldBack(sent: readonly DirectPrewrite[]): boolean {
+  const isHeld = ({ outcome }: DirectPrewrite): boolean =>
+    outcome.kind === "conflict" && isInUse(kvrpcpb.KeyError.decode(outcome.error));
+  return sent.length > 0 && sent.every(isHeld);
 }
 
 /** Direct calls use only cached routes. Two phases would have to load the missing ones too, so try again with them. */

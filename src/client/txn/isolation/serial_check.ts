@@ -64,8 +64,8 @@ export class SerialCheck {
   }
 
   /**
-   * Throws WriteConflict unless the transaction may commit at `commitTs`. All its keys are prewritten. Returns about how
-   * many keys it has compared. The timeout applies to each part, as it did to each of the reads.
+   * Throws WriteConflict unless the transaction may commit at `commitTs`. All its keys are prewritten. Returns about
+   * how many keys it has compared. The timeout applies to each part, as it did to each of the reads.
    */
   async run(commitTs: bigint, op: Backoffer): Promise<number> {
     const { firstExpiry, keys, ranges, seesJobs } = this.#reads;

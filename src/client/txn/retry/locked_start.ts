@@ -43,7 +43,8 @@ export interface HeldRanges {
   readonly ranges: readonly KeyRange[];
   /** The time for the writers that already have their locks. A commit after the snapshot would be a conflict. */
   readonly drainMs: number;
-  readonly leaseMs: number;
+  /** Includes `drainMs`. */
+  readonly holdMs: number;
 }
 
 export interface LockedStart {
@@ -107,9 +108,9 @@ async function attempt(
     const reads = readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
     const read = await locks.lockBeforeReading({ keys, waitMs }, sharedKeys, reads, op);
-    if (held === undefined) return { locks, known: read && knownValues(reads, read) };
-    await locks.hold(held.ranges, held.drainMs + held.leaseMs, op);
-    await context.sleep(Math.min(held.drainMs, op.leftMs()), op);
+    if (held === undefined || !(await locks.hold(held.ranges, held.holdMs, op)))
+      return { locks, known: read && knownValues(reads, read) };
+    await context.sleep(Math.min(held.drainMs, op.leftMs() / 2), op);
     await locks.renew(op);
     return { locks, known: undefined };
   } catch (error) {

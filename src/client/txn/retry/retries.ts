@@ -15,7 +15,7 @@
  * the client, an application lock, a mutex, a pool. No detector sees such a cycle, so the locks have a lease.
  */
 
-import { hullOf, keyInRange, MIB, nextKey } from "../../../base/index.js";
+import { keyInRange, MIB, nextKey } from "../../../base/index.js";
 import { quoteKey } from "../../../format/codec/index.js";
 import { LOCKED_KEYS_MAX } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
@@ -27,14 +27,21 @@ import { scanForward } from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
 import { leadingPart } from "../direct/routes.js";
 import { DeadlockError, WriteConflictError } from "../errors.js";
+import { ExpiredRead } from "../isolation/changes.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
+import { fewRanges } from "./range_holds.js";
 
 const LOCKED_BYTES_MAX = MIB;
-const DRAIN_MS_MAX = 50;
-const HELD_RANGES_MAX = 16;
+/** The wait for the writers that pass a hold: half an attempt, at most `mostMs`. It doubles after each conflict. */
+const DRAIN = { mostMs: 100, doublingsMax: 4 };
+/**
+ * The share of `timeoutMs` for which all attempts together may delay the writers of what they only read. Beyond that,
+ * it is the transaction that fails, and not those writers.
+ */
+const DELAY_SHARE = 3 / 4;
 /** A transaction with a conflict is logged if it has taken this long in total. */
 const SLOW_MS = 1000;
 /**
@@ -94,6 +101,13 @@ export class Retries {
   #isMeasured = false;
   /** Whether the function of the latest attempt ran to its end, so that all its writes are known. */
   #isComplete = false;
+  /** The duration of the latest attempt's function. */
+  #workMs = 0;
+  /** Whether the latest attempt has shared locks or holds ranges. */
+  #protectsReads = false;
+  /** For how long attempts have done so. */
+  #delayedMs = 0;
+  #doublings = 0;
 
   constructor(context: TxnClientContext, resolver: LockResolver) {
     this.#context = context;
@@ -116,7 +130,7 @@ export class Retries {
 
   /** A long attempt loses more by a conflict than by a wait, and each conflict shows that the wait was too short. */
   get #drainMs(): number {
-    return Math.min(this.#firstAttemptMs / 4, DRAIN_MS_MAX) * (this.runs - 1);
+    return Math.min(this.#firstAttemptMs / 2, DRAIN.mostMs) * 2 ** Math.min(this.#doublings, DRAIN.doublingsMax);
   }
 
   /** Runs the function for one attempt. */
@@ -131,12 +145,15 @@ export class Retries {
       return result;
     } finally {
       stopLease?.();
+      this.#workMs = this.#nowMs() - this.#attemptBeganMs;
+      if (this.#protectsReads) this.#delayedMs += this.#workMs;
     }
   }
 
   /** Records the error that has ended an attempt. */
   onFailure(error: unknown): void {
     if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
+    if (this.#protectsReads && !(error instanceof ExpiredRead)) this.#doublings++;
     const key = this.#context.parts.mode.toWire(error.key);
     if (this.#conflictKeys.unshift(key) > 1) this.#context.retryConflictsMs.set(mapKey(key), this.#nowMs());
   }
@@ -151,7 +168,15 @@ export class Retries {
     if (!this.#isMeasured) this.#firstAttemptMs = Math.max(this.#firstAttemptMs, beganMs - this.#attemptBeganMs);
     this.#isMeasured ||= this.#isComplete || this.hasLeaseExpired;
     try {
-      const { exclusive, ranges, shared } = this.takesLocks ? await this.#choose(last, op) : new KeyChoice();
+      const drainMs = this.#drainMs;
+      const delayMs = DELAY_SHARE * Math.max(context.options.timeoutMs, options.timeoutMs ?? 0) - this.#delayedMs;
+      // An attempt that would outlast its protection would delay others in vain.
+      const mayProtect = last.isSerializable && drainMs + this.#workMs < delayMs;
+      const { exclusive, ranges, shared } = this.takesLocks
+        ? await this.#choose(last, mayProtect, op)
+        : new KeyChoice();
+      this.#protectsReads = shared.length > 0 || ranges.length > 0;
+      if (ranges.length > 0) this.#delayedMs += drainMs;
       // Locks do not cover a key that differs in each attempt. A random pause keeps the same transactions from
       // conflicting again.
       if (this.runs > 2 || this.#conflictKeys.length < this.runs) await this.#pause(op);
@@ -161,7 +186,7 @@ export class Retries {
       const wanted = {
         exclusive,
         shared,
-        held: ranges.length === 0 ? undefined : { ranges, drainMs: this.#drainMs, leaseMs: this.#leaseMs },
+        held: ranges.length === 0 ? undefined : { ranges, drainMs, holdMs: Math.min(drainMs + this.#leaseMs, delayMs) },
         reads,
         isPessimistic,
         waitMs,
@@ -206,7 +231,7 @@ export class Retries {
     };
   }
 
-  async #choose(last: OpenTransaction, op: Backoffer): Promise<KeyChoice> {
+  async #choose(last: OpenTransaction, protectsReads: boolean, op: Backoffer): Promise<KeyChoice> {
     const choice = new KeyChoice();
     const [latest] = this.#conflictKeys;
     const { reads, written } = last.usedKeys();
@@ -231,7 +256,7 @@ export class Retries {
     const locksConflictOnly =
       isSecond && !last.isPessimistic && latest !== undefined && this.#checksAboveSnapshot(latest);
     if (!locksConflictOnly) choice.add(written, "exclusive");
-    if (reads === undefined || !(wasInterrupted || last.isSerializable)) return choice;
+    if (reads === undefined || !(wasInterrupted || protectsReads)) return choice;
     if (isSecond) {
       const contended = this.#recentlyContended(reads.keys);
       // A shared lock needs a primary.
@@ -243,11 +268,10 @@ export class Retries {
     choice.add(this.#conflictKeys, how);
     choice.add(reads.keys, how);
     if (wasInterrupted) for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
-    if (!last.isSerializable) return choice;
-    // What is too much to lock or to hold one by one is held as one range.
+    if (!protectsReads) return choice;
+    // What is too much to lock is held too.
     const unlocked = choice.room > 0 ? [] : reads.keys.map((key) => ({ start: key, end: nextKey(key) }));
-    const all = [...ranges, ...unlocked];
-    choice.ranges.push(...(all.length > HELD_RANGES_MAX ? [all.reduce(hullOf)] : all));
+    choice.ranges.push(...fewRanges([...ranges, ...unlocked]));
     return choice;
   }
 

@@ -7,7 +7,7 @@
  * - To a writer it is like a pessimistic lock: a commit fails with a conflict, and a lock request waits.
  * - A transaction that had locks before the hold began passes. The holder may be one, or may wait for one, and of two
  *   holders only the later one yields.
- * - The deadlock detector does not see these waits. A hold ends with the lease of its retry.
+ * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
 import { type KeyRange, keyInRange, type Timers } from "../../../base/index.js";
 import { keyToRaw, mayBeInternalKey } from "../../../format/codec/index.js";

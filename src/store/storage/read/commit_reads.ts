@@ -11,7 +11,14 @@
  * and then it took its guards before that writer did. Commits at one timestamp are serialized in that order.
  */
 import { EMPTY_BYTES, equalBytes, type KeyRange } from "../../../base/index.js";
-import { hasExpired, keyToRaw, type Lock, mayBeInternalKey, WRITE_TYPE, type Write } from "../../../format/codec/index.js";
+import {
+  hasExpired,
+  keyToRaw,
+  type Lock,
+  mayBeInternalKey,
+  WRITE_TYPE,
+  type Write,
+} from "../../../format/codec/index.js";
 import { belowSafePoint, lockConflict, MvccReader, type MvccSnapshot, Statistics } from "../../mvcc/index.js";
 import { keysFailure, rangeFailure } from "../region/key_check.js";
 import { type LeaderSnapshot, openOnLeader } from "../txn/deps.js";

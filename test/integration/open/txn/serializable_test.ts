@@ -4,11 +4,13 @@
  * @variants PLACE=directory,server,cluster,librocksdb
  */
 import { mock } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { latin1 } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { type Client, LockLostError, open, WriteConflictError } from "../../../../src/open/index.js";
-import { DIRECT } from "../../../../src/rpc/link/index.js";
+import { DIRECT, RANGE_HOLD_MS_MAX, rangeHoldOf } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { usePlace } from "../../../support/open/places.js";
 
@@ -34,7 +36,9 @@ async function underTraffic<T>(callers: number, write: (n: number) => Promise<un
   }
 }
 
-const { each, options, target } = usePlace();
+const { each, name, options, target } = usePlace();
+/** For tests that wait for seconds, and whose subject is the client. */
+const onServer = name === "server" ? each : test.skip;
 let db: Db;
 test.before.each(async () => {
   db = (await open(target(), options())).json;
@@ -119,7 +123,12 @@ each("a commit fails if a key has expired that it has read in any way", async ()
     await txn.put("a/out", 1);
     assert.match(`${await txn.commit().catch((error) => error)}`, /WriteConflictError.*expired since/);
   }
-  assert.ok(await commitsAfter((txn) => txn.count(range), async () => {}));
+  assert.ok(
+    await commitsAfter(
+      (txn) => txn.count(range),
+      async () => {},
+    ),
+  );
 });
 
 each("one request commits a transaction with reads and a lock, unless the lock is gone", async () => {
@@ -163,6 +172,95 @@ each("a report on a table under traffic writes its total, and no writer fails", 
     (await db.scan({ prefix: "total/" }).toArray()).map(({ value }) => value),
     [0, 0],
   );
+});
+
+/** Returns a function that lists the ranges of each request for a hold. */
+function spyOnHolds() {
+  const sent = mock.method(RegionSender.prototype, "sendDirectNow");
+  return () =>
+    sent.mock.calls.flatMap(({ arguments: it }) => (it[1] === DIRECT.hold ? [rangeHoldOf(it[2]).ranges] : []));
+}
+
+/** Returns a report on "t/" that awaits `during` after its count. A write conflicts with its first two attempts. */
+function reportWith(during: (run: number) => Promise<unknown>, given: Parameters<Db["transaction"]>[1] = {}) {
+  let run = 0;
+  return db.transaction(async (txn) => {
+    const count = await txn.count({ prefix: "t/" });
+    if (++run < 3) await db.put("t/early", run);
+    await during(run);
+    await txn.put("total", count);
+    return run;
+  }, given);
+}
+
+each("writers without retries wait for a held range instead of failing", async () => {
+  const manual = async (): Promise<void> => {
+    const txn = await db.begin({ isolation: "snapshot" });
+    await txn.put("t/manual", 1);
+    await txn.commit();
+  };
+  const sent = mock.method(RegionSender.prototype, "sendDirectNow");
+  const writes = () => sent.mock.calls.filter((it) => it.arguments[1] === DIRECT.write).length;
+  let writers: Promise<unknown> | undefined;
+  await reportWith(async (run) => {
+    if (run !== 3) return;
+    sent.mock.resetCalls();
+    writers = Promise.all([manual(), db.transaction((txn) => txn.put("t/once", 1), { retry: 0 })]);
+    await Promise.race([writers, eventually("the writers have been refused", () => writes() > 2)]);
+  });
+  await writers;
+});
+
+onServer("a hold is renewed while its function runs", async () => {
+  const holds = spyOnHolds();
+  const during = async (run: number): Promise<void> => {
+    if (run === 1) await sleep(RANGE_HOLD_MS_MAX / 4);
+    if (run !== 3) return;
+    const before = holds().length;
+    await eventually("the hold is requested again", () => holds().length > before);
+  };
+  assert.is(await reportWith(during), 3);
+});
+
+onServer("a report that would make writers time out holds nothing, and its error names the remedy", async () => {
+  await db.close();
+  db = (await open(target(), { ...options(), timeoutMs: 3000 })).json;
+  const during = (run: number) => (run === 2 ? sleep(2300) : db.put("t/late", run));
+  const holds = spyOnHolds();
+  const error = await reportWith(during, { retry: 2 }).catch((it) => it);
+  assert.match(`${error}`, /WriteConflictError.*pass isolation: "snapshot"/);
+  assert.equal(holds(), []);
+});
+
+each("a retry with many ranges does not hold the table between them", async () => {
+  const holds = spyOnHolds();
+  let run = 0;
+  await db.transaction(async (txn) => {
+    await Promise.all(["m", "o"].flatMap((table) => times(20, (i) => txn.count({ prefix: named(`${table}/`, i) }))));
+    if (++run < 3) await db.put(named("m/", 7), run);
+    await txn.put("total", run);
+  });
+  const tables = holds()[0]?.map(({ end, start }) => [start, end].map((key) => /[mo]\//.exec(latin1(key))).join(""));
+  assert.equal([...new Set(tables)], ["m/m/", "o/o/"]);
+});
+
+onServer("a long check of reads has a timeout for each page, and delays no writer", async () => {
+  await db.batchPut(times(3000, (i) => ({ key: named("t/", i), value: 0 })));
+  const { send } = RegionSender.prototype;
+  const holds = spyOnHolds();
+  let [isChecking, hasHoldEnded] = [false, false];
+  mock.method(RegionSender.prototype, "send", async function (this: RegionSender, ...args: Parameters<typeof send>) {
+    if (args[1] === "Scan" && isChecking) {
+      await sleep(300);
+      hasHoldEnded = holds().at(-1)?.length === 0;
+    }
+    return send.apply(this, args);
+  });
+  const during = async (run: number): Promise<void> => {
+    isChecking = run === 3;
+  };
+  assert.is(await reportWith(during, { timeoutMs: 3000 }), 3);
+  assert.ok(hasHoldEnded);
 });
 
 each("a paged migration reaches the end of a table that keeps growing", async () => {

@@ -3,7 +3,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { mapKey } from "../../../../src/client/arguments.js";
+import { ExpiryOrigin } from "../../../../src/client/txn/commit/expiry_origin.js";
 import {
+  type CommitMutation,
   choosePrimary,
   fitsAsyncCommit,
   lockTtlMs,
@@ -97,6 +99,17 @@ test("a commit is in doubt only if no direct call is known to have had no effect
 
 test("prewrites of two phases decide nothing", () => {
   assert.not(mayCommit([]));
+});
+
+test("the time for a long check of reads is no reason to renew TTLs", async () => {
+  let elapsedMs = 0;
+  const mutation = { key: Uint8Array.of(1), expiry: { afterSeconds: 60 } } as CommitMutation;
+  const origin = new ExpiryOrigin([mutation], 0, () => elapsedMs);
+  await origin.begin(1n, async () => 1n);
+  elapsedMs = 10_000;
+  assert.ok(origin.needsRenewal);
+  origin.allowForCheck(100_000);
+  assert.not.ok(origin.needsRenewal);
 });
 
 test.run();
