@@ -12,9 +12,10 @@ import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { hasDirectCalls, loadRoutes } from "../direct/routes.js";
 import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
-import { errorOf, isInUse } from "../key_error.js";
+import { errorOf, isInUse, locksOf } from "../key_error.js";
 import { type FenceOutcome, fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
+import type { LockView } from "../lock/view.js";
 import { prewriteByStore } from "./by_store.js";
 import { type CommitMutation, leavesLock, mayCommit, minCommitTsOf } from "./plan.js";
 import { type CommitInput, type DirectPrewrite, MUTATION_LIMIT, PrewritePhase } from "./prewrite.js";
@@ -37,9 +38,13 @@ export async function commitTwoPhase(
   // it.
   if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input), "blind", op);
   let sent = await prewriteDirectly(input, context, op);
-  // Without a next attempt that would wait, a commit waits for a held range itself, as long as that blocks no reader.
-  while (!input.mayRetry && isHeldBack(sent)) {
-    op.note("a retry of another transaction holds the range of a key");
+  // Another transaction's read is no conflict. If no next attempt would wait for its end, the commit does so itself,
+  // provided that it has no locks, for which others could wait in turn.
+  while (!input.mayRetry && input.forUpdateTs === 0n) {
+    const shared = readersInWay(sent, input, context);
+    if (shared === undefined) break;
+    op.note("the retry of another transaction reads a key of this commit");
+    await resolver.forWrite(shared, op);
     await context.sleep(Math.min(HELD_POLL_MS, op.leftMs()), op);
     sent = await prewriteDirectly(input, context, op);
   }
@@ -66,11 +71,19 @@ function prewriteDirectly(
   return prewriteByStore(input, context, op) ?? prewriteWithRoutes(input, context, op);
 }
 
-/** Whether held ranges have refused all direct calls, so that no key is locked. */
-function isHeldBack(sent: readonly DirectPrewrite[]): boolean {
-  const isHeld = ({ outcome }: DirectPrewrite): boolean =>
-    outcome.kind === "conflict" && isInUse(kvrpcpb.KeyError.decode(outcome.error));
-  return sent.length > 0 && sent.every(isHeld);
+/**
+ * If only the reads of retries have kept the direct calls from locking any key, returns the shared locks among these
+ * obstacles. The others are held ranges.
+ */
+function readersInWay(
+  sent: readonly DirectPrewrite[],
+  { startTs }: CommitInput,
+  context: TxnClientContext,
+): LockView[] | undefined {
+  const errors = sent.flatMap(({ outcome }) => ("error" in outcome ? [kvrpcpb.KeyError.decode(outcome.error)] : []));
+  const shared = errors.filter(({ locked }) => locked?.sharedLockInfos?.length);
+  if (errors.length === 0 || shared.length + errors.filter(isInUse).length < sent.length) return undefined;
+  return locksOf(shared, startTs, context.parts.mode);
 }
 
 /** Direct calls use only cached routes. Two phases would have to load the missing ones too, so try again with them. */

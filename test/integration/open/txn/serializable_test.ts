@@ -185,7 +185,7 @@ function spyOnHolds() {
 function reportWith(during: (run: number) => Promise<unknown>, given: Parameters<Db["transaction"]>[1] = {}) {
   let run = 0;
   return db.transaction(async (txn) => {
-    const count = await txn.count({ prefix: "t/" });
+    const [count] = await Promise.all([txn.count({ prefix: "t/" }), txn.get("rate")]);
     if (++run < 3) await db.put("t/early", run);
     await during(run);
     await txn.put("total", count);
@@ -193,10 +193,10 @@ function reportWith(during: (run: number) => Promise<unknown>, given: Parameters
   }, given);
 }
 
-each("writers without retries wait for a held range instead of failing", async () => {
+each("writers without retries wait for a held range or a shared lock instead of failing", async () => {
   const manual = async (): Promise<void> => {
     const txn = await db.begin({ isolation: "snapshot" });
-    await txn.put("t/manual", 1);
+    await txn.put("rate", 1);
     await txn.commit();
   };
   const sent = mock.method(RegionSender.prototype, "sendDirectNow");
