@@ -178,7 +178,7 @@ test("locked keys of an optimistic transaction may not change", () =>
   run(async ({ connect }) => {
     const client = await connect();
     await putAll(client, { "skew/a": "1", "skew/b": "1" });
-    const txn = await client.begin();
+    const txn = await client.begin({ isolation: "snapshot" });
     assert.is(text(await txn.getForUpdate("skew/a")), "1");
     await txn.put("skew/b", "0");
     await putAll(client, { "skew/a": "0" });

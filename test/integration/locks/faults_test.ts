@@ -33,7 +33,7 @@ setUp(test, async () => {
 test.after(() => db.close().then(started.stop));
 
 /** Returns a client whose clock and timers stand still until the test lets time pass. */
-async function newUser(config = {}, wire = new Wire()) {
+async function newUser(config = {}, wire: Wire = new DirectWire()) {
   const { pdEndpoints } = started.cluster;
   const options = { ...TXN_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints, ...config };
   const real = await connectParts(options, "txn");
@@ -90,7 +90,7 @@ test("a leap of PD's time frees no lock, and a client's short waits add up", asy
 });
 
 test("the default outlasts a renewal of 60 s, whose time counts from before it was sent", async () => {
-  await using user = await newUser();
+  await using user = await newUser({}, new Wire());
   const { signal } = await user.locks.acquire("slow", {});
   let resume = (): void => {};
   user.wire.answer("Commit", () => {
@@ -142,7 +142,7 @@ test("a release wakes a waiter whose timers never fire", async () => {
 
 test("a hand-over wakes only the next two of many clients", async () => {
   const held = await db.lock("many");
-  const users = await Promise.all(Array.from({ length: 12 }, () => newUser({}, new DirectWire())));
+  const users = await Promise.all(Array.from({ length: 12 }, () => newUser()));
   const looks = (wire: Wire): number => wire.of("Scan").filter(({ reverse }) => reverse).length;
   try {
     const [turns, tokens]: [Promise<void>[], bigint[]] = [[], []];
@@ -172,7 +172,7 @@ test("a client stays in the line between two of its calls, however slow the seco
   let resume = (): void => {};
   const stalled = new Promise<void>((resolve) => (resume = resolve));
   user.wire.before = (command) => {
-    if (command === "Prewrite") user.wire.before = (later) => (later === "Scan" ? stalled : undefined);
+    if (command === "DirectPrewrite") user.wire.before = (later) => (later === "Scan" ? stalled : undefined);
   };
   await held.release();
   const lock = await first;
@@ -203,7 +203,7 @@ test("a call that enters ahead of the stored front is not overtaken", async () =
   await using quick = await newUser();
   let resume = (): void => {};
   const stalled = new Promise<void>((resolve) => (resume = resolve));
-  slow.wire.before = (command) => (command === "Prewrite" ? stalled : undefined);
+  slow.wire.before = (command) => (command === "DirectPrewrite" ? stalled : undefined);
   const late = slow.locks.acquire("front", {});
   await eventually("it has a ticket", () => slow.wire.sent("Scan") > 0);
   const early = quick.locks.acquire("front", {});
@@ -240,7 +240,8 @@ test("a client whose commits are slower than a hand-over gets its turn", async (
   const front = keysOf("far", "front");
   let held = await db.lock("far");
   const stalled: (() => void)[] = [];
-  slow.wire.before = (command) => (command === "Prewrite" ? new Promise((resume) => stalled.push(resume)) : undefined);
+  slow.wire.before = (command) =>
+    command === "DirectPrewrite" ? new Promise((resume) => stalled.push(resume)) : undefined;
   const waiting = slow.locks.acquire("far", {});
   try {
     await eventually("it enters the line", () => stalled.length === 1);
@@ -266,7 +267,7 @@ test("a call that does not wait leaves the front alone, so hand-overs cannot mak
   await using _ = await db.lock("once");
   await db.json.put(keysOf("once", "front"), `${2n ** 62n}`);
   assert.match(await rejection(user.locks.acquire("once", ONCE)), "Timeout");
-  assert.is(user.wire.sent("Prewrite"), 0);
+  assert.is(user.wire.sent("DirectPrewrite") + user.wire.sent("Prewrite"), 0);
 });
 
 test("a renewal passes guarded commits that fill the client's window", async () => {
@@ -289,7 +290,7 @@ test("a renewal passes guarded commits that fill the client's window", async () 
 });
 
 test("a call finds its own lock after an unknown outcome", async () => {
-  await using user = await newUser({ retryBudgetMs: 0 }, new DirectWire());
+  await using user = await newUser({ retryBudgetMs: 0 });
   user.wire.unanswered.add("DirectPrewrite").add("Prewrite");
   user.wire.before = () => {
     if (user.wire.sent("Scan") > 1) user.wire.unanswered.clear();
@@ -299,7 +300,7 @@ test("a call finds its own lock after an unknown outcome", async () => {
 });
 
 test("a call that has given up is not made the holder by its late request", async () => {
-  await using user = await newUser({}, new DirectWire());
+  await using user = await newUser();
   const stopping = new AbortController();
   user.wire.lost.add("DirectPrewrite");
   let resume = (): void => {};

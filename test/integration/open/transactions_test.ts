@@ -15,10 +15,10 @@ test.after(() => db.close());
 
 const CONFLICT = /^KV:Storage:WriteConflict/;
 
-/** Returns how a pessimistic write of "m" ends, after a read and then a change by somebody else. */
+/** Returns how a pessimistic write of "m" ends under snapshot isolation, after a read and then a change by another. */
 async function written(read: Call, change: Call, write: Call, options = {}): Promise<string> {
   await db.batchPut(["a", "m", "z"].map((key) => ({ key, value: "1" })));
-  const txn = await db.begin({ pessimistic: true, ...options });
+  const txn = await db.begin({ isolation: "snapshot", pessimistic: true, ...options });
   await read(txn);
   await db.transaction(change, { pessimistic: true });
   const end = await rejection(write(txn));

@@ -73,7 +73,7 @@ async function openAccess(cluster: Cluster, prng: Prng): Promise<Access> {
     lastFailure: undefined,
     begin: async ({ isPessimistic, useAsyncCommit, useOnePc }) => {
       const choice = { asyncCommit: useAsyncCommit, onePc: useOnePc };
-      const txn = await client.begin({ pessimistic: isPessimistic, ...choice });
+      const txn = await client.begin({ isolation: "snapshot", pessimistic: isPessimistic, ...choice });
       return new NotedTxn(txn, prng, (error) => {
         access.lastFailure = error;
       });

@@ -91,7 +91,8 @@ test("clients that die between the phases leave nothing half done", () =>
     const prng = testPrng(11);
     // The first Commit of two phases is that of the primary key, so its loss leaves the outcome open.
     const deaths = [
-      ...MODES.map((mode) => ({ mode, atCommit: 3 })),
+      // All Regions are on one store, so a commit in one phase would never send a Commit.
+      ...MODES.filter(({ onePc }) => !onePc).map((mode) => ({ mode, atCommit: 3 })),
       { mode: { onePc: false, asyncCommit: false }, atCommit: 1 },
     ];
     const disturb = async (): Promise<void> => {

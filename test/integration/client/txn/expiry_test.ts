@@ -136,9 +136,9 @@ function suiteOf(mode: "V1" | "V2") {
       }));
   }
 
-  test("a transaction keeps its snapshot, its locks read the present, and seconds count from its commit", () =>
+  test("snapshot isolation keeps its snapshot, its locks read the present, and seconds count from its commit", () =>
     run(async ({ connect }) => {
-      const client = await connect(config);
+      const client = await connect({ ...config, isolation: "snapshot" });
       await client.transaction(async (txn) => {
         for (const name of "abc") await txn.put(`slow/${name}`, "1", TTL);
       });

@@ -251,9 +251,9 @@ test("an optimistic commit and a pessimistic lock that wait for each other both 
     assert.equal(await read(client, "mixed/"), ["mixed/a=1", "mixed/b=1"]);
   }));
 
-test("a pessimistic transaction computes with the newest values", () =>
+test("a pessimistic transaction with snapshot isolation computes with the newest values", () =>
   run(async ({ connect }) => {
-    const client = await connect();
+    const client = await connect({ isolation: "snapshot" });
     await put(client, "newest/a", "newest/b");
     const txn = await client.begin({ pessimistic: true });
     assert.is(text(await txn.get("newest/a")), "old");

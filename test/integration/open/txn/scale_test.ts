@@ -24,6 +24,7 @@ import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
 
+const SNAPSHOT = { isolation: "snapshot" } as const;
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
 const pairsOf = (keys: readonly string[], value: string) => keys.map((key) => ({ key, value }));
 
@@ -72,7 +73,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     for (const [i, { id }] of (await cluster.regions()).entries()) await cluster.transferLeader(id, i % stores);
   });
 
-  for (const options of [{}, { pessimistic: true }, { isolation: "serializable" }] as const) {
+  for (const options of [{}, { pessimistic: true }, SNAPSHOT, { ...SNAPSHOT, pessimistic: true }]) {
     const how = JSON.stringify(options);
 
     test(`${how}: 32 callers on hot keys take turns`, async () => {
@@ -147,7 +148,8 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
       assert.is((await db.checksum({ prefix: "s/" })).checksum, checksum);
       for (const limit of [1, 1024, 3000, 9999])
         assert.is(await db.count({ prefix: "s/", limit }), Math.min(limit, 5000));
-      const txn = await db.begin();
+      // A serializable count with a limit needs the keys, to know which part of the range it has read.
+      const txn = await db.begin(SNAPSHOT);
       await txn.batchDelete(["s/1", "s/4999", "s/none"]);
       await txn.batchPut(pairsOf(["s/2", "s/new"], "own"));
       for (const limit of [2, 4998, 4999, 5000])
