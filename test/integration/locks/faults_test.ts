@@ -323,7 +323,7 @@ test("connect() has locks where it has transactions, and stores without expiry a
   await using raw = await connect(started.cluster.pdEndpoints, OPTIONS);
   await raw.get("k");
   assert.match(await rejection(raw.lock("connect")), "ApiVersionNotMatched");
-  await using user = await newUser();
+  await using user = await newUser({}, new Wire());
   user.wire.answer("Get", (response) => void Object.assign(response, { keepsExpiry: false }));
   assert.match(await rejection(user.locks.acquire("tikv", {})), /Refused: lock\(\) needs/);
 });

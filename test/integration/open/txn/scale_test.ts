@@ -51,7 +51,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
       error: quiet,
       warn: (...line: unknown[]) => warnings.push(JSON.stringify(line)),
     };
-    const [target, options] = [`rutile://${cluster.pdEndpoints}`, { ...PATIENT, log: logger }];
+    const [target, options] = [`rutile://${cluster.pdEndpoints}`, { ...PATIENT, lockWaitMs: Infinity, log: logger }];
     const held = await openWithHeldLeases(target, options);
     [db, leases] = [held.db.text, held.leases];
     clients = [db, ...(await Promise.all(times(3, async () => (await open(target, options)).text)))];
