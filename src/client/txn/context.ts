@@ -24,7 +24,7 @@ import { KeyPlaces } from "./order/places.js";
 import { UndeterminedWrites } from "./order/undetermined.js";
 import { CallWindow } from "./order/window.js";
 
-const KEYS_LIMIT: ChunkLimit<Keyed> = {
+export const KEYS_LIMIT: ChunkLimit<Keyed> = {
   itemsMax: Number.POSITIVE_INFINITY,
   bytesMax: TXN_BATCH_BYTES_MAX,
   sizeOf: ({ key }) => key.length,

@@ -32,7 +32,9 @@ export const CLIENT_BUGS: readonly Bug[] = [
     name: "refusal_settles_earlier_attempt",
     what: "a commit whose repeat is refused counts as failed, although its first request may still arrive",
     file: "src/client/txn/commit/two_phase.ts",
-    edits: [{ find: "if (mayCommit(outcomes))", replace: "if (mayCommit(outcomes) && !prewriter.isRefused)" }],
+    edits: [
+      { find: "mayCommit(outcomes) ?", replace: 'mayCommit(outcomes) && !error.code.startsWith("KV:Storage:") ?' },
+    ],
     workload: "single",
   },
   {

@@ -16,22 +16,33 @@ import {
   writeDirect,
 } from "../direct/calls.js";
 import { prewriteBytes, withContext } from "../direct/prewrite_bytes.js";
-import { type StorePart, shareOf, storeParts } from "../direct/routes.js";
-import { type CommitMutation, fitsAsyncCommit } from "./plan.js";
+import { hasDirectCalls, loadRoutes, type StorePart, shareOf, storeParts } from "../direct/routes.js";
+import { type CommitMutation, fitsAsyncCommit, lockedKeysOf } from "./plan.js";
 import { type CommitInput, type DirectPrewrite, prewriteTtlMs } from "./prewrite.js";
 
-/**
- * Sends a one-phase commit if possible, otherwise the prewrites of an async commit. Returns undefined if it sends
- * nothing.
- */
+/** Sends a one-phase commit if possible, otherwise the prewrites of an async commit. Returns the calls that it made. */
 export function prewriteByStore(
   input: CommitInput,
   context: TxnClientContext,
   op: Backoffer,
-): Promise<DirectPrewrite[]> | undefined {
-  const { expectedLocks, modes, mutations, serialCheck, startTs } = input;
+): Promise<readonly DirectPrewrite[]> {
+  const { expectedLocks, modes, mutations } = input;
   // Direct calls do not carry the expected for_update_ts of each lock.
-  if (expectedLocks !== undefined) return undefined;
+  if (expectedLocks !== undefined || !hasDirectCalls(context) || !(modes.onePc || modes.async))
+    return Promise.resolve([]);
+  // They use only cached routes. Two phases would have to load the missing ones too, so try again with them.
+  return (
+    prewriteOnCachedRoutes(input, context, op) ??
+    loadRoutes(context, mutations, op).then(() => prewriteOnCachedRoutes(input, context, op) ?? [])
+  );
+}
+
+function prewriteOnCachedRoutes(
+  input: CommitInput,
+  context: TxnClientContext,
+  op: Backoffer,
+): Promise<DirectPrewrite[]> | undefined {
+  const { modes, mutations, serialCheck, startTs } = input;
   let write = modes.onePc ? directWrite(context, mutations, input) : undefined;
   if (write !== undefined && serialCheck?.hasReads) write = checkedWrite(context, write, serialCheck.forStore());
   if (write === undefined) return modes.async ? prewriteAsync(input, context, op) : undefined;
@@ -82,25 +93,20 @@ function prewriteAsync(
   return sendAll();
 }
 
-/** Commits the locks of a committed transaction. Returns the mutations whose locks may remain. */
+/** Commits the locks of a committed transaction. Returns the keys whose locks may remain. */
 export async function commitByStore(
   mutations: readonly CommitMutation[],
   bodyOf: (keys: Uint8Array[]) => kvrpcpb.ICommitRequest,
   context: TxnClientContext,
   op: Backoffer,
-): Promise<readonly CommitMutation[]> {
-  const parts = fitsAsyncCommit(mutations)
-    ? storeParts(
-        context,
-        mutations.map(({ key }) => key),
-      )
-    : undefined;
-  const send = async (part: StorePart): Promise<readonly CommitMutation[]> => {
-    const share = shareOf(part, mutations);
-    const keys = share.map(({ key }) => key);
+): Promise<Uint8Array[]> {
+  const all = lockedKeysOf(mutations);
+  const parts = fitsAsyncCommit(mutations) ? storeParts(context, all) : undefined;
+  const send = async (part: StorePart): Promise<Uint8Array[]> => {
+    const keys = [...shareOf(part, all)];
     const request = withContext(part.route, kvrpcpb.CommitRequest.encode(bodyOf(keys)).finish());
     const reply = await context.parts.sender.sendDirect(part.route, DIRECT.commit, request, keys[0] as Uint8Array, op);
-    return reply.ok && writeResponseOf(reply.value).outcome.kind === "written" ? [] : share;
+    return reply.ok && writeResponseOf(reply.value).outcome.kind === "written" ? [] : keys;
   };
-  return parts === undefined ? mutations : (await Promise.all(parts.map(send))).flat();
+  return parts === undefined ? all : (await Promise.all(parts.map(send))).flat();
 }

@@ -69,6 +69,10 @@ export function leavesLock({ op }: CommitMutation): boolean {
   return op !== Op.CheckNotExists;
 }
 
+export function lockedKeysOf(mutations: readonly CommitMutation[]): Uint8Array[] {
+  return mutations.filter(leavesLock).map(({ key }) => key);
+}
+
 /**
  * Returns the primary, whose lock decides the transaction: the first key that is changed, else the
  * first that is locked. If keys are only checked, nothing is committed and any key will do.

@@ -12,8 +12,8 @@ import type { CachedRegion } from "../../region/cache.js";
 import { type ChunkLimit, sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
+import { mutationProto } from "../direct/prewrite_bytes.js";
 import { WriteConflictError } from "../errors.js";
-import { expiresTsOf } from "../expiry.js";
 import type { SerialCheck } from "../isolation/serial_check.js";
 import { locksOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
@@ -65,8 +65,7 @@ const LEVELS: Readonly<Record<AssertionLevelName, kvrpcpb.AssertionLevel>> = {
   strict: kvrpcpb.AssertionLevel.Strict,
 };
 
-/** Limits one Prewrite, Commit or BatchRollback. */
-export const MUTATION_LIMIT: ChunkLimit<CommitMutation> = {
+const MUTATION_LIMIT: ChunkLimit<CommitMutation> = {
   itemsMax: Number.POSITIVE_INFINITY,
   bytesMax: TXN_BATCH_BYTES_MAX,
   sizeOf: ({ key, value }) => key.length + value.length,
@@ -79,7 +78,6 @@ export class PrewritePhase {
   readonly #origin: ExpiryOrigin;
   readonly #mayBeLocked = new Set<CommitMutation>();
   #isRetry = false;
-  #isRefused = false;
 
   constructor(input: CommitInput, context: TxnClientContext, resolver: LockResolver) {
     this.#input = input;
@@ -91,14 +89,6 @@ export class PrewritePhase {
   /** The mutations that are locked, or that a request without a response may lock, now or later. */
   get mayBeLocked(): ReadonlySet<CommitMutation> {
     return this.#mayBeLocked;
-  }
-
-  /**
-   * Whether a store has refused a Prewrite. That says nothing about an earlier request for the same keys, which may
-   * still arrive after the conflict is gone.
-   */
-  get isRefused(): boolean {
-    return this.#isRefused;
   }
 
   /**
@@ -189,7 +179,6 @@ export class PrewritePhase {
         this.#noteLocks(part);
         return response;
       }
-      this.#isRefused = true;
       await this.#resolveLocks(response.errors, op);
     }
   }
@@ -201,7 +190,7 @@ export class PrewritePhase {
     const isPushable = this.#input.serialCheck?.hasReads !== true;
     const least = isPushable ? (forUpdateTs > startTs ? forUpdateTs : startTs) + 1n : 0n;
     return {
-      mutations: part.map((mutation) => toProto(mutation, this.#origin.ts)),
+      mutations: part.map((mutation) => mutationProto(mutation, this.#origin.ts)),
       primaryLock: primary,
       startVersion: fromBigInt(startTs),
       lockTtl: prewriteTtlMs(this.#input, this.#context.options.managedTtlMs),
@@ -269,11 +258,4 @@ function constraintsOf(
     const ts = expected.get(mapKey(key));
     return ts === undefined ? [] : { index, expectedForUpdateTs: fromBigInt(ts) };
   });
-}
-
-function toProto({ assertion, expiry, key, op, value }: CommitMutation, nowTs: bigint): kvrpcpb.IMutation {
-  if (expiry === undefined) return { op, key, value, assertion };
-  const { Insert, InsertExpiring, PutExpiring } = kvrpcpb.Op;
-  const expiresTs = fromBigInt(expiresTsOf(expiry, nowTs));
-  return { op: op === Insert ? InsertExpiring : PutExpiring, key, value, assertion, expiresTs };
 }

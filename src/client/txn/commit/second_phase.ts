@@ -3,83 +3,69 @@
  * follow in the background. Source: client-go txnkv/transaction/commit.go.
  */
 
-import { assert, keyInRange } from "../../../base/index.js";
+import { keyInRange } from "../../../base/index.js";
 import { fromBigInt, kvrpcpb, toBigInt } from "../../../format/pb/index.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { CachedRegion } from "../../region/cache.js";
-import { cutChunks, sendChunks } from "../../region/chunks.js";
+import { cutChunks } from "../../region/chunks.js";
 import { type Attempts, RELOAD } from "../../region/request.js";
-import { freshAttempts, type TxnClientContext } from "../context.js";
+import { freshAttempts, KEYS_LIMIT, type TxnClientContext } from "../context.js";
 import { CommitUndeterminedError, TxnAbortedError } from "../errors.js";
 import { errorOf } from "../key_error.js";
 import { commitByStore } from "./by_store.js";
-import { type CommitMutation, leavesLock } from "./plan.js";
-import { type CommitInput, MUTATION_LIMIT, type PrewritePhase } from "./prewrite.js";
+import { leavesLock } from "./plan.js";
+import type { CommitInput, PrewritePhase } from "./prewrite.js";
 
 export class Committer {
   readonly #input: CommitInput;
   readonly #context: TxnClientContext;
+  readonly #locks: PrewritePhase;
   /** The least commit_ts that all locks allow. */
   readonly #leastTs: bigint;
-  /** Keys that were committed in the same request as the primary. */
-  readonly #withPrimary = new Set<Uint8Array>();
 
-  /** `minCommitTs` is the greatest min_commit_ts of the transaction's async locks, if it has any. */
-  constructor(input: CommitInput, context: TxnClientContext, minCommitTs = 0n) {
+  /** `minCommitTs` is the greatest min_commit_ts of the transaction's async locks, or 0n. */
+  constructor(input: CommitInput, context: TxnClientContext, locks: PrewritePhase, minCommitTs: bigint) {
     this.#leastTs = minCommitTs > input.forUpdateTs ? minCommitTs : input.forUpdateTs + 1n;
     this.#input = input;
     this.#context = context;
+    this.#locks = locks;
   }
 
   /**
-   * Commits the primary, and with it the transaction; returns commit_ts. Throws CommitUndetermined
-   * when the outcome is unknown; after any other error the transaction is not and never will be
-   * committed.
+   * Commits the primary, and with it the transaction; returns commit_ts. Throws CommitUndetermined when the outcome is
+   * unknown; after any other error the transaction is not and never will be committed.
    */
-  async commitPrimary(locks: PrewritePhase, op: Backoffer): Promise<bigint> {
+  async run(op: Backoffer): Promise<bigint> {
     const attempts = freshAttempts();
     try {
-      return await this.#commitPrimary(locks, attempts, op);
+      return await this.#commit(attempts, op);
     } catch (error) {
       if (attempts.isOpen) throw new CommitUndeterminedError(this.#input.startTs, error);
       throw error;
     }
   }
 
-  /** Commits the remaining keys of a committed transaction in the background. */
-  commitRest(commitTs: bigint): Promise<void> {
-    const rest = this.#input.mutations.filter(
-      (mutation) => leavesLock(mutation) && !this.#withPrimary.has(mutation.key),
-    );
-    if (rest.length === 0) return Promise.resolve();
-    return this.#context.background.run("commit secondaries", () => this.#commitSecondaries(rest, commitTs));
-  }
-
-  async #commitPrimary(locks: PrewritePhase, attempts: Attempts, op: Backoffer): Promise<bigint> {
+  async #commit(attempts: Attempts, op: Backoffer): Promise<bigint> {
     const { primary, startTs } = this.#input;
     const { locator, mode, sender } = this.#context.parts;
-    let commitTs = await this.#newCommitTs(locks, op);
+    let commitTs = await this.#newCommitTs(op);
     let pushedTs = 0n;
-    const isLate = (): boolean => locks.needsRenewal && pushedTs !== commitTs;
+    const isLate = (): boolean => this.#locks.needsRenewal && pushedTs !== commitTs;
     for (;;) {
       if (isLate()) {
         await this.#pushMinCommitTs(commitTs, op);
         pushedTs = commitTs;
         // A Commit without a response may have succeeded. Only a retry with the same commit_ts can tell, so keep it.
-        if (!attempts.isOpen) commitTs = await this.#newCommitTs(locks, op);
+        if (!attempts.isOpen) commitTs = await this.#newCommitTs(op);
       }
       const region = await locator.locate(primary, op);
       const keys = this.#primaryBatch(region);
-      assert(keys[0] === primary, "the first commit request carries the primary");
-      const body = this.#body(keys, commitTs, kvrpcpb.CommitRole.Primary);
+      const body = commitBody(this.#input, keys, commitTs, kvrpcpb.CommitRole.Primary);
       const bodyUnlessLate = () => (isLate() ? RELOAD : body);
       const response = await sender.send(region, "Commit", bodyUnlessLate, op, attempts);
       if (response === RELOAD) continue;
       const { error } = response;
-      if (error === null) {
-        for (const key of keys) this.#withPrimary.add(key);
-        return commitTs;
-      }
+      if (error === null) return commitRest(this.#input, commitTs, this.#context, new Set(keys));
       // Two kinds of refusal also settle earlier requests without a response: a lock that is gone never returns, and
       // min_commit_ts never decreases.
       if (error.commitTsExpired === null) {
@@ -90,7 +76,7 @@ export class Committer {
       attempts.isOpen = false;
       const least = toBigInt(error.commitTsExpired.minCommitTs);
       op.note(`commit_ts was pushed to ${least}`);
-      commitTs = await this.#newCommitTs(locks, op);
+      commitTs = await this.#newCommitTs(op);
     }
   }
 
@@ -105,8 +91,8 @@ export class Committer {
     await this.#context.parts.sender.sendTo(primary, "CheckTxnStatus", body, op);
   }
 
-  async #newCommitTs(locks: PrewritePhase, op: Backoffer): Promise<bigint> {
-    await locks.renew(op);
+  async #newCommitTs(op: Backoffer): Promise<bigint> {
+    await this.#locks.renew(op);
     let commitTs = await this.#context.timestamp(op);
     // A lock may lie above a timestamp that PD has not issued yet, because a reader made up its logical part. A commit
     // below the version under a pessimistic lock would be lost, and an async lock would refuse it for ever.
@@ -114,7 +100,7 @@ export class Committer {
       await op.wait("maxTsNotSynced", `PD has not reached the timestamp ${this.#leastTs} of a locked key`);
       commitTs = await this.#context.timestamp(op);
     }
-    await locks.checkReads(commitTs, op);
+    await this.#locks.checkReads(commitTs, op);
     return commitTs;
   }
 
@@ -125,36 +111,44 @@ export class Committer {
       (mutation) =>
         mutation.key !== primary && leavesLock(mutation) && keyInRange(mutation.key, region.startKey, region.endKey),
     );
-    const first = mutations.filter(({ key }) => key === primary);
-    const [batch = []] = cutChunks([...first, ...others], COMMIT_LIMIT);
+    const [batch = []] = cutChunks([{ key: primary }, ...others], KEYS_LIMIT);
     return batch.map(({ key }) => key);
-  }
-
-  async #commitSecondaries(rest: readonly CommitMutation[], commitTs: bigint): Promise<void> {
-    const { locator, mode, sender } = this.#context.parts;
-    const { concurrencyMax } = this.#context.options;
-    const deps = { locator, op: this.#context.backgroundOp(), concurrencyMax };
-    const bodyOf = (keys: Uint8Array[]) => this.#body(keys, commitTs, kvrpcpb.CommitRole.Secondary);
-    const left = await commitByStore(rest, bodyOf, this.#context, deps.op);
-    if (left.length === 0) return;
-    await sendChunks(left, COMMIT_LIMIT, deps, async (region, part, op) => {
-      const body = bodyOf(part.map(({ key }) => key));
-      const response = await sender.send(region, "Commit", body, op, freshAttempts());
-      if (response === RELOAD) return RELOAD;
-      if (response.error !== null) throw errorOf(response.error, this.#input.startTs, mode);
-      return response;
-    });
-  }
-
-  #body(keys: Uint8Array[], commitTs: bigint, commitRole: kvrpcpb.CommitRole): kvrpcpb.ICommitRequest {
-    return {
-      startVersion: fromBigInt(this.#input.startTs),
-      keys,
-      commitVersion: fromBigInt(commitTs),
-      commitRole,
-      primaryKey: this.#input.primary,
-    };
   }
 }
 
-const COMMIT_LIMIT = { ...MUTATION_LIMIT, sizeOf: ({ key }: CommitMutation) => key.length };
+/** Commits the locks of a committed transaction in the background, except those in `done`. Returns `commitTs`. */
+export async function commitRest(
+  input: CommitInput,
+  commitTs: bigint,
+  context: TxnClientContext,
+  done?: ReadonlySet<Uint8Array>,
+): Promise<bigint> {
+  const rest = input.mutations.filter((mutation) => leavesLock(mutation) && !done?.has(mutation.key));
+  if (rest.length === 0) return commitTs;
+  const { mode, sender } = context.parts;
+  const bodyOf = (keys: Uint8Array[]) => commitBody(input, keys, commitTs, kvrpcpb.CommitRole.Secondary);
+  await context.background.run("commit secondaries", async () => {
+    const op = context.backgroundOp();
+    await context.sendKeys(await commitByStore(rest, bodyOf, context, op), op, async (region, keys, partOp) => {
+      const response = await sender.send(region, "Commit", bodyOf(keys), partOp, freshAttempts());
+      if (response !== RELOAD && response.error !== null) throw errorOf(response.error, input.startTs, mode);
+      return response;
+    });
+  });
+  return commitTs;
+}
+
+function commitBody(
+  { primary, startTs }: CommitInput,
+  keys: Uint8Array[],
+  commitTs: bigint,
+  commitRole: kvrpcpb.CommitRole,
+): kvrpcpb.ICommitRequest {
+  return {
+    startVersion: fromBigInt(startTs),
+    keys,
+    commitVersion: fromBigInt(commitTs),
+    commitRole,
+    primaryKey: primary,
+  };
+}

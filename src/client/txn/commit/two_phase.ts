@@ -7,19 +7,17 @@ import { rethrowAssertion } from "../../../base/index.js";
 import { fromBigInt, kvrpcpb } from "../../../format/pb/index.js";
 import { UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
-import { sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import { hasDirectCalls, loadRoutes } from "../direct/routes.js";
-import { CommitUndeterminedError, GcTooEarlyError } from "../errors.js";
+import { CommitUndeterminedError } from "../errors.js";
 import { errorOf, isInUse, locksOf } from "../key_error.js";
-import { type FenceOutcome, fenceOwn } from "../lock/fence.js";
+import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
 import { prewriteByStore } from "./by_store.js";
-import { type CommitMutation, leavesLock, mayCommit, minCommitTsOf } from "./plan.js";
-import { type CommitInput, type DirectPrewrite, MUTATION_LIMIT, PrewritePhase } from "./prewrite.js";
-import { Committer } from "./second_phase.js";
+import { type CommitMutation, leavesLock, lockedKeysOf, mayCommit, minCommitTsOf } from "./plan.js";
+import { type CommitInput, type DirectPrewrite, PrewritePhase } from "./prewrite.js";
+import { Committer, commitRest } from "./second_phase.js";
 
 const HELD_POLL_MS = 50;
 
@@ -36,8 +34,8 @@ export async function commitTwoPhase(
 ): Promise<bigint | undefined> {
   // An earlier blind write of this client may still be in flight. If it arrived after this commit, it would overwrite
   // it.
-  if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input), "blind", op);
-  let sent = await prewriteDirectly(input, context, op);
+  if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input.mutations), "blind", op);
+  let sent = await prewriteByStore(input, context, op);
   // Another transaction's read is no conflict. If no next attempt would wait for its end, the commit does so itself,
   // provided that it has no locks, for which others could wait in turn.
   while (!input.mayRetry && input.forUpdateTs === 0n) {
@@ -46,29 +44,23 @@ export async function commitTwoPhase(
     op.note("the retry of another transaction reads a key of this commit");
     await resolver.forWrite(shared, op);
     await context.sleep(Math.min(HELD_POLL_MS, op.leftMs()), op);
-    sent = await prewriteDirectly(input, context, op);
+    sent = await prewriteByStore(input, context, op);
   }
   const [first] = sent;
   if (first?.isOnePc && first.outcome.kind === "written") return first.outcome.commitTs;
   if (first !== undefined && sent.every(({ outcome }) => outcome.kind === "written"))
-    return finish(input, minCommitTsOf(sent.map(({ outcome }) => outcome)), context);
+    return commitRest(input, minCommitTsOf(sent.map(({ outcome }) => outcome)), context);
   try {
     return await commitByRegion(input, sent, context, resolver, op);
   } catch (error) {
-    // Possibly only the caller's timeout has expired. Without cleanup, the locks would block others until their TTL
-    // ends.
-    if (error instanceof CommitUndeterminedError)
+    if (error instanceof CommitUndeterminedError) {
+      if (sent.length > 0) context.undetermined.add(input.startTs, lockedKeysOf(input.mutations), false);
+      // Possibly only the caller's timeout has expired. Without cleanup, the locks would block others until their TTL
+      // ends.
       await context.background.run("end a commit", () => decide(input, context));
+    }
     throw error;
   }
-}
-
-function prewriteDirectly(
-  input: CommitInput,
-  context: TxnClientContext,
-  op: Backoffer,
-): Promise<readonly DirectPrewrite[]> {
-  return prewriteByStore(input, context, op) ?? prewriteWithRoutes(input, context, op);
 }
 
 /**
@@ -84,17 +76,6 @@ function readersInWay(
   const shared = errors.filter(({ locked }) => locked?.sharedLockInfos?.length);
   if (errors.length === 0 || shared.length + errors.filter(isInUse).length < sent.length) return undefined;
   return locksOf(shared, startTs, context.parts.mode);
-}
-
-/** Direct calls use only cached routes. Two phases would have to load the missing ones too, so try again with them. */
-async function prewriteWithRoutes(
-  input: CommitInput,
-  context: TxnClientContext,
-  op: Backoffer,
-): Promise<readonly DirectPrewrite[]> {
-  if (!hasDirectCalls(context) || !(input.modes.onePc || input.modes.async)) return [];
-  await loadRoutes(context, input.mutations, op);
-  return prewriteByStore(input, context, op) ?? [];
 }
 
 /**
@@ -115,18 +96,14 @@ async function commitByRegion(
 ): Promise<bigint | undefined> {
   const outcomes = sent.map(({ outcome }) => outcome);
   const prewriter = new PrewritePhase(input, context, resolver);
+  const settle = () => fenceOwn(input.startTs, lockedKeysOf(input.mutations), context, op);
   try {
     await prewriter.run(sent, op);
   } catch (error) {
-    if (mayCommit(outcomes)) {
-      // The outcome can be checked only if the stores respond, and if GC has not removed the records that show it.
-      if (!prewriter.isRefused || error instanceof GcTooEarlyError) {
-        context.undetermined.add(input.startTs, lockedKeysOf(input), false);
-        throw new CommitUndeterminedError(input.startTs, error);
-      }
-      const fate = await settle(input, context, op);
-      if (fate.kind === "committed") return finish(input, fate.commitTs, context);
-    }
+    rethrowAssertion(error);
+    // A refused Prewrite says nothing about a direct call, which may still arrive after the conflict is gone.
+    const fate = mayCommit(outcomes) ? await settle() : undefined;
+    if (fate?.kind === "committed") return commitRest(input, fate.commitTs, context);
     // A client that meets one of our locks checks the primary, and waits as long as the primary has neither a lock nor
     // a record. So the primary is rolled back even if it was never locked.
     const { mayBeLocked } = prewriter;
@@ -135,56 +112,30 @@ async function commitByRegion(
     throw error;
   }
   if (!input.mutations.some(leavesLock)) return undefined;
-  const fate = outcomes.some(({ kind }) => kind === "unknown") ? await settle(input, context, op) : undefined;
-  if (fate?.kind === "committed") return finish(input, fate.commitTs, context);
+  const fate = outcomes.some(({ kind }) => kind === "unknown") ? await settle() : undefined;
+  if (fate?.kind === "committed") return commitRest(input, fate.commitTs, context);
   const minCommitTs = fate?.kind === "prewritten" ? fate.minCommitTs : minCommitTsOf(outcomes);
-  const committer = new Committer(input, context, minCommitTs);
   try {
-    const commitTs = await committer.commitPrimary(prewriter, op);
-    await committer.commitRest(commitTs);
-    return commitTs;
+    return await new Committer(input, context, prewriter, minCommitTs).run(op);
   } catch (error) {
     if (!(error instanceof CommitUndeterminedError)) await undo(input, input.mutations, context);
     throw error;
   }
 }
 
-function lockedKeysOf({ mutations }: CommitInput): Uint8Array[] {
-  return mutations.filter(leavesLock).map(({ key }) => key);
-}
-
-/**
- * Finds out whether direct calls without a response have committed the transaction. If not, they never will. Throws
- * CommitUndetermined.
- */
-function settle(input: CommitInput, context: TxnClientContext, op: Backoffer): Promise<FenceOutcome> {
-  const keys = lockedKeysOf(input);
-  return fenceOwn(input.startTs, keys, context, op).catch((error: unknown) => {
-    context.undetermined.add(input.startTs, keys, false);
-    throw error;
-  });
-}
-
-/** Commits the locks of a transaction that is committed at `commitTs`, in the background. Returns `commitTs`. */
-async function finish(input: CommitInput, commitTs: bigint, context: TxnClientContext): Promise<bigint> {
-  await new Committer(input, context).commitRest(commitTs);
-  return commitTs;
-}
-
 /** Commits or rolls back a transaction whose outcome is unknown, as another client would after its locks expired. */
 async function decide(input: CommitInput, context: TxnClientContext): Promise<void> {
-  const [keys, op] = [lockedKeysOf(input), context.backgroundOp()];
+  const [keys, op] = [lockedKeysOf(input.mutations), context.backgroundOp()];
   let outcome = await fenceOwn(input.startTs, keys, context, op);
   if (outcome.kind === "prewritten") {
     // All keys are locked for two phases, and the Commit of the primary may be in flight. Only the primary can settle
     // that race, so it is rolled back alone. If the Commit has won, the store refuses the rollback, and the fence
     // returns commit_ts.
-    const primary = input.mutations.filter(({ key }) => key === input.primary);
-    await rollBack(input, primary, context).catch(rethrowAssertion);
+    await rollBack(input, [input.primary], context).catch(rethrowAssertion);
     outcome = await fenceOwn(input.startTs, keys, context, op);
   }
-  if (outcome.kind === "rolledBack") await rollBack(input, input.mutations.filter(leavesLock), context);
-  else if (outcome.kind === "committed") await finish(input, outcome.commitTs, context);
+  if (outcome.kind === "rolledBack") await rollBack(input, keys, context);
+  else if (outcome.kind === "committed") await commitRest(input, outcome.commitTs, context);
 }
 
 /** Rolls keys back; continues in the background if that takes longer than UNDO_WAIT_MS. */
@@ -193,24 +144,21 @@ async function undo(
   mutations: readonly CommitMutation[],
   context: TxnClientContext,
 ): Promise<void> {
-  const locks = mutations.filter(leavesLock);
+  const locks = lockedKeysOf(mutations);
   if (locks.length === 0) return;
   await context.background.runAwhile("roll back", UNDO_WAIT_MS, () => rollBack(input, locks, context));
 }
 
 async function rollBack(
   { startTs }: CommitInput,
-  locks: readonly CommitMutation[],
+  locks: readonly Uint8Array[],
   context: TxnClientContext,
 ): Promise<void> {
-  const { locator, mode, sender } = context.parts;
-  const { concurrencyMax } = context.options;
-  const deps = { locator, op: context.backgroundOp(), concurrencyMax };
-  await sendChunks<CommitMutation>(locks, MUTATION_LIMIT, deps, async (region, part, op) => {
-    const body = { startVersion: fromBigInt(startTs), keys: part.map(({ key }) => key) };
+  const { mode, sender } = context.parts;
+  await context.sendKeys(locks, context.backgroundOp(), async (region, keys, op) => {
+    const body = { startVersion: fromBigInt(startTs), keys };
     const response = await sender.send(region, "BatchRollback", body, op, freshAttempts());
-    if (response === RELOAD) return RELOAD;
-    if (response.error !== null) throw errorOf(response.error, startTs, mode);
+    if (response !== RELOAD && response.error !== null) throw errorOf(response.error, startTs, mode);
     return response;
   });
 }

@@ -121,16 +121,17 @@ function writePlain(writer: WireWriter, mutation: DirectMutation): void {
   writer.field(MUTATION_TAG.assertion, mutation.assertion ?? 0);
 }
 
-function expiringBytes({ assertion, expiry, key, op: plain, value }: DirectMutation): Uint8Array | undefined {
-  if (expiry === undefined) return undefined;
-  const op = plain === Op.Insert ? Op.InsertExpiring : Op.PutExpiring;
-  return kvrpcpb.Mutation.encode({
-    op,
-    key,
-    value,
-    assertion: assertion || null,
-    expiresTs: fromBigInt(expiresTsOf(expiry, 0n)),
-  }).finish();
+function expiringBytes(mutation: DirectMutation): Uint8Array | undefined {
+  return mutation.expiry && kvrpcpb.Mutation.encode(mutationProto(mutation, 0n)).finish();
+}
+
+/** An `afterSeconds` counts from `originTs`. */
+export function mutationProto(mutation: DirectMutation, originTs: bigint): kvrpcpb.IMutation {
+  const { expiry, key, op, value } = mutation;
+  const assertion = mutation.assertion || null;
+  if (expiry === undefined) return { op, key, value, assertion };
+  const expiresTs = fromBigInt(expiresTsOf(expiry, originTs));
+  return { op: op === Op.Insert ? Op.InsertExpiring : Op.PutExpiring, key, value, assertion, expiresTs };
 }
 
 /** Adds the context of a route to an encoded request of any of TiKV's methods. */

@@ -45,8 +45,8 @@ async function read(client: Client, prefix: string): Promise<string[]> {
 
 for (const [name, mode, commands] of [
   ["two phases", TWO_PHASE, ["Commit"]],
-  ["async commit", ASYNC, ["DirectPrewrite", "Prewrite"]],
-  ["1PC", ONE_PC, ["DirectPrewrite", "Prewrite"]],
+  ["async commit", ASYNC, ["DirectPrewrite", "Prewrite", "CheckSecondaryLocks"]],
+  ["1PC", ONE_PC, ["DirectPrewrite", "Prewrite", "CheckSecondaryLocks"]],
 ] as const) {
   if (mode !== TWO_PHASE && !HAS_LINK) continue;
   test(`${name}: an answer that is lost leaves the outcome open, and is not repeated`, () =>
