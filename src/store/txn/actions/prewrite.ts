@@ -50,7 +50,7 @@ export function prewriteKey(
   // Any other refusal of a repetition would say that the first attempt has not committed.
   if (!status.ok) return props.isRetryRequest && tooEarly ? err(tooEarly) : status;
   if (status.value.type === "duplicate") {
-    if (props.commitKind === "twoPc") renewExpiry(txn, mutation, status.value.lock);
+    if (props.commitKind === "twoPc" && !props.hasFallenBack) renewExpiry(txn, mutation, status.value.lock);
     // A key that is already locked cannot be committed in one phase.
     return ok(props.commitKind === "onePc" ? 0n : status.value.minCommitTs);
   }
@@ -63,7 +63,8 @@ export function prewriteKey(
 
 /**
  * Gives a lock the later expiry of a repeated prewrite, whose client has had to wait. An expiry only rises, so
- * an earlier request that arrives late changes nothing.
+ * an earlier request that arrives late changes nothing. But a late 1PC can have a later expiry, because a direct call
+ * counts from its arrival. Its client would not know of that renewal, so only a request for two phases renews.
  */
 function renewExpiry(txn: PrewriteTxn, { expiresTs = 0n, key }: Mutation, lock: Lock): void {
   if (lock.expiresTs !== 0n && expiresTs > lock.expiresTs) txn.mvcc.putLock(key, { ...lock, expiresTs });

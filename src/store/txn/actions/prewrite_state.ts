@@ -17,6 +17,8 @@ export interface PrewriteProps {
   /** See PrewriteRequest. */
   readonly readTs?: bigint | undefined;
   readonly commitKind: CommitKind;
+  /** Whether `commitKind` is "twoPc" although the request has asked for another. */
+  readonly hasFallenBack?: boolean;
   /** User key. */
   readonly primary: Uint8Array;
   readonly txnSize: bigint;

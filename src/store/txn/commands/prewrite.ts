@@ -176,7 +176,7 @@ class Prewriter {
 
   /** Falls back to two phases for all keys of the request, including those already prewritten. */
   private fallBack(): void {
-    this.props = { ...this.props, commitKind: "twoPc" };
+    this.props = { ...this.props, commitKind: "twoPc", hasFallenBack: true };
     this.secondaries = undefined;
     this.minCommitTs = 0n;
     this.txn.fallBack();

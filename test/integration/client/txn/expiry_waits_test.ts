@@ -50,6 +50,13 @@ async function originOf(client: Client, key: string): Promise<"before" | "after"
   return left > TTL.ttlSeconds - WAIT_SECONDS ? "after" : "before";
 }
 
+async function checkEqualExpiries(client: Client, prefix: string): Promise<void> {
+  const ends = [];
+  for await (const pair of scanWithExpiry(await client.snapshot(), { prefix: utf8(prefix) }, 8))
+    ends.push(pair.expiresTs);
+  assert.equal(ends, [ends[0], ends[0]], "both pairs end together");
+}
+
 function check(way: keyof typeof WAYS, regions: number, fault: Fault, origin = "after"): void {
   for (const pessimistic of [false, true]) {
     const prefix = `${way}, pessimistic ${pessimistic}, ${regions} regions, ${fault.join(" ")}`;
@@ -65,10 +72,7 @@ function check(way: keyof typeof WAYS, regions: number, fault: Fault, origin = "
         await txn.commit();
         for (const deliver of wire.late) await deliver();
         assert.is(await originOf(other, `${prefix}/a`), origin);
-        const ends = [];
-        for await (const pair of scanWithExpiry(await other.snapshot(), { prefix: utf8(prefix) }, 8))
-          ends.push(pair.expiresTs);
-        assert.equal(ends, [ends[0], ends[0]], "both pairs end together");
+        await checkEqualExpiries(other, prefix);
       }));
   }
 }
@@ -77,6 +81,23 @@ if (HAS_LINK) {
   check("1PC", 1, ["DirectPrewrite", "lost"]);
   check("1PC", 1, ["DirectPrewrite", "slow"]);
   check("1PC", 2, ["DirectPrewrite", "lost"]);
+  test("a commit in one phase that arrives between two phases renews no expiry", () =>
+    run(async ({ connect }) => {
+      const wire = new DirectWire();
+      const [client, other] = [await connect({}, wire), await connect()];
+      wire.lost.add("DirectPrewrite");
+      wire.before = async (command) => {
+        if (command !== "Commit") return;
+        await passSeconds(clock, other, 1);
+        await wire.late.pop()?.();
+      };
+      await client.transaction(async (txn) => {
+        await txn.put("between/a", "v", TTL);
+        await txn.put("between/b", "v", TTL);
+      });
+      assert.equal(wire.late, []);
+      await checkEqualExpiries(other, "between/");
+    }));
 }
 check("2PC", 1, ["Prewrite", "slow"]);
 check("2PC", 2, ["Prewrite", "lost"]);
