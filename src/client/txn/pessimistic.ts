@@ -71,6 +71,12 @@ interface Call {
   read?: Part;
   /** Whether a direct call got neither a response nor an error from its store. */
   isUnanswered?: boolean;
+  /** How long it may wait for one holder while its transaction has other locks. */
+  readonly leaseMs: number;
+  /** When it first met one of `liveTxns`, measured by `elapsedMs`. */
+  metMs: number;
+  /** Set if it has stopped at this key because `leaseMs` was over. */
+  awaited?: Uint8Array;
 }
 
 /** The response to one request. */
@@ -211,21 +217,49 @@ export class PessimisticLocks {
    * `request.keys` that are in `shared` get shared locks where a store offers them, and otherwise none. Returns the
    * response to a direct read of `reads` at that timestamp, if a store has given one. Throws TxnAborted if a
    * direct call gets no response. After an error, call `release`.
+   *
+   * The holder of a later key may be waiting for an earlier one, where no detector sees it. So if one holder blocks the
+   * call for `request.leaseMs`, the call releases its locks and waits for that key alone. It then takes the other keys
+   * only if they are free, because a wait out of key order could deadlock. Otherwise it begins again with twice the
+   * lease. It keeps its start_ts, and so its position in every queue.
    */
   async lockBeforeReading(
-    request: LockRequest,
+    request: LockRequest & { readonly leaseMs: number },
     shared: readonly Uint8Array[],
     reads: readonly Uint8Array[],
     op: Backoffer,
   ): Promise<Part> {
     assert(this.#primary === undefined, "the snapshot follows the first locks");
     for (const key of shared) this.#shared.set(mapKey(key), key);
-    const call: Call = { ...this.#newCall(request), reads };
-    assert(!this.shares(call.primary), "a key that is shared is no transaction's primary");
-    await this.#lockAll(call, op);
-    this.#pending = [];
-    if (call.read === undefined) await this.renew(op);
-    return call.read;
+    const first = this.#newCall(request);
+    assert(!this.shares(first.primary), "a key that is shared is no transaction's primary");
+    const lock = async (keys: readonly Uint8Array[], leaseMs: number): Promise<Call> => {
+      const call: Call = { ...first, request: { ...request, keys }, leaseMs, reads };
+      await this.#lockAll(call, op);
+      this.#pending = [];
+      if (call.awaited !== undefined) await this.#giveBack(request.keys, op);
+      return call;
+    };
+    for (let { leaseMs } = request; ; leaseMs *= 2) {
+      let call = await lock(request.keys, leaseMs);
+      if (call.awaited !== undefined) {
+        await lock([call.awaited], Infinity);
+        call = await lock(request.keys, 0);
+      }
+      if (call.awaited !== undefined) continue;
+      if (call.read === undefined) await this.renew(op);
+      return call.read;
+    }
+  }
+
+  /** Releases all locks, which are on some of `keys`. Unlike after `unlock`, they can be taken again. */
+  async #giveBack(keys: readonly Uint8Array[], op: Backoffer): Promise<void> {
+    this.#retryPlace?.leave();
+    this.#stopHeartbeat();
+    await rollbackPessimistic(this.#context, keys, this.startTs, this.#forUpdateTs, op);
+    this.#locked.clear();
+    // A repetition of the release may arrive late, and must not remove the new locks.
+    await this.renew(op);
   }
 
   /**
@@ -291,6 +325,8 @@ export class PessimisticLocks {
       beganMs: this.elapsedMs(),
       storeWaitMs: STORE_WAIT_MS,
       liveTxns: [],
+      leaseMs: Infinity,
+      metMs: 0,
     };
   }
 
@@ -304,11 +340,12 @@ export class PessimisticLocks {
     const { primary, request, values } = call;
     this.#checkNotEnded();
     this.#pending = request.keys;
-    const name = mapKey(request.keys[0] as Uint8Array);
+    const first = request.keys[0] as Uint8Array;
+    const name = mapKey(first);
     const early = request.ahead && this.#ahead.get(name);
     if (early === undefined) {
       // Nobody waits for a transaction that holds no lock, so its wait cannot be part of a deadlock.
-      this.#place = this.#heartbeat === undefined ? this.#context.locking.enter(primary) : undefined;
+      this.#place = this.#heartbeat === undefined ? this.#context.locking.enter(first) : undefined;
       try {
         await this.#lockInOrder(call, op);
       } finally {
@@ -332,7 +369,7 @@ export class PessimisticLocks {
     const own = new Set(request.keys.map(mapKey));
     const isAhead = (key: Uint8Array): boolean => !own.has(mapKey(key));
     const ahead = request.ahead?.filter((key) => isAhead(key) && !this.has(key) && !this.shares(key)) ?? [];
-    for (let left = [...request.keys, ...ahead]; left.length > ahead.length; ) {
+    for (let left = [...request.keys, ...ahead]; left.length > ahead.length && !call.awaited; ) {
       const sentMs = this.elapsedMs();
       let step = await this.#sendDirect(call, left, op);
       // Under this start_ts, only requests by Region are safe now (see `expected`), and a distant client never wins
@@ -486,7 +523,12 @@ export class PessimisticLocks {
   }
 
   #waitMs(call: Call, op: Backoffer): number {
-    return Math.min(this.#leftMs(call), op.leftMs(), call.storeWaitMs);
+    return Math.min(this.#leftMs(call), op.leftMs(), call.storeWaitMs, this.#leaseMs(call));
+  }
+
+  /** Nobody waits for a transaction that holds no lock, so it needs no lease. */
+  #leaseMs({ leaseMs }: Call): number {
+    return this.#heartbeat === undefined ? Infinity : leaseMs;
   }
 
   #body(
@@ -544,6 +586,11 @@ export class PessimisticLocks {
     if (this.#leftMs(call) <= 0) {
       const waitedMs = this.elapsedMs() - call.beganMs;
       throw new LockTimeoutError(mode.fromWire(first.key), first.startTs, waitedMs);
+    }
+    if (!call.liveTxns.some((ts) => last.liveTxns.includes(ts))) call.metMs = this.elapsedMs();
+    if (this.elapsedMs() - call.metMs >= this.#leaseMs(call)) {
+      call.awaited = first.key;
+      return;
     }
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
     // A request that waited in the store's queue is sent again at once, because the store wakes it when the lock is

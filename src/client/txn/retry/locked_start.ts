@@ -33,6 +33,8 @@ export interface WantedLocks {
   readonly isPessimistic: boolean;
   /** The longest wait for each lock. `op` bounds the total. */
   readonly waitMs: number;
+  /** How long it keeps its first locks while one holder blocks a later key. The default is no limit. */
+  readonly leaseMs?: number;
   /** How long the locks must live without a heartbeat, if that is longer than usual. At most managedTtlMs counts. */
   readonly ttlMinMs?: number;
   /** Whether the attempt first queues in the client, behind other retries with the same primary key. */
@@ -95,7 +97,16 @@ function explained(error: ClientError, first: Uint8Array, count: number, { parts
 async function attempt(
   primary: Uint8Array,
   all: readonly Uint8Array[],
-  { held, isPessimistic, queuesHere, reads: likelyReads, shared, ttlMinMs = 0, waitMs }: WantedLocks,
+  {
+    held,
+    isPessimistic,
+    leaseMs = Infinity,
+    queuesHere,
+    reads: likelyReads,
+    shared,
+    ttlMinMs = 0,
+    waitMs,
+  }: WantedLocks,
   { context, op, resolver }: { context: TxnClientContext; resolver: LockResolver; op: Backoffer },
 ): Promise<LockedStart> {
   const { managedTtlMs } = context.options;
@@ -107,7 +118,7 @@ async function attempt(
     if (queuesHere) await locks.queueAsRetry(primary, op);
     const reads = readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
-    const read = await locks.lockBeforeReading({ keys, waitMs }, sharedKeys, reads, op);
+    const read = await locks.lockBeforeReading({ keys, leaseMs, waitMs }, sharedKeys, reads, op);
     if (held === undefined || !(await locks.hold(held.ranges, held.holdMs, op)))
       return { locks, known: read && knownValues(reads, read) };
     await context.sleep(Math.min(held.drainMs, op.leftMs() / 2), op);

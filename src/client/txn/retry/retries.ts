@@ -187,6 +187,7 @@ export class Retries {
         exclusive,
         shared,
         held: ranges.length === 0 ? undefined : { ranges, drainMs, holdMs: Math.min(drainMs + this.#leaseMs, delayMs) },
+        leaseMs: this.#leaseMs,
         reads,
         isPessimistic,
         waitMs,
