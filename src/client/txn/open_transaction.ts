@@ -92,8 +92,8 @@ export class OpenTransaction {
   readonly #locks: PessimisticLocks | undefined;
   /** Only for a pessimistic transaction. */
   readonly #locked: LockedKeys | undefined;
-  /** Set once endLease() has begun to release the locks. */
-  #unlocking: Promise<void> | undefined;
+  /** Whether endLease() has begun to release the locks. */
+  #hasUnlocked = false;
   #leaseError: WriteConflictError | undefined;
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
@@ -204,7 +204,8 @@ export class OpenTransaction {
       const key = this.#context.parts.mode.fromWire(locks.primary as Uint8Array);
       this.#leaseError = new WriteConflictError(key, 0n, 0n, "the retry has outlasted the lease of its locks");
     }
-    this.#unlocking = locks.unlock();
+    this.#hasUnlocked = true;
+    void locks.unlock();
   }
 
   /** The commit will throw anyway, so the locks need not stay until a function that ignores the signal returns. */
@@ -389,10 +390,8 @@ export class OpenTransaction {
       if (this.#changes.size > 0 || this.#atCommit) await this.#completeWrites(op);
       const advanceLocks = this.hasLockedInAdvance && !this.#own.isEmpty ? this.#locks : undefined;
       if (advanceLocks && this.#leaseError) throw this.#leaseError;
-      // The prewrite would conflict with a shared lock of its own transaction.
-      if (this.#unlocking !== undefined) await this.#unlocking;
       // While other locks name the primary, it is part of the commit even if this attempt has not written it.
-      if (advanceLocks && this.#unlocking === undefined) this.#own.lock(advanceLocks.primary as Uint8Array);
+      if (advanceLocks && !this.#hasUnlocked) this.#own.lock(advanceLocks.primary as Uint8Array);
       const inserted = advanceLocks && !this.isPessimistic ? await reconcileLocks(advanceLocks, this.#own, op) : [];
       const absent = [...inserted, ...this.#own.keepLocksOfUndoneInserts()];
       if (absent.length > 0) await this.#checkAbsent(absent, op);

@@ -308,10 +308,13 @@ export class PessimisticLocks {
     const pending = this.#pending.filter((key) => !this.shares(key));
     const keys = [...this.#locked.values(), ...this.#shared.values(), ...pending, ...this.#dropAhead()];
     this.#locked.clear();
-    this.#shared.clear();
     this.#pending = [];
     if (keys.length === 0) return;
-    await this.#context.background.runAwhile("release locks", UNDO_WAIT_MS, () => this.#rollBack(keys, TS_MAX));
+    await this.#context.background.runAwhile("release locks", UNDO_WAIT_MS, async () => {
+      await this.#rollBack(keys, TS_MAX);
+      // Not before: a store refuses a prewrite over a shared lock of its own transaction, so `unshare` must know them.
+      this.#shared.clear();
+    });
   }
 
   #newCall(request: LockRequest): Call {
