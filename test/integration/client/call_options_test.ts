@@ -17,6 +17,8 @@ import { startTxnCluster } from "../../support/txn/cluster.js";
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let client: Client;
 let opened: Client;
+/** Has snapshot isolation, because work() changes a key that it reads. */
+let unchecked: Client;
 
 setUp(test, async () => {
   const config = { "storage.api-version": 2, "storage.enable-ttl": true };
@@ -24,9 +26,10 @@ setUp(test, async () => {
   const { pdEndpoints } = started.cluster;
   client = await connect(pdEndpoints, PATIENT);
   opened = await openKeys(pdEndpoints, PATIENT);
+  unchecked = await connect(pdEndpoints, { ...PATIENT, isolation: "snapshot" });
 });
 test.after(async () => {
-  await Promise.all([client.close(), opened.close()]);
+  await Promise.all([client.close(), opened.close(), unchecked.close()]);
   await started.stop();
 });
 
@@ -296,7 +299,7 @@ const SURFACES: Record<string, Surface> = {
 for (const view of VIEWS) {
   const open = (): object => viewOf(client, view);
   SURFACES[`raw pairs as ${view}`] = { rows: TABLE.raw, isRaw: true, open };
-  SURFACES[`transactions as ${view}`] = { rows: TABLE.begins, isRaw: false, open };
+  SURFACES[`transactions as ${view}`] = { rows: TABLE.begins, isRaw: false, open: () => viewOf(unchecked, view) };
   SURFACES[`a transaction as ${view}`] = transactionOf(async () => viewOf(await client.begin(), view), false);
   SURFACES[`a snapshot as ${view}`] = {
     rows: TABLE.reads,
