@@ -25,6 +25,9 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     backup_drops_raw_keys: "API V1: raw keys that look like versions stay",
     backup_keeps_temporary_config: "PD: what lasts comes back",
   }),
+  ...inFile("integration/client/txn/late", {
+    refusal_settles_earlier_attempt: "a prewrite that arrives just before the fence is the commit",
+  }),
   ...inFile("integration/client/txn/mixed_locks", {
     second_phase_without_fence: "a reader has committed the async locks",
   }),

@@ -32,9 +32,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
     name: "refusal_settles_earlier_attempt",
     what: "a commit whose repeat is refused counts as failed, although its first request may still arrive",
     file: "src/client/txn/commit/two_phase.ts",
-    edits: [
-      { find: "mayCommit(outcomes) ?", replace: 'mayCommit(outcomes) && !error.code.startsWith("KV:Storage:") ?' },
-    ],
+    edits: [{ find: "mayCommit(outcomes) ?", replace: "mayCommit(outcomes) && !/Storage|Refused/.test(error.code) ?" }],
     workload: "single",
   },
   {
