@@ -366,8 +366,12 @@ export const ERROR_CODES = {
     remedy: "Stop the work that the lock protects, and acquire the lock again.",
   },
   "RUTILE:Client:NotANumber": {
-    cause: "A value that was to be incremented is not an integer, or the sum is too large.",
-    remedy: "Use another key, or put a number of decimal digits within ±9,007,199,254,740,991.",
+    cause: "The key of an increment or an add holds no integer, or the sum is too large.",
+    remedy: "Use another key, or put an integer there. For a sum beyond ±9,007,199,254,740,991, add a bigint.",
+  },
+  "RUTILE:Client:OutOfBounds": {
+    cause: "An increment or an add would take its sum below min or above max. Nothing was written.",
+    remedy: "Add another amount, or try again when the value has changed.",
   },
   "RUTILE:Client:InvalidArgument": {
     cause: "An argument or option has the wrong type, is out of range, is misspelt, or does not apply to the call.",

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { EMPTY_BYTES, equalBytes, errorMessage, invalidValueText, rethrowAssertion } from "../base/index.js";
-import { decodeArrayKey, type KeyPart, quoteKey } from "../format/codec/index.js";
+import { decodeArrayKey, decodeCounter, isMarked, type KeyPart, quoteKey } from "../format/codec/index.js";
 import { BYTES_EXPECTED, isBytes, type ScanCall, toBytes } from "./arguments.js";
 import { ClientError, invalidArgument, type UserKey, userKeyOf } from "./errors.js";
 import { jsonText } from "./json_text.js";
@@ -19,7 +19,7 @@ import {
   writeRecord,
 } from "./records/recognize.js";
 import type { BytesLike, KvPair, OwnBytes } from "./types.js";
-import { isMarked, isUndefined } from "./values/layout.js";
+import { isUndefined } from "./values/layout.js";
 import { readValue } from "./values/read.js";
 import { valueText } from "./values/text.js";
 import { writeValue } from "./values/write.js";
@@ -85,6 +85,8 @@ export interface Coding<F extends Form> {
   readonly isSame: (stored: Uint8Array, given: Uint8Array) => boolean;
   /** Only in a view that can store undefined: returns whether `stored` decodes to undefined, like a missing key. */
   readonly isUndefined?: (stored: Uint8Array) => boolean;
+  /** Whether the view stores a bigint so that it reads as one. */
+  readonly hasBigints?: true;
 }
 
 /** A key or value is not in the format that the view expects. */
@@ -273,12 +275,17 @@ function writerOf(write: Coding<Form>["bytes"], isSame: Coding<Form>["isSame"]):
 
 const writeJson: Coding<Form>["bytes"] = (what, given) => toBytes(what, jsonText(what, given));
 
+/** A counter that a number would round is a bigint. JSON.stringify() writes no such text. */
+function parseJson(bytes: Uint8Array): unknown {
+  const text = decodeText(bytes);
+  const value: unknown = JSON.parse(text);
+  if (typeof value !== "number" || Number.isSafeInteger(value) || String(value) === text) return value;
+  return decodeCounter(bytes) ?? value;
+}
+
 export const JSON_TEXT: Coding<JsonForm> = {
   key: textKey,
-  value: readerOf(
-    (bytes) => JSON.parse(decodeText(bytes)),
-    () => "JSON",
-  ),
+  value: readerOf(parseJson, () => "JSON"),
   noValue: undefined,
   bytes: writeJson,
   stored: writerOf(writeJson, isSameJson),
@@ -307,4 +314,5 @@ export const VALUES: Coding<ValuesForm> = {
     isLockKey(userPart(wireKey, mode)) ? writeJson(what, given) : storeValue(what, given, wireKey, mode),
   isSame: isSameValue,
   isUndefined,
+  hasBigints: true,
 };

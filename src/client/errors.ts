@@ -153,3 +153,16 @@ export function refusal(command: string, text: string): ClientError {
 export function closedError(): ClientError {
   return new ClientError("RUTILE:Client:Closed", "the client was closed");
 }
+
+/** An error about a key. */
+export class KeyedError extends ClientError {
+  readonly key: Uint8Array;
+  /** The same key as an array or a string, if it represents one. */
+  readonly userKey: UserKey;
+
+  constructor(code: ErrorCode, key: Uint8Array, message: string) {
+    super(code, `key ${quoteKey(key)}: ${message}`);
+    this.key = key;
+    this.userKey = userKeyOf(key);
+  }
+}

@@ -17,6 +17,7 @@ export type { ApiVersionName, ApiVersionOption } from "./options/client.js";
 export type { ConnectOptions, ConnectTarget } from "./options/connect.js";
 export type { AcquireOptions, Lock } from "./options/lock.js";
 export type { Batch } from "./pairs/batch.js";
+export { NotANumberError, OutOfBoundsError } from "./pairs/sums.js";
 export type {
   CasResult,
   DeletedRange,
@@ -46,6 +47,7 @@ export type {
   PutOptions,
   Scan,
   ScanOptions,
+  Sum,
 } from "./types.js";
 export type { WatchOptions } from "./watch/arguments.js";
 export { WatchTooOldError } from "./watch/errors.js";

@@ -53,5 +53,4 @@ export type { LockView } from "./txn/lock/view.js";
 export { KeyLatches, type KeySpan } from "./txn/order/latches.js";
 export { rangeBelow, type Usage, type UsageSource, usageBelow } from "./txn/sums/usage.js";
 export { adoptWrite } from "./txn/transaction.js";
-export { counterIn } from "./values/read.js";
 export { valueText } from "./values/text.js";

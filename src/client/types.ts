@@ -96,7 +96,7 @@ export interface ScanOptions<B extends KeyLike = Bytes> extends OperationOptions
 export interface PutOptions extends OperationOptions {
   /**
    * Number of seconds until the pair expires, above 0. With Infinity, the pair never expires. If omitted, the pair
-   * never expires, except that increment keeps the existing expiry. For raw pairs, the number is rounded up.
+   * never expires, except that increment and add keep the existing expiry. For raw pairs, the number is rounded up.
    */
   readonly ttlSeconds?: number | undefined;
 }
@@ -107,4 +107,11 @@ export interface IncrementOptions extends PutOptions {
    * key keeps its expiry.
    */
   readonly initialTtlSeconds?: number | undefined;
+  /** The least sum that is allowed. A lower one is not written, and throws OutOfBounds. */
+  readonly min?: number | bigint | undefined;
+  /** The greatest sum that is allowed. */
+  readonly max?: number | bigint | undefined;
 }
+
+/** The type of a sum, by the type of what was added. */
+export type Sum<N extends number | bigint> = N extends bigint ? bigint : number;

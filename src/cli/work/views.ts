@@ -3,7 +3,7 @@
 import { InvalidArgumentError } from "commander";
 import { fallbackTo, rethrowAssertion, ToolError, utf8Decode } from "../../base/index.js";
 import type { Client, Transaction } from "../../client/index.js";
-import { arrayPrefixRange, decodeArrayKey, quoteKey } from "../../format/codec/index.js";
+import { arrayPrefixRange, CounterValue, decodeArrayKey, quoteKey } from "../../format/codec/index.js";
 import { decodedText } from "../ctl/output.js";
 
 export const VIEWS = ["bytes", "values"] as const;
@@ -35,8 +35,7 @@ export async function checkView(
   key: Uint8Array,
   value: Uint8Array,
 ): Promise<string | undefined> {
-  const { counterIn } = await import("../../client/internal.js");
-  if (isRecord(value) || counterIn(value) !== undefined) return undefined;
+  if (isRecord(value) || CounterValue.of(value) !== undefined) return undefined;
   const present = await store.get(key);
   if (isRecord(present)) {
     const what = `${quoteKey(key)} holds a record of the values view, which would be unable to read this value`;

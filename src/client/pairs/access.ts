@@ -2,6 +2,7 @@
  * The interface between a client's single calls and its pairs, raw or transactional. Keys are in request form,
  * arguments are already checked, and results may be views of responses.
  */
+import type { Addition } from "../../format/codec/index.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import type { OptionRule } from "../options/rules.js";
 import type { Keyed } from "../region/chunks.js";
@@ -31,7 +32,7 @@ export interface PairAccess {
   delete(key: Uint8Array, options: OperationOptions): Promise<void>;
   /** No key is both put and deleted, and none is put twice. Pairs without a TTL get the TTL in `options`. */
   write(puts: readonly WirePair[], deletes: readonly Keyed[], options: PutOptions): Promise<void>;
-  increment(key: Uint8Array, by: number, options: IncrementOptions): Promise<number>;
+  increment(key: Uint8Array, addition: Addition, options: IncrementOptions): Promise<bigint>;
   swap(swap: Swap, options: PutOptions): Promise<CasResult>;
   /** Returns the seconds until a key expires; 0: never; undefined: there is no such key. */
   ttl(key: Uint8Array, options: OperationOptions): Promise<number | undefined>;

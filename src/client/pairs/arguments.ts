@@ -1,5 +1,6 @@
 /** Arguments of the calls in operations.ts: pairs with TTLs, and the ranges of deleteRange and checksum. */
-import { compareBytes, integerFrom, invalidValueText, nearestName, problemOf } from "../../base/index.js";
+import { compareBytes, invalidValueText, nearestName, type OptionKind, problemOf } from "../../base/index.js";
+import { type Addition, COUNTER_LIMIT } from "../../format/codec/index.js";
 import {
   checkCovered,
   checkNoKey,
@@ -15,9 +16,9 @@ import type { Coding, Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { checkOptions, isGiven, joinOptions, NO_AFTER, type OptionRule, TAKES_RANGE, takes } from "../options/rules.js";
-import { TTL_SECONDS } from "../options/ttl.js";
+import { TTL_SECONDS, toWireTtl } from "../options/ttl.js";
 import type { Keyed } from "../region/chunks.js";
-import type { IncrementOptions, KeyLike, OperationOptions, OrNull } from "../types.js";
+import type { IncrementOptions, KeyLike, OperationOptions, OrNull, Sum } from "../types.js";
 import type { RangeOptions, RawPair, SummedRange } from "./types.js";
 
 /** A pair in request form. */
@@ -83,23 +84,50 @@ function lastOfEachKey(pairs: readonly WirePair[]): readonly WirePair[] {
   return ascends ? pairs : [...new Map(pairs.map((pair) => [mapKey(pair.key), pair])).values()];
 }
 
-const INCREMENT_NAMES = takes("ttlSeconds", "initialTtlSeconds");
-const SAFE_INTEGER = integerFrom(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+const ADDITION_NAMES = takes("ttlSeconds", "initialTtlSeconds", "min", "max");
+const INTEGER: OptionKind = {
+  expected: `an integer within ±${Number.MAX_SAFE_INTEGER}, or a bigint of less than 256 bits`,
+  accepts: (given) =>
+    typeof given === "bigint" ? -COUNTER_LIMIT < given && given < COUNTER_LIMIT : Number.isSafeInteger(given),
+};
 
-/**
- * Throws InvalidArgument unless `by` and the options are valid for an increment. `initialTtlSeconds` is checked
- * separately, because all other calls refuse it.
- */
-export function checkIncrement(by: number, options: IncrementOptions, ...rules: readonly OptionRule[]): void {
-  const hasOwn = typeof options === "object" && options !== null && "initialTtlSeconds" in options;
-  const { initialTtlSeconds, ...shared } = hasOwn ? options : {};
-  checkOptions(hasOwn ? shared : options, INCREMENT_NAMES, ...rules);
+/** Returns what an increment or an add does. Throws InvalidArgument. */
+export function toAddition<F extends Form>(
+  by: number | bigint,
+  options: IncrementOptions,
+  coding: Coding<F>,
+  ...rules: readonly OptionRule[]
+): Addition {
+  // These three are checked separately, because all other calls refuse them.
+  const hasOwn = isObject(options) && ("initialTtlSeconds" in options || "min" in options || "max" in options);
+  const { initialTtlSeconds, max, min, ...shared } = hasOwn ? options : {};
+  checkOptions(hasOwn ? shared : options, ADDITION_NAMES, ...rules);
+  const [least, most] = [min === -Infinity ? undefined : min, max === Infinity ? undefined : max];
   const problem =
-    problemOf("by", by, SAFE_INTEGER) ?? problemOf("initialTtlSeconds", initialTtlSeconds ?? Infinity, TTL_SECONDS);
+    problemOf("by", by, INTEGER) ??
+    problemOf("min", least ?? 0, INTEGER) ??
+    problemOf("max", most ?? 0, INTEGER) ??
+    problemOf("initialTtlSeconds", initialTtlSeconds ?? Infinity, TTL_SECONDS);
   if (problem !== undefined) throw invalidArgument(problem);
   if (isGiven(initialTtlSeconds) && isGiven(options.ttlSeconds)) {
     throw invalidArgument("initialTtlSeconds applies to a new key, and ttlSeconds to every key; pass only one of them");
   }
+  if ((least ?? -Infinity) > (most ?? Infinity)) throw invalidArgument(`min (${least}) is above max (${most})`);
+  const bound = (given: number | bigint | undefined) => (isGiven(given) ? BigInt(given as bigint) : undefined);
+  const seconds = (given: number | undefined) => (isGiven(given) ? toWireTtl(given) : undefined);
+  return {
+    by: BigInt(by),
+    kind: typeof by === "number" ? "number" : coding.hasBigints ? "tagged" : "bigint",
+    min: bound(least),
+    max: bound(most),
+    ttl: seconds(options.ttlSeconds),
+    initialTtl: seconds(initialTtlSeconds),
+  };
+}
+
+/** Returns a sum in the type of what was added. */
+export function sumFor<N extends number | bigint>({ kind }: Addition, sum: bigint): Sum<N> {
+  return (kind === "number" ? Number(sum) : sum) as Sum<N>;
 }
 
 const isObject = (given: unknown): given is object =>

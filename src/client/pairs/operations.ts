@@ -24,9 +24,9 @@ import { checkOptions, FROM_FIRST, NO_TTL_OPTION, TAKES_TTL, WITH_VALUES } from 
 import { fromWireTtl } from "../options/ttl.js";
 import type { PagePair, ScanPages } from "../region/scan.js";
 import { Scans } from "../scans.js";
-import type { IncrementOptions, KeyLike, OperationOptions, OrNull, PutOptions, Scan } from "../types.js";
+import type { IncrementOptions, KeyLike, OperationOptions, OrNull, PutOptions, Scan, Sum } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
-import { checkIncrement, checkNoSingleKey, rangeCall, toCoveredPairs, toDeletedRange } from "./arguments.js";
+import { checkNoSingleKey, rangeCall, sumFor, toAddition, toCoveredPairs, toDeletedRange } from "./arguments.js";
 import { Batch } from "./batch.js";
 import { itemsOfPages } from "./page_items.js";
 import type {
@@ -121,13 +121,20 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Adds the integer `by` to the number that a key holds as a decimal string, and returns the sum. A missing key counts
-   * as 0. The call is atomic, and is fast on a hot key. The key keeps its expiry unless `ttlSeconds` is given;
-   * `initialTtlSeconds` sets the expiry only for a new key. Throws NotANumber.
+   * Adds the integer `by` to the number that a key holds, and returns the sum, which is a bigint if `by` is one. A
+   * missing key counts as 0. The call is atomic, and is fast on a hot key. The key keeps its expiry unless `ttlSeconds`
+   * is given; `initialTtlSeconds` sets the expiry only for a new key. Throws NotANumber or OutOfBounds.
    */
-  async increment(key: KeyLike, by = 1, options: IncrementOptions = {}): Promise<number> {
-    checkIncrement(by, options);
-    return await this.#pairs.increment(this.#key(key, options), by, options).catch(throwToCaller);
+  async increment<N extends number | bigint = number>(
+    key: KeyLike,
+    by: N = 1 as N,
+    options: IncrementOptions = {},
+  ): Promise<Sum<N>> {
+    const addition = toAddition(by, options, this.#coding);
+    return sumFor<N>(
+      addition,
+      await this.#pairs.increment(this.#key(key, options), addition, options).catch(throwToCaller),
+    );
   }
 
   /**
@@ -296,9 +303,9 @@ function admittedPairs(pairs: PairAccess): PairAccess {
       const bytes = swap.key.length + (swap.expected?.length ?? 0) + (swap.value?.length ?? 0);
       return ADMISSION.run("write", () => pairs.swap(swap, options), 0, bytes);
     },
-    increment: (key, by, options) => {
+    increment: (key, addition, options) => {
       const name = mapKey(key);
-      const add = (): Promise<number> => pairs.increment(key, by, options);
+      const add = (): Promise<bigint> => pairs.increment(key, addition, options);
       if (incremented.has(name)) return ADMISSION.run("joined", add, 0, key.length);
       const sum = ADMISSION.run("counter", add, 0, key.length);
       incremented.add(name);

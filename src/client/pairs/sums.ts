@@ -1,86 +1,85 @@
-/** The arithmetic of increments that are written together, on numbers stored as decimal strings. Pure. */
-import { ClientError } from "../errors.js";
-import { isGiven } from "../options/rules.js";
-import { toWireTtl } from "../options/ttl.js";
-import type { IncrementOptions } from "../types.js";
-import { counterIn } from "../values/read.js";
+/** Applies additions to a value in the client, and names what goes wrong. Pure. */
+import { type Addition, CounterValue } from "../../format/codec/index.js";
+import { KeyedError } from "../errors.js";
 
-const TOO_LARGE = "the sum is too large for a number";
+/** The value of a key is no integer, or a sum is too large. */
+export class NotANumberError extends KeyedError {
+  override readonly name = "NotANumberError";
 
-/** What an increment does to the expiry of its key. */
-export interface Lifetimes {
-  /** Seconds; 0: forever; undefined: the key keeps its expiry. */
-  readonly ttl: number | undefined;
-  /** The same for a key that this increment creates. */
-  readonly initialTtl: number | undefined;
+  constructor(key: Uint8Array, message: string) {
+    super("RUTILE:Client:NotANumber", key, message);
+  }
+}
+
+/** A sum would be below its `min` or above its `max`. */
+export class OutOfBoundsError extends KeyedError {
+  override readonly name = "OutOfBoundsError";
+  /** The sum that was refused. */
+  readonly sum: bigint;
+
+  constructor(key: Uint8Array, sum: bigint, bound: string) {
+    super("RUTILE:Client:OutOfBounds", key, `the sum would be ${sum}, which is ${bound}`);
+    this.sum = sum;
+  }
 }
 
 /** An increment that waits for its sum. */
-export interface Addend extends Lifetimes {
-  readonly by: number;
-  readonly resolve: (sum: number) => void;
+export interface Addend {
+  readonly addition: Addition;
+  readonly resolve: (sum: bigint) => void;
   readonly reject: (error: unknown) => void;
 }
 
 /** The result of a round of increments, as if they had run one after the other. */
 export interface Sums {
-  /** The key's new value. */
-  readonly total: number;
-  /** The TTL of the last increment that gives one. */
-  readonly ttl: number | undefined;
-  /** Resolves each increment with its sum. Call it once the total is written. */
+  /** Undefined if all of them fail. */
+  readonly counter: CounterValue | undefined;
+  /** Settles each increment. Call it once the counter is written. */
   readonly answer: () => void;
 }
 
-export function lifetimesOf({ initialTtlSeconds, ttlSeconds }: IncrementOptions): Lifetimes {
-  const given = (seconds: number | undefined): number | undefined =>
-    isGiven(seconds) ? toWireTtl(seconds) : undefined;
-  return { ttl: given(ttlSeconds), initialTtl: given(initialTtlSeconds) };
+/** Returns the counter of a key with this value. Throws NotANumber. All keys in this file are user keys. */
+export function counterAt(key: Uint8Array, value: Uint8Array | undefined): CounterValue {
+  const counter = CounterValue.of(value);
+  if (counter === undefined) throw new NotANumberError(key, "the value is not an integer");
+  return counter;
 }
 
-/** Returns the TTL that an increment gives its key; undefined: the key keeps its expiry. */
-export function ttlAfter({ initialTtl, ttl }: Lifetimes, isNew: boolean): number | undefined {
-  return ttl ?? (isNew ? initialTtl : undefined);
+/** Returns the error with which an addition must fail. */
+export function refusalOf(key: Uint8Array, counter: CounterValue, addition: Addition): KeyedError | undefined {
+  const problem = counter.problemOf(addition);
+  if (problem === undefined) return undefined;
+  const { by, kind, max, min } = addition;
+  if (problem === "tooLarge")
+    return new NotANumberError(key, `the sum is too large for a ${kind === "number" ? "number" : "counter"}`);
+  const bound = problem === "belowMin" ? `below min (${min})` : `above max (${max})`;
+  return new OutOfBoundsError(key, counter.value + by, bound);
 }
 
-/**
- * Adds a round to a key's value, 0 if it has none. An increment whose sum is too large adds nothing and
- * fails. Throws NotANumber.
- */
-export function addUp(value: Uint8Array | undefined, round: readonly Addend[]): Sums {
-  let total = numberOf(value);
-  let ttl: number | undefined;
-  let isNew = value === undefined;
-  const answers = round.map((addend) => {
-    const sum = total + addend.by;
-    if (!Number.isSafeInteger(sum)) {
-      return () => addend.reject(notANumber(TOO_LARGE));
-    }
-    total = sum;
-    ttl = ttlAfter(addend, isNew) ?? ttl;
-    isNew = false;
-    return () => addend.resolve(sum);
+/** Applies all additions to a value. Throws NotANumber or OutOfBounds. */
+export function sumOf(key: Uint8Array, value: Uint8Array | undefined, additions: readonly Addition[]): CounterValue {
+  const counter = counterAt(key, value);
+  for (const addition of additions) {
+    const refusal = refusalOf(key, counter, addition);
+    if (refusal !== undefined) throw refusal;
+    counter.add(addition);
+  }
+  return counter;
+}
+
+/** Adds a round to a counter. An increment that is refused adds nothing, and fails alone. */
+export function addUp(key: Uint8Array, counter: CounterValue, round: readonly Addend[]): Sums {
+  let isChanged = false;
+  const answers = round.map(({ addition, reject, resolve }) => {
+    const refusal = refusalOf(key, counter, addition);
+    if (refusal !== undefined) return () => reject(refusal);
+    counter.add(addition);
+    isChanged = true;
+    const sum = counter.value;
+    return () => resolve(sum);
   });
   const answer = (): void => {
     for (const give of answers) give();
   };
-  return { total, ttl, answer };
-}
-
-/** Adds one increment to a key's value, 0 if it has none. Throws NotANumber. */
-export function sumOf(value: Uint8Array | undefined, by: number): number {
-  const sum = numberOf(value) + by;
-  if (Number.isSafeInteger(sum)) return sum;
-  throw notANumber(TOO_LARGE);
-}
-
-function numberOf(value: Uint8Array | undefined): number {
-  if (value === undefined) return 0;
-  const number = counterIn(value);
-  if (number !== undefined) return number;
-  throw notANumber(`the value (${value.length} bytes) is not an integer`);
-}
-
-function notANumber(message: string): ClientError {
-  return new ClientError("RUTILE:Client:NotANumber", message);
+  return { counter: isChanged ? counter : undefined, answer };
 }

@@ -2,13 +2,13 @@
  * Increments raw counters, which are stored as decimal strings. Concurrent increments of one key share a
  * compare-and-swap, called a round, so a hot key costs one request per round trip.
  */
-import { assert, EMPTY_BYTES, RecentMap } from "../../base/index.js";
-import { encodeCounter } from "../../format/codec/index.js";
+import { assert, EMPTY_BYTES, equalBytes, RecentMap } from "../../base/index.js";
+import type { Addition } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import { type Increment, Increments } from "../pairs/increments.js";
-import { addUp, lifetimesOf, type Sums } from "../pairs/sums.js";
-import { BACKOFFS, backoffMs, beforeEnd } from "../region/backoff.js";
+import { addUp, counterAt, type Sums } from "../pairs/sums.js";
+import { BACKOFFS, type Backoffer, backoffMs, beforeEnd } from "../region/backoff.js";
 import { traced } from "../spans.js";
 import type { IncrementOptions } from "../types.js";
 import { KeptExpiry, keepingAttempts } from "./kept_expiry.js";
@@ -37,13 +37,13 @@ export class Counters {
     this.#expiry = new KeptExpiry(requests);
   }
 
-  /** Adds `by` to the number of a key, 0 if it has none; returns the sum. */
-  add(key: Uint8Array, by: number, options: IncrementOptions): Promise<number> {
+  /** Adds to the number of a key, 0 if it has none; returns the sum. */
+  add(key: Uint8Array, addition: Addition, options: IncrementOptions): Promise<bigint> {
     const { parts } = this.#requests;
     const op = this.#requests.op(options);
     return traced(parts.spans, "Increment", () => {
-      const sum = new Promise<number>((resolve, reject) => {
-        this.#enqueue(key, { by, op, resolve, reject, ...lifetimesOf(options) });
+      const sum = new Promise<bigint>((resolve, reject) => {
+        this.#enqueue(key, { addition, op, resolve, reject });
       });
       const hasOwnEnd = options.signal || options.timeoutMs !== undefined;
       return hasOwnEnd ? beforeEnd(op, parts.time, sum) : sum;
@@ -99,6 +99,15 @@ export class Counters {
     this.#remembered.set(name, counter.value);
   }
 
+  /** Reads the key into `counter`, and returns whether it has the value that was remembered. */
+  async #isCurrent(counter: Counter, op: Backoffer): Promise<boolean> {
+    const { options, parts } = this.#requests;
+    const { key, value: remembered } = counter;
+    const { notFound, value } = await parts.sender.sendTo(key, "RawGet", { key, cf: options.cf }, op);
+    counter.value = notFound ? undefined : new Uint8Array(value);
+    return remembered && counter.value ? equalBytes(remembered, counter.value) : remembered === counter.value;
+  }
+
   /** Tries one swap. Returns undefined if the key has another value, which `counter` then holds. */
   async #swap(counter: Counter, round: readonly Increment[]): Promise<Sums | undefined> {
     const { options, parts } = this.#requests;
@@ -109,10 +118,12 @@ export class Counters {
     const timeoutMs = Math.max(options.timeoutMs, lastMs - parts.time.nowMs());
     const op = this.#requests.op({ timeoutMs });
     counter.waiting.onWrite(op);
-    const sums = addUp(counter.value, round);
-    const value = encodeCounter(sums.total);
-    const isKept = sums.ttl === undefined && counter.value !== undefined;
-    const ttl = isKept ? await this.#expiry.secondsLeft(key, op) : rawTtl(sums.ttl);
+    const userKey = parts.mode.fromWire(key);
+    const sums = addUp(userKey, counterAt(userKey, counter.value), round);
+    if (sums.counter === undefined) return (await this.#isCurrent(counter, op)) ? sums : undefined;
+    const value = sums.counter.encode();
+    const isKept = sums.counter.ttl === undefined && counter.value !== undefined;
+    const ttl = isKept ? await this.#expiry.secondsLeft(key, op) : rawTtl(sums.counter.ttl);
     if (ttl === undefined) {
       // The key has expired or was deleted.
       counter.value = undefined;

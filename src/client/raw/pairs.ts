@@ -2,7 +2,9 @@
  * The calls of a client on raw pairs, over any number of regions, against any server that speaks TiKV's protocol.
  * region/request.ts handles writes that get no response.
  */
+
 import { EMPTY_BYTES, equalBytes } from "../../base/index.js";
+import type { Addition } from "../../format/codec/index.js";
 import { toNumberSaturating } from "../../format/pb/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError, refusal } from "../errors.js";
@@ -102,8 +104,8 @@ export class RawPairs implements PairAccess {
     for (const result of done) if (result.status === "rejected") throw result.reason;
   }
 
-  increment(key: Uint8Array, by: number, options: IncrementOptions): Promise<number> {
-    return this.#write([key], options, (rest) => this.#counters.add(key, by, rest));
+  increment(key: Uint8Array, addition: Addition, options: IncrementOptions): Promise<bigint> {
+    return this.#write([key], options, (rest) => this.#counters.add(key, addition, rest));
   }
 
   /** Stores compare bytes, so a value that is equal but encoded differently needs a second request. */

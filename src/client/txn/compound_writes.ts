@@ -5,11 +5,11 @@
  * Invariant: a call that throws has written nothing, though it may keep locks.
  */
 import { compareBytes, nextKey } from "../../base/index.js";
-import { encodeCounter } from "../../format/codec/index.js";
+import type { Addition, CounterValue } from "../../format/codec/index.js";
 import type { WireRange } from "../key_mode.js";
 import type { LockOptions } from "../options/txn.js";
-import { type Lifetimes, sumOf, ttlAfter } from "../pairs/sums.js";
-import { type Entry, type Expiry, expiryAfter } from "./expiry.js";
+import { sumOf } from "../pairs/sums.js";
+import { type Entry, type Expiry, expiryOfSum } from "./expiry.js";
 import { locksIn } from "./internal_keys.js";
 import type { LockedKeys } from "./locked_keys.js";
 import { type ReadView, readEntry } from "./own_reads.js";
@@ -70,19 +70,23 @@ export async function deleteFirst(call: LatchedCall, range: WireRange, limit: nu
   await writeAll(call, deletes);
 }
 
-/** Adds `by` to the counter at `key`, and returns the sum. */
-export async function addTo(
-  { checkSize, locked, options, own, view }: LatchedCall,
-  key: Uint8Array,
-  by: number,
-  lifetimes: Lifetimes,
-): Promise<number> {
-  const entry: Entry | undefined = await (locked?.lockEntry(key, options, view.newOp()) ?? readEntry(view, key));
-  own.lock(key);
-  const sum = sumOf(entry?.value, by);
-  const value = encodeCounter(sum);
-  checkSize(key, value.length);
-  const ttl = ttlAfter(lifetimes, entry === undefined);
-  own.put(key, value, ttl === undefined ? entry?.expiry : expiryAfter(ttl));
-  return sum;
+/** Returns the value that a write of `key` replaces. A pessimistic transaction locks the key first. */
+export function entryToChange({ locked, options, view }: LatchedCall, key: Uint8Array): Promise<Entry | undefined> {
+  return locked?.lockEntry(key, options, view.newOp()) ?? readEntry(view, key);
+}
+
+/** Writes a counter in place of `entry`. */
+export function putCounter(call: LatchedCall, key: Uint8Array, counter: CounterValue, entry: Entry | undefined): void {
+  const value = counter.encode();
+  call.checkSize(key, value.length);
+  call.own.put(key, value, expiryOfSum(counter, entry));
+}
+
+/** Adds to the counter at `key`, and returns the sum. */
+export async function addTo(call: LatchedCall, key: Uint8Array, addition: Addition): Promise<bigint> {
+  const entry = await entryToChange(call, key);
+  call.own.lock(key);
+  const counter = sumOf(call.view.mode.fromWire(key), entry?.value, [addition]);
+  putCounter(call, key, counter, entry);
+  return counter.value;
 }

@@ -12,6 +12,7 @@ import { type ChunkLimit, type Keyed, type SendKeys, sendChunks } from "../regio
 import type { Attempts } from "../region/request.js";
 import { WatchBarrier } from "../region/watch_barrier.js";
 import type { OperationOptions } from "../types.js";
+import { AddCounts } from "./add/counts.js";
 import { Background } from "./commit/background.js";
 import { ExpirySupport } from "./commit/expiry_support.js";
 import { PrefetchedTimestamps } from "./direct/prefetched_timestamps.js";
@@ -53,6 +54,7 @@ export class TxnClientContext {
   readonly locking: KeyPlaces;
   /** By map key: the last time that a retry, as opposed to a first attempt, conflicted on the key. */
   readonly retryConflictsMs = new RecentMap<string, number>(CONFLICT_KEYS_MAX);
+  readonly addCounts = new AddCounts();
   readonly prefetched = new PrefetchedTimestamps();
   readonly undetermined = new UndeterminedWrites((startTs, keys, op) =>
     startTs === 0n ? fenceStamped(this, op) : fence({ startTs, keys, minCommitTs: 0n }, this, op),

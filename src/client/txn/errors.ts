@@ -3,21 +3,8 @@
  * keys, timestamps come from the TSO.
  */
 import { type ErrorCode, errorMessage } from "../../base/index.js";
-import { quoteKey, tsPhysical } from "../../format/codec/index.js";
-import { ClientError, type UserKey, userKeyOf } from "../errors.js";
-
-/** An error about a key of a transaction. */
-class KeyedError extends ClientError {
-  readonly key: Uint8Array;
-  /** The same key as an array or a string, if it represents one. */
-  readonly userKey: UserKey;
-
-  constructor(code: ErrorCode, key: Uint8Array, message: string) {
-    super(code, `key ${quoteKey(key)}: ${message}`);
-    this.key = key;
-    this.userKey = userKeyOf(key);
-  }
-}
+import { tsPhysical } from "../../format/codec/index.js";
+import { ClientError, KeyedError } from "../errors.js";
 
 /** Another transaction has written the key since this transaction began. */
 export class WriteConflictError extends KeyedError {

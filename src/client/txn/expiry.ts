@@ -2,7 +2,7 @@
  * When the values of a transaction expire. The cluster's timestamps are the only clock: an expiry is a
  * timestamp, and a read at that timestamp or later does not see the value. Pure.
  */
-import { expiresTsAfter, tsPhysical } from "../../format/codec/index.js";
+import { type CounterValue, expiresTsAfter, tsPhysical } from "../../format/codec/index.js";
 import { toWireTtl } from "../options/ttl.js";
 
 /** When a value expires; undefined: never. */
@@ -20,6 +20,11 @@ export interface Entry {
 export function expiryAfter(seconds: number | null | undefined): Expiry {
   const afterSeconds = toWireTtl(seconds);
   return afterSeconds > 0 ? { afterSeconds } : undefined;
+}
+
+/** Returns the expiry of a counter that replaces `entry`. */
+export function expiryOfSum({ ttl }: CounterValue, entry: Entry | undefined): Expiry {
+  return ttl === undefined ? entry?.expiry : expiryAfter(ttl);
 }
 
 /** Converts an expiry from a store's response, in which 0n means never. */

@@ -6,27 +6,21 @@
  * before its first await.
  */
 
-import { assert, equalBytes, rethrowAssertion, TikvError, withDefaults } from "../../base/index.js";
+import { assert, compareBytes, equalBytes, rethrowAssertion, TikvError, withDefaults } from "../../base/index.js";
 import { offAbort, onAbort } from "../../base/timers/index.js";
-import { quoteKey } from "../../format/codec/index.js";
+import { type Addition, COUNTER_BYTES_MAX, quoteKey } from "../../format/codec/index.js";
 import { ADMISSION, type Admission } from "../admission.js";
 import { mapKey } from "../arguments.js";
 import { addRemedy, ClientError, readOnlyError, withCaller, withLongKey } from "../errors.js";
 import { fixedAs, type OptionRule } from "../options/rules.js";
-import {
-  type BeginOptions,
-  type CommitOptions,
-  type IsolationName,
-  LOCK_TTL_MS,
-  type LockKeysOptions,
-  type LockOptions,
-} from "../options/txn.js";
+import type { BeginOptions, CommitOptions, IsolationName, LockKeysOptions, LockOptions } from "../options/txn.js";
 import { type Backoffer, beforeEnd } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
-import { Heartbeat } from "./commit/heartbeat.js";
+import { CommitWithAdds } from "./add/commit.js";
+import { PendingAdds } from "./add/pending.js";
 import { type CommitMutation, choosePrimary, fitsAsyncCommit, leavesLock, toMutations } from "./commit/plan.js";
 import type { CommitInput } from "./commit/prewrite.js";
-import { commitTwoPhase } from "./commit/two_phase.js";
+import { commitTwoPhase, inWindows } from "./commit/two_phase.js";
 import type { LatchedCall } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError, WriteConflictError } from "./errors.js";
@@ -85,6 +79,7 @@ export class OpenTransaction {
   readonly #isolation: IsolationName;
   readonly #guard: Guard | undefined;
   readonly #own = new UnionStore();
+  readonly #adds = new PendingAdds();
   readonly #snapshot: SnapshotReader;
   /** Returns the time since `lockTs`. */
   readonly #elapsedMs: () => number;
@@ -103,6 +98,8 @@ export class OpenTransaction {
   readonly #latches: KeyLatches;
   /** Undefined if the prewrite's conflict check is all that the isolation level requires. */
   readonly #reads: ReadSet | undefined;
+  /** The same, at every level: an add to a key that was read must conflict. */
+  readonly #seen: ReadSet;
   /** The end of the latest lock call; lock calls run one at a time. */
   #lastLocking: Promise<unknown> = Promise.resolve();
   /** The keys of the latest consecutive getForUpdate calls without options. Such calls share their requests. */
@@ -128,6 +125,7 @@ export class OpenTransaction {
     const isSerializable = this.#isolation === "serializable";
     const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
     this.#reads = checksReads ? new ReadSet() : undefined;
+    this.#seen = this.#reads ?? new ReadSet();
     this.mayRetry = mayRetry;
     this.isManual = isManual;
     this.admission = admission;
@@ -251,15 +249,38 @@ export class OpenTransaction {
 
   /** Runs a write of several steps under the latches of `span`; see compound_writes.ts. */
   latched<T>(span: KeySpan, given: LockOptions, write: (call: LatchedCall) => Promise<T>): Promise<T> {
-    const [own, locked, options] = [this.#own, this.#locked, { ...given }];
-    const outer = this.readView(options);
-    const run = (op: Backoffer): Promise<T> => {
-      const view: ReadView = { ...outer, own: (_, _op, look) => look(own), newOp: () => op.fork() };
-      return write({ view, own, locked, options, checkSize: this.#checkSize.bind(this) });
-    };
-    if (locked !== undefined) return this.#locking(span, options, run);
-    const op = this.#newOp(options);
+    const options = { ...given };
+    const run = (op: Backoffer): Promise<T> => write(this.#latchedCall(options, op));
+    if (this.#locked !== undefined) return this.#locking(span, options, run);
+    const op = this.#beginCall(options);
+    this.#applyAdds(span);
     return this.#latches.run(span, () => run(op), op.join.bind(op));
+  }
+
+  #latchedCall(options: LockOptions, op: Backoffer): LatchedCall {
+    this.#adds.checkNotLost();
+    const own = this.#own;
+    const view: ReadView = { ...this.#view(options), own: (_, _op, look) => look(own), newOp: () => op.fork() };
+    return { view, own, locked: this.#locked, options, checkSize: this.#checkSize.bind(this) };
+  }
+
+  /** A pessimistic transaction locks the key now, as for any write. */
+  add(key: Uint8Array, addition: Addition, options: LockOptions): void | Promise<void> {
+    if (this.isPessimistic)
+      return this.latched([key], options, (call) => this.#adds.apply(call, [{ key, additions: [addition] }]));
+    this.#beginCall(options);
+    this.#checkSize(key, COUNTER_BYTES_MAX);
+    this.#adds.push(key, addition);
+  }
+
+  /** Call it before a call enters the latches of `span`. The pending adds to those keys then precede it. */
+  #applyAdds(span: KeySpan): void {
+    const taken = this.#adds.take(span);
+    if (taken.length === 0) return;
+    const keys = taken.map(({ key }) => key);
+    const apply = async (): Promise<void> => this.#adds.apply(this.#latchedCall({}, this.#newOp({})), taken);
+    // Assertions: `lose` rethrows them.
+    this.#latches.run(keys, () => apply().catch(this.#adds.lose)).catch(this.#adds.lose);
   }
 
   /**
@@ -320,12 +341,8 @@ export class OpenTransaction {
       return true;
     };
     const locked = this.#locked;
-    if (locked === undefined) {
-      const view = this.readView(options);
-      // The read shares the latch of this call.
-      const own: ReadView["own"] = (_span, _op, look) => look(this.#own);
-      return this.#latches.run([key], async () => rewrite(await readOne({ ...view, own }, key)));
-    }
+    if (locked === undefined)
+      return this.latched([key], options, async ({ view }) => rewrite(await readOne(view, key)));
     return this.#locking([key], options, async (op) => {
       const [value] = await locked.lock([key], { ...options, returnValues: true }, op);
       await locked.checkNotStale(key, op);
@@ -384,15 +401,20 @@ export class OpenTransaction {
   }
 
   async #commit(options: CommitOptions, isSingleCall: boolean, op: Backoffer): Promise<bigint | undefined> {
-    let heartbeat: Heartbeat | undefined;
+    let hasBegun = false;
     let committed: readonly CommitMutation[] = [];
     try {
-      if (this.#changes.size > 0 || this.#atCommit) await this.#completeWrites(op);
-      const advanceLocks = this.hasLockedInAdvance && !this.#own.isEmpty ? this.#locks : undefined;
+      if (this.#changes.size > 0 || this.#atCommit || !this.#latches.isIdle) await this.#completeWrites(op);
+      if (!this.#adds.isEmpty) await this.#applyUsedAdds(op);
+      this.#adds.checkCommit();
+      const hasAdds = !this.#adds.isEmpty;
+      const advanceLocks = this.hasLockedInAdvance && (hasAdds || !this.#own.isEmpty) ? this.#locks : undefined;
       if (advanceLocks && this.#leaseError) throw this.#leaseError;
       // While other locks name the primary, it is part of the commit even if this attempt has not written it.
       if (advanceLocks && !this.#hasUnlocked) this.#own.lock(advanceLocks.primary as Uint8Array);
       const inserted = advanceLocks && !this.isPessimistic ? await reconcileLocks(advanceLocks, this.#own, op) : [];
+      // Its prewrite may be a pessimistic one; see reconcileLocks().
+      if (hasAdds) for (const { key, mustBeAbsent } of this.#own.writes()) if (mustBeAbsent) this.#own.lock(key);
       const absent = [...inserted, ...this.#own.keepLocksOfUndoneInserts()];
       if (absent.length > 0) await this.#checkAbsent(absent, op);
       const input = this.#commitInput(options, isSingleCall);
@@ -404,27 +426,29 @@ export class OpenTransaction {
       // change() has not checked the writes that were made to `own` directly.
       if (this.#context.options.isReadOnly) throw readOnlyError();
       if (this.mayRetry && this.#locks === undefined && !this.#context.retrying.isEmpty) {
-        const keys = input.mutations.map(({ key }) => key);
+        const keys = this.#own.writes().map(({ key }) => key);
         checkNoQueue(keys, this.#context);
       }
+      const [context, resolver] = [this.#context, this.#resolver];
       const commit = (): Promise<bigint | undefined> => {
-        heartbeat = new Heartbeat(this.#context, this.lockTs, this.#elapsedMs);
-        heartbeat.start(input.primary, LOCK_TTL_MS / 2);
-        return commitTwoPhase(input, this.#context, this.#resolver, op);
+        hasBegun = true;
+        if (!hasAdds) return commitTwoPhase(input, context, resolver, op);
+        const held = this.#hasUnlocked ? undefined : this.#locks;
+        return new CommitWithAdds(input, { context, resolver, snapshotTs: this.startTs, held }, op).run();
       };
-      // A single write has already entered the limits on calls and bytes in flight.
-      const commitTs = await (isSingleCall ? commit() : this.#inWindows(input.mutations, op, commit));
+      // A single write has already entered the limits on calls and bytes in flight. Adds wait for locks outside them.
+      const holdsLocks = this.#locks !== undefined;
+      const commitTs = await (isSingleCall || hasAdds ? commit() : inWindows(input, holdsLocks, context, op, commit));
       committed = input.mutations;
       this.#state = "committed";
-      return this.#own.isReadOnly ? undefined : commitTs;
+      return this.#own.isReadOnly && !hasAdds ? undefined : commitTs;
     } catch (error) {
       // After an unexpected error in the middle of the protocol, the outcome is unknown.
-      const isOpen = error instanceof CommitUndeterminedError || (heartbeat && !(error instanceof TikvError));
+      const isOpen = error instanceof CommitUndeterminedError || (hasBegun && !(error instanceof TikvError));
       this.#state = isOpen ? "undetermined" : "rolledBack";
       if (this.isManual) this.suggestSnapshot(error);
-      throw this.#withLongKey(error, () => this.#own.writes().map(({ key }) => key));
+      throw this.#withLongKey(error, () => [...this.#own.writes(), ...this.#adds.mutations()].map(({ key }) => key));
     } finally {
-      heartbeat?.stop();
       this.#end();
       // This is safe even if the outcome is unknown. It removes no prewritten lock, and a delayed prewrite takes a
       // missing lock again only if nothing was written to the key since.
@@ -433,12 +457,15 @@ export class OpenTransaction {
     }
   }
 
-  #inWindows<T>(mutations: readonly CommitMutation[], op: Backoffer, commit: () => Promise<T>): Promise<T> {
-    const { largeWrites, largeWritesOfHolders, window } = this.#context;
-    const bytes = mutations.reduce((sum, { value }) => sum + value.length, 0);
-    // The calls in the other windows may be waiting for this transaction's locks.
-    if (this.#locks !== undefined) return largeWritesOfHolders.run(op, bytes, commit);
-    return largeWrites.run(op, bytes, () => window.run(op, commit));
+  /** Applies the adds to keys that the transaction has used in any other way. Those keys conflict as usual. */
+  #applyUsedAdds(op: Backoffer): Promise<void> | undefined {
+    const locks = this.#locks;
+    const isUsed = (key: Uint8Array): boolean =>
+      this.#own.has(key) ||
+      this.#seen.mayBeStale(key) ||
+      (locks !== undefined && (locks.has(key) || locks.shares(key)));
+    const taken = this.#adds.takeIf(isUsed);
+    return taken.length === 0 ? undefined : this.#adds.apply(this.#latchedCall({}, op), taken);
   }
 
   /** Discards all writes and releases all locks. Has no effect on a transaction that has ended. */
@@ -462,8 +489,7 @@ export class OpenTransaction {
 
   /** Throws KeyExists if a read finds one of the keys. */
   async #checkAbsent(keys: readonly Uint8Array[], op: Backoffer): Promise<void> {
-    const found = await (await this.#reader(op)).batchGet(keys, op);
-    const taken = keys.find((key) => found.has(mapKey(key)));
+    const taken = await (await this.#reader(op)).firstPresent(keys, op);
     if (taken !== undefined) throw new KeyExistsError(this.#context.parts.mode.fromWire(taken));
   }
 
@@ -479,6 +505,10 @@ export class OpenTransaction {
     const { asyncCommit, assertions, onePc } = withDefaults(this.#context.options, own);
     const locks = this.#locks;
     const mutations = toMutations(this.#own.writes(), locks?.keys ?? new Set());
+    if (!this.#adds.isEmpty) {
+      for (const add of this.#adds.mutations()) mutations.push(add);
+      mutations.sort((a, b) => compareBytes(a.key, b.key));
+    }
     const primary = primaryOf(mutations, locks?.primary);
     if (primary === undefined) return undefined;
     const serialCheck = this.#serialCheck(mutations);
@@ -495,7 +525,7 @@ export class OpenTransaction {
       forUpdateTs: this.#locked?.locks.forUpdateTs ?? (locks ? this.startTs : 0n),
       expectedLocks: locks?.expected,
       maxCommitTs: serialCheck?.maxCommitTs,
-      sizeBytes: this.#own.sizeBytes,
+      sizeBytes: this.#own.sizeBytes + this.#adds.sizeBytes,
       elapsedMs: this.#elapsedMs,
       assertions,
       modes: {
@@ -510,7 +540,7 @@ export class OpenTransaction {
     if (reads === undefined) return undefined;
     // An optimistic prewrite checks each key that it locks.
     const open = reads.without(this.#locked?.unchanged ?? mutations.filter(leavesLock).map(({ key }) => key));
-    return new SerialCheck(open, this, this.#context, this.#resolver, this.#guard);
+    return new SerialCheck(open, this.startTs, this.#context, this.#resolver, this.#guard);
   }
 
   /** Performs a write under the latch of its key. A pessimistic transaction locks the key first. */
@@ -568,18 +598,27 @@ export class OpenTransaction {
 
   /** Reads or changes the own writes under the latches of `span`. */
   #step<T>(span: KeySpan, op: Backoffer, step: () => T): T | Promise<T> {
-    if (this.#latches.isIdle) return step();
-    return this.#latches.run(span, step, (ready) => beforeEnd(op, this.#context.parts.time, ready));
+    this.#applyAdds(span);
+    const run = (): T => {
+      this.#adds.checkNotLost();
+      return step();
+    };
+    if (this.#latches.isIdle) return run();
+    return this.#latches.run(span, run, (ready) => beforeEnd(op, this.#context.parts.time, ready));
   }
 
   /** Returns the view for one read. A read that has begun continues even after the transaction ends. */
   readView(options: OperationOptions): ReadView {
     this.#checkActive();
+    return this.#view(options);
+  }
+
+  #view(options: OperationOptions): ReadView {
     return {
       admission: this.admission,
       mode: this.#context.parts.mode,
       own: (span, op, look) => this.#step(span, op, () => look(this.#own)),
-      reads: this.#reads,
+      reads: this.#seen,
       reader: (op) => this.#reader(op),
       newOp: () => this.#newOp(options),
     };
@@ -621,7 +660,7 @@ export class OpenTransaction {
       const what = `key ${quoteKey(this.#context.parts.mode.fromWire(key))}: a pair`;
       throw new TxnTooLargeError(what, entry, entryBytesMax, "entryBytesMax");
     }
-    const all = this.#own.sizeBytes + earlierBytes + entry;
+    const all = this.#own.sizeBytes + this.#adds.sizeBytes + earlierBytes + entry;
     if (all > txnBytesMax) throw new TxnTooLargeError("the transaction", all, txnBytesMax);
     return earlierBytes + entry;
   }

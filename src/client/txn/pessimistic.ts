@@ -43,6 +43,8 @@ export interface LockRequest {
    * The keys of the following calls, which have the same options. They may be locked ahead, together with a single key.
    */
   readonly ahead?: readonly Uint8Array[] | undefined;
+  /** A primary that is not among the keys, and never gets a lock. No heartbeat can prolong such locks. */
+  readonly primary?: Uint8Array | undefined;
   readonly waitMs: number;
   readonly returnValues?: boolean;
   readonly mustBeAbsent?: boolean;
@@ -123,13 +125,13 @@ export class PessimisticLocks {
   #endHold: (() => Promise<void>) | undefined;
   #isEnded = false;
 
-  /** `startTs` must be a timestamp that PD has just issued. If the client dies, the locks expire within `ttlMs`. */
-  constructor(startTs: bigint, context: TxnClientContext, resolver: LockResolver, ttlMs: number) {
+  /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
+  constructor(startTs: bigint, context: TxnClientContext, resolver: LockResolver, ttlMs: number, ageMs = 0) {
     this.startTs = startTs;
     this.#context = context;
     this.#resolver = resolver;
     this.#ttlMs = ttlMs;
-    this.#beganMs = context.parts.time.nowMs();
+    this.#beganMs = context.parts.time.nowMs() - ageMs;
     this.#forUpdateTs = startTs;
   }
 
@@ -320,7 +322,7 @@ export class PessimisticLocks {
   #newCall(request: LockRequest): Call {
     const [first] = request.keys;
     assert(first !== undefined, "a lock request names a key");
-    const primary = this.#primary ?? first;
+    const primary = this.#primary ?? request.primary ?? first;
     return {
       request,
       primary,

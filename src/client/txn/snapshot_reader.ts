@@ -129,6 +129,12 @@ export class SnapshotReader {
     return found;
   }
 
+  /** Returns the first of the keys that has a value. */
+  async firstPresent(keys: readonly Uint8Array[], op: Backoffer): Promise<Uint8Array | undefined> {
+    const found = await this.batchGet(keys, op);
+    return keys.find((key) => found.has(mapKey(key)));
+  }
+
   async #getByRegion(keys: readonly Uint8Array[], sink: PairSink, op: Backoffer): Promise<void> {
     const { locator, sizes } = this.#context.parts;
     const { concurrencyMax } = this.#context.options;

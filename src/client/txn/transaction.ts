@@ -37,11 +37,10 @@ import {
   WITH_VALUES,
 } from "../options/rules.js";
 import type { CommitOptions, LockKeysOptions, LockOptions, TxnPutOptions } from "../options/txn.js";
-import { checkIncrement, rangeCall, toCoveredPairs, toDeletedRange } from "../pairs/arguments.js";
-import { lifetimesOf } from "../pairs/sums.js";
+import { rangeCall, sumFor, toAddition, toCoveredPairs, toDeletedRange } from "../pairs/arguments.js";
 import type { DeletedRange, RangeArguments, RawPair } from "../pairs/types.js";
 import { traced } from "../spans.js";
-import type { IncrementOptions, KeyLike, OperationOptions } from "../types.js";
+import type { IncrementOptions, KeyLike, OperationOptions, Sum } from "../types.js";
 import { addTo, deleteFirst, type KeyWrite, writeAll } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
 import { isRetryable } from "./errors.js";
@@ -232,17 +231,35 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   /**
-   * Adds the integer `by` to the number that a key holds as a decimal string, and returns the sum. A missing key counts
-   * as 0. The call reads the key as getForUpdate does. The key keeps its expiry unless `ttlSeconds` is given;
-   * `initialTtlSeconds` sets the expiry only for a new key. Throws NotANumber, and the same errors as put.
+   * Adds the integer `by` to the number that a key holds, and returns the sum, which is a bigint if `by` is one. A
+   * missing key counts as 0. The call reads the key as getForUpdate does. The key keeps its expiry unless `ttlSeconds`
+   * is given; `initialTtlSeconds` sets the expiry only for a new key. Throws NotANumber, OutOfBounds, and the same
+   * errors as put.
    */
-  increment(key: KeyLike, by = 1, options: TxnPutOptions & IncrementOptions = {}): Promise<number> {
+  increment<N extends number | bigint = number>(
+    key: KeyLike,
+    by: N = 1 as N,
+    options: TxnPutOptions & IncrementOptions = {},
+  ): Promise<Sum<N>> {
     return this.#open.change(async () => {
-      checkIncrement(by, options, this.#open.rule, TAKES_LOCK_WAIT);
-      const [wire, lifetimes] = [this.#key(key, options), lifetimesOf(options)];
-      return this.#step("Increment", () =>
-        this.#open.latched([wire], options, (held) => addTo(held, wire, by, lifetimes)),
-      );
+      const addition = toAddition(by, options, this.#coding, this.#open.rule, TAKES_LOCK_WAIT);
+      const wire = this.#key(key, options);
+      const add = () => this.#open.latched([wire], options, (held) => addTo(held, wire, addition));
+      return sumFor<N>(addition, await this.#step("Increment", add));
+    });
+  }
+
+  /**
+   * Adds the integer `by` to the number that a key holds at the commit. Unlike increment, it reads nothing and returns
+   * nothing, so transactions that add to the same key do not conflict. It takes the options of increment. The commit
+   * throws NotANumber or OutOfBounds, and then writes nothing. If the transaction also reads or writes the key, it sees
+   * its own adds, and conflicts as usual.
+   */
+  add(key: KeyLike, by: number | bigint, options: TxnPutOptions & IncrementOptions = {}): Promise<void> {
+    return this.#open.change(async () => {
+      const addition = toAddition(by, options, this.#coding, this.#open.rule, TAKES_LOCK_WAIT);
+      const wire = this.#key(key, options);
+      return this.#write("Add", async () => this.#open.add(wire, addition, options));
     });
   }
 

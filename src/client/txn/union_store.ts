@@ -68,6 +68,11 @@ export class UnionStore {
     return write === undefined || write.kind === "lock" ? undefined : ownPair(write);
   }
 
+  /** Whether the key is written or locked. */
+  has(key: Uint8Array): boolean {
+    return this.#writes.has(mapKey(key));
+  }
+
   /** Returns the expiry of the transaction's own put of `key`. */
   expiryOf(key: Uint8Array): Expiry {
     return this.#writes.get(mapKey(key))?.expiry;

@@ -3,9 +3,9 @@
  * because the library's own decoder limits neither depth nor count.
  */
 import { type Token, Tokenizer } from "cborg";
-import { rethrowAssertion, toHex } from "../../base/index.js";
-import { COUNTER_BYTES_MAX, decodeCounter } from "../../format/codec/index.js";
-import { BIGINT_BYTES_MAX, DEPTH_MAX, ITEMS_MAX, isMarked, TAG } from "./layout.js";
+import { rethrowAssertion } from "../../base/index.js";
+import { bigintOf, CBOR_TAG, decodeCounter, isMarked, isSafe } from "../../format/codec/index.js";
+import { BIGINT_BYTES_MAX, DEPTH_MAX, ITEMS_MAX } from "./layout.js";
 
 const PARSING = { allowBigInt: true, rejectInvalidUtf8: true };
 const INDEX = /^\d+$/;
@@ -17,17 +17,9 @@ export function readValue(bytes: Uint8Array, itemsMax = ITEMS_MAX): unknown {
   // Arrays and maps need no mark: in UTF-8, their first byte can only continue a character.
   const isHolder = (bytes[0] ?? 0) >> 6 === 0b10;
   if (isHolder || isMarked(bytes)) return new CborReader(bytes, itemsMax).whole();
-  const counter = counterIn(bytes);
+  const counter = decodeCounter(bytes);
   if (counter === undefined) throw new Error("it does not begin with the tag 55799");
-  return counter;
-}
-
-/** Returns the safe integer that bytes hold as decimal text or as marked CBOR; else undefined. */
-export function counterIn(bytes: Uint8Array): number | undefined {
-  // A number in CBOR is shorter than the longest text.
-  if (bytes.length > COUNTER_BYTES_MAX) return undefined;
-  const value = decodeCounter(bytes) ?? markedValue(bytes)?.value;
-  return Number.isSafeInteger(value) ? (value as number) : undefined;
+  return isSafe(counter) ? Number(counter) : counter;
 }
 
 /** As readValue, for bytes of any view: returns undefined unless they are marked and readable. */
@@ -56,11 +48,6 @@ function dateOf(ms: number): Date {
   const date = new Date(ms);
   if (Number.isNaN(date.getTime())) throw new Error("it has an invalid date");
   return date;
-}
-
-function bigintOf(bytes: Uint8Array): bigint {
-  if (bytes.length <= BIGINT_BYTES_MAX) return BigInt(`0x0${toHex(bytes)}`);
-  throw new Error(`it has a bigint of more than ${BIGINT_BYTES_MAX} bytes`);
 }
 
 /** Returns an object if all keys are text, and otherwise the Map itself. */
@@ -116,12 +103,14 @@ class CborReader {
   #tagged(tag: number | bigint): unknown {
     const { type, value } = this.#tokens.next();
     const kind = ["uint", "negint", "float"].includes(type.name) ? "number" : type.name;
-    if (tag === TAG.dateText && kind === "string") return dateOf(msOfText(value));
-    if (tag === TAG.dateSeconds && kind === "number") return dateOf(msOfSeconds(Number(value)));
-    if (tag === TAG.bigint && kind === "bytes") return bigintOf(value);
-    if (tag === TAG.negativeBigint && kind === "bytes") return -1n - bigintOf(value);
-    if (tag === TAG.set && kind === "array") return this.#set(value);
-    if (tag === TAG.map && kind === "map") return this.#map(value);
+    if (tag === CBOR_TAG.dateText && kind === "string") return dateOf(msOfText(value));
+    if (tag === CBOR_TAG.dateSeconds && kind === "number") return dateOf(msOfSeconds(Number(value)));
+    if ((tag === CBOR_TAG.bigint || tag === CBOR_TAG.negativeBigint) && kind === "bytes") {
+      if (value.length <= BIGINT_BYTES_MAX) return bigintOf(tag, value);
+      throw new Error(`it has a bigint of more than ${BIGINT_BYTES_MAX} bytes`);
+    }
+    if (tag === CBOR_TAG.set && kind === "array") return this.#set(value);
+    if (tag === CBOR_TAG.map && kind === "map") return this.#map(value);
     throw new Error(`the tag ${tag} is not supported on the type ${kind}`);
   }
 

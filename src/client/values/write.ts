@@ -4,10 +4,11 @@
  */
 import { types } from "node:util";
 import { encode, Token, Type } from "cborg";
-import { describeGiven, errorMessage, fromHex, invalidValueText, MIB, rethrowAssertion } from "../../base/index.js";
+import { describeGiven, errorMessage, invalidValueText, MIB, rethrowAssertion } from "../../base/index.js";
+import { CBOR_TAG, taggedBigint } from "../../format/codec/index.js";
 import { ClientError, invalidArgument } from "../errors.js";
 import { propertyText } from "../json_text.js";
-import { BIGINT_BYTES_MAX, CONTENT_MAX, DEPTH_MAX, ITEMS_MAX, TAG } from "./layout.js";
+import { BIGINT_BYTES_MAX, CONTENT_MAX, DEPTH_MAX, ITEMS_MAX } from "./layout.js";
 
 const AS_TOKENS = { typeEncoders: { Array: (tokens: Token[]) => tokens } };
 const KEPT = "a plain object, array, Map, Set, Date, Uint8Array or primitive other than a symbol";
@@ -46,7 +47,7 @@ function stepText(step: Step): string {
 }
 
 class CborWriter {
-  readonly tokens = [new Token(Type.tag, TAG.selfDescribed)];
+  readonly tokens = [new Token(Type.tag, CBOR_TAG.selfDescribed)];
   readonly #what: string;
   readonly #steps: Step[] = [];
   readonly #holders: object[] = [];
@@ -96,12 +97,12 @@ class CborWriter {
   }
 
   #bigint(number: bigint): void {
-    const hex = (number < 0n ? -1n - number : number).toString(16);
-    if (hex.length > 2 * BIGINT_BYTES_MAX) {
+    const { bytes, tag } = taggedBigint(number);
+    if (bytes.length > BIGINT_BYTES_MAX) {
       throw this.#refusal(`is a bigint of more than ${BIGINT_BYTES_MAX} bytes; store it as bytes`);
     }
-    this.#push(Type.tag, number < 0n ? TAG.negativeBigint : TAG.bigint);
-    this.#pushContent(Type.bytes, fromHex(hex.length % 2 === 0 ? hex : `0${hex}`));
+    this.#push(Type.tag, tag);
+    this.#pushContent(Type.bytes, bytes);
   }
 
   #object(value: object): void {
@@ -129,7 +130,7 @@ class CborWriter {
     this.#checkNoProperty(date, 0);
     const text = date.toISOString();
     const fits = /^\d/.test(text);
-    this.#push(Type.tag, fits ? TAG.dateText : TAG.dateSeconds);
+    this.#push(Type.tag, fits ? CBOR_TAG.dateText : CBOR_TAG.dateSeconds);
     if (fits) this.#text(text);
     else this.#number(date.getTime() / 1000);
   }
@@ -159,7 +160,7 @@ class CborWriter {
 
   #map(map: ReadonlyMap<unknown, unknown>): void {
     this.#checkNoProperty(map, 0);
-    this.#push(Type.tag, TAG.map);
+    this.#push(Type.tag, CBOR_TAG.map);
     this.#push(Type.map, map.size);
     for (const [i, [key, value]] of [...map].entries()) {
       this.#addAt(["keys", i], key);
@@ -169,7 +170,7 @@ class CborWriter {
 
   #set(set: ReadonlySet<unknown>): void {
     this.#checkNoProperty(set, 0);
-    this.#push(Type.tag, TAG.set);
+    this.#push(Type.tag, CBOR_TAG.set);
     this.#push(Type.array, set.size);
     for (const [i, member] of [...set].entries()) this.#addAt(["values", i], member);
   }

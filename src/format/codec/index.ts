@@ -20,6 +20,7 @@ export {
 export * from "./array_key.js";
 export * from "./array_key_text.js";
 export * from "./boundary.js";
+export * from "./cbor.js";
 export * from "./counter.js";
 export { EXPIRING_PUT, expiresTsAfter, hasExpired } from "./expiry.js";
 export * from "./internal_keys.js";

@@ -74,6 +74,11 @@ export interface Lock {
   readonly isShrinkOnly?: true;
   /** Only in memory: the lock belongs to a running 1PC prewrite. Never encoded. */
   readonly useOnePc: boolean;
+  /**
+   * Only in memory: the key may be written by any transaction of a round of adds, or by none. What a reader knows of
+   * the transaction in `startTs` says nothing about that. Never encoded.
+   */
+  readonly isTentative?: true;
 }
 
 /** Returns a lock with all optional fields absent, changed by `fields`. */

@@ -7,6 +7,7 @@ import { status } from "@grpc/grpc-js";
 import { concatBytes, errorMessage, type KeyRange, rethrowAssertion } from "../../base/index.js";
 import { kvrpcpb } from "../../format/pb/index.js";
 import {
+  addingWriteOf,
   batchOf,
   checkedWriteOf,
   DIRECT,
@@ -15,6 +16,7 @@ import {
   LINK_MESSAGE,
   type LinkFrame,
   lockReadOf,
+  packAddingWrite,
   packCheckedWrite,
   packLockRead,
   packPrewritePart,
@@ -73,6 +75,11 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const keys = [...reads.keys, ...(reads.held ? [reads.held.key] : [])].map(single);
     const also = { right: "read", keys: [...keys, ...inOrder(reads.ranges)] } as const;
     return { need, also, body: packCheckedWrite({ write: body, reads }) };
+  },
+  add: (request) => {
+    const call = addingWriteOf(request);
+    const judged = JUDGES[call.isChecked ? "checkedWrite" : "write"](call.write);
+    return { ...judged, body: packAddingWrite({ ...call, write: judged.body ?? call.write }) };
   },
   update: (request) => {
     const { key, kind } = updateOf(request);

@@ -1,7 +1,7 @@
 /**
  * Direct calls: the store takes the timestamps itself, so each call is one round trip. Hot path.
  *
- * Requests and responses are lists of parts (parts.ts), whose order only this file and direct_txn.ts know. The order
+ * Requests and responses are lists of parts (parts.ts), whose order only this file and its siblings know. The order
  * never changes, because a client of a shared directory may run another version. A response that is not a list of parts
  * declines the call, which then has had no effect. A request that lacks a part throws MalformedWire.
  */
@@ -17,6 +17,8 @@ export const DIRECT = {
   write: "/link/Write",
   /** A Write that commits only if the reads of its transaction still hold. Stores of 0.7.0 lack it. */
   checkedWrite: "/link/CheckedWrite",
+  /** One of those two, with adds that the store evaluates. Stores of 0.7.0 lack it. */
+  add: "/link/Add",
   update: "/link/Update",
   stamp: "/link/Stamp",
   prewrite: "/link/Prewrite",
@@ -30,7 +32,14 @@ export const DIRECT = {
   hold: "/link/Hold",
 } as const;
 
-const WRITES = new Set<string>([DIRECT.write, DIRECT.checkedWrite, DIRECT.update, DIRECT.stamp, DIRECT.prewrite]);
+const WRITES = new Set<string>([
+  DIRECT.write,
+  DIRECT.checkedWrite,
+  DIRECT.add,
+  DIRECT.update,
+  DIRECT.stamp,
+  DIRECT.prewrite,
+]);
 
 export function isDirectWrite(path: string): boolean {
   return WRITES.has(path);
@@ -159,8 +168,8 @@ export interface Seen {
 export type WriteOutcome =
   /** For one store's part of an async commit, `commitTs` is the min_commit_ts of that part. */
   | { readonly kind: "written"; readonly commitTs: bigint; readonly seen?: Seen | undefined }
-  /** An update has found nothing to write. */
-  | { readonly kind: "unchanged"; readonly seen: Seen }
+  /** An update has found nothing to write. Or the adds to `key` cannot be applied to the value that they have seen. */
+  | { readonly kind: "unchanged"; readonly seen: Seen; readonly key?: Part }
   /** A newer version, or a lock, is in the way. `error` is an encoded kvrpcpb.KeyError. */
   | { readonly kind: "conflict"; readonly error: Uint8Array }
   | { readonly kind: "locked"; readonly error: Uint8Array }
@@ -298,8 +307,8 @@ export function stampRequestOf(bytes: Uint8Array): Started<StampRequest> {
 }
 
 /**
- * The parts are: commit_ts, the prefetched timestamp, the three fields of Seen, the conflict, and the lock. A commit_ts
- * of 0 means that the write was refused.
+ * The parts are: commit_ts, the prefetched timestamp, the three fields of Seen, the conflict or the key, and the lock.
+ * A commit_ts of 0 means that the write was refused.
  */
 export function packWriteResponse({ outcome, prefetchedTs }: WriteResponse): Uint8Array {
   const prefetched = partOf(prefetchedTs);
@@ -312,7 +321,7 @@ export function packWriteResponse({ outcome, prefetchedTs }: WriteResponse): Uin
       assert(outcome.commitTs !== 0n, "what is written has a timestamp");
       return packParts([partOf(outcome.commitTs), prefetched, ...seenParts(outcome.seen)]);
     case "unchanged":
-      return packParts([undefined, prefetched, ...seenParts(outcome.seen)]);
+      return packParts([undefined, prefetched, ...seenParts(outcome.seen), ...(outcome.key ? [outcome.key] : [])]);
     case "conflict":
       return refusal(outcome.error);
     case "locked":
@@ -327,7 +336,8 @@ export function writeResponseOf(bytes: Uint8Array): WriteResponse {
   const [commitTs, prefetchedTs] = [numberOf(commit), numberOf(prefetched)];
   const seen = read && { value, expiresTs: numberOf(expiry) ?? 0n, ts: leadingU64(read) };
   if (commitTs) return { outcome: { kind: "written", commitTs, seen }, prefetchedTs };
-  if (commitTs === undefined && seen) return { outcome: { kind: "unchanged", seen }, prefetchedTs };
+  if (commitTs === undefined && seen)
+    return { outcome: { kind: "unchanged", seen, ...(conflict && { key: conflict }) }, prefetchedTs };
   if (conflict) return { outcome: { kind: "conflict", error: conflict }, prefetchedTs };
   return { outcome: lock ? { kind: "locked", error: lock } : WRITE_DECLINED, prefetchedTs };
 }

@@ -1,4 +1,5 @@
 export * from "./direct.js";
+export * from "./direct_adds.js";
 export * from "./direct_txn.js";
 export { batchOf, FRAME, framesOf, type LinkFrame, responseFrame } from "./frames.js";
 export {

@@ -85,7 +85,7 @@ export function lockConflict(
   if (lock.startTs > ts) return undefined;
   if (lock.type !== LOCK_TYPE.put && lock.type !== LOCK_TYPE.delete) return undefined;
   if (lock.minCommitTs > ts) return undefined;
-  if (point.bypassLocks.includes(lock.startTs)) return undefined;
+  if (point.bypassLocks.includes(lock.startTs) && !lock.isTentative) return undefined;
   const userKey = keyToRaw(key);
   // A read of the newest data sees what is committed when the primary is read; only the leader
   // knows that.
@@ -100,7 +100,7 @@ function rcCheckTsConflict(
   { ts, bypassLocks }: Omit<ReadPoint, "accessLocks">,
 ): ReadError | undefined {
   if (lock.type !== LOCK_TYPE.put && lock.type !== LOCK_TYPE.delete) return undefined;
-  if (bypassLocks.includes(lock.startTs)) return undefined;
+  if (bypassLocks.includes(lock.startTs) && !lock.isTentative) return undefined;
   return rcConflict(key, ts, { startTs: lock.startTs, commitTs: 0n, primary: lock.primary });
 }
 

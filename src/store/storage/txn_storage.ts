@@ -70,6 +70,7 @@ import type { UnloggedWrites } from "./region/unlogged.js";
 import type { Reply } from "./request.js";
 import type { ScanRows } from "./scan_rows.js";
 import type { SlowCommands } from "./slow_commands.js";
+import { AddRounds } from "./txn/add_rounds.js";
 import { checkTxnKeySize, checkTxnRange, textOfInvalid } from "./txn/check.js";
 import type { TxnDeps } from "./txn/deps.js";
 import { failed } from "./txn/errors.js";
@@ -140,6 +141,7 @@ export class RaftTxnStorage implements TxnStorage {
   readonly jobs: JobScheduler;
   readonly readers: Readers;
   readonly scheduler: TxnScheduler;
+  readonly adds: AddRounds;
   readonly commitDelay: CommitDelay;
   readonly commitWaits: CommitWaits;
   private readonly rangeHolds: RangeHolds;
@@ -202,7 +204,8 @@ export class RaftTxnStorage implements TxnStorage {
       metrics: lockMetrics,
       manager,
       holds: this.holds,
-      resume: (blocked, lockDeadlineMs) => this.scheduler.resume(blocked, lockDeadlineMs),
+      resume: (blocked, lockDeadlineMs) =>
+        this.adds.afterTurn(blocked.wait.key, () => this.scheduler.resume(blocked, lockDeadlineMs)),
     });
     this.contention = new ContendedKeys(deps.clock);
     this.commitDelay = new CommitDelay(deps);
@@ -221,6 +224,15 @@ export class RaftTxnStorage implements TxnStorage {
       holds: this.holds,
       rangeHolds: this.rangeHolds,
       memoryLocks: this.memoryLocks,
+    });
+    this.adds = new AddRounds({
+      ...shared,
+      scheduler: this.scheduler,
+      commitDelay: this.commitDelay,
+      commitWaits: this.commitWaits,
+      isHeld: (command, keys) =>
+        (!this.rangeHolds.isEmpty && this.rangeHolds.obstacle(command, keys) !== undefined) ||
+        (!this.holds.isEmpty && this.holds.obstacle(command, keys) !== undefined),
     });
     this.flashbacks = new Flashbacks(deps, (ctx, request, details) => this.scheduler.run(ctx, request, details));
     txnMetrics.bind(() => this.gauges());

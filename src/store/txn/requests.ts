@@ -4,7 +4,7 @@
  * primaries and secondaries are stored and sent as user keys. Timestamps are u64; 0n = absent.
  * Source: kvrpcpb, tikv src/storage/txn/commands/*.rs.
  */
-import type { Lock, Write } from "../../format/codec/index.js";
+import type { Addition, Lock, Write } from "../../format/codec/index.js";
 import type { AssertionKind, LockInfo, TxnError } from "./errors.js";
 import type { TxnBlock } from "./kernel/block.js";
 
@@ -62,6 +62,32 @@ export interface PrewriteResult {
   readonly minCommitTs: bigint;
   readonly onePcCommitTs: bigint;
 }
+
+/** A round of commits in one phase that add to counters; see commands/add.ts. */
+export interface AddRequest {
+  readonly kind: "add";
+  /** Their timestamps ascend. */
+  readonly commits: readonly AddingCommit[];
+  /** All keys of the round, each once. */
+  readonly keys: readonly Uint8Array[];
+}
+
+export interface AddingCommit {
+  readonly prewrite: PrewriteRequest;
+  /** By the index of a mutation, of which only the key counts. */
+  readonly additions: ReadonlyMap<number, readonly Addition[]>;
+  /** Whether the expiries of the other mutations count from commit_ts. */
+  readonly hasExpiries: boolean;
+  readonly commitTs: bigint;
+}
+
+/** `key` is a user key, and `value` what its additions were applied to. */
+export type AddRefusal =
+  | TxnError
+  | { readonly kind: "sumRefused"; readonly key: Uint8Array; readonly value: Uint8Array | undefined };
+
+/** For each commit, why it has written nothing; undefined if it is committed. */
+export type AddResult = readonly (AddRefusal | undefined)[];
 
 /**
  * Writes a part of a pipelined transaction, which sends its writes while it is still running. The
@@ -272,6 +298,7 @@ export interface MvccInfo {
 /** Commands that write, and what each answers. */
 export interface TxnCommands {
   prewrite: [PrewriteRequest, PrewriteResult];
+  add: [AddRequest, AddResult];
   flush: [FlushRequest, FlushResult];
   commit: [CommitRequest, CommitResult];
   batchRollback: [BatchRollbackRequest, undefined];

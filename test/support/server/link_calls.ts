@@ -4,6 +4,7 @@ import type { Client, ClientDuplexStream, StatusObject } from "@grpc/grpc-js";
 import { EMPTY_BYTES, type Prng, utf8 } from "../../../src/base/index.js";
 import { fromBigInt, kvrpcpb } from "../../../src/format/pb/index.js";
 import * as link from "../../../src/rpc/link/index.js";
+import { plus } from "../client/additions.js";
 
 export type DirectName = keyof typeof link.DIRECT;
 export const DIRECT_NAMES = Object.keys(link.DIRECT) as DirectName[];
@@ -38,6 +39,12 @@ export function requestOf(
         reverse: false,
       }),
     write: () => link.packWrite(startTs, { prewrite, hasExpiries: true, isBlind: true, mustNotWait: false }),
+    add: () =>
+      link.packAddingWrite({
+        write: link.packWrite(id, { prewrite, hasExpiries: true, isBlind: false, mustNotWait: false }),
+        isChecked: false,
+        additions: new Map([[1, [plus(1, { min: 0, ttlSeconds: 60 })]]]),
+      }),
     checkedWrite: () => checkedRequestOf(wireContext, first, { keys: [key] }, startTs),
     hold: () =>
       link.packRangeHold({ context, startTs: id, sinceTs: id, holdMs: 0, ranges: [{ start: first, end: key }] }),

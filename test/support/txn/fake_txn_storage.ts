@@ -1,4 +1,5 @@
 /** Transactional storage that records what it is asked and answers what the test says. */
+
 import { err, ok } from "../../../src/base/index.js";
 import type {
   ExecDetails,
@@ -10,6 +11,7 @@ import type {
   TxnStorage,
   TxnStorageError,
 } from "../../../src/store/storage/index.js";
+import { invalidRequest } from "../../../src/store/storage/txn/errors.js";
 import type { DeadlockRequest } from "../../../src/store/txn/index.js";
 import { testScheduler } from "../time/scheduler.js";
 
@@ -25,7 +27,7 @@ export class FakeTxnStorage implements TxnStorage {
   readonly crc64Pairs = (): bigint => 0n;
   readonly fileBytes = async () => 0;
   readonly jobs = testScheduler();
-  readonly maxTs = { pdClockMs: 0 };
+  readonly maxTs = { pdClockMs: 0, tryRaise: () => true };
   readonly readers = { oldest: () => undefined, watchedMs: 0 };
   readonly calls: FakeCall[] = [];
   readonly waits: LockWait[] = [];
@@ -60,6 +62,7 @@ export class FakeTxnStorage implements TxnStorage {
 
   readonly across: TxnStorage["across"] = (context) => context;
   readonly checkOf: TxnStorage["checkOf"] = () => () => undefined;
+  readonly adds: TxnStorage["adds"] = { commit: async () => invalidRequest("not faked") };
   readonly hold: TxnStorage["hold"] = () => {};
   readonly commitDelay: TxnStorage["commitDelay"] = { run: (commit) => commit() };
   readonly commitWaits: TxnStorage["commitWaits"] = { around: (run) => run() };

@@ -4,6 +4,7 @@
  */
 
 import { EMPTY_BYTES, MIB } from "../../../base/index.js";
+import type { Addition } from "../../../format/codec/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import type { WriteOutcome } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
@@ -21,6 +22,8 @@ export interface CommitMutation {
   readonly assertion: kvrpcpb.Assertion;
   /** Whether this transaction holds a pessimistic lock on the key. */
   readonly isLocked: boolean;
+  /** Only for an add, which is a Put whose value is not known yet; see add/commit.ts. */
+  readonly additions?: readonly Addition[];
 }
 
 const { Op, Assertion } = kvrpcpb;

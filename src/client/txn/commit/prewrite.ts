@@ -35,6 +35,8 @@ export interface CommitInput {
   readonly mayRetry?: boolean;
   /** 0n unless the transaction holds pessimistic locks. Keys without such a lock were read at this timestamp. */
   readonly forUpdateTs: bigint;
+  /** Set if some keys were locked at a later timestamp than that. commit_ts must be above it. */
+  readonly lockedTs?: bigint | undefined;
   /** By map key: the for_update_ts that a lock must have; see PessimisticLocks. */
   readonly expectedLocks?: ReadonlyMap<string, bigint> | undefined;
   /** The latest commit_ts that a store may choose. Above it, a direct call only locks its keys for two phases. */
@@ -77,12 +79,14 @@ export class PrewritePhase {
   readonly #resolver: LockResolver;
   readonly #origin: ExpiryOrigin;
   readonly #mayBeLocked = new Set<CommitMutation>();
+  readonly #locksPrimary: boolean;
   #isRetry = false;
 
   constructor(input: CommitInput, context: TxnClientContext, resolver: LockResolver) {
     this.#input = input;
     this.#context = context;
     this.#resolver = resolver;
+    this.#locksPrimary = input.mutations.some(({ key }) => key === input.primary);
     this.#origin = new ExpiryOrigin(input.mutations, input.sizeBytes, input.elapsedMs);
   }
 
@@ -147,7 +151,7 @@ export class PrewritePhase {
   async checkReads(commitTs: bigint, op: Backoffer): Promise<void> {
     const { onCommitTs, serialCheck } = this.#input;
     onCommitTs?.();
-    if (serialCheck !== undefined) this.#origin.allowForCheck(await serialCheck.run(commitTs, op));
+    if (serialCheck !== undefined) this.#origin.allowForCheck(await serialCheck.run(this.#input.startTs, commitTs, op));
   }
 
   #sendAll(mutations: readonly CommitMutation[], op: Backoffer): Promise<void> {
@@ -159,9 +163,7 @@ export class PrewritePhase {
 
   #primaryFirst(): CommitMutation[] {
     const { mutations, primary } = this.#input;
-    const at = mutations.findIndex(({ key }) => key === primary);
-    const first = mutations[at] as CommitMutation;
-    return [first, ...mutations.slice(0, at), ...mutations.slice(at + 1)];
+    return [...mutations.filter(({ key }) => key === primary), ...mutations.filter(({ key }) => key !== primary)];
   }
 
   /** Repeats a Prewrite until it meets no locks; throws conflicts and other key errors. */
@@ -186,8 +188,8 @@ export class PrewritePhase {
   #body(part: readonly CommitMutation[]): kvrpcpb.IPrewriteRequest {
     const { assertions, forUpdateTs, mutations, primary, startTs } = this.#input;
     // Readers wait for a lock that has no min_commit_ts. If they could push commit_ts instead, the serializable check
-    // would restart after each push, and might never finish.
-    const isPushable = this.#input.serialCheck?.hasReads !== true;
+    // would restart after each push, and might never finish. Nor can they push a primary that gets no lock.
+    const isPushable = this.#input.serialCheck?.hasReads !== true && this.#locksPrimary;
     const least = isPushable ? (forUpdateTs > startTs ? forUpdateTs : startTs) + 1n : 0n;
     return {
       mutations: part.map((mutation) => mutationProto(mutation, this.#origin.ts)),

@@ -25,7 +25,8 @@ export class Committer {
 
   /** `minCommitTs` is the greatest min_commit_ts of the transaction's async locks, or 0n. */
   constructor(input: CommitInput, context: TxnClientContext, locks: PrewritePhase, minCommitTs: bigint) {
-    this.#leastTs = minCommitTs > input.forUpdateTs ? minCommitTs : input.forUpdateTs + 1n;
+    const lockedTs = input.lockedTs ?? input.forUpdateTs;
+    this.#leastTs = minCommitTs > lockedTs ? minCommitTs : lockedTs + 1n;
     this.#input = input;
     this.#context = context;
     this.#locks = locks;

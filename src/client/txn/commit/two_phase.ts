@@ -5,7 +5,7 @@
 
 import { rethrowAssertion } from "../../../base/index.js";
 import { fromBigInt, kvrpcpb } from "../../../format/pb/index.js";
-import { UNDO_WAIT_MS } from "../../options/txn.js";
+import { LOCK_TTL_MS, UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
@@ -15,6 +15,7 @@ import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { LockView } from "../lock/view.js";
 import { prewriteByStore } from "./by_store.js";
+import { Heartbeat } from "./heartbeat.js";
 import { type CommitMutation, leavesLock, lockedKeysOf, mayCommit, minCommitTsOf } from "./plan.js";
 import { type CommitInput, type DirectPrewrite, PrewritePhase } from "./prewrite.js";
 import { Committer, commitRest } from "./second_phase.js";
@@ -27,6 +28,34 @@ const HELD_POLL_MS = 50;
  * committed and its prewritten locks are being removed. The caller releases the pessimistic ones.
  */
 export async function commitTwoPhase(
+  input: CommitInput,
+  context: TxnClientContext,
+  resolver: LockResolver,
+  op: Backoffer,
+): Promise<bigint | undefined> {
+  const heartbeat = new Heartbeat(context, input.startTs, input.elapsedMs);
+  heartbeat.start(input.primary, LOCK_TTL_MS / 2);
+  try {
+    return await commit(input, context, resolver, op);
+  } finally {
+    heartbeat.stop();
+  }
+}
+
+/** Runs `send` within the client's limits on the calls and bytes in flight. */
+export function inWindows<T>(
+  { sizeBytes }: CommitInput,
+  holdsLocks: boolean,
+  { largeWrites, largeWritesOfHolders, window }: TxnClientContext,
+  op: Backoffer,
+  send: () => Promise<T>,
+): Promise<T> {
+  // The calls in the other windows may be waiting for this transaction's locks.
+  if (holdsLocks) return largeWritesOfHolders.run(op, sizeBytes, send);
+  return largeWrites.run(op, sizeBytes, () => window.run(op, send));
+}
+
+async function commit(
   input: CommitInput,
   context: TxnClientContext,
   resolver: LockResolver,
@@ -53,14 +82,18 @@ export async function commitTwoPhase(
   try {
     return await commitByRegion(input, sent, context, resolver, op);
   } catch (error) {
-    if (error instanceof CommitUndeterminedError) {
-      if (sent.length > 0) context.undetermined.add(input.startTs, lockedKeysOf(input.mutations), false);
-      // Possibly only the caller's timeout has expired. Without cleanup, the locks would block others until their TTL
-      // ends.
-      await context.background.run("end a commit", () => decide(input, context));
-    }
+    if (error instanceof CommitUndeterminedError) await endLater(input, sent.length > 0, context);
     throw error;
   }
+}
+
+/**
+ * Call it when the outcome of a commit is unknown. Possibly only the caller's timeout has expired, and without cleanup,
+ * the locks would block others until their TTL ends.
+ */
+export function endLater(input: CommitInput, hasSentDirect: boolean, context: TxnClientContext): Promise<void> {
+  if (hasSentDirect) context.undetermined.add(input.startTs, lockedKeysOf(input.mutations), false);
+  return context.background.run("end a commit", () => decide(input, context));
 }
 
 /**
@@ -139,7 +172,7 @@ async function decide(input: CommitInput, context: TxnClientContext): Promise<vo
 }
 
 /** Rolls keys back; continues in the background if that takes longer than UNDO_WAIT_MS. */
-async function undo(
+export async function undo(
   input: CommitInput,
   mutations: readonly CommitMutation[],
   context: TxnClientContext,

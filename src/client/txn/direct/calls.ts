@@ -5,12 +5,15 @@
  */
 
 import { assert, COMMIT_WAIT_MS, equalBytes, MIB, rethrowAssertion } from "../../../base/index.js";
+import type { Addition } from "../../../format/codec/index.js";
 import type { Part } from "../../../rpc/link/index.js";
 import {
+  ADDITIONS_MAX,
   CHECKED_READS_MAX,
   type CheckedReads,
   DIRECT,
   type KnownOutcome,
+  packAddingWrite,
   packCheckedWrite,
   packRead,
   packWrite,
@@ -187,6 +190,31 @@ export function checkedWrite(
     ...write,
     path: DIRECT.checkedWrite,
     pack: (startTs, mustNotWait) => packCheckedWrite({ write: write.pack(startTs, mustNotWait), reads }),
+  };
+}
+
+/** Returns the 1PC of sorted mutations with adds; undefined unless one store can evaluate them and check the reads. */
+export function addingWrite(
+  context: TxnClientContext,
+  mutations: readonly DirectMutation[],
+  terms: PrewriteTerms,
+  reads: CheckedReads | undefined,
+): DirectWrite | undefined {
+  const isChecked = reads !== undefined;
+  const plain = directWrite(context, mutations, terms);
+  const write = plain && isChecked ? checkedWrite(context, plain, reads) : plain;
+  const additions = new Map<number, readonly Addition[]>();
+  let count = 0;
+  for (const [i, { additions: list }] of mutations.entries()) {
+    if (list !== undefined) additions.set(i, list);
+    count += list?.length ?? 0;
+  }
+  if (write === undefined || count > ADDITIONS_MAX) return undefined;
+  return {
+    ...write,
+    path: DIRECT.add,
+    // It waits even if its caller may abort. Otherwise all such callers would meet each other's locks, for ever.
+    pack: (startTs) => packAddingWrite({ write: write.pack(startTs, false), isChecked, additions }),
   };
 }
 

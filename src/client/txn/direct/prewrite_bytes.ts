@@ -7,7 +7,7 @@ import { actionOf, type CommitMutation } from "../commit/plan.js";
 import { expiresTsOf, expiryAfter } from "../expiry.js";
 
 export type DirectMutation = Pick<CommitMutation, "expiry" | "key" | "op" | "value"> &
-  Partial<Pick<CommitMutation, "assertion" | "isLocked">>;
+  Partial<Pick<CommitMutation, "additions" | "assertion" | "isLocked">>;
 
 /** What the mutations of a request have in common. */
 export interface PrewriteTerms {

@@ -18,28 +18,16 @@ import { checkKeys, checkRange, ExpiredRead } from "./changes.js";
 import type { Guard } from "./guard.js";
 import type { UnlockedReads } from "./read_set.js";
 
-/** The timestamp at which the transaction has read, and the start_ts in its locks. */
-interface ReadTimes {
-  readonly startTs: bigint;
-  readonly lockTs: bigint;
-}
-
 export class SerialCheck {
   readonly #reads: UnlockedReads;
-  readonly #times: ReadTimes;
+  readonly #readTs: bigint;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #guard: Guard | undefined;
 
-  constructor(
-    reads: UnlockedReads,
-    times: ReadTimes,
-    context: TxnClientContext,
-    resolver: LockResolver,
-    guard?: Guard,
-  ) {
+  constructor(reads: UnlockedReads, readTs: bigint, context: TxnClientContext, resolver: LockResolver, guard?: Guard) {
     this.#reads = reads;
-    this.#times = times;
+    this.#readTs = readTs;
     this.#context = context;
     this.#resolver = resolver;
     this.#guard = guard;
@@ -54,7 +42,7 @@ export class SerialCheck {
   forStore(): CheckedReads {
     const { keys, ranges } = this.#reads;
     this.#guard?.check();
-    return { readTs: this.#times.startTs, keys, ranges, held: this.#guard };
+    return { readTs: this.#readTs, keys, ranges, held: this.#guard };
   }
 
   /** The last timestamp before the first expiry of a value that was read; undefined if none expires. */
@@ -64,21 +52,21 @@ export class SerialCheck {
   }
 
   /**
-   * Throws WriteConflict unless the transaction may commit at `commitTs`. All its keys are prewritten. Returns about
-   * how many keys it has compared. The timeout applies to each part, as it did to each of the reads.
+   * Throws WriteConflict unless the transaction may commit at `commitTs`. All its keys are prewritten as `lockTs`.
+   * Returns about how many keys it has compared. The timeout applies to each part, as it did to each of the reads.
    */
-  async run(commitTs: bigint, op: Backoffer): Promise<number> {
+  async run(lockTs: bigint, commitTs: bigint, op: Backoffer): Promise<number> {
     const { firstExpiry, keys, ranges, seesJobs } = this.#reads;
     const { mode } = this.#context.parts;
     if (firstExpiry !== undefined && firstExpiry.expiresTs <= commitTs) throw new ExpiredRead(firstExpiry.key, mode);
     const readerAt = (ts: bigint): SnapshotReader =>
-      new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: this.#times.lockTs });
+      new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: lockTs });
     let compared = 0;
     const onProgress = (count: number): void => {
       compared += count;
       op.restart();
     };
-    const times = { earlier: readerAt(this.#times.startTs), later: readerAt(commitTs), mode, onProgress };
+    const times = { earlier: readerAt(this.#readTs), later: readerAt(commitTs), mode, onProgress };
     this.#guard?.check();
     this.#guard?.confirm(await times.later.get(this.#guard.key, op));
     const checks = [

@@ -1,17 +1,17 @@
 /** Increments of one key that wait at the same time share a write, so a hot key costs one commit for all of them. */
 import { rethrowAssertion } from "../../../base/index.js";
-import { encodeCounter } from "../../../format/codec/index.js";
+import { type Addition, encodeCounter } from "../../../format/codec/index.js";
 import { ADDEND_LIMIT, UPDATE } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
 import { Increments } from "../../pairs/increments.js";
-import { addUp, lifetimesOf, sumOf } from "../../pairs/sums.js";
+import { addUp, counterAt, sumOf } from "../../pairs/sums.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { IncrementOptions, PutOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
 import { undetermined } from "../direct/calls.js";
 import { updateDirect } from "../direct/updates.js";
 import { CommitUndeterminedError } from "../errors.js";
-import { expiryAfter } from "../expiry.js";
+import { expiryOfSum } from "../expiry.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
 import { SnapshotReader } from "../snapshot_reader.js";
@@ -23,18 +23,22 @@ type Respond = () => void;
 const DIRECT_ATTEMPT = { startTs: 0n, state: "committing" } as const;
 /** A shared round has no deadline of its own, because later calls may join it while it waits for its latch. */
 const SHARED = { timeoutMs: Infinity };
+/** The options that each increment of a round may have for itself. */
+const OWN_OPTIONS = new Set(["ttlSeconds", "initialTtlSeconds", "min", "max"]);
 
 /** The increments that share a write. */
 class IncrementRound implements SingleWrite<Respond> {
   readonly keys: readonly [Uint8Array];
   readonly bytes = 0;
   readonly calls: Increments;
+  readonly #userKey: Uint8Array;
   readonly #resolver: LockResolver;
   /** The latest attempt to write the sum. A call that times out during one cannot know its outcome. */
   #attempt: Pick<OpenTransaction, "startTs" | "state"> | undefined;
 
   constructor(key: Uint8Array, context: TxnClientContext, resolver: LockResolver) {
     this.keys = [key];
+    this.#userKey = context.parts.mode.fromWire(key);
     this.#resolver = resolver;
     this.calls = new Increments(context.parts.time, (end) =>
       this.#attempt === undefined || this.#attempt.state === "rolledBack"
@@ -45,32 +49,37 @@ class IncrementRound implements SingleWrite<Respond> {
 
   async tryDirect(context: TxnClientContext, op: Backoffer): Promise<Outcome<Respond> | undefined> {
     const [[key], addends] = [this.keys, this.calls.living()];
-    if (addends.reduce((sum, { by }) => sum + Math.abs(by), 0) >= ADDEND_LIMIT) return undefined;
-    // The store cannot let an expiry depend on whether the key is new.
-    if (addends[0]?.initialTtl !== undefined) return undefined;
-    const { total, ttl } = addUp(undefined, addends);
+    const additions = addends.map(({ addition }) => addition);
+    if (additions.reduce((sum, { by }) => sum + Math.abs(Number(by)), 0) >= ADDEND_LIMIT) return undefined;
+    // The store adds one plain number, and cannot let an expiry depend on whether the key is new.
+    if (additions.some(({ kind, max, min }) => kind === "tagged" || (min ?? max) !== undefined)) return undefined;
+    if (additions[0]?.initialTtl !== undefined) return undefined;
+    const { ttl, value: total } = sumOf(this.#userKey, undefined, additions);
+    const addedTo = (value: Uint8Array | undefined): Outcome<Respond> => ({
+      result: addUp(this.#userKey, counterAt(this.#userKey, value), addends).answer,
+      isChanged: true,
+    });
     this.#attempt = DIRECT_ATTEMPT;
     const outcome = await updateDirect(context, key, { kind: UPDATE.add, operand: encodeCounter(total), ttl }, op);
     if (outcome.kind !== "written") {
       this.#attempt = undefined;
       return undefined;
     }
-    if (outcome.seen) return { result: addUp(outcome.seen.value, addends).answer, isChanged: true };
+    if (outcome.seen) return addedTo(outcome.seen.value);
     // The response was lost. The sum at commit_ts shows what the value was before.
     const reader = new SnapshotReader(outcome.commitTs, context, this.#resolver);
     const sum = await reader.get(key, op).catch(rethrowAssertion);
     if (sum === undefined) throw undetermined(op, "the sum of the increment cannot be read");
-    return { result: addUp(encodeCounter(sumOf(sum, -total)), addends).answer, isChanged: true };
+    return addedTo(encodeCounter(counterAt(this.#userKey, sum).value - total));
   }
 
   async runIn(txn: OpenTransaction): Promise<Outcome<Respond>> {
     const [key] = this.keys;
     const entry = await txn.entryForUpdate(key);
-    const addends = this.calls.living();
-    const { answer, total, ttl } = addUp(entry?.value, addends);
+    const { answer, counter } = addUp(this.#userKey, counterAt(this.#userKey, entry?.value), this.calls.living());
     this.#attempt = txn;
-    await txn.put(key, encodeCounter(total), {}, ttl === undefined ? entry?.expiry : expiryAfter(ttl));
-    return { result: answer, isChanged: addends.length > 0 };
+    if (counter !== undefined) await txn.put(key, counter.encode(), {}, expiryOfSum(counter, entry));
+    return { result: answer, isChanged: counter !== undefined };
   }
 }
 
@@ -87,18 +96,18 @@ export class TxnCounters {
     this.#writer = writer;
   }
 
-  /** Adds `by` to the number of a key, 0 if it has none; returns the sum. */
-  add(key: Uint8Array, by: number, options: IncrementOptions): Promise<number> {
+  /** Adds to the number of a key, 0 if it has none; returns the sum. */
+  add(key: Uint8Array, addition: Addition, options: IncrementOptions): Promise<bigint> {
     return new Promise((resolve, reject) => {
       const op = this.#context.newOp(options);
       // In a shared round, an increment that has timed out or was aborted could still be committed.
-      const isAlone = Object.keys(options).some((name) => name !== "ttlSeconds" && name !== "initialTtlSeconds");
+      const isAlone = Object.keys(options).some((name) => !OWN_OPTIONS.has(name));
       if (isAlone) this.endRound(key);
       const name = mapKey(key);
       const gathering = this.#gathering.get(name);
       const round = gathering ?? new IncrementRound(key, this.#context, this.#resolver);
       this.#writer.admit(round.calls.size);
-      round.calls.add({ by, op, resolve, reject, ...lifetimesOf(options) });
+      round.calls.add({ addition, op, resolve, reject });
       if (gathering !== undefined) return;
       if (!isAlone) this.#gathering.set(name, round);
       void this.#run(round, isAlone ? options : SHARED);

@@ -1,6 +1,7 @@
 /** The single calls of open(). Each read uses one snapshot, and each write is one transaction (writer.ts). */
 
 import { nextKey } from "../../../base/index.js";
+import type { Addition } from "../../../format/codec/index.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import type { OptionRule } from "../../options/rules.js";
 import { toWireTtl } from "../../options/ttl.js";
@@ -81,8 +82,8 @@ export class TxnPairs implements PairAccess {
     await this.#write("Batch", new BatchWrite(puts, deleted, options.ttlSeconds), options);
   }
 
-  increment(key: Uint8Array, by: number, options: IncrementOptions): Promise<number> {
-    return this.#traced("Increment", () => this.#counters.add(key, by, options));
+  increment(key: Uint8Array, addition: Addition, options: IncrementOptions): Promise<bigint> {
+    return this.#traced("Increment", () => this.#counters.add(key, addition, options));
   }
 
   swap(swap: Swap, options: PutOptions): Promise<CasResult> {

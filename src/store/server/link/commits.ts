@@ -9,6 +9,7 @@ import { keyFromRaw } from "../../../format/codec/index.js";
 import { kvrpcpb, MalformedWire, StrictReader } from "../../../format/pb/index.js";
 import { type CheckedReads, WRITE_DECLINED, type WriteOutcome } from "../../../rpc/link/index.js";
 import {
+  type AddCall,
   type CommitCheck,
   type CommitReads,
   type GroupedCommand,
@@ -34,6 +35,8 @@ export interface PrewriteTerms {
   /** What must still hold at the commit_ts of a 1PC. */
   readonly reads?: CheckedReads | undefined;
 }
+
+type AddTerms = Pick<AddCall, "additions" | "hasExpiries" | "timestamps">;
 
 const RESOLVED = Promise.resolve();
 
@@ -93,6 +96,30 @@ export class DirectCommits {
     return outcomeOf(reply);
   }
 
+  /** Runs an encoded PrewriteRequest for one phase whose adds the store evaluates. */
+  async add(bytes: Uint8Array, terms: AddTerms, reads: CheckedReads | undefined): Promise<WriteOutcome> {
+    const { txn } = this.storage;
+    const parsed = this.decode(bytes, undefined);
+    if (parsed === undefined) return WRITE_DECLINED;
+    const { ctx, request: prewrite } = parsed;
+    const isValid =
+      prewrite.tryOnePc &&
+      !prewrite.useAsyncCommit &&
+      prewrite.mutations.every(({ op }) => op !== "sharedLock") &&
+      terms.additions.size > 0 &&
+      [...terms.additions.keys()].every((index) => prewrite.mutations[index] !== undefined);
+    if (!isValid) return WRITE_DECLINED;
+    const check = reads && (await txn.checkOf(ctx, encodedReads(reads, prewrite.startTs)));
+    const reply = await txn.adds.commit({ ctx, prewrite, check, ...terms });
+    if (!reply.ok) return outcomeOf(reply);
+    const outcome = reply.value;
+    if (typeof outcome === "bigint") return { kind: "written", commitTs: outcome };
+    if (outcome.kind === "sumRefused")
+      return { kind: "unchanged", key: outcome.key, seen: { value: outcome.value, expiresTs: 0n, ts: 0n } };
+    const isConflict = outcome.kind === "writeConflict" || outcome.kind === "alreadyExist";
+    return isConflict ? { kind: "conflict", error: encodedError(outcome) } : WRITE_DECLINED;
+  }
+
   /** Runs an encoded CommitRequest, which clients send in the background. "written": all its keys are committed. */
   commit(bytes: Uint8Array): Promise<WriteOutcome> {
     return new Promise((resolve) => this.storage.txn.commitDelay.run(() => resolve(this.commitNow(bytes))));
@@ -141,6 +168,13 @@ export class DirectCommits {
       const { ctx, message } = this.contextOf(block.bytesOf(TXN_CONTEXT));
       return { ctx, request: new PackedPrewrite(block, message, readTs) };
     }
+    return this.decode(bytes, readTs);
+  }
+
+  private decode(
+    bytes: Uint8Array,
+    readTs: bigint | undefined,
+  ): { ctx: TxnContext; request: PrewriteRequest } | undefined {
     const message = decoded(() => kvrpcpb.PrewriteRequest.decode(new StrictReader(bytes)));
     const request = prewriteRequest(message);
     return request.ok ? { ctx: this.ctxOf(message.context), request: { readTs, ...request.value } } : undefined;
@@ -161,13 +195,16 @@ function encodedReads({ held, keys, ranges, readTs }: CheckedReads, startTs: big
   };
 }
 
+function encodedError(error: TxnError): Uint8Array {
+  return kvrpcpb.KeyError.encode(keyErrorToProto(error)).finish();
+}
+
 function outcomeOf(reply: TxnReply<PrewriteResult>): WriteOutcome {
-  const encoded = (error: TxnError): Uint8Array => kvrpcpb.KeyError.encode(keyErrorToProto(error)).finish();
   if (reply.ok) {
     const { locks, minCommitTs, onePcCommitTs } = reply.value;
     // The client gives way to a pessimistic lock, whatever else is in its way.
     const lock = locks.find((it) => !isFinishing(it)) ?? locks[0];
-    if (lock) return { kind: "locked", error: encoded({ kind: "keyIsLocked", lock }) };
+    if (lock) return { kind: "locked", error: encodedError({ kind: "keyIsLocked", lock }) };
     // Without either timestamp the keys are locked for two phases. The client must know that it has locks to commit or
     // to undo, and after an unknown outcome clients of every version repeat the prewrite by Region.
     const commitTs = onePcCommitTs || minCommitTs;
@@ -179,6 +216,6 @@ function outcomeOf(reply: TxnReply<PrewriteResult>): WriteOutcome {
   if (failure.type === "region" && failure.error.kind === "undetermined")
     return { kind: "unknown", why: failure.error.message };
   if (failure.type === "txn" && failure.error.kind === "writeConflict")
-    return { kind: "conflict", error: encoded(failure.error) };
+    return { kind: "conflict", error: encodedError(failure.error) };
   return WRITE_DECLINED;
 }

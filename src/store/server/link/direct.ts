@@ -15,6 +15,7 @@ import {
 import { fromBigInt, kvrpcpb, StrictReader, toBigInt, WireWriter } from "../../../format/pb/index.js";
 import {
   ADDEND_LIMIT,
+  addingWriteOf,
   CHECKED_READS_MAX,
   type CheckedReads,
   checkedWriteOf,
@@ -108,8 +109,22 @@ export class DirectCalls {
 
   checkedWrite(bytes: Uint8Array): Answer<LinkResponse> {
     const { reads, write } = checkedWriteOf(bytes);
-    return reads.keys.length + reads.ranges.length > CHECKED_READS_MAX ? DECLINED : this.writeIf(write, reads);
+    return isTooMuch(reads) ? DECLINED : this.writeIf(write, reads);
   }
+
+  async add(bytes: Uint8Array): Promise<LinkResponse> {
+    const { additions, isChecked, write: given } = addingWriteOf(bytes);
+    const { reads, write } = isChecked ? checkedWriteOf(given) : { reads: undefined, write: given };
+    const { hasExpiries, prewrite, startTs } = writeOf(write);
+    if (startTs === undefined || (reads && isTooMuch(reads))) return DECLINED;
+    const terms = { additions, hasExpiries, timestamps: this.timestampsOrNone };
+    return answerOf(await this.commits.add(stamped(prewrite, startTs, 0n), terms, reads));
+  }
+
+  private readonly timestampsOrNone = async (count: number): Promise<bigint | undefined> => {
+    const ts = await this.timestamps(count);
+    return typeof ts === "bigint" ? ts : undefined;
+  };
 
   private writeIf(bytes: Uint8Array, reads: CheckedReads | undefined): Answer<LinkResponse> {
     const { hasExpiries, isBlind, mustNotWait, prewrite, startTs } = writeOf(bytes);
@@ -246,6 +261,10 @@ export class DirectCalls {
   }
 }
 
+function isTooMuch({ keys, ranges }: CheckedReads): boolean {
+  return keys.length + ranges.length > CHECKED_READS_MAX;
+}
+
 /** An unknown outcome must not look like an answer, so it ends the call as a lost connection would. */
 function answerOf(outcome: WriteOutcome, prefetchedTs?: bigint): LinkResponse {
   return outcome.kind === "unknown" ? unavailable(outcome.why) : packWriteResponse({ outcome, prefetchedTs });
@@ -304,6 +323,6 @@ function updated(kind: number | undefined, present: Part, operand: Part, value: 
 }
 
 function smallNumber(part: Part): number {
-  const value = part ? decodeCounter(part) : 0;
-  return value !== undefined && Math.abs(value) < ADDEND_LIMIT ? value : Number.NaN;
+  const value = part ? Number(decodeCounter(part)) : 0;
+  return Math.abs(value) < ADDEND_LIMIT ? value : Number.NaN;
 }

@@ -83,6 +83,8 @@ export async function lockInOrder(
   // It is taken while the locks are held. Every commit of these keys so far lies at or below it, and none can follow.
   const nowTs = await timestamps(1);
   if (typeof nowTs !== "bigint") return packLockResponse({ response, forUpdateTs: 0n });
+  // A commit with adds sends an older for_update_ts than that of its locks, and must still follow that version.
+  if (nowTs < forUpdateTs) txn.maxTs.tryRaise(forUpdateTs);
   if (!isReading || nowTs < forUpdateTs)
     return packLockResponse({ response, forUpdateTs: nowTs > forUpdateTs ? nowTs : forUpdateTs });
   const answer = (read: Uint8Array) => packLockResponse({ response, forUpdateTs: nowTs, read });

@@ -29,8 +29,8 @@ export function finishingIn(
 }
 
 export class CommitWaits {
-  /** By encoded key. */
-  private readonly waiters = new Map<string, Set<() => void>>();
+  /** By encoded key: how to wake each, and whether it has met a tentative guard. */
+  private readonly waiters = new Map<string, Map<() => void, boolean>>();
   private count = 0;
 
   constructor(
@@ -49,7 +49,17 @@ export class CommitWaits {
   /** Call it when a write of encoded keys has ended. Hot path. */
   onWritten(keys: readonly Uint8Array[]): void {
     if (this.count === 0) return;
-    for (const key of keys) for (const wake of this.waiters.get(latin1(key)) ?? []) wake();
+    for (const key of keys) for (const wake of this.waiters.get(latin1(key))?.keys() ?? []) wake();
+  }
+
+  /**
+   * Call it when tentative guards are gone, whether or not their keys were written. It wakes nobody else: two adds
+   * that wait for one lock would wake each other with each attempt.
+   */
+  onUnguarded(keys: readonly Uint8Array[]): void {
+    if (this.count === 0) return;
+    for (const key of keys)
+      for (const [wake, isTentative] of this.waiters.get(latin1(key)) ?? []) if (isTentative) wake();
   }
 
   private async repeat<R>(run: () => R | Promise<R>, lockIn: (reply: R) => LockInfo | undefined, first: R): Promise<R> {
@@ -60,7 +70,7 @@ export class CommitWaits {
       const leftMs = deadlineMs - clock.monotonicMs();
       if (leftMs <= 0 || this.count >= WAITERS_MAX) break;
       // The key is watched before the run, because the lock may end while that waits for the disk.
-      const { wake, woken } = this.watch(latin1(keyFromRaw(met.key)), leftMs);
+      const { wake, woken } = this.watch(met, leftMs);
       try {
         this.delay.onContention();
         reply = await run();
@@ -73,8 +83,9 @@ export class CommitWaits {
     return reply;
   }
 
-  private watch(name: string, ms: number): { wake: () => void; woken: Promise<void> } {
-    const all = this.waiters.get(name) ?? new Set();
+  private watch({ key, lock }: LockInfo, ms: number): { wake: () => void; woken: Promise<void> } {
+    const name = latin1(keyFromRaw(key));
+    const all = this.waiters.get(name) ?? new Map();
     let resolve = (): void => {};
     const wake = (): void => {
       if (!all.delete(wake)) return;
@@ -84,7 +95,7 @@ export class CommitWaits {
       resolve();
     };
     const cancel = this.deps.timers.after(Math.ceil(ms), wake);
-    this.waiters.set(name, all.add(wake));
+    this.waiters.set(name, all.set(wake, lock.isTentative === true));
     this.count++;
     return {
       wake,

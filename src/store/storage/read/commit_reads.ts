@@ -79,19 +79,20 @@ class ReadsCheck {
     private readonly commitTs: bigint,
   ) {}
 
-  /** A guard is a commit that is being written, so it is a conflict. */
+  /** A guard is a commit that is being written, so it is a conflict. A tentative one may come to nothing. */
   amongGuards({ concurrencyManager }: ReadPreparerDeps): Verdict {
     const { held, keys, ranges } = this.reads;
-    const isGuarded = (key: Uint8Array): boolean =>
-      !concurrencyManager.readKeyCheck(key, (lock) => this.mayChange(key, lock) || undefined).ok;
-    if (held !== undefined && isGuarded(held.key)) return UNDECIDED;
-    const changed = keys.find(isGuarded);
-    if (changed !== undefined) return this.conflict(changed);
+    const unless = (verdictOf: (key: Uint8Array) => TxnFailure) => (key: Uint8Array, lock: Lock) =>
+      this.mayChange(key, lock) ? (lock.isTentative ? UNDECIDED : verdictOf(key)) : undefined;
+    const [ofKey, ofRange] = [unless((key) => this.conflict(key)), unless((key) => this.conflictInRange(key))];
+    if (held && !concurrencyManager.readKeyCheck(held.key, (lock) => ofKey(held.key, lock)).ok) return UNDECIDED;
+    for (const key of keys) {
+      const met = concurrencyManager.readKeyCheck(key, (lock) => ofKey(key, lock));
+      if (!met.ok) return met.error;
+    }
     for (const { end, start } of ranges) {
-      const met = concurrencyManager.readRangeCheck(start, end, (key, lock) =>
-        this.mayChange(key, lock) ? key : undefined,
-      );
-      if (!met.ok) return this.conflictInRange(met.error);
+      const met = concurrencyManager.readRangeCheck(start, end, ofRange);
+      if (!met.ok) return met.error;
     }
     return undefined;
   }
@@ -156,10 +157,10 @@ class ReadsCheck {
     const point = {
       ts: this.commitTs,
       isolation: "si",
-      bypassLocks: [this.reads.startTs],
+      bypassLocks: [],
       isReplicaRead: false,
     } as const;
-    return lockConflict(key, lock, point) !== undefined;
+    return lock.startTs !== this.reads.startTs && lockConflict(key, lock, point) !== undefined;
   }
 
   /** A program's scans pass over the keys of queues and locks. Only the client knows whether this one has. */

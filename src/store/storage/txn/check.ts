@@ -105,6 +105,11 @@ export function checkTxnKeySize(keys: Iterable<Uint8Array>, limit: number): TxnF
  * primary of a few megabytes would exhaust the store's memory.
  */
 export function checkPrimarySize(request: TxnRequest, limit: number): TxnFailure | undefined {
+  if (request.kind === "add")
+    return checkTxnKeySize(
+      request.commits.map(({ prewrite }) => prewrite.primary),
+      limit,
+    );
   return "primary" in request ? checkTxnKeySize([request.primary], limit) : undefined;
 }
 
@@ -114,7 +119,7 @@ export function checkPrimarySize(request: TxnRequest, limit: number): TxnFailure
  * all locks.
  */
 export function beginsTxn({ kind }: TxnRequest): boolean {
-  return kind === "prewrite" || kind === "flush" || kind === "acquirePessimisticLock";
+  return kind === "prewrite" || kind === "add" || kind === "flush" || kind === "acquirePessimisticLock";
 }
 
 /** Approximate bytes that a command holds without its keys and values. */
@@ -123,6 +128,7 @@ const COMMAND_OVERHEAD_BYTES = 512;
 /** Returns approximately how many bytes a command on `keys` holds while it waits or runs. */
 export function requestBytes(request: TxnRequest, keys: readonly Uint8Array[]): number {
   let bytes = COMMAND_OVERHEAD_BYTES;
+  if (request.kind === "add") return request.commits.reduce((sum, it) => sum + requestBytes(it.prewrite, []), bytes);
   if (request.kind === "prewrite" || request.kind === "flush") {
     const each = request.primary.length + 64;
     if (request.kind === "prewrite" && request.block !== undefined) {

@@ -26,6 +26,7 @@
  *   the guards, and then takes its snapshot. A writer takes its guard and then commits above max_ts. Both run on one
  *   thread, so whichever comes second sees the other. A follower's read has the leader make those first two steps,
  *   and its stale read stays below all guards (storage/resolved_ts).
+ * - A round of adds takes its latches and guards, and then its timestamps, before it comes here (add_rounds.ts).
  * - A serializable 1PC has its reads checked between its rules and its write (storage/read/commit_reads.ts).
  * - The keys of a direct call may lie in a span: several Regions that this store leads. It has one snapshot, and a
  *   write for each Region with that Region's term. A 1PC needs Regions with a single replica, whose entries are then
@@ -154,6 +155,20 @@ export class TxnScheduler {
     for (let from = 0; from < latched.length; from += GROUP_COMMANDS_MAX) {
       this.confirmMaxTs(latched.slice(from, from + GROUP_COMMANDS_MAX));
     }
+  }
+
+  /** As `run`, for a caller that holds the latches of the command's keys. `release` is called once. */
+  runLatched<K extends TxnCommandKind>(
+    ctx: TxnContext,
+    request: RequestOf<K>,
+    details: ExecDetails,
+    release: () => void,
+  ): Promise<TxnReply<ResultOf<K>>> {
+    return new Promise((answer, fail) => {
+      const task = this.admission.admit<K>(ctx, { request, details, answer, fail });
+      if (task === undefined) release();
+      else this.takeSnapshot([{ task, state: { request }, release }]);
+    });
   }
 
   /** Runs a pessimistic lock again that has waited for another one. */

@@ -11,6 +11,8 @@ import type { JobScheduler } from "../../jobs/index.js";
 import type { IsolationLevel, PointList, PointSink, Statistics } from "../../mvcc/index.js";
 import type { Crc64Pairs } from "../../raw/index.js";
 import type {
+  AddingCommit,
+  AddRefusal,
   DeadlockFound,
   DeadlockRequest,
   FlashbackRange,
@@ -201,6 +203,17 @@ export interface CommitReads {
   readonly held: { readonly key: Uint8Array; readonly value: Uint8Array } | undefined;
 }
 
+/** The commit of a transaction with adds; see add_rounds.ts. */
+export interface AddCall extends Omit<AddingCommit, "commitTs"> {
+  readonly ctx: TxnContext;
+  readonly check: CommitCheck | undefined;
+  /** Returns the largest of `count` new timestamps; undefined if PD gives none. */
+  readonly timestamps: (count: number) => Promise<bigint | undefined>;
+}
+
+/** The commit_ts, or why the transaction has written nothing. */
+export type AddReply = TxnReply<bigint | AddRefusal>;
+
 /** Runs commands that arrived together. */
 export interface GroupScheduler {
   /**
@@ -277,11 +290,12 @@ export interface TxnStorage {
   across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext>;
   /** Returns the check of reads in any Regions of this store; see read/commit_reads.ts. */
   checkOf(ctx: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck>;
+  readonly adds: { commit(call: AddCall): Promise<AddReply> };
   /** Keeps writers out of ranges; see lock/range_holds.ts. A request that this store must not serve has no effect. */
   hold(ctx: TxnContext, request: RangeHoldRequest): void;
   readonly commitDelay: Pick<CommitDelay, "run">;
   readonly commitWaits: Pick<CommitWaits, "around">;
-  readonly maxTs: { readonly pdClockMs: number };
+  readonly maxTs: { readonly pdClockMs: number; tryRaise(ts: bigint): boolean };
   readonly readers: Pick<Readers, "oldest" | "watchedMs">;
   /**
    * Makes the region refuse everything but the flashback of the range, and ends all transactions in

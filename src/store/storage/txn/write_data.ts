@@ -94,7 +94,7 @@ export async function writeAcross<K extends TxnCommandKind>(
   };
   const request: TxnRequest = member.task.request;
   const replies = await Promise.all(
-    request.kind === "prewrite" && request.tryOnePc
+    request.kind === "add" || (request.kind === "prewrite" && request.tryOnePc)
       ? kv.writeJointly(parts, kindOf)
       : parts.map(({ changes, part }) => kv.write(part.peer, part.header, changes, kindOf(part))),
   );
@@ -144,7 +144,7 @@ export function writeKindOf<K extends TxnCommandKind>(
 
 /** Only prewrites count: a client that merely reads may still resolve the locks of others. */
 function isOwnPrewrite<K extends TxnCommandKind>({ task }: Decided<K>): boolean {
-  return task.ctx.isOwnClient === true && task.request.kind === "prewrite";
+  return task.ctx.isOwnClient === true && (task.request.kind === "prewrite" || task.request.kind === "add");
 }
 
 function hasPolicy<K extends TxnCommandKind>({ outcome }: Decided<K>, policy: ResponsePolicy): boolean {

@@ -62,7 +62,7 @@ export function checkNewerVersion(reader: MvccReader, key: PrewriteKey): Result<
   }
 }
 
-function isRollbackOf(startTs: bigint, { commitTs, write }: Version): boolean {
+export function isRollbackOf(startTs: bigint, { commitTs, write }: Version): boolean {
   return commitTs === startTs && (write.type === WRITE_TYPE.rollback || write.hasOverlappedRollback);
 }
 
@@ -72,7 +72,7 @@ function conflictReason({ props, mutation }: PrewriteKey): WriteConflictReason |
   return mutation.pessimisticAction === "doConstraintCheck" ? "lazyUniquenessCheck" : undefined;
 }
 
-function writeConflict(
+export function writeConflict(
   { props, mutation }: PrewriteKey,
   { commitTs, write }: Version,
   reason: WriteConflictReason,

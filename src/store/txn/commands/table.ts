@@ -2,6 +2,7 @@
 import type { TxnCommand } from "../command.js";
 import type { TxnCommandKind } from "../requests.js";
 import { acquirePessimisticLockCommand } from "./acquire_pessimistic_lock.js";
+import { addCommand } from "./add.js";
 import { checkSecondaryLocksCommand } from "./check_secondary_locks.js";
 import { checkTxnStatusCommand } from "./check_txn_status.js";
 import { cleanupCommand } from "./cleanup.js";
@@ -18,6 +19,7 @@ type CommandTable = { readonly [K in TxnCommandKind]: TxnCommand<K> };
 
 const COMMANDS: CommandTable = {
   prewrite: prewriteCommand,
+  add: addCommand,
   flush: flushCommand,
   commit: commitCommand,
   batchRollback: rollbackCommand,

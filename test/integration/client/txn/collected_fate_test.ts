@@ -9,6 +9,7 @@ import { err, utf8 } from "../../../../src/base/index.js";
 import { type ClientParts, newBackoffer } from "../../../../src/client/connect.js";
 import { type Client, GcTooEarlyError } from "../../../../src/client/index.js";
 import type { DirectPort } from "../../../../src/client/rpc/direct_port.js";
+import { plus } from "../../../support/client/additions.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
@@ -57,7 +58,7 @@ for (const pessimistic of [false, true]) {
               await collect(key, other, parts);
             };
             const options = { pessimistic, ttlSeconds: Infinity };
-            assert.is((await failure(calls.increment(utf8(key), 1, options))).code, UNDETERMINED);
+            assert.is((await failure(calls.increment(utf8(key), plus(1), options))).code, UNDETERMINED);
           },
         );
       }),
@@ -83,7 +84,7 @@ test("the fence of a guest, also when it finds the record of its own first attem
           await collect("guest", other, parts);
           wire.unanswered.add(sent);
         };
-        const error = await failure(calls.increment(utf8("guest"), 1, {}));
+        const error = await failure(calls.increment(utf8("guest"), plus(1), {}));
         assert.is(error.code, UNDETERMINED);
         assert.instance(error.cause, GcTooEarlyError);
       },

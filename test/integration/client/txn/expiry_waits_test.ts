@@ -8,6 +8,7 @@ import * as assert from "uvu/assert";
 import { utf8 } from "../../../../src/base/index.js";
 import type { Client } from "../../../../src/client/index.js";
 import { scanWithExpiry } from "../../../../src/client/internal.js";
+import { plus } from "../../../support/client/additions.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import {
@@ -137,7 +138,7 @@ test("a single call counts from after the wait of its read", () =>
       {},
       ({ rpc }) => ({ rpc: wire.over(rpc), time: clock.clientTime }),
       async (calls) => {
-        await calls.increment(utf8("counter"), 1, TTL);
+        await calls.increment(utf8("counter"), plus(1, TTL), TTL);
         assert.is(await originOf(other, "counter"), "after");
       },
     );

@@ -1,4 +1,5 @@
 /** Calls that share a request or a commit each keep their own time-out and signal. */
+
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, ok, utf8 } from "../../../../src/base/index.js";
@@ -8,6 +9,7 @@ import type { ClientTime } from "../../../../src/client/ports.js";
 import { Counters } from "../../../../src/client/raw/counters.js";
 import { RawRequests } from "../../../../src/client/raw/requests.js";
 import type { TxnPairs } from "../../../../src/client/txn/single/pairs.js";
+import { plus } from "../../../support/client/additions.js";
 import { NO_DEADLINES } from "../../../support/client/cluster.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { failure, onTxnCluster, text, Wire, withSingleCalls } from "../../../support/txn/cluster.js";
@@ -67,14 +69,14 @@ test("a get outlives the first of its group", () =>
   }));
 
 for (const [command, outcomes] of [
-  ["Get", [TIMEOUT, 10]],
-  ["Prewrite", ["RUTILE:Client:CommitUndetermined", 11]],
+  ["Get", [TIMEOUT, 10n]],
+  ["Prewrite", ["RUTILE:Client:CommitUndetermined", 11n]],
 ] as const) {
   test(`an increment outlives one whose time ends during their ${command}`, () =>
     withRig(async ({ calls, pass, wire }) => {
-      const first = outcome(calls.increment(utf8(command), 1, {}));
+      const first = outcome(calls.increment(utf8(command), plus(1), {}));
       pass();
-      const second = outcome(calls.increment(utf8(command), 10, {}));
+      const second = outcome(calls.increment(utf8(command), plus(10), {}));
       wire.before = (sent) => {
         if (sent === command && wire.sent(command) === 1) pass();
       };
@@ -87,22 +89,22 @@ test("a raw increment has its own time, and adds nothing once it has given up", 
     const options = { ...RAW_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints: [], timeoutMs };
     const newCounters = () => new Counters(new RawRequests(parts, options, new AbortController().signal));
     const [counters, key, abort] = [newCounters(), utf8("raw"), new AbortController()];
-    await newCounters().add(key, 1, {});
+    await newCounters().add(key, plus(1), {});
     const sums = [
-      outcome(counters.add(key, 10, {})),
-      outcome(counters.add(key, 100, { signal: abort.signal })),
-      outcome(counters.add(key, 1000, { timeoutMs: 2 * timeoutMs })),
+      outcome(counters.add(key, plus(10), {})),
+      outcome(counters.add(key, plus(100), { signal: abort.signal })),
+      outcome(counters.add(key, plus(1000), { timeoutMs: 2 * timeoutMs })),
     ];
     // The first swap only learns the value.
     wire.before = () => {
       wire.before = () => {};
       abort.abort();
       pass();
-      sums.push(outcome(counters.add(key, 10_000, {})));
+      sums.push(outcome(counters.add(key, plus(10_000), {})));
       pass();
     };
     await sums[0];
-    assert.equal(await Promise.all(sums), [TIMEOUT, "RUTILE:Client:Aborted", 1001, 11_001]);
+    assert.equal(await Promise.all(sums), [TIMEOUT, "RUTILE:Client:Aborted", 1001n, 11_001n]);
   }));
 
 for (const question of ["getTimestamps", "getRegion", "getStore"] as const) {

@@ -29,6 +29,7 @@ const RIGHTS: Record<DirectName, "read" | "write"> = {
   lockRead: "write",
   checkedWrite: "write",
   hold: "write",
+  add: "write",
 };
 
 function rulesFor(more: object, isV2: boolean): AccessRules {

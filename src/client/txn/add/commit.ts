@@ -1,0 +1,273 @@
+/**
+ * Commits a transaction that has pending adds. README.md has the three paths and their argument.
+ *
+ * Invariant: a sum is computed either by the store that commits it in the same step, or from a value that was read
+ * under the key's lock. Each start_ts commits at most once, and a new one is taken only when the last cannot commit.
+ */
+import { compareBytes } from "../../../base/index.js";
+import { kvrpcpb } from "../../../format/pb/index.js";
+import type { WriteOutcome } from "../../../rpc/link/index.js";
+import { mapKey } from "../../arguments.js";
+import { ClientError } from "../../errors.js";
+import { RETRY_LOCK_TTL_MS } from "../../options/txn.js";
+import { sumOf } from "../../pairs/sums.js";
+import type { Backoffer } from "../../region/backoff.js";
+import { type CommitMutation, fitsAsyncCommit } from "../commit/plan.js";
+import { type CommitInput, PrewritePhase } from "../commit/prewrite.js";
+import { commitRest } from "../commit/second_phase.js";
+import { commitTwoPhase, endLater, inWindows, undo } from "../commit/two_phase.js";
+import type { TxnClientContext } from "../context.js";
+import { addingWrite, type DirectWrite, directBytesMax, writeDirect } from "../direct/calls.js";
+import { directRoute, hasDirectCalls, loadRoutes } from "../direct/routes.js";
+import {
+  CommitUndeterminedError,
+  DeadlockError,
+  KeyExistsError,
+  TxnAbortedError,
+  WriteConflictError,
+} from "../errors.js";
+import { type Entry, expiryOfSum } from "../expiry.js";
+import { checkKeys } from "../isolation/changes.js";
+import { errorOf } from "../key_error.js";
+import { fenceOwn } from "../lock/fence.js";
+import type { LockResolver } from "../lock/resolver.js";
+import { PessimisticLocks } from "../pessimistic.js";
+import { SnapshotReader } from "../snapshot_reader.js";
+
+/** What a commit needs of its transaction, besides its input. */
+export interface AddingTxn {
+  readonly context: TxnClientContext;
+  readonly resolver: LockResolver;
+  readonly snapshotTs: bigint;
+  /** The locks that a retry still holds. The caller releases them. */
+  readonly held: PessimisticLocks | undefined;
+}
+
+const isAdd = ({ additions }: CommitMutation): boolean => additions !== undefined;
+const keysOf = (mutations: readonly CommitMutation[]): Uint8Array[] => mutations.map(({ key }) => key);
+const hasTtl = ({ additions, expiry }: CommitMutation): boolean =>
+  expiry !== undefined || additions?.some(({ initialTtl, ttl }) => (ttl ?? initialTtl) !== undefined) === true;
+
+export class CommitWithAdds {
+  readonly #txn: AddingTxn;
+  readonly #context: TxnClientContext;
+  readonly #op: Backoffer;
+  #input: CommitInput;
+  /** The add whose key is locked last, or not at all. Without one, keys are locked in key order. */
+  #hot: CommitMutation | undefined;
+  #locks: PessimisticLocks | undefined;
+
+  constructor(input: CommitInput, txn: AddingTxn, op: Backoffer) {
+    this.#input = input;
+    this.#txn = txn;
+    this.#context = txn.context;
+    this.#op = op;
+  }
+
+  /** Returns commit_ts. Throws as commitTwoPhase does, and NotANumber or OutOfBounds. */
+  async run(): Promise<bigint | undefined> {
+    const { undetermined } = this.#context;
+    if (!undetermined.isEmpty) await undetermined.fence(keysOf(this.#input.mutations), "blind", this.#op);
+    for (let isFirst = true; ; isFirst = false) {
+      let committed: readonly CommitMutation[] = [];
+      try {
+        const commitTs = await (isFirst ? this.#commitFirst() : this.#commitAgain());
+        committed = this.#input.mutations;
+        return commitTs;
+      } catch (error) {
+        if (!(error instanceof ClientError && this.#mayBeginAgain(error, isFirst))) throw error;
+        if (error instanceof DeadlockError) this.#hot = undefined;
+        this.#op.note(error.withoutRemedy);
+      } finally {
+        if (this.#locks !== undefined) await this.#locks.release(committed);
+        this.#locks = undefined;
+      }
+      if (!isFirst) await this.#op.wait("txnLockFast", "the locks of its adds were lost");
+    }
+  }
+
+  /**
+   * A prewrite with locks takes any other lock for a conflict, even a dead client's. So a transaction without a retry
+   * must wait for that lock here.
+   */
+  #mayBeginAgain(error: ClientError, isFirst: boolean): boolean {
+    if (this.#txn.held !== undefined) return false;
+    const isLocked = error instanceof WriteConflictError && error.conflictTs !== 0n && error.conflictCommitTs === 0n;
+    return (
+      error instanceof TxnAbortedError ||
+      error instanceof DeadlockError ||
+      (isLocked && isFirst && !this.#input.mayRetry)
+    );
+  }
+
+  async #commitFirst(): Promise<bigint | undefined> {
+    const { modes, mutations } = this.#input;
+    if (!modes.onePc || !hasDirectCalls(this.#context)) return this.#commitLocked();
+    let whole = this.#writeOf(mutations, this.#input);
+    if (whole === undefined) {
+      if (!mutations.every(({ key }) => directRoute(this.#context, [key])))
+        await loadRoutes(this.#context, mutations, this.#op);
+      whole = this.#writeOf(mutations, this.#input);
+    }
+    if (whole !== undefined) return (await this.#send(whole, this.#txn.held !== undefined)) ?? this.#commitLocked();
+    return this.#commitHotLast() ?? this.#commitLocked();
+  }
+
+  #writeOf(mutations: readonly CommitMutation[], input: CommitInput): DirectWrite | undefined {
+    const { serialCheck } = input;
+    return addingWrite(this.#context, mutations, input, serialCheck?.hasReads ? serialCheck.forStore() : undefined);
+  }
+
+  /** Sends the call that commits the transaction. Returns undefined if it has had no effect, and never will. */
+  async #send(write: DirectWrite, holdsLocks: boolean): Promise<bigint | undefined> {
+    const [context, input, op] = [this.#context, this.#input, this.#op];
+    const { startTs } = input;
+    context.gcHold.check(startTs);
+    const outcome = await inWindows(input, holdsLocks, context, op, () => writeDirect(context, startTs, write, op));
+    if (outcome.kind === "written") return outcome.commitTs;
+    if (outcome.kind !== "unknown") return this.#throwIfRefused(outcome);
+    const fate = await fenceOwn(startTs, keysOf(input.mutations), context, op).catch(async (error: unknown) => {
+      await endLater(input, true, context);
+      throw error;
+    });
+    if (fate.kind === "committed") return fate.commitTs;
+    throw new TxnAbortedError(startTs, "its commit got no response");
+  }
+
+  #throwIfRefused(outcome: WriteOutcome): undefined {
+    const { mode } = this.#context.parts;
+    if (outcome.kind === "conflict") throw errorOf(kvrpcpb.KeyError.decode(outcome.error), this.#input.startTs, mode);
+    if (outcome.kind !== "unchanged" || outcome.key === undefined) return undefined;
+    const name = mapKey(outcome.key);
+    const additions = this.#input.mutations.find(({ key }) => mapKey(key) === name)?.additions ?? [];
+    sumOf(mode.fromWire(outcome.key), outcome.seen.value, additions);
+    return undefined;
+  }
+
+  /** Returns undefined, and sends nothing, unless the Region of the hottest key can commit the transaction. */
+  #commitHotLast(): Promise<bigint> | undefined {
+    const [context, { mutations, sizeBytes }] = [this.#context, this.#input];
+    const hot = context.addCounts.note(mutations.filter(isAdd));
+    const isBeside = ({ key }: CommitMutation): boolean => directRoute(context, [hot.key, key]) !== undefined;
+    const [last, rest] = [mutations.filter(isBeside), mutations.filter((it) => !isBeside(it))];
+    if (!rest.every((it) => !isAdd(it) || context.addCounts.leads(hot, it))) return undefined;
+    this.#hot = hot;
+    // No heartbeat can prolong the locks, and TTLs must count from one timestamp.
+    const isSmall = fitsAsyncCommit(mutations) && sizeBytes <= directBytesMax(context);
+    if (this.#txn.held || !isSmall || last.length === 0 || (last.some(hasTtl) && rest.some(hasTtl))) return undefined;
+    const input = { ...this.#input, primary: hot.key };
+    const write = this.#writeOf(last, input);
+    if (write === undefined) return undefined;
+    this.#input = input;
+    return this.#prewriteThenSend(rest, write);
+  }
+
+  async #prewriteThenSend(unsummed: readonly CommitMutation[], write: DirectWrite): Promise<bigint> {
+    const [context, op, { primary, startTs }] = [this.#context, this.#op, this.#input];
+    const rest = await this.#lockAndSum({ ...this.#input, mutations: unsummed }, unsummed.filter(isAdd), primary);
+    const prewriter = new PrewritePhase(rest, context, this.#txn.resolver);
+    try {
+      await prewriter.run([], op);
+      await prewriter.renew(op);
+      const commitTs = await this.#send(write, true);
+      if (commitTs === undefined) throw new TxnAbortedError(startTs, "a store has declined its commit");
+      return await commitRest(rest, commitTs, context);
+    } catch (error) {
+      // Only the call can commit. So unless its outcome is open, the transaction has failed for good.
+      if (error instanceof ClientError && !(error instanceof CommitUndeterminedError) && prewriter.mayBeLocked.size > 0)
+        await undo(rest, [this.#hot as CommitMutation, ...prewriter.mayBeLocked], context);
+      throw error;
+    }
+  }
+
+  async #commitLocked(): Promise<bigint | undefined> {
+    return this.#commitSummed(await this.#lockAndSum(this.#input, this.#input.mutations.filter(isAdd)));
+  }
+
+  /**
+   * Commits under a new start_ts, without running the function again. No store would compare the other keys with the
+   * snapshot then, so they are locked too, and compared here.
+   */
+  async #commitAgain(): Promise<bigint | undefined> {
+    const [context, op] = [this.#context, this.#op];
+    const startTs = await context.timestamp(op);
+    const beganMs = context.parts.time.nowMs();
+    const elapsedMs = (): number => context.parts.time.nowMs() - beganMs;
+    this.#input = { ...this.#input, startTs, elapsedMs, forUpdateTs: 0n, expectedLocks: undefined };
+    const input = await this.#lockAndSum(this.#input, this.#input.mutations);
+    const others = this.#input.mutations.filter((it) => !isAdd(it));
+    if (others.length > 0) {
+      const later = this.#readerAt(await context.timestamp(op));
+      const times = { earlier: this.#readerAt(this.#txn.snapshotTs), later, mode: context.parts.mode };
+      await checkKeys(keysOf(others), times, op);
+      await this.#checkInserts(later);
+    }
+    return this.#commitSummed(input);
+  }
+
+  #commitSummed(input: CommitInput): Promise<bigint | undefined> {
+    const [context, op] = [this.#context, this.#op];
+    return inWindows(input, true, context, op, () => commitTwoPhase(input, context, this.#txn.resolver, op));
+  }
+
+  /** Locks the keys of `wanted`, which include all adds, and returns `input` with the sums in place of the adds. */
+  async #lockAndSum(input: CommitInput, wanted: readonly CommitMutation[], primary?: Uint8Array): Promise<CommitInput> {
+    if (wanted.length === 0) return input;
+    const [context, op, hot] = [this.#context, this.#op, this.#hot];
+    const { held, resolver } = this.#txn;
+    if (held === undefined) {
+      const ttlMs = Math.min(RETRY_LOCK_TTL_MS, context.options.managedTtlMs);
+      this.#locks = new PessimisticLocks(input.startTs, context, resolver, ttlMs, input.elapsedMs());
+    }
+    const locks = (held ?? this.#locks) as PessimisticLocks;
+    const ordered = wanted.toSorted((a, b) => Number(a === hot) - Number(b === hot) || compareBytes(a.key, b.key));
+    let hasExpiries = false;
+    const onExpiry = (): void => {
+      hasExpiries = true;
+    };
+    const request = { keys: keysOf(ordered), primary, waitMs: Infinity, returnValues: true, onExpiry };
+    const values = await locks.lock(request, op);
+    const entryOf = async ({ key }: CommitMutation): Promise<Entry | undefined> => {
+      const value = values.get(mapKey(key));
+      return (
+        value && (hasExpiries ? this.#readerAt(locks.forUpdateTs).getEntry(key, op) : { value, expiry: undefined })
+      );
+    };
+    const mutations: CommitMutation[] = [];
+    for (const mutation of input.mutations) {
+      const locked = { ...mutation, isLocked: locks.has(mutation.key) };
+      mutations.push(isAdd(mutation) ? await this.#summed(locked, await entryOf(mutation)) : locked);
+    }
+    return {
+      ...input,
+      mutations,
+      primary: held === undefined ? (locks.primary as Uint8Array) : input.primary,
+      // The store checks the unlocked keys for versions above this timestamp.
+      forUpdateTs: input.forUpdateTs || input.startTs,
+      lockedTs: locks.forUpdateTs,
+      expectedLocks: locks.expected,
+    };
+  }
+
+  async #summed({ additions = [], ...mutation }: CommitMutation, entry: Entry | undefined): Promise<CommitMutation> {
+    try {
+      const counter = sumOf(this.#context.parts.mode.fromWire(mutation.key), entry?.value, additions);
+      return { ...mutation, value: counter.encode(), expiry: expiryOfSum(counter, entry) };
+    } catch (error) {
+      // As in a store, a duplicate takes precedence: its sum may break a bound only because the original has added too.
+      await this.#checkInserts(this.#readerAt(await this.#context.timestamp(this.#op)));
+      throw error;
+    }
+  }
+
+  /** Throws KeyExists. */
+  async #checkInserts(reader: SnapshotReader): Promise<void> {
+    const keys = keysOf(this.#input.mutations.filter(({ op }) => op === kvrpcpb.Op.Insert));
+    const taken = await reader.firstPresent(keys, this.#op);
+    if (taken !== undefined) throw new KeyExistsError(this.#context.parts.mode.fromWire(taken));
+  }
+
+  #readerAt(ts: bigint): SnapshotReader {
+    return new SnapshotReader(ts, this.#context, this.#txn.resolver);
+  }
+}

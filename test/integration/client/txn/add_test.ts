@@ -1,0 +1,154 @@
+/**
+ * The paths by which a transaction with adds commits, on Regions with three replicas, and under faults.
+ */
+import { mock } from "node:test";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { err, ok } from "../../../../src/base/index.js";
+import { RegionSender } from "../../../../src/client/region/request.js";
+import { type Client, OutOfBoundsError, open, WriteConflictError } from "../../../../src/open/index.js";
+import { DECLINED, DIRECT } from "../../../../src/rpc/link/index.js";
+import { RaftKv } from "../../../../src/store/storage/region/raft_kv.js";
+import { NO_DEADLINES, PATIENT } from "../../../support/client/cluster.js";
+import { setUp } from "../../../support/set_up.js";
+import { failure, onTxnCluster, splitAt } from "../../../support/txn/cluster.js";
+
+const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
+const LOST = err({ kind: "unreachable", message: "the connection broke", sent: true });
+const sendDirectNow = RegionSender.prototype.sendDirectNow;
+
+const run = onTxnCluster(test, { stores: 3 });
+setUp(test, () =>
+  run(async ({ cluster }) => {
+    for (const key of ["b", "c"]) await splitAt(cluster, key);
+    await cluster.ready();
+  }),
+);
+test.after.each(() => mock.restoreAll());
+
+const onCluster =
+  (body: (db: Client["json"]) => Promise<void>, options = {}) =>
+  () =>
+    run(async ({ cluster }) => {
+      await using db = await open(`rutile://${cluster.pdEndpoints.join()}`, {
+        ...PATIENT,
+        ...NO_DEADLINES,
+        ...options,
+      });
+      await db.batchGet(["a", "b", "c"]);
+      await body(db.json);
+    });
+
+/** Lets `fate` decide on the next call with adds. */
+function onNextAdd(fate: (send: () => Promise<unknown>) => Promise<unknown>): void {
+  const method = mock.method(RegionSender.prototype, "sendDirectNow", function (this: RegionSender, ...given) {
+    const send = () => sendDirectNow.apply(this, given);
+    if (given[1] !== DIRECT.add) return send();
+    method.mock.restore();
+    return fate(send);
+  } as typeof sendDirectNow);
+}
+
+test(
+  "commits that add to one key share their log entries",
+  onCluster(async (db) => {
+    await db.transaction((txn) => txn.add("a/shared", 0));
+    const txns = await Promise.all(times(100, () => db.begin()));
+    for (const [i, txn] of txns.entries()) await Promise.all([txn.add("a/shared", 1), txn.put(`a/shared/${i}`, i)]);
+    const writes = mock.method(RaftKv.prototype, "write").mock;
+    const stamps = await Promise.all(txns.map((txn) => txn.commit()));
+    assert.ok(writes.callCount() <= 10, `${writes.callCount()} writes`);
+    assert.equal([new Set(stamps).size, await db.get("a/shared")], [100, 100]);
+  }),
+);
+
+test(
+  "across Regions, the key of the only add is never locked",
+  onCluster(async (db) => {
+    const calls = mock.method(RegionSender.prototype, "sendDirectNow").mock;
+    const meter = (i: number) => db.transaction((txn) => Promise.all([txn.add("a/total", 1), txn.insert(`c/${i}`, i)]));
+    await meter(0);
+    calls.resetCalls();
+    await Promise.all(times(40, (i) => meter(i + 1)));
+    assert.not.ok(calls.calls.some((it) => it.arguments[1] === DIRECT.lock));
+    assert.equal([await db.get("a/total"), await db.get("c/40")], [41, 40]);
+    const over = db.transaction((txn) => Promise.all([txn.add("a/total", 1, { max: 41 }), txn.put("c/over", 1)]));
+    assert.instance(await failure(over), OutOfBoundsError);
+    assert.is(await db.get("c/over"), undefined);
+  }),
+);
+
+test(
+  "transfers between Regions in both directions run once, and every snapshot has the same total",
+  onCluster(async (db) => {
+    const keys = ["a/account", "b/account", "c/account"];
+    let [runs, isOver] = [0, false];
+    const transfer = async (caller: number) => {
+      for (let i = 0; i < 8; i++)
+        await db.transaction(async (txn) => {
+          runs++;
+          await txn.add(keys[(caller + i) % 3] as string, -i);
+          await txn.add(keys[(2 * caller + 1) % 3] as string, i);
+          if (caller % 2 === 0) await txn.add("b/fees", 1);
+        });
+    };
+    const audit = async () => {
+      while (!isOver)
+        assert.is(
+          (await db.batchGet<number>(keys)).reduce((sum: number, n) => sum + (n ?? 0), 0),
+          0,
+        );
+    };
+    await Promise.all([audit(), Promise.all(times(8, transfer)).finally(() => (isOver = true))]);
+    assert.equal([runs, await db.get("b/fees")], [64, 32]);
+  }),
+);
+
+for (const other of ["a", "c"]) {
+  for (const fate of ["unanswered", "late", "declined"]) {
+    test(
+      `an add takes effect once if its call is ${fate}, with a put in Region ${other}`,
+      onCluster(async (db) => {
+        const [sum, beside] = [`a/${fate}/${other}`, `${other}/${fate}/beside`];
+        let [runs, late] = [0, async (): Promise<unknown> => undefined];
+        onNextAdd(async (send) => {
+          if (fate === "declined") return ok(DECLINED);
+          if (fate === "late") late = send;
+          else await send();
+          return LOST;
+        });
+        await db.transaction((txn) => Promise.all([runs++, txn.add(sum, 1), txn.insert(beside, 1)]));
+        await db.transaction((txn) => txn.add(sum, 10));
+        await late();
+        assert.equal([runs, await db.get(sum), await db.get(beside)], [1, 11, 1]);
+      }),
+    );
+  }
+}
+
+test(
+  "a commit that begins again still conflicts on its other keys",
+  onCluster(async (db) => {
+    const txn = await db.begin();
+    await txn.add("a/again", 1);
+    await txn.put("a/again/beside", "mine");
+    onNextAdd(() => db.put("a/again/beside", "theirs").then(() => LOST));
+    assert.instance(await failure(txn.commit()), WriteConflictError);
+    assert.equal(await db.batchGet(["a/again", "a/again/beside"]), [undefined, "theirs"]);
+  }),
+);
+
+test(
+  "without direct calls, as on TiKV, the client reads and writes under a lock",
+  onCluster(
+    async (db) => {
+      const meter = (i: number) =>
+        db.transaction((txn) => Promise.all([txn.add("b/plain", 1), txn.put(`c/plain/${i}`, i)]), { retry: 0 });
+      await Promise.all(times(10, meter));
+      assert.is(await db.get("b/plain"), 10);
+    },
+    { batchCommands: false },
+  ),
+);
+
+test.run();
