@@ -7,6 +7,7 @@ const LINES = [
   "network",
   "cluster/light_costs",
   "scale/contention --seconds 2",
+  "scale/sums --seconds 2 --rows postgres,split,directory,hosts-split",
   "scale/awaiting",
   "scale/writers",
   "scale/growth --hosts",

@@ -5,7 +5,8 @@ import { BINDINGS, type Binding, goalOptions, positive } from "../goals/options.
 import type { BenchContext, Report } from "../harness.js";
 import * as servers from "../network/support/servers.js";
 import { alternate, type Series, type Start, withSeries } from "./support/series.js";
-import { LOADS, type MODES, ROWS } from "./support/shop.js";
+import { LOADS, type MODES, ROWS, SUM_LOADS } from "./support/shop.js";
+import type { Round } from "./support/shopper.js";
 import { play, splitByTable } from "./support/shoppers.js";
 
 interface Column {
@@ -29,13 +30,13 @@ const COLUMNS: Readonly<Record<string, Column>> = {
 async function measure(
   all: readonly Series[],
   { isSplit, mode = "default" }: Column,
+  loads: readonly Round["load"][],
   context: BenchContext,
 ): Promise<Report[]> {
   const { flags = {} } = context;
   const isSmoke = context.mode === "smoke";
   const ms = isSmoke ? 0 : 1000 * positive("seconds", flags.seconds ?? 3);
   const widths = (flags.clients ?? (isSmoke ? "4" : "32,256,1")).split(",").map((it) => positive("clients", it));
-  const loads = Object.keys(LOADS) as (keyof typeof LOADS)[];
   const rounds = positive("rounds", flags.rounds ?? 1);
   for (const { programs, served } of all) {
     if (isSplit && served.target.kind === "rutile") await splitByTable(served.target.place);
@@ -49,7 +50,10 @@ async function measure(
   return reports;
 }
 
-export async function run(context: BenchContext): Promise<Report[]> {
+export const run = (context: BenchContext): Promise<Report[]> => runLoads(LOADS, context);
+
+export async function runLoads(given: typeof LOADS | typeof SUM_LOADS, context: BenchContext): Promise<Report[]> {
+  const loads = Object.keys(given) as Round["load"][];
   const { flags = {}, mode } = context;
   const { builds } = goalOptions(context);
   const binding = BINDINGS[(flags.binding ?? "npm") as Binding];
@@ -61,7 +65,11 @@ export async function run(context: BenchContext): Promise<Report[]> {
     const starts = own.map(
       (build): Start => [own.length > 1 ? `${name} ${basename(build)}` : name, () => column.start({ build, binding })],
     );
-    reports.push(...(await withSeries(starts, { rowsMax }, (all) => measure(all, column, context))));
+    reports.push(
+      ...(await withSeries(starts, { rowsMax, hasSums: given === SUM_LOADS }, (all) =>
+        measure(all, column, loads, context),
+      )),
+    );
   }
   return reports;
 }

@@ -9,13 +9,18 @@ interface Row {
 }
 interface Pair {
   readonly key: string;
-  readonly value: Row;
+  readonly value: Row | number;
 }
 interface Access {
   read(keys: string[], isForUpdate?: boolean): Promise<(Row | undefined)[]>;
   write(pairs: Pair[]): Promise<unknown>;
 }
 type Work = (access: Access) => Promise<unknown>;
+/** Adds 1 to each key, writes an event, and needs no result. */
+interface Sums {
+  readonly keys: readonly string[];
+  readonly event: Pair;
+}
 
 export const MODES = {
   default: {},
@@ -49,9 +54,11 @@ export const ROWS = {
   user: 0,
   warehouse: 2,
 };
-export const fresh = (key: string): Pair => ({ key, value: { n: 0, note: "n".repeat(80) } });
+export const fresh = (key: string) => ({ key, value: { n: 0, note: "n".repeat(80) } });
+/** The key of the number that goes with a row. */
+export const sumOf = (row: string): string => `${row}/sum`;
 
-async function raised(access: Access, keys: string[]): Promise<Pair[]> {
+async function raised(access: Access, keys: string[]): Promise<{ key: string; value: Row }[]> {
   const rows = await access.read(keys, true);
   return keys.map((key, i) => ({ key, value: { ...rows[i], n: (rows[i]?.n ?? 0) + 1 } }));
 }
@@ -60,13 +67,24 @@ function booking(...keys: string[]): Work {
   return async (access) => access.write([...(await raised(access, keys)), fresh(`history/${randomUUID()}`)]);
 }
 
+function bankRows(): string[] {
+  const teller = randomInt(ROWS.teller);
+  return [`account/${randomInt(ROWS.account)}`, `branch/${teller % ROWS.branch}`, `teller/${teller}`];
+}
+
+const adding = (rows: readonly string[]): Sums => ({ keys: rows.map(sumOf), event: fresh(`history/${randomUUID()}`) });
+
+/** `counter` and `bank` of LOADS, as `txn.add`, and as one statement in PostgreSQL. */
+export const SUM_LOADS = {
+  "counter by add": (): Sums => adding(["counter/0"]),
+  "bank by add": (): Sums => adding(bankRows()),
+};
+export const SUMMED_TABLES = ["account", "branch", "counter", "teller"];
+
 /** Each draws one transaction. `bank` has the shape of TPC-B, and `orders` that of TPC-C's New-Order and Payment. */
 export const LOADS = {
   uncontended: (): Work => booking(`user/${randomUUID()}`),
-  bank(): Work {
-    const teller = randomInt(ROWS.teller);
-    return booking(`account/${randomInt(ROWS.account)}`, `branch/${teller % ROWS.branch}`, `teller/${teller}`);
-  },
+  bank: (): Work => booking(...bankRows()),
   orders(): Work {
     const id = randomInt(ROWS.customer);
     const site = id % ROWS.warehouse;
@@ -75,7 +93,7 @@ export const LOADS = {
     const items = [...new Set(Array.from({ length: randomInt(5, 16) }, () => randomInt(ROWS.item)))];
     return async (access) => {
       await access.read([warehouse, customer, ...items.map((item) => `item/${item}`)]);
-      const [next] = (await raised(access, [district])) as [Pair];
+      const [next] = (await raised(access, [district])) as [{ key: string; value: Row }];
       const stock = await raised(access, items.map((item) => `stock/${site * ROWS.item + item}`).sort());
       await access.write([next, ...stock, ...items.map((item) => fresh(`line/${district}/${next.value.n}/${item}`))]);
     };
@@ -99,7 +117,9 @@ export const newPrice: Work = (access) => access.write([{ key: PRICE, value: { n
 export const UPSERT =
   "insert into kv select * from unnest($1::text[], $2::text[]) on conflict (k) do update set v = excluded.v";
 
-type Transact = (work: Work, mode: keyof typeof MODES) => Promise<unknown>;
+const ADD = "with added as (update kv set v = (v::int + 1)::text where k = any($1)) insert into kv values ($2, $3)";
+
+type Transact = (work: Work | Sums, mode: keyof typeof MODES) => Promise<unknown>;
 
 export async function shopOn(target: Target, sessions = 10): Promise<Transact> {
   if (target.kind === "rutile") {
@@ -107,18 +127,26 @@ export async function shopOn(target: Target, sessions = 10): Promise<Transact> {
     return (work, mode) =>
       db.transaction(
         (txn) =>
-          work({
-            read: (keys, isForUpdate) =>
-              isForUpdate && txn.isPessimistic
-                ? Promise.all(keys.map((key) => txn.getForUpdate<Row>(key)))
-                : txn.batchGet<Row>(keys),
-            write: (pairs) => txn.batchPut(pairs),
-          }),
+          "keys" in work
+            ? Promise.all([...work.keys.map((key) => txn.add(key, 1)), txn.put(work.event.key, work.event.value)])
+            : work({
+                read: (keys, isForUpdate) =>
+                  isForUpdate && txn.isPessimistic
+                    ? Promise.all(keys.map((key) => txn.getForUpdate<Row>(key)))
+                    : txn.batchGet<Row>(keys),
+                write: (pairs) => txn.batchPut(pairs),
+              }),
         MODES[mode],
       );
   }
   const pool = await poolOf(target.port, { max: sessions, options: "-c enable_seqscan=off" });
   return async (work, mode) => {
+    if ("keys" in work)
+      return pool.query({
+        name: "add",
+        text: ADD,
+        values: [work.keys, work.event.key, JSON.stringify(work.event.value)],
+      });
     const session = await pool.connect();
     const access: Access = {
       async read(keys, isForUpdate) {

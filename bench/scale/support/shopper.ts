@@ -1,9 +1,9 @@
 /** A program of the shop. It answers each Round on its input with the times of its transactions; a failure ends it. */
 import { createInterface } from "node:readline";
-import { awaiting, fresh, LOADS, type MODES, newPrice, ROWS, shopOn } from "./shop.js";
+import { awaiting, fresh, LOADS, type MODES, newPrice, ROWS, SUM_LOADS, SUMMED_TABLES, shopOn, sumOf } from "./shop.js";
 import { timesOf } from "./timing.js";
 
-const ALL_LOADS = { ...LOADS, awaiting };
+const ALL_LOADS = { ...LOADS, ...SUM_LOADS, awaiting };
 const PRICE_EVERY_MS = 1000;
 
 export interface Round {
@@ -15,11 +15,13 @@ export interface Round {
   readonly ms: number;
 }
 
-const { rowsMax, sessions, target } = JSON.parse(process.argv[2] as string);
+const { hasSums, rowsMax, sessions, target } = JSON.parse(process.argv[2] as string);
 const transact = await shopOn(target, sessions);
 for (const [table, rows] of Object.entries(ROWS)) {
   const pairs = Array.from({ length: Math.min(rows, rowsMax) }, (_, i) => fresh(`${table}/${i}`));
   await transact((access) => access.write(pairs), "default");
+  if (hasSums && SUMMED_TABLES.includes(table))
+    await transact((access) => access.write(pairs.map(({ key }) => ({ key: sumOf(key), value: 0 }))), "default");
 }
 console.log("{}");
 for await (const line of createInterface({ input: process.stdin })) {

@@ -36,6 +36,8 @@ export interface Setup {
   readonly target: Target;
   readonly rowsMax: number;
   readonly sessions?: number;
+  /** Whether the tables get the numbers of SUM_LOADS. */
+  readonly hasSums?: boolean;
 }
 
 /** Starts the programs, of which the first fills the tables, and stops them after `use`. */

@@ -18,7 +18,7 @@ import { commitRest } from "../commit/second_phase.js";
 import { commitTwoPhase, endLater, inWindows, undo } from "../commit/two_phase.js";
 import type { TxnClientContext } from "../context.js";
 import { addingWrite, type DirectWrite, directBytesMax, writeDirect } from "../direct/calls.js";
-import { directRoute, hasDirectCalls, loadRoutes } from "../direct/routes.js";
+import { directRoute, hasDirectCalls, loadRoutes, storeParts } from "../direct/routes.js";
 import {
   CommitUndeterminedError,
   DeadlockError,
@@ -105,7 +105,7 @@ export class CommitWithAdds {
     if (!modes.onePc || !hasDirectCalls(this.#context)) return this.#commitLocked();
     let whole = this.#writeOf(mutations, this.#input);
     if (whole === undefined) {
-      if (!mutations.every(({ key }) => directRoute(this.#context, [key])))
+      if (storeParts(this.#context, keysOf(mutations)) === undefined)
         await loadRoutes(this.#context, mutations, this.#op);
       whole = this.#writeOf(mutations, this.#input);
     }
