@@ -139,7 +139,8 @@ export async function shopOn(target: Target, sessions = 10): Promise<Transact> {
         MODES[mode],
       );
   }
-  const pool = await poolOf(target.port, { max: sessions, options: "-c enable_seqscan=off" });
+  // An index scan locks rows in key order. A bitmap scan would deadlock.
+  const pool = await poolOf(target.port, { max: sessions, options: "-c enable_seqscan=off -c enable_bitmapscan=off" });
   return async (work, mode) => {
     if ("keys" in work)
       return pool.query({
