@@ -30,8 +30,8 @@ export interface GcTooEarly {
 }
 
 /**
- * A read at TS_MAX has met a value that expires. That timestamp does not tell the time, so storage
- * reads again at a new one from PD. Clients never see this error.
+ * A read at TS_MAX has met a value that expires, or a tentative lock. That timestamp does not tell the time, so
+ * storage reads again at a new one from PD. Clients never see this error.
  */
 export interface NeedsTimestamp {
   readonly kind: "needsTimestamp";
@@ -86,6 +86,7 @@ export function lockConflict(
   if (lock.type !== LOCK_TYPE.put && lock.type !== LOCK_TYPE.delete) return undefined;
   if (lock.minCommitTs > ts) return undefined;
   if (point.bypassLocks.includes(lock.startTs) && !lock.isTentative) return undefined;
+  if (lock.isTentative && ts === TS_MAX && !point.isReplicaRead) return { kind: "needsTimestamp" };
   const userKey = keyToRaw(key);
   // A read of the newest data sees what is committed when the primary is read; only the leader
   // knows that.

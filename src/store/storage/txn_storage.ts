@@ -170,7 +170,10 @@ export class RaftTxnStorage implements TxnStorage {
     const shared: TxnDeps = { ...deps, options, txnMetrics, concurrencyManager, openScan };
     this.maxTs = new MaxTs(options.txn, { ...deps, concurrencyManager });
     this.readers = new Readers(deps.clock, () => deps.router.gcSafePoint.value);
-    const readDeps = { ...shared, maxTs: this.maxTs, readers: this.readers, safeTs: deps.safeTs };
+    this.commitDelay = new CommitDelay(deps);
+    this.commitWaits = new CommitWaits(deps, this.commitDelay);
+    const { commitWaits, maxTs, readers } = this;
+    const readDeps = { ...shared, commitWaits, maxTs, readers, safeTs: deps.safeTs };
     const preparer = new ReadPreparer(readDeps);
     this.preparer = preparer;
     this.readDeps = readDeps;
@@ -208,8 +211,6 @@ export class RaftTxnStorage implements TxnStorage {
         this.adds.afterTurn(blocked.wait.key, () => this.scheduler.resume(blocked, lockDeadlineMs)),
     });
     this.contention = new ContendedKeys(deps.clock);
-    this.commitDelay = new CommitDelay(deps);
-    this.commitWaits = new CommitWaits(deps, this.commitDelay);
     this.scheduler = new TxnScheduler({
       ...shared,
       commitDelay: this.commitDelay,

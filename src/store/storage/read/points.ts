@@ -108,7 +108,7 @@ export class TxnReads {
     const refused = refuseRead(this.deps, tag, ctx, keys);
     if (refused !== undefined) return refused;
     if (!ctx.isOwnClient) this.deps.readers.note(version);
-    const reply = atPresentIfNeeded(this.deps.maxTs, version, (ts) => this.pointAt(run, ts, use));
+    const reply = atPresentIfNeeded(this.deps, version, (ts) => this.pointAt(run, ts, use));
     if (reply instanceof Promise) return reply.then((settled) => run.end(settled));
     return run.end(reply);
   }

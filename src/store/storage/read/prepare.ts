@@ -12,6 +12,7 @@ import { lockConflict, type ReadError, type ReadPoint } from "../../mvcc/index.j
 import type { ReadDelegate } from "../../raftstore/index.js";
 import type { LockInfo } from "../../txn/index.js";
 import { type Failure, regionFailure } from "../errors.js";
+import type { CommitWaits } from "../lock/commit_waits.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import type { ReadCheck } from "../region/read_check.js";
 import { halfRestoredError } from "../region/restore_fence.js";
@@ -57,6 +58,7 @@ function rangesOf(place: ReadPlace): ReadCheck["ranges"] {
 export interface ReadPreparerDeps extends TxnDeps {
   readonly maxTs: MaxTs;
   readonly readers: Readers;
+  readonly commitWaits: Pick<CommitWaits, "around">;
   readonly safeTs: SafeTsSource;
 }
 

@@ -220,7 +220,7 @@ export class TxnScans {
   private async pooled<T>(run: ReadRun, ts: bigint, place: RegionPlace, begin: BeginRead<T>): Promise<TxnReply<T>> {
     if (place.refused !== undefined) return place.refused;
     const read = (at: bigint): Promise<TxnReply<T>> => this.pooledAt(run, at, place, begin);
-    const reading = Promise.resolve(atPresentIfNeeded(this.deps.maxTs, ts, read));
+    const reading = Promise.resolve(atPresentIfNeeded(this.deps, ts, read));
     return run.end(await (run.ctx.isOwnClient ? reading : this.deps.readers.during(ts, reading)));
   }
 
