@@ -42,6 +42,8 @@ export function packAddingWrite({ additions, isChecked, write }: AddingWrite): U
 
 export function addingWriteOf(bytes: Uint8Array): AddingWrite {
   const parts = required(partsOf(bytes));
+  if (parts.length > 2 + ADDITIONS_MAX * FIELDS)
+    throw new MalformedWire(`a call has more than ${ADDITIONS_MAX} additions`);
   const additions = new Map<number, Addition[]>();
   for (let at = 2; at < parts.length; at += FIELDS) {
     const [place, by, kind, min, max, ttl, initialTtl] = parts.slice(at, at + FIELDS);

@@ -105,7 +105,7 @@ export class ConcurrencyManager {
     return { key, publish, release: this.hold([key], holder) };
   }
 
-  /** Takes keys that ascend strictly, and publishes their locks; their latches must be held. */
+  /** Takes keys that ascend strictly, and publishes their locks, which commit above `startTs`. Hold their latches. */
   lockKeys(keys: readonly Uint8Array[], startTs: bigint, lockAt: (index: number) => Lock): KeysGuard {
     return { key: keys[0] as Uint8Array, release: this.hold(keys, { startTs, lockAt }) };
   }

@@ -17,7 +17,7 @@ import type { CommitDelay } from "../lock/commit_delay.js";
 import { type CommitWaits, isFinishing } from "../lock/commit_waits.js";
 import type { Command } from "../lock/key_holds.js";
 import type { RegionSpan } from "../region/span.js";
-import { requestBytes } from "./check.js";
+import { addingBytes } from "./check.js";
 import type { TxnDeps } from "./deps.js";
 import { newExecDetails } from "./details.js";
 import { invalidRequest } from "./errors.js";
@@ -37,7 +37,7 @@ const DECLINED = invalidRequest("the store cannot evaluate the adds of this tran
 
 const NO_WAIT = { lockWaitMs: 0 };
 
-interface AddRoundsDeps extends Pick<TxnDeps, "concurrencyManager" | "kv" | "router"> {
+interface AddRoundsDeps extends Pick<TxnDeps, "concurrencyManager" | "kv"> {
   readonly scheduler: Pick<TxnScheduler, "latches" | "runLatched">;
   readonly commitDelay: Pick<CommitDelay, "onCommand">;
   /** Whether a prewrite would have to yield to a hold. */
@@ -106,11 +106,12 @@ export class AddRounds {
 
   private enqueue(call: AddCall, keys: readonly Uint8Array[], names: readonly string[]): Promise<AddReply> {
     const { apiVersion, regionId, replicaRead, staleRead } = call.ctx;
-    const peers = this.deps.router.delegate(regionId)?.region.peers;
-    const bytes = requestBytes(call.prewrite, keys);
-    if (peers === undefined || replicaRead || staleRead || this.waitingBytes + bytes > WAITING_BYTES_MAX)
+    // A round has a context of its own, so the scheduler never sees this one.
+    const peer = this.deps.kv.check(call.ctx);
+    const bytes = addingBytes(call);
+    if (!peer.ok || replicaRead || staleRead || this.waitingBytes + bytes > WAITING_BYTES_MAX)
       return Promise.resolve(DECLINED);
-    const id = `${apiVersion} ${peers.length === 1 ? SOLE_REPLICAS : regionId}`;
+    const id = `${apiVersion} ${peer.value.region.peers.length === 1 ? SOLE_REPLICAS : regionId}`;
     return new Promise((answer, fail) => {
       const member = { call, keys, names, bytes, answer, fail, isAlone: false };
       this.waitingBytes += bytes;
@@ -198,8 +199,8 @@ export class AddRounds {
     commitDelay.onCommand();
     const unlatch = await new Promise<() => void>((resolve) => scheduler.latches.take(keys, resolve));
     const { maxTs } = concurrencyManager;
-    const leastTs = members.reduce((ts, { call }) => (call.prewrite.startTs < ts ? call.prewrite.startTs : ts), maxTs);
-    const guard = concurrencyManager.lockKeys(keys, leastTs, (i) => guardOf(owners[i]?.oldest as AddCall, maxTs + 1n));
+    // All commit above max_ts. A start_ts would keep watches behind by as long as the transactions' functions run.
+    const guard = concurrencyManager.lockKeys(keys, maxTs, (i) => guardOf(owners[i]?.oldest as AddCall, maxTs + 1n));
     const release = (): void => {
       guard.release();
       commitWaits.onUnguarded(keys);

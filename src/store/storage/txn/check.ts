@@ -12,7 +12,7 @@ import {
   rangeModeOf,
 } from "../../../format/codec/index.js";
 import { apiVersionName } from "../../raw/index.js";
-import type { TxnRequest } from "../../txn/index.js";
+import type { AddingCommit, TxnRequest } from "../../txn/index.js";
 import { invalidRequest, type TxnFailure } from "./errors.js";
 
 /** What a request is checked against. */
@@ -125,10 +125,20 @@ export function beginsTxn({ kind }: TxnRequest): boolean {
 /** Approximate bytes that a command holds without its keys and values. */
 const COMMAND_OVERHEAD_BYTES = 512;
 
+/** Approximate bytes of an Addition. */
+const ADDITION_BYTES = 128;
+
+/** As `requestBytes`, for one commit of a round of adds. */
+export function addingBytes({ additions, prewrite }: Pick<AddingCommit, "additions" | "prewrite">): number {
+  let bytes = requestBytes(prewrite, []);
+  for (const { length } of additions.values()) bytes += length * ADDITION_BYTES;
+  return bytes;
+}
+
 /** Returns approximately how many bytes a command on `keys` holds while it waits or runs. */
 export function requestBytes(request: TxnRequest, keys: readonly Uint8Array[]): number {
   let bytes = COMMAND_OVERHEAD_BYTES;
-  if (request.kind === "add") return request.commits.reduce((sum, it) => sum + requestBytes(it.prewrite, []), bytes);
+  if (request.kind === "add") return request.commits.reduce((sum, it) => sum + addingBytes(it), bytes);
   if (request.kind === "prewrite" || request.kind === "flush") {
     const each = request.primary.length + 64;
     if (request.kind === "prewrite" && request.block !== undefined) {

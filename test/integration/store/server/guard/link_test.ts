@@ -9,10 +9,12 @@ import { Client, credentials, status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type KeyRange, MIB, Prng, utf8 } from "../../../../../src/base/index.js";
-import { API_VERSION } from "../../../../../src/format/codec/index.js";
+import { API_VERSION, TS_MAX } from "../../../../../src/format/codec/index.js";
 import { CLIENT_SOURCE, fromBigInt, kvrpcpb, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
 import { callUnary } from "../../../../../src/pd_client/index.js";
 import * as link from "../../../../../src/rpc/link/index.js";
+import type { RaftTxnStorage } from "../../../../../src/store/storage/txn_storage.js";
+import { plus } from "../../../../support/client/additions.js";
 import { whileServed } from "../../../../support/client/control_client.js";
 import { FRAME, FrameClient, grpcMessage } from "../../../../support/client/h2_frames.js";
 import { eventually } from "../../../../support/eventually.js";
@@ -299,6 +301,74 @@ async function outcomeOf(calls: LinkCalls, path: string, body: Uint8Array): Prom
   return link.writeResponseOf(answer?.body as Uint8Array).outcome.kind;
 }
 
+test("a read of the newest data gets through rounds of adds that leave no gap", () => {
+  const slow = (count: number) => sleep(20).then(() => timestamps(count));
+  return serving({ serverDeps: { timestamps: slow } }, async (served) => {
+    const [client, { context }, key] = [served.connect(), served, utf8("hot")];
+    const calls = new LinkCalls(client);
+    await servesAll(served, calls);
+    let [added, isOver] = [0, false];
+    const adder = async (i: number) => {
+      await sleep(5 * i);
+      while (!isOver) {
+        const body = requestOf("add", context, [utf8(`own${i}`), key], timestamps(2));
+        if ((await outcomeOf(calls, DIRECT.add, body)) === "written") added++;
+      }
+    };
+    const adders = Promise.all(Array.from({ length: 8 }, (_, i) => adder(i)));
+    try {
+      await eventually("some rounds", () => added > 16);
+      const before = added;
+      const read = () => unary(client, "KvGet", { context, key, version: fromBigInt(TS_MAX) });
+      let answer = await read();
+      // On a slow machine, a round may outlast the store's wait.
+      for (let left = 10; left > 0 && answer.error !== null; left--) answer = await read();
+      assert.is(answer.error, null);
+      assert.ok(Number(Buffer.from(answer.value).toString()) >= before);
+    } finally {
+      isOver = true;
+      await adders;
+    }
+  });
+});
+
+test("a round of adds keeps no watch behind the start of its transactions", () => {
+  let onAsked = (): void => {};
+  const noting = (count: number) => {
+    onAsked();
+    return timestamps(count);
+  };
+  return serving({ serverDeps: { timestamps: noting } }, async (served) => {
+    const [client, { context }] = [served.connect(), served];
+    const calls = new LinkCalls(client);
+    await servesAll(served, calls);
+    const [startTs, readTs] = [timestamps(2), timestamps(2)];
+    await unary(client, "KvGet", { context, key: KEYS[0], version: fromBigInt(readTs) });
+    let leastTs: bigint | undefined;
+    onAsked = () => {
+      leastTs = (served.fixture.store.storage.txn as RaftTxnStorage).concurrencyManager.minLockTs();
+    };
+    assert.is(
+      await outcomeOf(calls, DIRECT.add, requestOf("add", context, [utf8("c"), utf8("d")], startTs)),
+      "written",
+    );
+    assert.is(leastTs, readTs);
+  });
+});
+
+test("a call with too many additions is refused", () =>
+  serving({}, async (served) => {
+    const calls = new LinkCalls(served.connect());
+    await servesAll(served, calls);
+    const callWith = (count: number) => {
+      const call = link.addingWriteOf(requestOf("add", served.context, KEYS, timestamps(2)));
+      return link.packAddingWrite({ ...call, additions: new Map([[1, Array(count).fill(plus(1))]]) });
+    };
+    assert.is(await outcomeOf(calls, DIRECT.add, callWith(link.ADDITIONS_MAX)), "written");
+    const [answer] = await calls.call([DIRECT.add, callWith(link.ADDITIONS_MAX + 1)]);
+    assert.match(`${answer?.body}`, /more than 4096 additions/);
+  }));
+
 test("a checked write that is not written leaves nothing, whatever it asks the store to check", () =>
   serving({}, async (served, logs) => {
     const client = served.connect();
@@ -455,6 +525,8 @@ test("each damaged request gets an answer, none is the store's fault, and the st
       });
       for (const [i, { body, label }] of (await calls.call(...sent)).entries()) {
         const what = `SEED=${seed} ${sent[i]?.[0]} ${sent[i]?.[1].toString("hex")}: ${body}`;
+        // A write that has lost its flag for one phase is still valid, and this is its answer.
+        if (`${body}` === "the keys are locked for two phases") continue;
         assert.ok(label === "" || Number(label) === status.INVALID_ARGUMENT, what);
         codes.add(label);
       }
