@@ -434,7 +434,8 @@ export class OpenTransaction {
         hasBegun = true;
         if (!hasAdds) return commitTwoPhase(input, context, resolver, op);
         const held = this.#hasUnlocked ? undefined : this.#locks;
-        return new CommitWithAdds(input, { context, resolver, snapshotTs: this.startTs, held }, op).run();
+        const unchecked = this.isSerializable ? undefined : this.#seen;
+        return new CommitWithAdds(input, { context, resolver, snapshotTs: this.startTs, held, unchecked }, op).run();
       };
       // A single write has already entered the limits on calls and bytes in flight. Adds wait for locks outside them.
       const holdsLocks = this.#locks !== undefined;

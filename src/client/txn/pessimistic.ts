@@ -46,6 +46,8 @@ export interface LockRequest {
   /** A primary that is not among the keys, and never gets a lock. No heartbeat can prolong such locks. */
   readonly primary?: Uint8Array | undefined;
   readonly waitMs: number;
+  /** Only for a transaction's first locks: how long it keeps them while one holder blocks a later key. */
+  readonly leaseMs?: number | undefined;
   readonly returnValues?: boolean;
   readonly mustBeAbsent?: boolean;
   /** Whether readers may push the commit above their timestamps; a prewrite inherits that from the lock. */
@@ -200,7 +202,7 @@ export class PessimisticLocks {
     if (this.#isReleasing) await this.renew(op);
     await this.unshare(request.keys, op);
     try {
-      await this.#lockAll(call, op);
+      await this.#lockWithLease(call, op);
     } catch (error) {
       // The release may arrive after a later request for the same key, and must not remove that one's lock.
       this.#isReleasing = true;
@@ -219,14 +221,9 @@ export class PessimisticLocks {
    * `request.keys` that are in `shared` get shared locks where a store offers them, and otherwise none. Returns the
    * response to a direct read of `reads` at that timestamp, if a store has given one. Throws TxnAborted if a
    * direct call gets no response. After an error, call `release`.
-   *
-   * The holder of a later key may be waiting for an earlier one, where no detector sees it. So if one holder blocks the
-   * call for `request.leaseMs`, the call releases its locks and waits for that key alone. It then takes the other keys
-   * only if they are free, because a wait out of key order could deadlock. Otherwise it begins again with twice the
-   * lease. It keeps its start_ts, and so its position in every queue.
    */
   async lockBeforeReading(
-    request: LockRequest & { readonly leaseMs: number },
+    request: LockRequest,
     shared: readonly Uint8Array[],
     reads: readonly Uint8Array[],
     op: Backoffer,
@@ -235,22 +232,33 @@ export class PessimisticLocks {
     for (const key of shared) this.#shared.set(mapKey(key), key);
     const first = this.#newCall(request);
     assert(!this.shares(first.primary), "a key that is shared is no transaction's primary");
+    const { read } = await this.#lockWithLease({ ...first, reads }, op);
+    if (read === undefined) await this.renew(op);
+    return read;
+  }
+
+  /**
+   * The holder of a later key may be waiting for an earlier one, where no detector sees it. So if one holder blocks the
+   * call for `request.leaseMs`, the call releases its locks and waits for that key alone. It then takes the other keys
+   * only if they are free, because a wait out of key order could deadlock. Otherwise it begins again with twice the
+   * lease. It keeps its start_ts, and so its position in every queue. Returns the call that has taken all locks.
+   */
+  async #lockWithLease(first: Call, op: Backoffer): Promise<Call> {
+    const { request } = first;
     const lock = async (keys: readonly Uint8Array[], leaseMs: number): Promise<Call> => {
-      const call: Call = { ...first, request: { ...request, keys }, leaseMs, reads };
+      const call: Call = { ...first, request: { ...request, keys }, leaseMs };
       await this.#lockAll(call, op);
       this.#pending = [];
       if (call.awaited !== undefined) await this.#giveBack(request.keys, op);
       return call;
     };
-    for (let { leaseMs } = request; ; leaseMs *= 2) {
+    for (let { leaseMs = Infinity } = request; ; leaseMs *= 2) {
       let call = await lock(request.keys, leaseMs);
       if (call.awaited !== undefined) {
         await lock([call.awaited], Infinity);
         call = await lock(request.keys, 0);
       }
-      if (call.awaited !== undefined) continue;
-      if (call.read === undefined) await this.renew(op);
-      return call.read;
+      if (call.awaited === undefined) return call;
     }
   }
 

@@ -221,4 +221,27 @@ test("a store that cannot keep an expiry is given the seconds that were left", (
     assert.is(await client.ttl("visits"), 77);
   }));
 
+test("a bound of an increment applies to the stored value, not to the one that the client remembers", () =>
+  withCluster(async ({ client, cluster }) => {
+    const take = () => client.increment("seats", -1, { min: 0 }).catch(({ code }) => code);
+    const refused = "RUTILE:Client:OutOfBounds";
+    assert.equal([await take(), await client.get("seats")], [refused, undefined]);
+    cluster.put(Buffer.from("seats"), Buffer.from("2"));
+    assert.equal(await Promise.all([take(), take(), take()]), [1, 0, refused]);
+    cluster.put(Buffer.from("seats"), Buffer.from("5"));
+    assert.is(await take(), 4);
+    cluster.put(Buffer.from("seats"), Buffer.from("0"));
+    assert.equal([await take(), text(await client.get("seats"))], [refused, "0"]);
+  }));
+
+test("an increment by a bigint stays exact, and one by a number is judged by the stored value", () =>
+  withCluster(async ({ client, cluster }) => {
+    const big = 2n ** 70n + 1n;
+    assert.equal([await client.increment("big", big), text(await client.get("big"))], [big, `${big}`]);
+    assert.match(await rejection(client.increment("big")), /NotANumber: key "big": the sum is too large/);
+    cluster.put(Buffer.from("big"), Buffer.from("1"));
+    assert.is(await client.increment("big"), 2);
+    assert.equal([await client.values.increment("big", 1n), await client.values.get("big")], [3n, 3n]);
+  }));
+
 test.run();

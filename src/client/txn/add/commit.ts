@@ -9,7 +9,7 @@ import { kvrpcpb } from "../../../format/pb/index.js";
 import type { WriteOutcome } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
 import { ClientError } from "../../errors.js";
-import { RETRY_LOCK_TTL_MS } from "../../options/txn.js";
+import { RETRY_LOCK_TTL_MS, STORE_WAIT_MS } from "../../options/txn.js";
 import { sumOf } from "../../pairs/sums.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { type CommitMutation, fitsAsyncCommit } from "../commit/plan.js";
@@ -23,11 +23,14 @@ import {
   CommitUndeterminedError,
   DeadlockError,
   KeyExistsError,
+  LockTimeoutError,
   TxnAbortedError,
   WriteConflictError,
 } from "../errors.js";
 import { type Entry, expiryOfSum } from "../expiry.js";
 import { checkKeys } from "../isolation/changes.js";
+import type { ReadSet } from "../isolation/read_set.js";
+import { SerialCheck } from "../isolation/serial_check.js";
 import { errorOf } from "../key_error.js";
 import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
@@ -41,10 +44,16 @@ export interface AddingTxn {
   readonly snapshotTs: bigint;
   /** The locks that a retry still holds. The caller releases them. */
   readonly held: PessimisticLocks | undefined;
+  /** Its reads, if its isolation level does not check them. */
+  readonly unchecked: ReadSet | undefined;
 }
+
+/** The program has not asked for the locks of a commit. So it keeps them only this long while it waits for another. */
+const LEASE_MS = STORE_WAIT_MS;
 
 const isAdd = ({ additions }: CommitMutation): boolean => additions !== undefined;
 const keysOf = (mutations: readonly CommitMutation[]): Uint8Array[] => mutations.map(({ key }) => key);
+const earlier = (a: bigint | undefined, b: bigint): bigint => (a !== undefined && a < b ? a : b);
 const hasTtl = ({ additions, expiry }: CommitMutation): boolean =>
   expiry !== undefined || additions?.some(({ initialTtl, ttl }) => (ttl ?? initialTtl) !== undefined) === true;
 
@@ -55,12 +64,14 @@ export class CommitWithAdds {
   #input: CommitInput;
   /** The add whose key is locked last, or not at all. Without one, keys are locked in key order. */
   #hot: CommitMutation | undefined;
+  #held: PessimisticLocks | undefined;
   #locks: PessimisticLocks | undefined;
 
   constructor(input: CommitInput, txn: AddingTxn, op: Backoffer) {
     this.#input = input;
     this.#txn = txn;
     this.#context = txn.context;
+    this.#held = txn.held;
     this.#op = op;
   }
 
@@ -82,6 +93,8 @@ export class CommitWithAdds {
         if (this.#locks !== undefined) await this.#locks.release(committed);
         this.#locks = undefined;
       }
+      await this.#held?.unlock();
+      this.#held = undefined;
       if (!isFirst) await this.#op.wait("txnLockFast", "the locks of its adds were lost");
     }
   }
@@ -91,11 +104,11 @@ export class CommitWithAdds {
    * must wait for that lock here.
    */
   #mayBeginAgain(error: ClientError, isFirst: boolean): boolean {
-    if (this.#txn.held !== undefined) return false;
     const isLocked = error instanceof WriteConflictError && error.conflictTs !== 0n && error.conflictCommitTs === 0n;
     return (
       error instanceof TxnAbortedError ||
       error instanceof DeadlockError ||
+      error instanceof LockTimeoutError ||
       (isLocked && isFirst && !this.#input.mayRetry)
     );
   }
@@ -109,7 +122,7 @@ export class CommitWithAdds {
         await loadRoutes(this.#context, mutations, this.#op);
       whole = this.#writeOf(mutations, this.#input);
     }
-    if (whole !== undefined) return (await this.#send(whole, this.#txn.held !== undefined)) ?? this.#commitLocked();
+    if (whole !== undefined) return (await this.#send(whole, this.#held !== undefined)) ?? this.#commitLocked();
     return this.#commitHotLast() ?? this.#commitLocked();
   }
 
@@ -154,22 +167,22 @@ export class CommitWithAdds {
     this.#hot = hot;
     // No heartbeat can prolong the locks, and TTLs must count from one timestamp.
     const isSmall = fitsAsyncCommit(mutations) && sizeBytes <= directBytesMax(context);
-    if (this.#txn.held || !isSmall || last.length === 0 || (last.some(hasTtl) && rest.some(hasTtl))) return undefined;
+    if (this.#held || !isSmall || last.length === 0 || (last.some(hasTtl) && rest.some(hasTtl))) return undefined;
     const input = { ...this.#input, primary: hot.key };
-    const write = this.#writeOf(last, input);
-    if (write === undefined) return undefined;
+    if (this.#writeOf(last, input) === undefined) return undefined;
     this.#input = input;
-    return this.#prewriteThenSend(rest, write);
+    return this.#prewriteThenSend(rest, last);
   }
 
-  async #prewriteThenSend(unsummed: readonly CommitMutation[], write: DirectWrite): Promise<bigint> {
+  async #prewriteThenSend(unsummed: readonly CommitMutation[], last: readonly CommitMutation[]): Promise<bigint> {
     const [context, op, { primary, startTs }] = [this.#context, this.#op, this.#input];
     const rest = await this.#lockAndSum({ ...this.#input, mutations: unsummed }, unsummed.filter(isAdd), primary);
     const prewriter = new PrewritePhase(rest, context, this.#txn.resolver);
     try {
       await prewriter.run([], op);
       await prewriter.renew(op);
-      const commitTs = await this.#send(write, true);
+      const write = this.#writeOf(last, { ...this.#input, maxCommitTs: rest.maxCommitTs });
+      const commitTs = write && (await this.#send(write, true));
       if (commitTs === undefined) throw new TxnAbortedError(startTs, "a store has declined its commit");
       return await commitRest(rest, commitTs, context);
     } catch (error) {
@@ -186,7 +199,8 @@ export class CommitWithAdds {
 
   /**
    * Commits under a new start_ts, without running the function again. No store would compare the other keys with the
-   * snapshot then, so they are locked too, and compared here.
+   * snapshot then, so they are locked too, and compared here. That misses a commit that has only locked a key, which
+   * is a conflict too, and protects what both have read. So the reads must still hold, at every isolation level.
    */
   async #commitAgain(): Promise<bigint | undefined> {
     const [context, op] = [this.#context, this.#op];
@@ -195,12 +209,10 @@ export class CommitWithAdds {
     const elapsedMs = (): number => context.parts.time.nowMs() - beganMs;
     this.#input = { ...this.#input, startTs, elapsedMs, forUpdateTs: 0n, expectedLocks: undefined };
     const input = await this.#lockAndSum(this.#input, this.#input.mutations);
-    const others = this.#input.mutations.filter((it) => !isAdd(it));
-    if (others.length > 0) {
-      const later = this.#readerAt(await context.timestamp(op));
-      const times = { earlier: this.#readerAt(this.#txn.snapshotTs), later, mode: context.parts.mode };
-      await checkKeys(keysOf(others), times, op);
-      await this.#checkInserts(later);
+    if (!this.#input.mutations.every(isAdd)) {
+      const { resolver, snapshotTs, unchecked } = this.#txn;
+      const reads = unchecked?.without(keysOf(input.mutations));
+      await this.#checkUnchanged(reads && new SerialCheck(reads, snapshotTs, context, resolver));
     }
     return this.#commitSummed(input);
   }
@@ -213,8 +225,8 @@ export class CommitWithAdds {
   /** Locks the keys of `wanted`, which include all adds, and returns `input` with the sums in place of the adds. */
   async #lockAndSum(input: CommitInput, wanted: readonly CommitMutation[], primary?: Uint8Array): Promise<CommitInput> {
     if (wanted.length === 0) return input;
-    const [context, op, hot] = [this.#context, this.#op, this.#hot];
-    const { held, resolver } = this.#txn;
+    const [context, op, held, hot] = [this.#context, this.#op, this.#held, this.#hot];
+    const { resolver } = this.#txn;
     if (held === undefined) {
       const ttlMs = Math.min(RETRY_LOCK_TTL_MS, context.options.managedTtlMs);
       this.#locks = new PessimisticLocks(input.startTs, context, resolver, ttlMs, input.elapsedMs());
@@ -225,7 +237,9 @@ export class CommitWithAdds {
     const onExpiry = (): void => {
       hasExpiries = true;
     };
-    const request = { keys: keysOf(ordered), primary, waitMs: Infinity, returnValues: true, onExpiry };
+    // A retry cannot take its locks again, because its snapshot depends on them.
+    const limits = held ? { waitMs: LEASE_MS } : { waitMs: Infinity, leaseMs: LEASE_MS };
+    const request = { keys: keysOf(ordered), primary, returnValues: true, onExpiry, ...limits };
     const values = await locks.lock(request, op);
     const entryOf = async ({ key }: CommitMutation): Promise<Entry | undefined> => {
       const value = values.get(mapKey(key));
@@ -234,9 +248,12 @@ export class CommitWithAdds {
       );
     };
     const mutations: CommitMutation[] = [];
+    let sumsExpireTs: bigint | undefined;
     for (const mutation of input.mutations) {
       const locked = { ...mutation, isLocked: locks.has(mutation.key) };
-      mutations.push(isAdd(mutation) ? await this.#summed(locked, await entryOf(mutation)) : locked);
+      const entry = isAdd(mutation) ? await entryOf(mutation) : undefined;
+      mutations.push(isAdd(mutation) ? await this.#summed(locked, entry) : locked);
+      if (entry?.expiry && "atTs" in entry.expiry) sumsExpireTs = earlier(sumsExpireTs, entry.expiry.atTs);
     }
     return {
       ...input,
@@ -246,6 +263,9 @@ export class CommitWithAdds {
       forUpdateTs: input.forUpdateTs || input.startTs,
       lockedTs: locks.forUpdateTs,
       expectedLocks: locks.expected,
+      // No lock keeps a value from expiring, and a sum must not bring it back.
+      sumsExpireTs,
+      maxCommitTs: sumsExpireTs === undefined ? input.maxCommitTs : earlier(input.maxCommitTs, sumsExpireTs - 1n),
     };
   }
 
@@ -254,17 +274,21 @@ export class CommitWithAdds {
       const counter = sumOf(this.#context.parts.mode.fromWire(mutation.key), entry?.value, additions);
       return { ...mutation, value: counter.encode(), expiry: expiryOfSum(counter, entry) };
     } catch (error) {
-      // As in a store, a duplicate takes precedence: its sum may break a bound only because the original has added too.
-      await this.#checkInserts(this.#readerAt(await this.#context.timestamp(this.#op)));
+      // As in a store, a conflict or a duplicate takes precedence: the next attempt may not add at all.
+      await this.#checkUnchanged(this.#input.serialCheck);
       throw error;
     }
   }
 
-  /** Throws KeyExists. */
-  async #checkInserts(reader: SnapshotReader): Promise<void> {
-    const keys = keysOf(this.#input.mutations.filter(({ op }) => op === kvrpcpb.Op.Insert));
-    const taken = await reader.firstPresent(keys, this.#op);
-    if (taken !== undefined) throw new KeyExistsError(this.#context.parts.mode.fromWire(taken));
+  /** Throws WriteConflict if `reads` or the keys without adds have changed since the snapshot, or KeyExists. */
+  async #checkUnchanged(reads: SerialCheck | undefined): Promise<void> {
+    const [{ mode }, op, { mutations, startTs }] = [this.#context.parts, this.#op, this.#input];
+    const later = this.#readerAt(await this.#context.timestamp(op));
+    const others = mutations.filter((it) => !isAdd(it));
+    await reads?.run(startTs, later.ts, op);
+    await checkKeys(keysOf(others), { earlier: this.#readerAt(this.#txn.snapshotTs), later, mode }, op);
+    const taken = await later.firstPresent(keysOf(others.filter((it) => it.op === kvrpcpb.Op.Insert)), op);
+    if (taken !== undefined) throw new KeyExistsError(mode.fromWire(taken));
   }
 
   #readerAt(ts: bigint): SnapshotReader {

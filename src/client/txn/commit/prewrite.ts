@@ -13,7 +13,7 @@ import { type ChunkLimit, sendChunks } from "../../region/chunks.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { mutationProto } from "../direct/prewrite_bytes.js";
-import { WriteConflictError } from "../errors.js";
+import { TxnAbortedError, WriteConflictError } from "../errors.js";
 import type { SerialCheck } from "../isolation/serial_check.js";
 import { locksOf } from "../key_error.js";
 import type { LockResolver } from "../lock/resolver.js";
@@ -41,6 +41,8 @@ export interface CommitInput {
   readonly expectedLocks?: ReadonlyMap<string, bigint> | undefined;
   /** The latest commit_ts that a store may choose. Above it, a direct call only locks its keys for two phases. */
   readonly maxCommitTs?: bigint | undefined;
+  /** The first expiry of a counter from which a sum was computed. commit_ts must be below it. */
+  readonly sumsExpireTs?: bigint | undefined;
   /** Bytes of keys and values. */
   readonly sizeBytes: number;
   /** Returns the time since the transaction began. */
@@ -147,11 +149,13 @@ export class PrewritePhase {
     }
   }
 
-  /** Throws WriteConflict unless the reads of the transaction still hold at `commitTs`. */
+  /** Throws WriteConflict unless the reads of the transaction still hold at `commitTs`, or TxnAborted. */
   async checkReads(commitTs: bigint, op: Backoffer): Promise<void> {
-    const { onCommitTs, serialCheck } = this.#input;
+    const { onCommitTs, serialCheck, startTs, sumsExpireTs } = this.#input;
+    if (sumsExpireTs !== undefined && sumsExpireTs <= commitTs)
+      throw new TxnAbortedError(startTs, "a counter has expired during its commit");
     onCommitTs?.();
-    if (serialCheck !== undefined) this.#origin.allowForCheck(await serialCheck.run(this.#input.startTs, commitTs, op));
+    if (serialCheck !== undefined) this.#origin.allowForCheck(await serialCheck.run(startTs, commitTs, op));
   }
 
   #sendAll(mutations: readonly CommitMutation[], op: Backoffer): Promise<void> {

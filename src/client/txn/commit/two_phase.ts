@@ -92,7 +92,9 @@ async function commit(
  * the locks would block others until their TTL ends.
  */
 export function endLater(input: CommitInput, hasSentDirect: boolean, context: TxnClientContext): Promise<void> {
-  if (hasSentDirect) context.undetermined.add(input.startTs, lockedKeysOf(input.mutations), false);
+  // An add ignores newer versions, as a blind write does.
+  const isBlind = input.mutations.some(({ additions }) => additions !== undefined);
+  if (hasSentDirect) context.undetermined.add(input.startTs, lockedKeysOf(input.mutations), isBlind);
   return context.background.run("end a commit", () => decide(input, context));
 }
 

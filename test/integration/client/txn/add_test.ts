@@ -1,11 +1,14 @@
 /**
  * The paths by which a transaction with adds commits, on Regions with three replicas, and under faults.
  */
+import { once } from "node:events";
 import { mock } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, ok } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
+import { PessimisticLocks } from "../../../../src/client/txn/pessimistic.js";
 import { type Client, OutOfBoundsError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DECLINED, DIRECT } from "../../../../src/rpc/link/index.js";
 import { RaftKv } from "../../../../src/store/storage/region/raft_kv.js";
@@ -42,10 +45,12 @@ const onCluster =
 /** Lets `fate` decide on the next call with adds. */
 function onNextAdd(fate: (send: () => Promise<unknown>) => Promise<unknown>): void {
   const method = mock.method(RegionSender.prototype, "sendDirectNow", function (this: RegionSender, ...given) {
-    const send = () => sendDirectNow.apply(this, given);
-    if (given[1] !== DIRECT.add) return send();
+    const [route, path, request, key, op] = given;
+    if (path !== DIRECT.add) return sendDirectNow.apply(this, given);
     method.mock.restore();
-    return fate(send);
+    // A request that is on its way does not end with its caller's signal.
+    const unstoppable = { leftMs: () => op.leftMs() } as typeof op;
+    return fate(() => sendDirectNow.call(this, route, path, request, key, unstoppable));
   } as typeof sendDirectNow);
 }
 
@@ -137,6 +142,100 @@ test(
     assert.equal(await db.batchGet(["a/again", "a/again/beside"]), [undefined, "theirs"]);
   }),
 );
+
+test(
+  "a commit that begins again does not miss a commit that has only locked its key",
+  onCluster(async (db) => {
+    await db.put("a/parent", 1);
+    const txn = await db.begin({ isolation: "snapshot" });
+    assert.is(await txn.count({ prefix: "a/child/" }), 0);
+    await Promise.all([txn.delete("a/parent"), txn.add("a/parents", -1)]);
+    await db.transaction((other) => Promise.all([other.lockKeys(["a/parent"]), other.put("a/child/1", 1)]));
+    onNextAdd(async () => LOST);
+    assert.instance(await failure(txn.commit()), WriteConflictError);
+  }),
+);
+
+test(
+  "an add whose outcome is unknown cannot follow a later commit of its client",
+  onCluster(async (db) => {
+    const [{ send }, stop, end] = [RegionSender.prototype, new AbortController(), new AbortController()];
+    let late = async (): Promise<unknown> => undefined;
+    onNextAdd(async (sendAdd) => {
+      late = sendAdd;
+      stop.abort();
+      return LOST;
+    });
+    // Delays the fence that the commit leaves to the background.
+    const isDelayed = new Promise<void>((resolve) => {
+      const method = mock.method(RegionSender.prototype, "send", async function (this: RegionSender, ...given) {
+        if (given[1] === "CheckSecondaryLocks" && !given[3].signal?.aborted) {
+          method.mock.restore();
+          resolve();
+          await once(end.signal, "abort");
+        }
+        return send.apply(this, given);
+      } as typeof send);
+    });
+    const unknown = db.transaction((txn) => txn.add("a/unknown", 1), { signal: stop.signal });
+    assert.is((await failure(unknown)).code, "RUTILE:Client:CommitUndetermined");
+    await isDelayed;
+    await db.transaction((txn) => txn.put("a/unknown", 10));
+    await late();
+    end.abort();
+    assert.is(await db.get("a/unknown"), 10);
+  }),
+);
+
+test(
+  "under a lock, a conflict takes precedence over a bound",
+  onCluster(async (db) => {
+    for (const written of ["a/sold", "a/log"]) {
+      await db.batch().put("b/stock", 1).delete("a/sold").write();
+      const txn = await db.begin({ onePc: false });
+      await Promise.all([txn.get("a/sold"), txn.put(written, 1), txn.add("b/stock", -1, { min: 0 })]);
+      await db.batch().put("b/stock", 0).put("a/sold", 1).write();
+      assert.instance(await failure(txn.commit()), WriteConflictError, written);
+    }
+  }),
+);
+
+test(
+  "a counter that expires under its lock does not come back",
+  onCluster(async (db) => {
+    const { lock } = PessimisticLocks.prototype;
+    await db.put("b/brief", 7, { ttlSeconds: 1 });
+    mock.method(PessimisticLocks.prototype, "lock", async function (this: PessimisticLocks, ...given) {
+      const values = await lock.apply(this, given);
+      while ((await db.get("b/brief")) !== undefined) await sleep(50);
+      return values;
+    } as typeof lock);
+    await db.transaction((txn) => txn.add("b/brief", 1, { ttlSeconds: 100 }), { onePc: false, retry: 0 });
+    assert.is(await db.get("b/brief"), 1);
+  }),
+);
+
+for (const isRetry of [false, true]) {
+  test(
+    `a commit that waits for the key of an add lets go of its other keys${isRetry ? ", also in a retry" : ""}`,
+    onCluster(async (db) => {
+      const [first, held] = [`a/first/${isRetry}`, `c/held/${isRetry}`];
+      const holder = await db.begin({ pessimistic: true });
+      await holder.put(held, 10);
+      let runs = 0;
+      const waiter = db.transaction(async (txn) => {
+        await (isRetry ? txn.increment(first) : txn.add(first, 1));
+        if (runs++ === 0 && isRetry) await db.put(first, 0);
+        else await txn.add(held, 1);
+      });
+      await sleep(500);
+      await db.increment(first, 1, { timeoutMs: 20_000 });
+      await holder.commit();
+      await waiter;
+      assert.equal(await db.batchGet([first, held]), [2, 11]);
+    }),
+  );
+}
 
 test(
   "without direct calls, as on TiKV, the client reads and writes under a lock",
