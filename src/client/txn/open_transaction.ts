@@ -620,6 +620,7 @@ export class OpenTransaction {
       mode: this.#context.parts.mode,
       own: (span, op, look) => this.#step(span, op, () => look(this.#own)),
       reads: this.#seen,
+      checksReads: this.#reads !== undefined,
       reader: (op) => this.#reader(op),
       newOp: () => this.#newOp(options),
     };
@@ -629,7 +630,7 @@ export class OpenTransaction {
   async presentView(options: OperationOptions): Promise<ReadView> {
     const view = this.readView(options);
     const reader = new SnapshotReader(await this.#context.timestamp(view.newOp()), this.#context, this.#resolver);
-    return { ...view, reads: undefined, reader: async () => reader };
+    return { ...view, reads: undefined, checksReads: false, reader: async () => reader };
   }
 
   #withLongKey(error: unknown, wires: () => readonly Uint8Array[]): unknown {

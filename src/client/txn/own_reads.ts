@@ -28,6 +28,8 @@ export interface ReadView {
   readonly own: <T>(span: KeySpan, op: Backoffer, look: (own: UnionStore) => T) => T | Promise<T>;
   /** Collects what is read from the snapshot, if the transaction needs to know. */
   readonly reads?: ReadSet | undefined;
+  /** Whether the commit checks those reads, so that a range must not count as larger than it was. */
+  readonly checksReads?: boolean;
   /** Returns the snapshot of a read that begins now. */
   readonly reader: (op: Backoffer) => Promise<SnapshotReader>;
   /** Returns the Backoffer for one request. */

@@ -33,7 +33,7 @@ export async function countKeys(
   limit: number,
   options: OperationOptions,
 ): Promise<number> {
-  if (view.reads === undefined || limit === Infinity) return countInStores(view, range, limit, options);
+  if (!view.checksReads || limit === Infinity) return countInStores(view, range, limit, options);
   // The read set needs the key at which the limit is reached.
   let count = 0;
   for await (const _ of keysIn(view, range, limit, options)) count++;

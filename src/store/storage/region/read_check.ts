@@ -9,7 +9,7 @@
  *   strings  u32 length · bytes
  */
 import { assert, type KeyRange } from "../../../base/index.js";
-import { encodeLock, parseLock } from "../../../format/codec/index.js";
+import { encodeLock, parseLock, TS_MAX } from "../../../format/codec/index.js";
 import { lockConflict } from "../../mvcc/index.js";
 import type { ConcurrencyManager, LockInfo } from "../../txn/index.js";
 
@@ -147,6 +147,8 @@ function blockingLock(
   // The leader does not know which locks the reader may bypass: all of them count, as in TiKV.
   const point = { ts, isolation: "si", bypassLocks: [], isReplicaRead: true } as const;
   const checked = manager.readRangeCheck<LockInfo>(start, end, (key, lock) => {
+    // Rounds of adds leave no gap for a read of the newest data. Its read index covers all that were acknowledged.
+    if (lock.isTentative && ts === TS_MAX) return undefined;
     const error = lockConflict(key, lock, point);
     return error?.kind === "keyIsLocked" ? error.lock : undefined;
   });

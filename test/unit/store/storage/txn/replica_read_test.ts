@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../../../src/base/index.js";
-import { composeTs, LOCK_TYPE, newLock } from "../../../../../src/format/codec/index.js";
+import { composeTs, LOCK_TYPE, newLock, TS_MAX } from "../../../../../src/format/codec/index.js";
 import type { ReadIndexResult, Reply } from "../../../../../src/store/storage/index.js";
 import { decodeVerdict, encodeChecks, judgeChecks } from "../../../../../src/store/storage/region/read_check.js";
 import { ConcurrencyManager } from "../../../../../src/store/txn/index.js";
@@ -184,6 +184,16 @@ test("a leader serves a stale read above safe_ts: it raises max_ts, and meets an
     leaderWith("b", ++ts, txn.concurrencyManager);
     for (const read of reads) assert.is(mustFail(await read(ts)).kind, "keyIsLocked");
   });
+});
+
+test("a follower's read of the newest data passes a round of adds, and one at a timestamp does not", () => {
+  const manager = new ConcurrencyManager(0n);
+  const key = enc("sum");
+  const guard = newLock({ type: LOCK_TYPE.put, primary: key, startTs: 5n, ttl: 0n, useOnePc: true, isTentative: true });
+  manager.lockKey(key).publish(guard);
+  const checks = [TS_MAX, 9n].map((ts) => ({ ts, ranges: [{ start: key, end: enc("z") }] }));
+  const [newest, timed] = decodeVerdict(judgeChecks(manager, encodeChecks(checks)));
+  assert.equal([newest, timed?.lock.startTs], [undefined, 5n]);
 });
 
 test.run();
