@@ -179,6 +179,11 @@ export class OpenTransaction {
     return { written, reads: this.#reads?.without(written) };
   }
 
+  /** Returns the keys that the transaction has written or locked, and then those to which it only adds. */
+  changedKeys(): Uint8Array[] {
+    return [...this.#own.writes(), ...this.#adds.mutations()].map(({ key }) => key);
+  }
+
   /** Whether it has begun with locks, for which the program has not asked. */
   get hasLockedInAdvance(): boolean {
     return this.lockTs !== this.startTs;
@@ -448,7 +453,7 @@ export class OpenTransaction {
       const isOpen = error instanceof CommitUndeterminedError || (hasBegun && !(error instanceof TikvError));
       this.#state = isOpen ? "undetermined" : "rolledBack";
       if (this.isManual) this.suggestSnapshot(error);
-      throw this.#withLongKey(error, () => [...this.#own.writes(), ...this.#adds.mutations()].map(({ key }) => key));
+      throw this.#withLongKey(error, () => this.changedKeys());
     } finally {
       this.#end();
       // This is safe even if the outcome is unknown. It removes no prewritten lock, and a delayed prewrite takes a

@@ -28,7 +28,7 @@ import { withContext } from "./direct/prewrite_bytes.js";
 import { hasDirectCalls, leadingPart } from "./direct/routes.js";
 import { LockTimeoutError, TxnAbortedError, WriteConflictError } from "./errors.js";
 import type { OnExpiry } from "./isolation/read_set.js";
-import { errorOf, locksOf } from "./key_error.js";
+import { errorOf, isInUse, locksOf } from "./key_error.js";
 import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
@@ -586,6 +586,8 @@ export class PessimisticLocks {
       if (!(error instanceof WriteConflictError)) throw error;
       // The key was written after for_update_ts, or its wait has ended without the lock.
       op.note(error.message);
+      // A held range blocks the call as a lock does.
+      if (isInUse(conflict)) this.#meet(call, mode.toWire(error.key), [error.conflictTs], last.liveTxns);
       await this.renew(op);
       return;
     }
@@ -595,21 +597,24 @@ export class PessimisticLocks {
     const live = await this.#resolver.liveAmong(locks, op);
     if (live.size === 0) return;
     const livesMs = Math.min(...live.values());
-    call.liveTxns = [...live.keys()];
     if (this.#leftMs(call) <= 0) {
       const waitedMs = this.elapsedMs() - call.beganMs;
       throw new LockTimeoutError(mode.fromWire(first.key), first.startTs, waitedMs);
     }
-    if (!call.liveTxns.some((ts) => last.liveTxns.includes(ts))) call.metMs = this.elapsedMs();
-    if (this.elapsedMs() - call.metMs >= this.#leaseMs(call)) {
-      call.awaited = first.key;
-      return;
-    }
+    this.#meet(call, first.key, [...live.keys()], last.liveTxns);
+    if (call.awaited !== undefined) return;
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
     // A request that waited in the store's queue is sent again at once, because the store wakes it when the lock is
     // free. So is a request that the store may have rejected only because a holder seemed dead.
     if (last.hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
     else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
+  }
+
+  /** Notes who blocks the call at `key`, and stops the call if that has lasted for its lease. */
+  #meet(call: Call, key: Uint8Array, holders: readonly bigint[], before: readonly bigint[]): void {
+    call.liveTxns = holders;
+    if (!holders.some((ts) => before.includes(ts))) call.metMs = this.elapsedMs();
+    if (this.elapsedMs() - call.metMs >= this.#leaseMs(call)) call.awaited = key;
   }
 
   /** Advances for_update_ts to a new timestamp. */

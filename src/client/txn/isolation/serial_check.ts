@@ -62,7 +62,10 @@ export class SerialCheck {
     const readerAt = (ts: bigint): SnapshotReader =>
       new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: lockTs });
     let compared = 0;
+    let failure: { readonly error: unknown } | undefined;
     const onProgress = (count: number): void => {
+      // Once one comparison has failed, nobody awaits the others, and no timeout would end them.
+      if (failure !== undefined) throw failure.error;
       compared += count;
       op.restart();
     };
@@ -75,7 +78,10 @@ export class SerialCheck {
     ];
     while (checks.length > 0) {
       const part = checks.splice(-this.#context.options.concurrencyMax);
-      await Promise.all(part.map((check) => check()));
+      await Promise.all(part.map((check) => check())).catch((error: unknown) => {
+        failure = { error };
+        throw error;
+      });
       if (checks.length > 0) onProgress(part.length);
     }
     return compared;

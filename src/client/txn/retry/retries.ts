@@ -258,20 +258,21 @@ export class Retries {
       isSecond && !last.isPessimistic && latest !== undefined && this.#checksAboveSnapshot(latest);
     if (!locksConflictOnly) choice.add(written, "exclusive");
     if (reads === undefined || !(wasInterrupted || protectsReads)) return choice;
+    const keys = isSecond ? this.#recentlyContended(reads.keys) : reads.keys;
+    // Shared locks and holds need a primary, even if the transaction only adds.
+    const needsPrimary = choice.exclusive.length === 0 && (keys.length > 0 || (!isSecond && ranges.length > 0));
+    if (needsPrimary) choice.add(last.changedKeys().slice(0, 1), "exclusive");
     if (isSecond) {
-      const contended = this.#recentlyContended(reads.keys);
-      // A shared lock needs a primary.
-      if (contended.length > 0 && choice.exclusive.length === 0) choice.add(written.slice(0, 1), "exclusive");
-      choice.add(contended, "shared");
+      choice.add(keys, "shared");
       return choice;
     }
     const how = wasInterrupted ? "exclusive" : "shared";
     choice.add(this.#conflictKeys, how);
-    choice.add(reads.keys, how);
+    choice.add(keys, how);
     if (wasInterrupted) for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
     if (!protectsReads) return choice;
     // What is too much to lock is held too.
-    const unlocked = choice.room > 0 ? [] : reads.keys.map((key) => ({ start: key, end: nextKey(key) }));
+    const unlocked = choice.room > 0 ? [] : keys.map((key) => ({ start: key, end: nextKey(key) }));
     choice.ranges.push(...fewRanges([...ranges, ...unlocked]));
     return choice;
   }

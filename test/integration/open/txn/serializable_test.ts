@@ -211,6 +211,59 @@ each("writers without retries wait for a held range or a shared lock instead of 
   await writers;
 });
 
+each("a report that only adds its total holds its range too", async () => {
+  const holds = spyOnHolds();
+  let run = 0;
+  await db.transaction(async (txn) => {
+    await txn.add("sum", await txn.count({ prefix: "s/" }));
+    if (++run < 3) await db.put(`s/${run}`, run);
+    else assert.is(holds()[0]?.length, 1);
+  });
+  assert.is(await db.get("sum"), 2);
+});
+
+onServer("a retry that waits for a held range lets the holder write the keys that the retry has locked", async () => {
+  const holds = spyOnHolds();
+  let [writer, runs] = [Promise.resolve(), 0];
+  const write = async (txn: Txn): Promise<void> => {
+    await txn.put("stats", "writer");
+    await (++runs === 1 ? db.put("stats", 0) : txn.put("t/row", 1));
+  };
+  const during = async (run: number): Promise<void> => {
+    // This gives the report a longer lease than the writer.
+    if (run === 1) await sleep(2500);
+    if (run !== 3) return;
+    writer = db.transaction(write);
+    await eventually("the writer has conflicted with the hold", () => runs === 2);
+    await sleep(300);
+    await db.put("stats", "report");
+    assert.is(holds().at(-1)?.length, 1);
+  };
+  assert.is(await reportWith(during), 3);
+  await writer;
+  assert.is(await db.get("stats"), "writer");
+});
+
+onServer("a conflict in one range ends the check of the others", async () => {
+  await db.batchPut(times(3000, (i) => ({ key: named("t/", i), value: 0 })));
+  const { send } = RegionSender.prototype;
+  let [pages, deliver] = [0, () => {}];
+  const isFailed = new Promise<void>((resolve) => {
+    deliver = resolve;
+  });
+  async function delay(this: RegionSender, ...args: Parameters<typeof send>) {
+    if (args[1] === "Scan" && ++pages > 4) await isFailed;
+    return send.apply(this, args);
+  }
+  const txn = await db.begin({ onePc: false });
+  await Promise.all([txn.count({ prefix: "t/" }), txn.get("rate"), db.put("rate", 1), txn.put("total", 1)]);
+  mock.method(RegionSender.prototype, "send", delay);
+  assert.instance(await txn.commit().catch((error) => error), WriteConflictError);
+  deliver();
+  await sleep(1000);
+  assert.ok(pages <= 8, `${pages} pages`);
+});
+
 onServer("a hold is renewed while its function runs", async () => {
   const holds = spyOnHolds();
   const during = async (run: number): Promise<void> => {
