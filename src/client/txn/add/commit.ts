@@ -18,6 +18,7 @@ import { commitRest } from "../commit/second_phase.js";
 import { commitTwoPhase, endLater, inWindows, undo } from "../commit/two_phase.js";
 import type { TxnClientContext } from "../context.js";
 import { addingWrite, type DirectWrite, directBytesMax, writeDirect } from "../direct/calls.js";
+import type { PrewriteTerms } from "../direct/prewrite_bytes.js";
 import { directRoute, hasDirectCalls, loadRoutes, storeParts } from "../direct/routes.js";
 import {
   CommitUndeterminedError,
@@ -126,7 +127,7 @@ export class CommitWithAdds {
     return this.#commitHotLast() ?? this.#commitLocked();
   }
 
-  #writeOf(mutations: readonly CommitMutation[], input: CommitInput): DirectWrite | undefined {
+  #writeOf(mutations: readonly CommitMutation[], input: CommitInput & PrewriteTerms): DirectWrite | undefined {
     const { serialCheck } = input;
     return addingWrite(this.#context, mutations, input, serialCheck?.hasReads ? serialCheck.forStore() : undefined);
   }
@@ -181,7 +182,9 @@ export class CommitWithAdds {
     try {
       await prewriter.run([], op);
       await prewriter.renew(op);
-      const write = this.#writeOf(last, { ...this.#input, maxCommitTs: rest.maxCommitTs });
+      // A version under a lock may lie above PD's next timestamp, and a sum below that version would be lost.
+      const minCommitTs = rest.lockedTs && rest.lockedTs + 1n;
+      const write = this.#writeOf(last, { ...this.#input, minCommitTs, maxCommitTs: rest.maxCommitTs });
       const commitTs = write && (await this.#send(write, true));
       if (commitTs === undefined) throw new TxnAbortedError(startTs, "a store has declined its commit");
       return await commitRest(rest, commitTs, context);

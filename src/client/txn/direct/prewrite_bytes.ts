@@ -16,6 +16,8 @@ export interface PrewriteTerms {
   readonly forUpdateTs?: bigint;
   /** See CommitInput. */
   readonly maxCommitTs?: bigint | undefined;
+  /** Only for a call with adds. In all others, the store sets it. */
+  readonly minCommitTs?: bigint | undefined;
   /** Of an async commit. Without them, the request asks for one phase. */
   readonly locks?: {
     readonly ttlMs: number;
@@ -33,6 +35,7 @@ const REQUEST_TAG = {
   actions: 0x3a,
   txnSize: 0x40,
   forUpdateTs: 0x48,
+  minCommitTs: 0x50,
   asyncCommit: 0x58,
   secondary: 0x62,
   onePc: 0x68,
@@ -70,7 +73,7 @@ function byKey(a: DirectMutation, b: DirectMutation): number {
 export function prewriteBytes(
   context: Uint8Array,
   mutations: readonly DirectMutation[],
-  { forUpdateTs = 0n, locks, maxCommitTs, primary }: PrewriteTerms,
+  { forUpdateTs = 0n, locks, maxCommitTs, minCommitTs, primary }: PrewriteTerms,
 ): Uint8Array {
   const { secondaries = [], ttlMs = LOCK_TTL_MS, txnSize = mutations.length } = locks ?? {};
   const actions = forUpdateTs === 0n ? undefined : Uint8Array.from(mutations, actionOf);
@@ -83,6 +86,7 @@ export function prewriteBytes(
     fieldSize(txnSize) +
     fieldSize(1);
   if (actions) size += bytesSize(actions.length) + U64_FIELD_BYTES_MAX;
+  if (minCommitTs) size += U64_FIELD_BYTES_MAX;
   if (maxCommitTs) size += U64_FIELD_BYTES_MAX;
   for (const { length } of secondaries) size += bytesSize(length);
   const expiring = mutations.map(expiringBytes);
@@ -102,6 +106,7 @@ export function prewriteBytes(
     writer.bytesField(REQUEST_TAG.actions, actions);
     writer.u64Field(REQUEST_TAG.forUpdateTs, forUpdateTs);
   }
+  if (minCommitTs) writer.u64Field(REQUEST_TAG.minCommitTs, minCommitTs);
   writer.field(locks ? REQUEST_TAG.asyncCommit : REQUEST_TAG.onePc, 1);
   for (const key of secondaries) writer.bytesField(REQUEST_TAG.secondary, key);
   if (maxCommitTs) writer.u64Field(REQUEST_TAG.maxCommitTs, maxCommitTs);

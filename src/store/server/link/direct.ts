@@ -118,7 +118,7 @@ export class DirectCalls {
     const { hasExpiries, prewrite, startTs } = writeOf(write);
     if (startTs === undefined || (reads && isTooMuch(reads))) return DECLINED;
     const terms = { additions, hasExpiries, timestamps: this.timestampsOrNone };
-    return answerOf(await this.commits.add(stamped(prewrite, startTs, 0n), terms, reads));
+    return answerOf(await this.commits.add(stamped(prewrite, startTs), terms, reads));
   }
 
   private readonly timestampsOrNone = async (count: number): Promise<bigint | undefined> => {
@@ -254,7 +254,7 @@ export class DirectCalls {
     terms: PrewriteTerms,
     seen?: Seen,
   ): Promise<LinkResponse> {
-    const whole = stamped(prewrite, startTs, nowTs);
+    const whole = startTs === undefined ? stamped(prewrite, nowTs) : stamped(prewrite, startTs, nowTs);
     const outcome = await this.commits.run(whole, terms);
     if (outcome.kind !== "written") return answerOf(outcome, prefetchedTs);
     return answerOf({ kind: "written", commitTs: outcome.commitTs, seen }, prefetchedTs);
@@ -289,12 +289,12 @@ function completed(pair: StampedPair, dueMs: number, stamp: string): kvrpcpb.IMu
   return { op: Op.Put, key, value: Buffer.concat([head, utf8(stamp), tail]) };
 }
 
-/** Returns a PrewriteRequest with its timestamps. No snapshot that exists already may see the commit. */
-function stamped(body: Uint8Array, startTs: bigint | undefined, nowTs: bigint): Uint8Array {
+/** Returns a PrewriteRequest with its timestamps. No snapshot up to `nowTs` may see the commit. */
+function stamped(body: Uint8Array, startTs: bigint, nowTs?: bigint): Uint8Array {
   const writer = new WireWriter(Buffer.allocUnsafe(body.length + STAMPS_BYTES_MAX));
   writer.append(body);
-  writer.u64Field(TAG_START_TS, startTs ?? nowTs);
-  if (startTs !== undefined) writer.u64Field(TAG_MIN_COMMIT_TS, nowTs + 1n);
+  writer.u64Field(TAG_START_TS, startTs);
+  if (nowTs !== undefined) writer.u64Field(TAG_MIN_COMMIT_TS, nowTs + 1n);
   return writer.bytes.subarray(0, writer.at);
 }
 

@@ -92,8 +92,10 @@ class AddRound {
 
   /** A transaction that is refused changes nothing. Its sums come last: a conflict or a duplicate takes precedence. */
   private commit({ additions, commitTs, hasExpiries, prewrite }: AddingCommit): AddRefusal | undefined {
-    const { maxCommitTs, mutations, startTs } = prewrite;
-    if (commitTs <= startTs || commitTs <= prewrite.forUpdateTs || (maxCommitTs !== 0n && commitTs > maxCommitTs))
+    const { forUpdateTs, maxCommitTs, minCommitTs, mutations, startTs } = prewrite;
+    if (commitTs <= startTs || commitTs <= forUpdateTs || commitTs < minCommitTs)
+      return { kind: "maxTimestampNotSynced", startTs };
+    if (maxCommitTs !== 0n && commitTs > maxCommitTs)
       return { kind: "commitTsTooLarge", startTs, minCommitTs: commitTs, maxCommitTs };
     const tooEarly = belowSafePoint(this.reader.snapshot, startTs);
     if (tooEarly !== undefined) return tooEarly;

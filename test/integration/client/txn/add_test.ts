@@ -6,15 +6,18 @@ import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { err, ok } from "../../../../src/base/index.js";
+import { err, ok, utf8 } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { PessimisticLocks } from "../../../../src/client/txn/pessimistic.js";
+import { encodeBytes } from "../../../../src/format/codec/index.js";
+import { fromBigInt } from "../../../../src/format/pb/index.js";
 import { type Client, OutOfBoundsError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DECLINED, DIRECT } from "../../../../src/rpc/link/index.js";
 import { RaftKv } from "../../../../src/store/storage/region/raft_kv.js";
 import { NO_DEADLINES, PATIENT } from "../../../support/client/cluster.js";
+import { eventually } from "../../../support/eventually.js";
 import { setUp } from "../../../support/set_up.js";
-import { failure, onTxnCluster, splitAt } from "../../../support/txn/cluster.js";
+import { failure, onTxnCluster, splitAt, Wire } from "../../../support/txn/cluster.js";
 
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
 const LOST = err({ kind: "unreachable", message: "the connection broke", sent: true });
@@ -249,5 +252,27 @@ test(
     { batchCommands: false },
   ),
 );
+
+// With a long step, PD stays in the millisecond for which a reader invents the logical part.
+const withLongSteps = onTxnCluster(test, { stores: 3, config: { "tso-update-physical-interval": "3s" } });
+
+test("the hot key commits above a locked version whose logical part PD has not reached", () =>
+  withLongSteps(async ({ cluster, connect }) => {
+    for (const [store, key] of ["x", "y"].entries()) {
+      const { id } = await cluster.splitAt(encodeBytes(utf8(key)));
+      await cluster.ready();
+      await cluster.transferLeader(id, store);
+    }
+    await using db = await open(`rutile://${cluster.pdEndpoints.join()}`, { ...PATIENT, ...NO_DEADLINES });
+    for (let i = 0; i < 12; i++) await db.transaction((txn) => Promise.all([txn.add("x", 1), txn.put(`y${i}`, "")]));
+    const ahead = new Wire();
+    const reader = await (await connect({}, ahead)).snapshot();
+    ahead.before = (_, request) => void Object.assign(request, { version: fromBigInt(reader.ts + 100_000n) });
+    await reader.get("y/other");
+    await db.increment("y");
+    await db.transaction((txn) => Promise.all([txn.add("x", 1), txn.add("y", 1)]));
+    await eventually("PD's next step", async () => (await db.timestamp()) > reader.ts + 200_000n);
+    assert.equal(await db.json.batchGet(["x", "y"]), [13, 2]);
+  }));
 
 test.run();
