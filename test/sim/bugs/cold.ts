@@ -27,9 +27,9 @@ export const COLD_BUGS: readonly Bug[] = [
     quiet: ["src/store/txn/concurrency_manager.ts"],
     edits: [
       {
-        find: "const { handovers } = memoryLocks;",
+        find: "leader.snapshot.cold?.keepFetched();",
         replace:
-          "const { handovers } = memoryLocks;" +
+          "leader.snapshot.cold?.keepFetched();" +
           "for (const member of members) { queueMicrotask(member.release); member.release = noLatches; }",
       },
     ],
@@ -62,7 +62,7 @@ export const COLD_BUGS: readonly Bug[] = [
     name: "rules_rerun_after_handover",
     what: "a command that has waited for the disk misses locks that have left memory meanwhile",
     file: "src/store/storage/txn/scheduler.ts",
-    edits: [{ find: "memoryLocks.handovers === handovers", replace: "true" }],
+    edits: [{ find: "isLeading && memoryLocks.handovers === handovers", replace: "isLeading" }],
     workload: "txn",
   },
   {

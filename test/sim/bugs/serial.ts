@@ -1,6 +1,8 @@
 /** Bugs of serializable transactions. */
 import type { Bug } from "./bug.js";
 
+const STORE_CHECK = "src/store/storage/read/commit_reads.ts";
+
 export const SERIAL_BUGS: readonly Bug[] = [
   {
     name: "read_ranges_not_checked",
@@ -44,5 +46,77 @@ export const SERIAL_BUGS: readonly Bug[] = [
       },
     ],
     workload: "serializable",
+  },
+  {
+    name: "store_check_leaves_max_ts",
+    what: "a store checks reads without raising max_ts, so a later write may commit below them",
+    file: STORE_CHECK,
+    edits: [{ find: "!maxTs.tryRaise(commitTs - 1n)", replace: "false" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "store_check_passes_guarded_keys",
+    what: "a store's check of keys ignores the commits that are being written",
+    file: STORE_CHECK,
+    edits: [{ find: "keys.find(isGuarded)", replace: "undefined" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "store_check_passes_guarded_ranges",
+    what: "a store's check of ranges ignores the commits that are being written",
+    file: STORE_CHECK,
+    edits: [{ find: "!met.ok", replace: "false" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "store_check_passes_locked_keys",
+    what: "a store's check of keys ignores stored locks",
+    file: STORE_CHECK,
+    edits: [{ find: "if (this.isLocked(reader, key))", replace: "if (false)" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "store_check_passes_locked_ranges",
+    what: "a store's check of ranges ignores stored locks",
+    file: STORE_CHECK,
+    edits: [{ find: "stored.locks.length > 0 || stored.hasRemaining", replace: "false" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "store_check_passes_changed_keys",
+    what: "a store's check of keys ignores newer versions",
+    file: STORE_CHECK,
+    edits: [{ find: "return this.conflict(key, found.commitTs);", replace: "return undefined;" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "store_check_passes_changed_ranges",
+    what: "a store's check of ranges ignores newer versions",
+    file: STORE_CHECK,
+    edits: [{ find: "keys[0] !== undefined", replace: "false" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "store_checks_foreign_regions",
+    what: "a store checks reads in Regions that it may not lead",
+    file: STORE_CHECK,
+    edits: [{ find: "if (holdsAll(leader, reads))", replace: "if (true)" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "store_check_ignores_lock_option",
+    what: "a store commits a guarded transaction whose lock has another holder",
+    file: STORE_CHECK,
+    edits: [{ find: "!this.isHeld(reader, held)", replace: "false" }],
+    workload: "locks",
+    usesLink: true,
   },
 ];

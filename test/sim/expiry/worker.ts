@@ -146,7 +146,7 @@ export class ExpiryWorker {
     const frailty = { kind: "dies", requests: prng.range(1, 3) } as const;
     const client = dies ? this.clientOver(frailRpc(ports.rpc, frailty, host, prng)) : this.client;
     const [pessimistic, asyncCommit, onePc] = [prng.ratio(1, 2), prng.ratio(1, 2), prng.ratio(1, 2)];
-    const txn = (await client.begin({ pessimistic, asyncCommit, onePc })).text;
+    const txn = (await client.begin({ isolation: "snapshot", pessimistic, asyncCommit, onePc })).text;
     const sent: Sent = { readTs: txn.startTs, expiries: new Map() };
     this.sent.set(txn.startTs, sent);
     let intents: Intent[] = [];

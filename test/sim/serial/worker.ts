@@ -9,10 +9,11 @@ import type { Transaction } from "../../../src/client/txn/transaction.js";
 import { clientOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
-import { clientConfig, OneTxn } from "../txn/client.js";
+import { clientConfig, commitTimeoutMs } from "../txn/client.js";
 import { lateCommitRpc } from "../txn/frail.js";
 import { type ListScan, parseList, type TxnHistory, type TxnOperation, type TxnOutcome } from "../txn/history.js";
 import { clientPorts } from "../txn/ports.js";
+import { Meeting } from "../workload/meeting.js";
 import type { StepWorker } from "../workload/steps.js";
 import { ALL_KEYS, liveKeys } from "./keys.js";
 
@@ -31,6 +32,7 @@ interface Run {
 
 const STEPS = ["get", "batchGet", "scan", "scan", "getForUpdate", "append"] as const;
 const FIRST_READS = ["get", "batchGet", "scan"] as const;
+const SKEWED = 3;
 
 export class SerialWorker implements StepWorker {
   private readonly client: Client;
@@ -53,11 +55,29 @@ export class SerialWorker implements StepWorker {
 
   anything(): Promise<boolean> {
     const { prng, shared } = this;
+    if (this.usesLink && prng.ratio(1, 4)) return this.skew();
     return this.transact(async (run) => {
       const keys = liveKeys(prng, shared.history.committed);
       for (let left = prng.range(1, 3); left > 0; left--) await this.step(run, keys);
       if (prng.ratio(1, 2)) await this.append(run, prng.pick(keys));
     });
+  }
+
+  /** Transactions that read each other's keys commit at once, so that a store checks one while it writes another. */
+  private async skew(): Promise<boolean> {
+    const { prng, shared } = this;
+    const keys = liveKeys(prng, shared.history.committed);
+    const first = prng.below(keys.length - SKEWED + 1);
+    const near = keys.slice(first, first + SKEWED);
+    const meeting = new Meeting(this.host, SKEWED);
+    const results = near.map((key) =>
+      this.transact(async (run) => {
+        if (prng.ratio(3, 4)) await this.step(run, near, prng.pick(FIRST_READS));
+        await this.append(run, key);
+        await meeting.arrive();
+      }),
+    );
+    return (await Promise.all(results)).includes(true);
   }
 
   readAll(): Promise<boolean> {
@@ -75,7 +95,7 @@ export class SerialWorker implements StepWorker {
       isolation: "serializable",
       pessimistic: prng.ratio(1, 3),
       asyncCommit: prng.ratio(1, 2),
-      onePc: prng.ratio(1, 2),
+      onePc: prng.ratio(this.usesLink ? 3 : 1, this.usesLink ? 4 : 2),
     } as const;
     let record = history.begin(number, host.localUs);
     let runs = 0;
@@ -96,14 +116,17 @@ export class SerialWorker implements StepWorker {
     let begun: Transaction | undefined;
     try {
       if (prng.ratio(1, 2)) {
-        await client.transaction(this.usesLink && prng.ratio(3, 4) ? readingFirst : run, {
-          ...options,
-          retry: 2,
-        });
+        const steps = this.usesLink && prng.ratio(3, 4) ? readingFirst : run;
+        const committing = async (txn: Transaction): Promise<void> => {
+          await steps(txn);
+          record.commitTs = await txn.commit();
+        };
+        // The third attempt holds the ranges that the second has read.
+        await client.transaction(committing, { ...options, retry: 2 });
       } else {
         begun = await client.begin(options);
         await run(begun);
-        await new OneTxn(begun, prng).commit();
+        record.commitTs = await begun.commit({ timeoutMs: commitTimeoutMs(prng) });
       }
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;

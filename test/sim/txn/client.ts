@@ -32,6 +32,11 @@ const STALE_MAX_MS = 4_000;
 /** Age of stale reads with GC: large enough for some to be below the safe point. */
 const STALE_MAX_GC_MS = 12_000;
 
+export function commitTimeoutMs(prng: Prng): number {
+  const isHasty = prng.below(100) < HASTY_PERCENT;
+  return isHasty ? prng.range(1, HASTY_MAX_MS) : TIMEOUT_MS;
+}
+
 /** A production transaction with texts as keys and values. */
 export class OneTxn implements SimTxn {
   private readonly txn: Transaction;
@@ -63,13 +68,7 @@ export class OneTxn implements SimTxn {
   }
 
   async commit(): Promise<void> {
-    await this.txn.commit({ timeoutMs: this.timeoutMs ?? this.someTimeoutMs() });
-  }
-
-  private someTimeoutMs(): number {
-    const { prng } = this;
-    const isHasty = prng.below(100) < HASTY_PERCENT;
-    return isHasty ? prng.range(1, HASTY_MAX_MS) : TIMEOUT_MS;
+    await this.txn.commit({ timeoutMs: this.timeoutMs ?? commitTimeoutMs(this.prng) });
   }
 
   async rollback(): Promise<void> {
@@ -146,7 +145,7 @@ export function newAccess(cluster: SimCluster, host: SimHost, prng: Prng, option
   const client = clientOver({ ...ports, rpc: own }, config);
   const begin = (by: Client, choice: TxnChoice): Promise<Transaction> => {
     const { isPessimistic: pessimistic, useAsyncCommit: asyncCommit, useOnePc: onePc } = choice;
-    return by.begin({ pessimistic, asyncCommit, onePc });
+    return by.begin({ isolation: "snapshot", pessimistic, asyncCommit, onePc });
   };
   const access: TxnAccess = {
     staleRead: (keys) => staleRead(keys, ports, prng, options),

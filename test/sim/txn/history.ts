@@ -38,6 +38,8 @@ export interface TxnRecord {
   /** Infinity while open or unknown. */
   returnedUs: number;
   outcome: TxnOutcome;
+  /** Of a serializable transaction whose commit has returned one. */
+  commitTs?: bigint | undefined;
 }
 
 /** Collects the transactions of a run. */

@@ -228,8 +228,26 @@ function describe({ anomaly, edges }: Cycle, records: readonly TxnRecord[]): str
 
 /** Throws CheckFailed when the isolation level cannot explain `records`; ids are their indexes. */
 export function checkListAppend(records: readonly TxnRecord[], isolation: Isolation = "snapshot"): void {
-  const cycle = forbiddenCycle(dependencies(records), isolation);
+  const graph = dependencies(records);
+  const cycle = forbiddenCycle(graph, isolation);
   if (cycle !== undefined) throw new CheckFailed(NAME, describe(cycle, records));
+  if (isolation === "serializable") checkCommitOrder(graph, records);
+}
+
+/**
+ * Writers are serialized in the order of their commit timestamps, because a snapshot may be taken between any two.
+ * This finds a stale read even if no other transaction happens to close a cycle with it. A store that checks reads may
+ * give the same timestamp to a later writer of what was read.
+ */
+function checkCommitOrder(graph: DependencyGraph, records: readonly TxnRecord[]): void {
+  const timeOf = ({ commitTs, operations }: TxnRecord): bigint | undefined =>
+    operations.some(({ kind }) => kind === "append") ? commitTs : undefined;
+  for (const { from, kind, to } of graph.edges) {
+    const pair = [records[from], records[to]] as [TxnRecord, TxnRecord];
+    const [first, second] = pair.map(timeOf);
+    if (first === undefined || second === undefined || first < second || (kind === "rw" && first === second)) continue;
+    fail(`T${from} -${kind}-> T${to}, but they commit at ${first} and ${second}`, ...pair);
+  }
 }
 
 /** Throws CheckFailed unless every acknowledged append is in the final lists, exactly once. */

@@ -72,7 +72,7 @@ export class Rivals {
           if (role === "slow" || role === "stalling") await pause(host, role === "slow" ? SLOW_RUN_US : THINK_US.quick);
           for (const key of KEYS) await text.put(key, `${Number(a) + 1}`);
         },
-        { retry: RUNS_MAX - 1 },
+        { isolation: "serializable", retry: RUNS_MAX - 1 },
       );
       this.acknowledged++;
     } catch (error) {

@@ -56,7 +56,7 @@ export class Tokens {
     const [pessimistic, asyncCommit, onePc] = [prng.ratio(1, 2), prng.ratio(1, 2), prng.ratio(1, 2)];
     return this.attempt(async () => {
       const mustExist = this.arePlaced;
-      const options = { pessimistic, asyncCommit, onePc, retry: 1 };
+      const options = { isolation: "snapshot", pessimistic, asyncCommit, onePc, retry: 1 } as const;
       await client.transaction(({ text }) => this.moveIn(text, mustExist), options);
       this.arePlaced = true;
     });

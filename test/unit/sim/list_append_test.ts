@@ -288,6 +288,24 @@ test("forbidden cycles are found exactly where trying all cycles finds one", () 
   assert.ok(some > 100 && none > 100, `${some} ${none}`);
 });
 
+test("serializable writers commit in the order of their dependencies", () => {
+  const check = (...times: bigint[]): void => {
+    const records = history(
+      [ok, [read("x"), append("y", 1)]],
+      [ok, [append("x", 2)]],
+      [ok, [read("x", 2), append("z", 3)]],
+    );
+    checkListAppend(
+      records.map((record, i) => ({ ...record, commitTs: times[i] })),
+      "serializable",
+    );
+  };
+  check(1n, 2n, 3n);
+  check(2n, 2n, 3n);
+  assert.throws(() => check(3n, 2n, 4n), /T0 -rw-> T1, but they commit at 3 and 2/);
+  assert.throws(() => check(1n, 2n, 2n), /T1 -wr-> T2/);
+});
+
 const row = (startTs: bigint, values: readonly number[], calledUs = 0): SnapshotRow => ({
   client: 0,
   startTs,
