@@ -16,7 +16,7 @@ export class QueueWorkload extends StepWorkload {
   private readonly model = new QueueModel();
 
   constructor(
-    private readonly cluster: SimCluster,
+    cluster: SimCluster,
     hosts: readonly SimHost[],
     prng: Prng,
   ) {

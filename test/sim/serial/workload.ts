@@ -16,9 +16,22 @@ export class SerialWorkload extends StepWorkload {
     nextValue: 1,
   };
 
-  constructor(cluster: SimCluster, hosts: readonly SimHost[], prng: Prng) {
+  constructor(
+    cluster: SimCluster,
+    hosts: readonly SimHost[],
+    prng: Prng,
+  ) {
     super(cluster, hosts, prng);
     this.workers = hosts.map((host, i) => new SerialWorker(cluster, i, host, prng, this.shared));
+  }
+
+  /** A transaction that is still open may yet be aborted, so its reads do not count. */
+  protected override checkSoFar(): void {
+    const records = this.shared.history.records.map((record) => {
+      if (record.outcome !== "unknown") return record;
+      return { ...record, operations: record.operations.filter(({ kind }) => kind === "append") };
+    });
+    checkListAppend(records, "serializable");
   }
 
   check(): void {

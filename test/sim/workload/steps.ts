@@ -7,6 +7,8 @@ import { type SimOptions, thinkUs } from "../options.js";
 import { OpenSnapshots, SimGc } from "../txn/gc.js";
 import type { RunUntil, Workload, WorkloadCounts } from "./workload.js";
 
+const CHECK_EVERY_US = 10_000_000;
+
 /** The client of one machine. Both steps resolve with whether they have succeeded. */
 export interface StepWorker {
   anything(): Promise<boolean>;
@@ -23,7 +25,7 @@ export abstract class StepWorkload implements Workload {
   private isStopping = false;
 
   constructor(
-    cluster: SimCluster,
+    protected readonly cluster: SimCluster,
     private readonly hosts: readonly SimHost[],
     private readonly prng: Prng,
   ) {
@@ -43,6 +45,7 @@ export abstract class StepWorkload implements Workload {
   start(): void {
     for (const number of this.workers.keys()) this.goOn(number);
     this.gc?.start();
+    if (this.checkSoFar !== undefined) this.checkSoon();
   }
 
   stop(): void {
@@ -79,9 +82,20 @@ export abstract class StepWorkload implements Workload {
     return 0;
   }
 
+  /** The part of check() that holds at any time. It ends a failed run early. */
+  protected checkSoFar?(): void;
+
   abstract check(): void;
 
   abstract counts(): WorkloadCounts;
+
+  private checkSoon(): void {
+    this.cluster.deps.loop.after(CHECK_EVERY_US, () => {
+      if (this.isStopping) return;
+      this.checkSoFar?.();
+      this.checkSoon();
+    });
+  }
 
   private goOn(number: number): void {
     const host = this.hosts[number] as SimHost;
