@@ -18,6 +18,7 @@
  *     --queues                          runs the users of a queue, and --late; in even seeds workers die
  *     --single                          runs the single calls of open(), and --late
  *     --serializable                    runs serializable transactions, and --late; odd seeds have GC
+ *     --sums                            runs transactions that add to counters, and --late; odd seeds have GC
  *     --once                            runs raw clients whose writes have ids, and --late
  *     --late                            delivers some requests after their repeats were answered
  *     --link                            adds direct calls to a run whose cluster is drawn

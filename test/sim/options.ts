@@ -119,6 +119,8 @@ export interface SimOptions {
   readonly isSingle?: boolean;
   /** Whether the transactions are the serializable ones of serial/. */
   readonly isSerializable?: boolean;
+  /** Whether the transactions are those of sums/. */
+  readonly hasSums?: boolean;
   /** Whether the clients are the users of locks/. */
   readonly hasLocks?: boolean;
   /** Whether some requests of production's clients arrive after their repeats; see calls/late_rpc.ts. */

@@ -25,6 +25,7 @@ export function parseFlags(args: readonly string[]) {
       queues: { type: "boolean", default: false },
       single: { type: "boolean", default: false },
       serializable: { type: "boolean", default: false },
+      sums: { type: "boolean", default: false },
       locks: { type: "boolean", default: false },
       waits: { type: "boolean", default: false },
       retries: { type: "boolean", default: false },

@@ -30,6 +30,7 @@ import { optionsOf, type SimOptions, type SimStreams, streamsOf } from "./option
 import { QueueWorkload } from "./queue/workload.js";
 import { poorness, SimFailure, type SimReport } from "./report.js";
 import { SerialWorkload } from "./serial/workload.js";
+import { SumsWorkload } from "./sums/workload.js";
 import { SimTrace } from "./trace.js";
 import { TxnWorkload } from "./txn/workload.js";
 import { RawWorkload } from "./workload/raw.js";
@@ -57,7 +58,7 @@ export const PRODUCTION: StoreKind = {
 /** Creates the workload of a run. */
 export type NewWorkload = (cluster: SimCluster, options: SimOptions, streams: SimStreams) => Workload;
 
-/** `log` is given in a run with readers of the change feed. */
+/** `log` is given in a run with readers of the change feed, or with sums. */
 function newWorkload(cluster: SimCluster, streams: SimStreams, log: CommitLog | undefined): Workload {
   const { options } = cluster.deps;
   const { drawn, isTxn } = options;
@@ -67,6 +68,7 @@ function newWorkload(cluster: SimCluster, streams: SimStreams, log: CommitLog | 
   if (!isTxn && drawn === undefined) return new RawWorkload(cluster, options, streams);
   if (!isTxn || options.isSingle) return new CallsWorkload(cluster, hosts, prng);
   if (options.isSerializable) return new SerialWorkload(cluster, hosts, prng);
+  if (options.hasSums && log) return new SumsWorkload(cluster, hosts, prng, log);
   if (options.hasLocks) return new LockWorkload(cluster, hosts, prng);
   const hasRawKeys = drawn?.mode === "V2" && options.hasExpiry !== true;
   const txnHosts = hasRawKeys ? hosts.length >>> 1 : hosts.length;
@@ -110,7 +112,7 @@ export class Vopr {
     const streams = streamsOf(seed);
     this.prng = streams.nemesis;
     const { loop, trace } = this;
-    const log = options.feed && new CommitLog(options.drawn?.mode === "V2");
+    const log = options.feed || options.hasSums ? new CommitLog(options.drawn?.mode === "V2") : undefined;
     const plain = hooks.kind ?? PRODUCTION;
     const kind = log?.following(plain) ?? plain;
     this.cluster = new SimCluster({ loop, trace, options, streams, kind });

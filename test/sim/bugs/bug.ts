@@ -27,6 +27,7 @@ export interface Bug {
     | "queues"
     | "single"
     | "serializable"
+    | "sums"
     | "locks"
     | "waits"
     | "retries"

@@ -2,6 +2,7 @@
 
 import { LINK_BUGS } from "../calls/bugs.js";
 import { QUEUE_BUGS } from "../queue/bugs.js";
+import { SUM_BUGS } from "../sums/bugs.js";
 import { BY_STORE_BUGS } from "../txn/bugs.js";
 import { WAIT_BUGS } from "../waits/bugs.js";
 import { APPLY_BUGS } from "./apply.js";
@@ -34,6 +35,7 @@ export const BUGS: readonly Bug[] = [
   ...RECOVERY_BUGS,
   ...TXN_BUGS,
   ...SERIAL_BUGS,
+  ...SUM_BUGS,
   ...BY_STORE_BUGS,
   ...EXPIRY_BUGS,
   ...DEAD_SPAN_BUGS,

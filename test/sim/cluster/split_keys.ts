@@ -4,6 +4,7 @@ import { rawSplitKeys } from "../calls/keys.js";
 import { LOCK_SPLIT_KEYS } from "../locks/keys.js";
 import type { SimOptions } from "../options.js";
 import { QUEUE_SPLIT_KEYS } from "../queue/keys.js";
+import { SUM_SPLIT_KEYS } from "../sums/keys.js";
 import { LISTS, SLOTS, TXN_NAMES } from "../txn/keys.js";
 import { keyModeFor } from "../txn/ports.js";
 import { SPLIT_KEYS } from "../waits/draw.js";
@@ -19,6 +20,7 @@ export function splitKeysOf(options: SimOptions): Uint8Array[] {
   if (options.hasQueues) return encoded("txn", QUEUE_SPLIT_KEYS);
   if (options.isSingle) return encoded("txn", rawSplitKeys(keys));
   if (options.isSerializable) return encoded("txn", LISTS);
+  if (options.hasSums) return encoded("txn", SUM_SPLIT_KEYS);
   if (options.hasLocks) return encoded("txn", LOCK_SPLIT_KEYS);
   const raw = encoded("raw", rawSplitKeys(keys));
   const txn = encoded("txn", drawn === undefined ? TXN_NAMES : [...TXN_NAMES, ...SLOTS]);

@@ -38,6 +38,7 @@ export interface RunKind {
   readonly queues?: boolean;
   readonly single?: boolean;
   readonly serializable?: boolean;
+  readonly sums?: boolean;
   readonly locks?: boolean;
   readonly waits?: boolean;
   readonly retries?: boolean;
@@ -58,6 +59,7 @@ const FLAGS = [
   "queues",
   "single",
   "serializable",
+  "sums",
   "locks",
   "waits",
   "retries",
@@ -102,9 +104,14 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
     const own = { isTxn: true, hasLocks: true, deliversLate: true, hasGc: seed % 2n === 1n };
     return withFeed(drawCluster({ ...optionsOf(seed), ...own }, kind.lose === true, streamsOf(seed).cluster));
   }
-  if (kind.serializable === true) {
+  if (kind.serializable === true || kind.sums === true) {
     const hasGc = kind.gc === true || seed % 2n === 1n;
-    const own = { isTxn: true, isSerializable: true, deliversLate: true, hasGc };
+    const own = {
+      isTxn: true,
+      deliversLate: true,
+      hasGc,
+      ...(kind.sums ? { hasSums: true } : { isSerializable: true }),
+    };
     return drawCluster({ ...optionsOf(seed), ...own }, kind.lose === true, streamsOf(seed).cluster, [
       seed % 3n === 1n ? "V2" : "V1",
     ]);

@@ -22,6 +22,10 @@ export const WORKLOADS: readonly RunKind[] = [
   { locks: true, link: true },
   { txn: true, link: true },
   { waits: true },
+  { once: true },
+  { sums: true },
+  { sums: true, link: true },
+  { sums: true, link: true, gc: true },
 ];
 
 export function workloadOf(seed: bigint): RunKind {

@@ -1,6 +1,6 @@
 /**
  * The gate for clients whose requests arrive late: the single calls of open() beside transactions,
- * serializable transactions, and raw calls with watches. SIM_SEEDS=n runs fewer seeds.
+ * serializable transactions, adds, and raw calls with watches. SIM_SEEDS=n runs fewer seeds.
  *
  * @full
  * @timeout 1200
@@ -12,7 +12,7 @@ import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 const LATE_MIN = 10;
 
 /** Runs the seeds of a workload, which must all pass and prove something. */
-async function reportsOf(workload: "single" | "serializable" | "raw-watch" | "once") {
+async function reportsOf(workload: "single" | "serializable" | "sums" | "raw-watch" | "once") {
   const { from, to } = seedShare(GATE_SEEDS[workload]);
   const lines = await runRange(from, to, { args: [`--${workload}`] });
   return lines.map((line) => {
@@ -34,6 +34,10 @@ test("a raw write with an id takes effect once", async () => {
 
 test("serializable transactions have no cycle of dependencies, predicates included", async () => {
   await reportsOf("serializable");
+});
+
+test("adds that the client evaluates take effect once, and within their bounds", async () => {
+  await reportsOf("sums");
 });
 
 test("watches of raw keys report every change and expiry once, with the previous value", async () => {

@@ -104,6 +104,7 @@ export const GATE_SEEDS = {
   queues: 3,
   single: 2,
   serializable: 2,
+  sums: 1,
   locks: 2,
   waits: 128,
   retries: 210,

@@ -12,10 +12,11 @@ import { DRAWN_FROM } from "../options.js";
 import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 
 const CALLS_MIN = 10;
-const { checkedWrite, hold, lockRead, read, scan, stamp, update, write } = DIRECT;
+const { add, checkedWrite, hold, lockRead, read, scan, stamp, update, write } = DIRECT;
 const CALLS_OF = {
   single: [read, write, update, scan],
   serializable: [read, checkedWrite, hold],
+  sums: [add],
   locks: [checkedWrite],
   queues: [stamp],
   txn: [lockRead],

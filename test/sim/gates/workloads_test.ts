@@ -17,7 +17,7 @@ const SEEDS_MAX = 6;
 /** The runs of --waits have gates of their own, and other faults. */
 const KINDS = WORKLOADS.filter(({ waits }) => !waits);
 
-for (const [index, kind] of [...KINDS, { once: true }, { resize: true }].entries()) {
+for (const [index, kind] of [...KINDS, { resize: true }].entries()) {
   const seed = FIRST_SEED + index;
   test(`${replayCommand(BigInt(seed), kind)} holds every property, and is not poor`, async () => {
     for (let next = seed; next < seed + SEEDS_MAX; next++) {

@@ -15,11 +15,7 @@ export class QueueWorkload extends StepWorkload {
   protected readonly workers: readonly QueueUser[];
   private readonly model = new QueueModel();
 
-  constructor(
-    cluster: SimCluster,
-    hosts: readonly SimHost[],
-    prng: Prng,
-  ) {
+  constructor(cluster: SimCluster, hosts: readonly SimHost[], prng: Prng) {
     super(cluster, hosts, prng);
     const mortals = new Mortals(cluster.deps.options.seed % 4n >= 2n);
     this.workers = hosts.map((host) => new QueueUser(cluster, host, prng, this.model, mortals));

@@ -13,6 +13,7 @@ import { clientConfig, commitTimeoutMs } from "../txn/client.js";
 import { lateCommitRpc } from "../txn/frail.js";
 import { type ListScan, parseList, type TxnHistory, type TxnOperation, type TxnOutcome } from "../txn/history.js";
 import { clientPorts } from "../txn/ports.js";
+import { withPrewritePort } from "../txn/prewrite_port.js";
 import { Meeting } from "../workload/meeting.js";
 import type { StepWorker } from "../workload/steps.js";
 import { ALL_KEYS, liveKeys } from "./keys.js";
@@ -36,6 +37,8 @@ const SKEWED = 3;
 
 export class SerialWorker implements StepWorker {
   private readonly client: Client;
+  /** Its commits have their timestamps before they are sent, so only max_ts keeps them above a store's check. */
+  private readonly foreign: Client;
   private readonly usesLink: boolean;
 
   constructor(
@@ -50,6 +53,7 @@ export class SerialWorker implements StepWorker {
     // One client leaves the others time between the check of its reads and its commit.
     const rpc = number === 0 ? lateCommitRpc(ports.rpc, host, prng) : ports.rpc;
     this.client = clientOver({ ...ports, rpc }, clientConfig(options));
+    this.foreign = clientOver(withPrewritePort(cluster, ports, rpc), clientConfig(options));
     this.usesLink = options.usesLink === true;
   }
 
@@ -70,13 +74,14 @@ export class SerialWorker implements StepWorker {
     const first = prng.below(keys.length - SKEWED + 1);
     const near = keys.slice(first, first + SKEWED);
     const meeting = new Meeting(this.host, SKEWED);
-    const results = near.map((key) =>
-      this.transact(async (run) => {
-        if (prng.ratio(3, 4)) await this.step(run, near, prng.pick(FIRST_READS));
+    const results = near.map((key) => {
+      const client = prng.ratio(1, 3) ? this.foreign : this.client;
+      return this.transact(async (run) => {
+        if (client === this.client) await this.step(run, near, prng.pick(FIRST_READS));
         await this.append(run, key);
         await meeting.arrive();
-      }),
-    );
+      }, client);
+    });
     return (await Promise.all(results)).includes(true);
   }
 
@@ -88,8 +93,8 @@ export class SerialWorker implements StepWorker {
   }
 
   /** Commits `work` through begin() or transaction(). Each of its runs has a record of its own. */
-  private async transact(work: (run: Run) => Promise<void>): Promise<boolean> {
-    const { client, host, number, prng } = this;
+  private async transact(work: (run: Run) => Promise<void>, client = this.client): Promise<boolean> {
+    const { host, number, prng } = this;
     const { history } = this.shared;
     const options = {
       isolation: "serializable",
@@ -116,7 +121,7 @@ export class SerialWorker implements StepWorker {
     let begun: Transaction | undefined;
     try {
       if (prng.ratio(1, 2)) {
-        const steps = this.usesLink && prng.ratio(3, 4) ? readingFirst : run;
+        const steps = this.usesLink && client === this.client && prng.ratio(3, 4) ? readingFirst : run;
         const committing = async (txn: Transaction): Promise<void> => {
           await steps(txn);
           record.commitTs = await txn.commit();

@@ -16,11 +16,7 @@ export class SerialWorkload extends StepWorkload {
     nextValue: 1,
   };
 
-  constructor(
-    cluster: SimCluster,
-    hosts: readonly SimHost[],
-    prng: Prng,
-  ) {
+  constructor(cluster: SimCluster, hosts: readonly SimHost[], prng: Prng) {
     super(cluster, hosts, prng);
     this.workers = hosts.map((host, i) => new SerialWorker(cluster, i, host, prng, this.shared));
   }
