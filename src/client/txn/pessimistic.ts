@@ -18,7 +18,7 @@ import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js"
 import { DIRECT, LOCKED_KEYS_MAX, lockResponseOf, type Part, packLockRead } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
-import { STORE_WAIT_MS, TXN_BATCH_BYTES_MAX, UNDO_WAIT_MS } from "../options/txn.js";
+import { RETRY_LOCK_TTL_MS, STORE_WAIT_MS, TXN_BATCH_BYTES_MAX, UNDO_WAIT_MS } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import { RELOAD } from "../region/request.js";
 import { Heartbeat } from "./commit/heartbeat.js";
@@ -43,7 +43,7 @@ export interface LockRequest {
    * The keys of the following calls, which have the same options. They may be locked ahead, together with a single key.
    */
   readonly ahead?: readonly Uint8Array[] | undefined;
-  /** A primary that is not among the keys, and never gets a lock. No heartbeat can prolong such locks. */
+  /** A primary other than the first key. While it has no lock, no heartbeat can prolong the others. */
   readonly primary?: Uint8Array | undefined;
   readonly waitMs: number;
   /** Only for a transaction's first locks: how long it keeps them while one holder blocks a later key. */
@@ -135,6 +135,12 @@ export class PessimisticLocks {
     this.#ttlMs = ttlMs;
     this.#beganMs = context.parts.time.nowMs() - ageMs;
     this.#forUpdateTs = startTs;
+  }
+
+  /** For the locks that a commit takes by itself. The program has not asked for them, so they expire soon. */
+  static ofCommit(startTs: bigint, ageMs: number, context: TxnClientContext, resolver: LockResolver): PessimisticLocks {
+    const ttlMs = Math.min(RETRY_LOCK_TTL_MS, context.options.managedTtlMs);
+    return new PessimisticLocks(startTs, context, resolver, ttlMs, ageMs);
   }
 
   /** Returns the time since start_ts, from which the TTL of a lock counts. */

@@ -9,7 +9,7 @@ import { kvrpcpb } from "../../../format/pb/index.js";
 import type { WriteOutcome } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
 import { ClientError } from "../../errors.js";
-import { RETRY_LOCK_TTL_MS, STORE_WAIT_MS } from "../../options/txn.js";
+import { STORE_WAIT_MS } from "../../options/txn.js";
 import { sumOf } from "../../pairs/sums.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { type CommitMutation, fitsAsyncCommit } from "../commit/plan.js";
@@ -230,10 +230,8 @@ export class CommitWithAdds {
     if (wanted.length === 0) return input;
     const [context, op, held, hot] = [this.#context, this.#op, this.#held, this.#hot];
     const { resolver } = this.#txn;
-    if (held === undefined) {
-      const ttlMs = Math.min(RETRY_LOCK_TTL_MS, context.options.managedTtlMs);
-      this.#locks = new PessimisticLocks(input.startTs, context, resolver, ttlMs, input.elapsedMs());
-    }
+    if (held === undefined)
+      this.#locks = PessimisticLocks.ofCommit(input.startTs, input.elapsedMs(), context, resolver);
     const locks = (held ?? this.#locks) as PessimisticLocks;
     const ordered = wanted.toSorted((a, b) => Number(a === hot) - Number(b === hot) || compareBytes(a.key, b.key));
     let hasExpiries = false;

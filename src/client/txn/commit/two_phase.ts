@@ -5,22 +5,20 @@
 
 import { rethrowAssertion } from "../../../base/index.js";
 import { fromBigInt, kvrpcpb } from "../../../format/pb/index.js";
-import { LOCK_TTL_MS, UNDO_WAIT_MS } from "../../options/txn.js";
+import { LOCK_TTL_MS, STORE_WAIT_MS, UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { CommitUndeterminedError } from "../errors.js";
-import { errorOf, isInUse, locksOf } from "../key_error.js";
+import { errorOf, isInUse } from "../key_error.js";
 import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
-import type { LockView } from "../lock/view.js";
+import { PessimisticLocks } from "../pessimistic.js";
 import { prewriteByStore } from "./by_store.js";
 import { Heartbeat } from "./heartbeat.js";
 import { type CommitMutation, leavesLock, lockedKeysOf, mayCommit, minCommitTsOf } from "./plan.js";
 import { type CommitInput, type DirectPrewrite, PrewritePhase } from "./prewrite.js";
 import { Committer, commitRest } from "./second_phase.js";
-
-const HELD_POLL_MS = 50;
 
 /**
  * Commits a transaction; returns commit_ts, undefined if its keys were only checked. Throws
@@ -64,17 +62,9 @@ async function commit(
   // An earlier blind write of this client may still be in flight. If it arrived after this commit, it would overwrite
   // it.
   if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input.mutations), "blind", op);
-  let sent = await prewriteByStore(input, context, op);
-  // Another transaction's read is no conflict. If no next attempt would wait for its end, the commit does so itself,
-  // provided that it has no locks, for which others could wait in turn.
-  while (!input.mayRetry && input.forUpdateTs === 0n) {
-    const shared = readersInWay(sent, input, context);
-    if (shared === undefined) break;
-    op.note("the retry of another transaction reads a key of this commit");
-    await resolver.forWrite(shared, op);
-    await context.sleep(Math.min(HELD_POLL_MS, op.leftMs()), op);
-    sent = await prewriteByStore(input, context, op);
-  }
+  const sent = await prewriteByStore(input, context, op);
+  if (!input.mayRetry && input.forUpdateTs === 0n && input.mutations.every(leavesLock) && hasMetOnlyReaders(sent))
+    return commitAfterReaders(input, context, resolver, op);
   const [first] = sent;
   if (first?.isOnePc && first.outcome.kind === "written") return first.outcome.commitTs;
   if (first !== undefined && sent.every(({ outcome }) => outcome.kind === "written"))
@@ -98,19 +88,36 @@ export function endLater(input: CommitInput, hasSentDirect: boolean, context: Tx
   return context.background.run("end a commit", () => decide(input, context));
 }
 
+/** Whether only the shared locks and held ranges of retries have kept the direct calls from locking any key. */
+function hasMetOnlyReaders(sent: readonly DirectPrewrite[]): boolean {
+  const isOfReader = ({ outcome }: DirectPrewrite): boolean => {
+    const error = "error" in outcome && kvrpcpb.KeyError.decode(outcome.error);
+    return error && (isInUse(error) || (error.locked?.sharedLockInfos?.length ?? 0) > 0);
+  };
+  return sent.length > 0 && sent.every(isOfReader);
+}
+
 /**
- * If only the reads of retries have kept the direct calls from locking any key, returns the shared locks among these
- * obstacles. The others are held ranges.
+ * Another transaction's read is no conflict. If no next attempt would queue for the keys, the commit does so itself.
+ * Its mutations do not name these locks, so the stores still check each key for versions above start_ts.
  */
-function readersInWay(
-  sent: readonly DirectPrewrite[],
-  { startTs }: CommitInput,
+async function commitAfterReaders(
+  input: CommitInput,
   context: TxnClientContext,
-): LockView[] | undefined {
-  const errors = sent.flatMap(({ outcome }) => ("error" in outcome ? [kvrpcpb.KeyError.decode(outcome.error)] : []));
-  const shared = errors.filter(({ locked }) => locked?.sharedLockInfos?.length);
-  if (errors.length === 0 || shared.length + errors.filter(isInUse).length < sent.length) return undefined;
-  return locksOf(shared, startTs, context.parts.mode);
+  resolver: LockResolver,
+  op: Backoffer,
+): Promise<bigint | undefined> {
+  const { elapsedMs, mutations, primary, startTs } = input;
+  const locks = PessimisticLocks.ofCommit(startTs, elapsedMs(), context, resolver);
+  let committed: readonly CommitMutation[] = [];
+  try {
+    await locks.lock({ keys: lockedKeysOf(mutations), primary, waitMs: Infinity, leaseMs: STORE_WAIT_MS }, op);
+    const commitTs = await commit({ ...input, forUpdateTs: startTs }, context, resolver, op);
+    committed = mutations;
+    return commitTs;
+  } finally {
+    await locks.release(committed);
+  }
 }
 
 /**

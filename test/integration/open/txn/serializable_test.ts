@@ -332,4 +332,29 @@ each("a paged migration reaches the end of a table that keeps growing", async ()
   assert.ok((await db.scan({ prefix: "log/" }).toArray()).every(({ value }) => value === "new"));
 });
 
+each(
+  "a commit without retries queues for a lock that retries keep sharing, and still finds its conflicts",
+  async () => {
+    const share = (n: number) => {
+      let runs = 0;
+      return db.transaction(async (txn) => {
+        await txn.batchGet(["queued/rate", `queued/x${n}`]);
+        await (++runs < 3 ? db.put(`queued/x${n}`, runs) : sleep(60 + 40 * (n % 3)));
+        await txn.put(`queued/out${n}`, 1);
+      });
+    };
+    await underTraffic(4, share, async () => {
+      await sleep(200);
+      const txns = await Promise.all(times(2, () => db.begin()));
+      for (const [i, txn] of txns.entries()) await txn.put("queued/rate", i);
+      const outcomes = await Promise.all(txns.map((txn) => txn.commit().catch((error) => error)));
+      assert.is(outcomes.filter((it) => it instanceof WriteConflictError).length, 1);
+      assert.is(
+        await db.get("queued/rate"),
+        outcomes.findIndex((it) => typeof it === "bigint"),
+      );
+    });
+  },
+);
+
 test.run();
