@@ -4,8 +4,8 @@
  */
 
 import type { Test } from "uvu";
-import { assembleParts, type ClientParts } from "../../../src/client/connect.js";
 import { err, ok, utf8 } from "../../../src/base/index.js";
+import { assembleParts, type ClientParts } from "../../../src/client/connect.js";
 import type { Client } from "../../../src/client/index.js";
 import type { TxnClientOptions } from "../../../src/client/options/txn.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
