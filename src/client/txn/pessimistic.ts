@@ -46,8 +46,13 @@ export interface LockRequest {
   /** A primary other than the first key. While it has no lock, no heartbeat can prolong the others. */
   readonly primary?: Uint8Array | undefined;
   readonly waitMs: number;
-  /** Only for a transaction's first locks: how long it keeps them while one holder blocks a later key. */
+  /**
+   * How long the transaction keeps its locks while one holder blocks a later key. Then it releases them and takes them
+   * again. If it has locks from an earlier call, it cannot do that, and the call throws LockTimeout.
+   */
   readonly leaseMs?: number | undefined;
+  /** Only with `leaseMs`: one of `keys` that is known to be taken. The call first waits for that key alone. */
+  readonly awaited?: Uint8Array | undefined;
   readonly returnValues?: boolean;
   readonly mustBeAbsent?: boolean;
   /** Whether readers may push the commit above their timestamps; a prewrite inherits that from the lock. */
@@ -251,15 +256,18 @@ export class PessimisticLocks {
    */
   async #lockWithLease(first: Call, op: Backoffer): Promise<Call> {
     const { request } = first;
+    const hadLocks = this.#primary !== undefined;
     const lock = async (keys: readonly Uint8Array[], leaseMs: number): Promise<Call> => {
       const call: Call = { ...first, request: { ...request, keys }, leaseMs };
       await this.#lockAll(call, op);
       this.#pending = [];
-      if (call.awaited !== undefined) await this.#giveBack(request.keys, op);
+      if (call.awaited === undefined) return call;
+      if (hadLocks) throw this.#timeoutAt(call.awaited, call.liveTxns[0] as bigint, call);
+      await this.#giveBack(request.keys, op);
       return call;
     };
-    for (let { leaseMs = Infinity } = request; ; leaseMs *= 2) {
-      let call = await lock(request.keys, leaseMs);
+    for (let { awaited, leaseMs = Infinity } = request; ; awaited = undefined, leaseMs *= 2) {
+      let call = awaited ? { ...first, awaited } : await lock(request.keys, leaseMs);
       if (call.awaited !== undefined) {
         await lock([call.awaited], Infinity);
         call = await lock(request.keys, 0);
@@ -603,10 +611,7 @@ export class PessimisticLocks {
     const live = await this.#resolver.liveAmong(locks, op);
     if (live.size === 0) return;
     const livesMs = Math.min(...live.values());
-    if (this.#leftMs(call) <= 0) {
-      const waitedMs = this.elapsedMs() - call.beganMs;
-      throw new LockTimeoutError(mode.fromWire(first.key), first.startTs, waitedMs);
-    }
+    if (this.#leftMs(call) <= 0) throw this.#timeoutAt(first.key, first.startTs, call);
     this.#meet(call, first.key, [...live.keys()], last.liveTxns);
     if (call.awaited !== undefined) return;
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
@@ -614,6 +619,10 @@ export class PessimisticLocks {
     // free. So is a request that the store may have rejected only because a holder seemed dead.
     if (last.hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
     else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
+  }
+
+  #timeoutAt(key: Uint8Array, heldBy: bigint, { beganMs }: Call): LockTimeoutError {
+    return new LockTimeoutError(this.#context.parts.mode.fromWire(key), heldBy, this.elapsedMs() - beganMs);
   }
 
   /** Notes who blocks the call at `key`, and stops the call if that has lasted for its lease. */

@@ -239,7 +239,7 @@ export class CommitWithAdds {
       hasExpiries = true;
     };
     // A retry cannot take its locks again, because its snapshot depends on them.
-    const limits = held ? { waitMs: LEASE_MS } : { waitMs: Infinity, leaseMs: LEASE_MS };
+    const limits = { waitMs: held ? LEASE_MS : Infinity, leaseMs: LEASE_MS };
     const request = { keys: keysOf(ordered), primary, returnValues: true, onExpiry, ...limits };
     const values = await locks.lock(request, op);
     const entryOf = async ({ key }: CommitMutation): Promise<Entry | undefined> => {

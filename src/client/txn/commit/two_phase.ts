@@ -9,7 +9,7 @@ import { LOCK_TTL_MS, STORE_WAIT_MS, UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import { CommitUndeterminedError } from "../errors.js";
+import { CommitUndeterminedError, DeadlockError, WriteConflictError } from "../errors.js";
 import { errorOf, isInUse } from "../key_error.js";
 import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
@@ -63,8 +63,9 @@ async function commit(
   // it.
   if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input.mutations), "blind", op);
   const sent = await prewriteByStore(input, context, op);
-  if (!input.mayRetry && input.forUpdateTs === 0n && input.mutations.every(leavesLock) && hasMetOnlyReaders(sent))
-    return commitAfterReaders(input, context, resolver, op);
+  const mayQueue = !input.mayRetry && input.forUpdateTs === 0n && input.mutations.every(leavesLock);
+  const awaited = mayQueue ? keyOfReaders(sent) : undefined;
+  if (awaited !== undefined) return commitAfterReaders(input, awaited, context, resolver, op);
   const [first] = sent;
   if (first?.isOnePc && first.outcome.kind === "written") return first.outcome.commitTs;
   if (first !== undefined && sent.every(({ outcome }) => outcome.kind === "written"))
@@ -88,21 +89,27 @@ export function endLater(input: CommitInput, hasSentDirect: boolean, context: Tx
   return context.background.run("end a commit", () => decide(input, context));
 }
 
-/** Whether only the shared locks and held ranges of retries have kept the direct calls from locking any key. */
-function hasMetOnlyReaders(sent: readonly DirectPrewrite[]): boolean {
-  const isOfReader = ({ outcome }: DirectPrewrite): boolean => {
-    const error = "error" in outcome && kvrpcpb.KeyError.decode(outcome.error);
-    return error && (isInUse(error) || (error.locked?.sharedLockInfos?.length ?? 0) > 0);
-  };
-  return sent.length > 0 && sent.every(isOfReader);
+/**
+ * If only the shared locks and held ranges of retries have kept the direct calls from locking any key, returns a key
+ * at which they have done so.
+ */
+function keyOfReaders(sent: readonly DirectPrewrite[]): Uint8Array | undefined {
+  const keys = sent.map(({ outcome }) => {
+    if (!("error" in outcome)) return undefined;
+    const error = kvrpcpb.KeyError.decode(outcome.error);
+    return isInUse(error) ? error.conflict?.key : error.locked?.sharedLockInfos?.[0]?.key;
+  });
+  return keys.every(Boolean) ? (keys[0] ?? undefined) : undefined;
 }
 
 /**
  * Another transaction's read is no conflict. If no next attempt would queue for the keys, the commit does so itself.
  * Its mutations do not name these locks, so the stores still check each key for versions above start_ts.
+ * It takes no other lock before `awaited`, because an older transaction with a lock passes a held range.
  */
 async function commitAfterReaders(
   input: CommitInput,
+  awaited: Uint8Array,
   context: TxnClientContext,
   resolver: LockResolver,
   op: Backoffer,
@@ -111,10 +118,14 @@ async function commitAfterReaders(
   const locks = PessimisticLocks.ofCommit(startTs, elapsedMs(), context, resolver);
   let committed: readonly CommitMutation[] = [];
   try {
-    await locks.lock({ keys: lockedKeysOf(mutations), primary, waitMs: Infinity, leaseMs: STORE_WAIT_MS }, op);
+    await locks.lock({ keys: lockedKeysOf(mutations), primary, awaited, waitMs: Infinity, leaseMs: STORE_WAIT_MS }, op);
     const commitTs = await commit({ ...input, forUpdateTs: startTs }, context, resolver, op);
     committed = mutations;
     return commitTs;
+  } catch (error) {
+    // The program has not asked for these locks, and expects a conflict from an optimistic commit.
+    if (!(error instanceof DeadlockError)) throw error;
+    throw new WriteConflictError(error.key, error.heldBy, 0n, "locked by another transaction");
   } finally {
     await locks.release(committed);
   }

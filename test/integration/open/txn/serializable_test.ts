@@ -211,6 +211,40 @@ each("writers without retries wait for a held range or a shared lock instead of 
   await writers;
 });
 
+each("a commit without retries stays out of a held range, although it began earlier and has a free key", async () => {
+  const txn = await db.begin();
+  await Promise.all([txn.put("audit", 1), txn.put("t/old", 1)]);
+  let commit: Promise<unknown> | undefined;
+  const during = async (run: number): Promise<void> => {
+    if (run !== 3) return;
+    commit = txn.commit();
+    await Promise.race([commit, sleep(300)]);
+  };
+  assert.is(await reportWith(during), 3);
+  await commit;
+  assert.is(await db.get("t/old"), 1);
+});
+
+onServer("a commit without retries conflicts if its wait for readers leads into a deadlock", async () => {
+  const txn = await db.begin();
+  const [first, second] = [await db.begin({ pessimistic: true }), await db.begin({ pessimistic: true })];
+  await Promise.all(["d/a", "d/b", "d/c", "t/dead"].map((key) => txn.put(key, 1)));
+  await Promise.all([first.put("d/b", 2), second.put("d/c", 3)]);
+  let outcome: Promise<unknown> | undefined;
+  await reportWith(async (run) => {
+    if (run !== 3) return;
+    outcome = txn.commit().catch((error) => error);
+    await sleep(100);
+  });
+  await sleep(300);
+  const waiting = second.put("d/a", 3);
+  await sleep(100);
+  await first.rollback();
+  await waiting;
+  await second.commit();
+  assert.instance(await outcome, WriteConflictError);
+});
+
 each("a report that only adds its total holds its range too", async () => {
   const holds = spyOnHolds();
   let run = 0;
@@ -222,12 +256,12 @@ each("a report that only adds its total holds its range too", async () => {
   assert.is(await db.get("sum"), 2);
 });
 
-onServer("a retry that waits for a held range lets the holder write the keys that the retry has locked", async () => {
+async function letsHolderWrite(method: "add" | "put"): Promise<void> {
   const holds = spyOnHolds();
   let [writer, runs] = [Promise.resolve(), 0];
   const write = async (txn: Txn): Promise<void> => {
     await txn.put("stats", "writer");
-    await (++runs === 1 ? db.put("stats", 0) : txn.put("t/row", 1));
+    await (++runs === 1 ? db.put("stats", 0) : txn[method](`t/${method}`, 1));
   };
   const during = async (run: number): Promise<void> => {
     // This gives the report a longer lease than the writer.
@@ -241,8 +275,13 @@ onServer("a retry that waits for a held range lets the holder write the keys tha
   };
   assert.is(await reportWith(during), 3);
   await writer;
-  assert.is(await db.get("stats"), "writer");
-});
+  assert.equal(await db.batchGet(["stats", `t/${method}`]), ["writer", 1]);
+}
+
+for (const method of ["put", "add"] as const)
+  onServer(`a retry whose ${method} waits for a held range lets the holder write the keys that it has locked`, () =>
+    letsHolderWrite(method),
+  );
 
 onServer("a conflict in one range ends the check of the others", async () => {
   await db.batchPut(times(3000, (i) => ({ key: named("t/", i), value: 0 })));
