@@ -601,7 +601,11 @@ export class PessimisticLocks {
       // The key was written after for_update_ts, or its wait has ended without the lock.
       op.note(error.message);
       // A held range blocks the call as a lock does.
-      if (isInUse(conflict)) this.#meet(call, mode.toWire(error.key), [error.conflictTs], last.liveTxns);
+      if (isInUse(conflict)) {
+        const key = mode.toWire(error.key);
+        if (this.#leftMs(call) <= 0) throw this.#timeoutAt(key, error.conflictTs, call);
+        this.#meet(call, key, [error.conflictTs], last.liveTxns);
+      }
       await this.renew(op);
       return;
     }

@@ -204,7 +204,7 @@ test("a write waits for a lock, and one that gives up behind it writes nothing",
 
 test("a write whose answer is lost is said to be undetermined, and is done once", () =>
   onDirectWire({ retryBudgetMs: 250 }, async (client, wire) => {
-    wire.unanswered.add("DirectPrewrite").add("Prewrite");
+    wire.unanswered.add("DirectPrewrite").add("Prewrite").add("CheckSecondaryLocks");
     const errors = await Promise.all([client.increment("lost"), client.increment("lost")].map(failure));
     for (const error of errors) assert.instance(error, CommitUndeterminedError);
     // A store that has declined the direct calls has committed nothing.

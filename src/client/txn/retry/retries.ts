@@ -36,7 +36,7 @@ import { fewRanges } from "./range_holds.js";
 
 const LOCKED_BYTES_MAX = MIB;
 /** The wait for the writers that pass a hold: half an attempt, at most `mostMs`. It doubles after each conflict. */
-const DRAIN = { mostMs: 100, doublingsMax: 4 };
+const DRAIN = { mostMs: 50, doublingsMax: 4 };
 /**
  * The share of `timeoutMs` for which all attempts together may delay the writers of what they only read. Beyond that,
  * it is the transaction that fails, and not those writers.
