@@ -133,6 +133,7 @@ const TABLE = {
     expire:         ["oo  r  rrrr  .     .       .    r     r     .      .....  .       r", (p) => [`${p}b`, 600]],
     batchPut:       ["oo  o  rrrr  r     .       .    r     r     .      .....  .       r", pairs],
     increment:      ["oo  o  rrrr  .     .       .    r     r     .      .....  .       r", pair],
+    add:            ["oo  o  rrrr  .     .       .    r     r     .      .....  .       r", pair],
     batchDelete:    ["oo  .  rrrr  r     .       .    r     r     .      .....  .       r", keys],
     deleteRange:    ["oo  .  oooo  o     .       .    r     r     .      .....  .       r", range],
     commit:         ["oo  r  rrrr  r     .       .    r     r     .      .....  .       r", none],

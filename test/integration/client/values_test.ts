@@ -42,7 +42,7 @@ async function assertSingleCalls(db: Client): Promise<void> {
   await values.put("n", 41);
   deepEqual([await values.increment("n"), await values.get("n")], [42, 42]);
   equal((await values.compareAndSwap("n", 42, 42n)).swapped, true);
-  await rejects(values.increment("n"), { code: "RUTILE:Client:NotANumber" });
+  deepEqual([await values.increment("n"), await values.get("n")], [43, 43n]);
   await db.put("n", "ab");
   await rejects(values.getAndDelete("n"), { name: "UndecodableError", message: /"n".*55799/ });
   equal(await db.text.getAndDelete("n"), "ab");

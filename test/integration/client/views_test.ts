@@ -118,7 +118,7 @@ test("what is no number, or becomes too large, is refused and changes nothing", 
   await client.put("large", String(Number.MAX_SAFE_INTEGER - 1));
   assert.match(await rejection(client.increment("word")), /^RUTILE:Client:NotANumber/);
   const both = [rejection(client.increment("large", 2)), client.increment("large", 1)] as const;
-  assert.match(await both[0], /^RUTILE:Client:NotANumber: the sum/);
+  assert.match(await both[0], /^RUTILE:Client:NotANumber: key "large": the sum/);
   assert.is(await both[1], Number.MAX_SAFE_INTEGER);
   assert.match(await rejection(client.increment("x", 0.5)), /^RUTILE:Client:InvalidArgument: by/);
   assert.is(await client.text.get("word"), "many");

@@ -146,7 +146,7 @@ each("messages name the view, the key and the options that would work", async (d
     [() => db.transaction(async () => {}, wrong), own(", isolation, .*, assertions, retry")],
     [() => db.get("k", wrong), own("")],
     [() => db.put("k", "v", wrong), own(", ttlSeconds")],
-    [() => db.increment("k", 1, wrong), own(", ttlSeconds, initialTtlSeconds")],
+    [() => db.increment("k", 1, wrong), own(", ttlSeconds, initialTtlSeconds, min, max")],
     [() => db.count({}, wrong), own(", prefix, startsWith, start, end, limit")],
     [() => db.scan(wrong).toArray(), own(", prefix, .*, pageSize")],
     [() => db.transaction((txn) => txn.put("k", "v", wrong)), own(", ttlSeconds, lockWaitMs")],
