@@ -1,9 +1,6 @@
 /** The public types of queues. */
-import type { Transaction } from "../txn/transaction.js";
+import type { AnyTransaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
-
-/** A transaction in any view. */
-type AnyTransaction = Pick<Transaction, "commit" | "startTs">;
 
 export interface CancelOptions extends OperationOptions {
   /** A transaction of the same client, in any view. The call takes effect only if this transaction commits. */

@@ -32,6 +32,12 @@ export function expiryAt(expiresTs: bigint): Expiry {
   return expiresTs === 0n ? undefined : { atTs: expiresTs };
 }
 
+/** Returns whether two values that are committed together expire together. */
+export function isSameExpiry(a: Expiry, b: Expiry): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return "atTs" in a ? "atTs" in b && a.atTs === b.atTs : "afterSeconds" in b && a.afterSeconds === b.afterSeconds;
+}
+
 /** Returns the timestamp of an expiry that counts from `nowTs`. */
 export function expiresTsOf(expiry: NonNullable<Expiry>, nowTs: bigint): bigint {
   if ("atTs" in expiry) return expiry.atTs;

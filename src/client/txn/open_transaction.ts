@@ -106,6 +106,8 @@ export class OpenTransaction {
   #lockGroup: Uint8Array[] | undefined;
   /** The writes and lock calls in flight. */
   readonly #changes = new Set<Promise<unknown>>();
+  /** The keys of checkAtCommit(), unless the transaction is serializable and checks all its reads. */
+  #checked: ReadSet | undefined;
   #atCommit: ((nowTs: bigint) => void)[] | undefined;
 
   /** `startTs` must be a timestamp that PD has just issued. */
@@ -227,6 +229,12 @@ export class OpenTransaction {
    */
   followOnlyStart(): void {
     this.#isStartRecent = true;
+  }
+
+  /** Makes the commit fail if a key has changed since the snapshot, at every isolation level. It takes no lock. */
+  checkAtCommit(key: Uint8Array): void {
+    if (!this.isSerializable) this.#checked ??= new ReadSet();
+    (this.#checked ?? this.#reads)?.add(key);
   }
 
   /** Registers `step`, which runs at the start of the commit and may change the writes, using a new timestamp. */
@@ -542,7 +550,7 @@ export class OpenTransaction {
   }
 
   #serialCheck(mutations: readonly CommitMutation[]): SerialCheck | undefined {
-    const reads = this.#isolation === "serializable" ? this.#reads : this.#guard && new ReadSet();
+    const reads = this.#isolation === "serializable" ? this.#reads : (this.#checked ?? (this.#guard && new ReadSet()));
     if (reads === undefined) return undefined;
     // An optimistic prewrite checks each key that it locks.
     const open = reads.without(this.#locked?.unchanged ?? mutations.filter(leavesLock).map(({ key }) => key));

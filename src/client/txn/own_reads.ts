@@ -80,6 +80,21 @@ export async function readMany(view: ReadView, keys: readonly Uint8Array[]): Pro
   });
 }
 
+/** Like readMany(), and also returns the expiry of each value. */
+export async function readEntries(view: ReadView, keys: readonly Uint8Array[]): Promise<(Entry | undefined)[]> {
+  const op = view.newOp();
+  const written = await view.own(keys, op, (writes) =>
+    keys.map((key) => {
+      const own = ownOf(view, writes, key);
+      return own && { entry: own.value && { value: own.value, expiry: writes.expiryOf(key) } };
+    }),
+  );
+  const unwritten = keys.filter((_, i) => written[i] === undefined);
+  const stored = unwritten.length === 0 ? [] : await (await view.reader(op)).getEntries(unwritten, op);
+  let at = 0;
+  return written.map((own) => (own ? own.entry : stored[at++]));
+}
+
 /** Yields the pairs of a range, with own writes as they were when the scan began. */
 export async function* readRange<F extends Form>(
   viewOf: (options: OperationOptions) => ReadView,

@@ -99,9 +99,21 @@ export class SnapshotReader {
   async getEntry(key: Uint8Array, op: Backoffer): Promise<Entry | undefined> {
     const direct = this.#readDirect([key], op);
     const response = direct && (await direct);
-    if (response) return entryIn(response);
+    if (response) return entryIn(response, 0);
     const found = await this.#get(key, { needExpiry: true }, op);
     return found && { value: found.value, expiry: expiryAt(toBigInt(found.expiresTs)) };
+  }
+
+  /** As `getEntry`, for each of some keys. */
+  async getEntries(keys: readonly Uint8Array[], op: Backoffer): Promise<(Entry | undefined)[]> {
+    const direct = this.#readDirect(keys, op);
+    const response = direct && (await direct);
+    if (response) return keys.map((_, i) => entryIn(response, i));
+    const versions = await this.versions(keys, op);
+    return keys.map((key) => {
+      const found = versions.get(mapKey(key));
+      return found && { value: found.value, expiry: expiryAt(toBigInt(found.expiresTs)) };
+    });
   }
 
   /** Like batchGet(), but returns the commit_ts and expiry of each version too. */
@@ -348,9 +360,10 @@ export function byMapKey(keys: readonly Uint8Array[], values: readonly Part[]): 
   return found;
 }
 
-/** Returns what a direct read of one key has found. */
-function entryIn({ expiries: [expiresTs = 0n], values: [value] }: ReadResponse): Entry | undefined {
-  return value && { value, expiry: expiryAt(expiresTs) };
+/** Returns what a direct read has found for one of its keys. */
+function entryIn({ expiries, values }: ReadResponse, at: number): Entry | undefined {
+  const value = values[at];
+  return value && { value, expiry: expiryAt(expiries[at] ?? 0n) };
 }
 
 function remember(set: Set<bigint>, ts: bigint): void {

@@ -49,6 +49,9 @@ import { KeyReads } from "./key_reads.js";
 import type { OpenTransaction, TxnState } from "./open_transaction.js";
 import type { ReadView } from "./own_reads.js";
 
+/** A transaction in any view. */
+export type AnyTransaction = Pick<Transaction, "commit" | "startTs">;
+
 const LOCK_KEYS_NAMES = takes("lockWaitMs", "returnValues");
 const COMMIT_NAMES = takes("asyncCommit", "onePc", "assertions");
 

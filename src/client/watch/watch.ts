@@ -116,17 +116,17 @@ function refusedSource<T>(error: unknown): Source<T> {
   return { ready, changes: changes(), checkpoint: () => undefined, close: () => {} };
 }
 
-/** Begins a watch for a view. */
+/** Begins a watch for a view. If a function gives the arguments, its error is thrown as that of a wrong argument is. */
 export function beginWatch<F extends Form>(
   watches: Watches,
   coding: Coding<F>,
-  given: WatchArguments,
+  given: WatchArguments | (() => WatchArguments),
   watchMode: WatchMode = {},
 ): Watch<unknown, unknown> {
   type Step = Promise<IteratorResult<Change<unknown, unknown>, undefined>>;
   let source: Source<Change<unknown, unknown>>;
   try {
-    source = sourceOf(watches, coding, given, watchMode);
+    source = sourceOf(watches, coding, typeof given === "function" ? given() : given, watchMode);
   } catch (error) {
     // Assertions: the reader of the watch gets it.
     source = refusedSource(error);

@@ -12,11 +12,36 @@ import { RESPONSE_BYTES } from "../../options/client.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { lastOfFull, type Page, type ReadPage, type ScanDeps, scanBounds, summedPage } from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
-import type { ScanNeeds, SnapshotReader } from "../snapshot_reader.js";
+import type { LockResolver } from "../lock/resolver.js";
+import { type ScanNeeds, SnapshotReader } from "../snapshot_reader.js";
 import { noteFailure } from "./calls.js";
 import { mayCallDirect } from "./routes.js";
 
-export class FirstPage {
+/** Returns a reader at `ts`, and holds GC back until `release`. */
+export function heldReader(
+  ts: bigint,
+  context: TxnClientContext,
+  resolver: LockResolver,
+): { reader: SnapshotReader; release: () => void } {
+  const reader = new SnapshotReader(ts, context, resolver);
+  return { reader, release: context.gcHold.add(reader, ts) };
+}
+
+/** Returns a snapshot that gets its timestamp with its first page, and holds GC back until `release`. */
+export function pagedSnapshot(
+  context: TxnClientContext,
+  resolver: LockResolver,
+): { snapshot: FirstPage; release: () => void } {
+  let release = (): void => {};
+  const snapshot = new FirstPage(context, (ts) => {
+    const held = heldReader(ts, context, resolver);
+    release = held.release;
+    return held.reader;
+  });
+  return { snapshot, release: () => release() };
+}
+
+class FirstPage {
   readonly #context: TxnClientContext;
   readonly #begin: (ts: bigint) => SnapshotReader;
   #reader: SnapshotReader | undefined;

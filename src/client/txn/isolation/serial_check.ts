@@ -7,7 +7,8 @@
  *
  * If one store leads all keys, it runs the check within a commit in one phase (store/storage/read/commit_reads.ts).
  *
- * A transaction's guard (guard.ts) is checked at the same point, at every isolation level.
+ * A transaction's guard (guard.ts) and the keys of checkAtCommit() are checked at the same point, at every isolation
+ * level.
  */
 import type { CheckedReads } from "../../../rpc/link/index.js";
 import type { Backoffer } from "../../region/backoff.js";

@@ -16,12 +16,12 @@ import { traced } from "../../spans.js";
 import type { IncrementOptions, OperationOptions, PutOptions, ScanOptions } from "../../types.js";
 import type { TxnClientContext } from "../context.js";
 import { readDirect } from "../direct/calls.js";
-import { FirstPage } from "../direct/first_page.js";
+import { heldReader, pagedSnapshot } from "../direct/first_page.js";
 import { hasDirectCalls } from "../direct/routes.js";
 import { ttlDirect } from "../direct/updates.js";
 import { hiddenIn, locksIn } from "../internal_keys.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { byMapKey, SnapshotReader } from "../snapshot_reader.js";
+import { byMapKey, type SnapshotReader } from "../snapshot_reader.js";
 import { sumRange } from "../sums/range_sum.js";
 import { TxnCounters } from "./counters.js";
 import { GetGroups } from "./get_groups.js";
@@ -156,19 +156,13 @@ export class TxnPairs implements PairAccess {
     return traced(this.#context.parts.spans, operation, run);
   }
 
-  /** Returns a reader at `ts`, and holds GC back until `release`. */
-  #snapshotAt(ts: bigint): { reader: SnapshotReader; release: () => void } {
-    const reader = new SnapshotReader(ts, this.#context, this.#resolver);
-    return { reader, release: this.#context.gcHold.add(reader, ts) };
-  }
-
   async #inWindow<T>(options: OperationOptions, read: (op: Backoffer) => Promise<T>): Promise<T> {
     const op = this.#context.newOp(options);
     return await this.#context.window.run(op, () => read(op));
   }
 
   async #atSnapshot<T>(op: Backoffer, read: (reader: SnapshotReader) => Promise<T>): Promise<T> {
-    const { reader, release } = this.#snapshotAt(await this.#context.timestamp(op));
+    const { reader, release } = heldReader(await this.#context.timestamp(op), this.#context, this.#resolver);
     return read(reader).finally(release);
   }
 
@@ -188,19 +182,8 @@ export class TxnPairs implements PairAccess {
     });
   }
 
-  /** Returns a snapshot that gets its timestamp with its first page, and holds GC back until `release`. */
-  #pagedSnapshot(): { snapshot: FirstPage; release: () => void } {
-    let release = (): void => {};
-    const snapshot = new FirstPage(this.#context, (ts) => {
-      const held = this.#snapshotAt(ts);
-      release = held.release;
-      return held.reader;
-    });
-    return { snapshot, release: () => release() };
-  }
-
   async *#scan(plan: ScanPlan, reverse: boolean, newOp: () => Backoffer, isHidden: IsHidden | undefined): ScanPages {
-    const { release, snapshot } = this.#pagedSnapshot();
+    const { release, snapshot } = pagedSnapshot(this.#context, this.#resolver);
     try {
       const op = newOp();
       if (!hasDirectCalls(this.#context)) await snapshot.ready(op);
@@ -218,7 +201,7 @@ export class TxnPairs implements PairAccess {
     options: OperationOptions,
   ): Promise<RawChecksum> {
     const op = this.#context.newOp(options);
-    const { release, snapshot } = this.#pagedSnapshot();
+    const { release, snapshot } = pagedSnapshot(this.#context, this.#resolver);
     const isHidden = hiddenIn(range, this.mode, options);
     return this.#context.window.run(op, () => sumRange(snapshot, kind, range, limit, op, isHidden).finally(release));
   }
