@@ -3,27 +3,28 @@ import { open } from "rutile";
 import * as shop from "./shop.mjs";
 
 const db = (await open(":memory:")).values;
+const data = await shop.openShop(db);
 
 // A unique index: only one of these sign-ups succeeds.
-await Promise.all([shop.signUp(db, "Ada", "ada@example.com"), shop.signUp(db, "Ada", "ADA@example.com")]);
-console.log(await db.count({ prefix: ["user"] })); // → 1
-const adaId = await db.get(shop.emailKey("ada@example.com"));
+await Promise.all([shop.signUp(data, "Ada", "ada@example.com"), shop.signUp(data, "Ada", "ADA@example.com")]);
+console.log(await data.users.count()); // → 1
+const { id: adaId } = await data.users.index("email").get("ada@example.com");
 
 // Pagination, with one user on each page.
-await shop.signUp(db, "Ada", "lovelace@example.com");
-const { next } = await shop.usersByName(db, undefined, 1);
-console.log((await shop.usersByName(db, next, 1)).users[0].email); // → lovelace@example.com
+await shop.signUp(data, "Ada", "lovelace@example.com");
+const { cursor } = await shop.usersByName(data, undefined, 1);
+console.log((await shop.usersByName(data, cursor, 1)).records[0].email); // → lovelace@example.com
 
 // A rate limit.
 const attempts = [1, 2, 3, 4].map(() => shop.mayTryLogIn(db, "ada@example.com"));
 console.log(await Promise.all(attempts)); // → [ true, true, true, false ]
 
 // Sessions.
-const token = await shop.startSession(db, adaId);
-const ada = await shop.userOf(db, token);
+const token = await shop.startSession(data, adaId);
+const ada = await shop.userOf(data, token);
 console.log(ada.name, ada.joined instanceof Date, ada.roles.has("customer")); // → Ada true true
-await shop.logOutEverywhere(db, adaId);
-console.log(await shop.userOf(db, token)); // → undefined
+await shop.logOutEverywhere(data, adaId);
+console.log(await shop.userOf(data, token)); // → undefined
 
 // A cart.
 await shop.addToCart(db, adaId, [
@@ -43,7 +44,7 @@ for await (const change of db.watch(["revenue"], { initial: true })) {
 }
 
 // A report under a lock.
-await Promise.all([shop.writeReport(db), shop.writeReport(db)]);
+await Promise.all([shop.writeReport(data), shop.writeReport(data)]);
 const { users, cents } = await db.get(["report"]);
 console.log(users, cents); // → 2 1650n
 

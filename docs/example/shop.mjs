@@ -1,37 +1,35 @@
 // The storage layer of a small shop; docs/guide/example.md explains it.
 // `db` is the view `values` of a client.
 import { randomUUID } from "node:crypto";
-import { KeyExistsError } from "rutile";
+import { UniqueIndexError } from "rutile";
 
-export const emailKey = (email) => ["user-by-email", email.toLowerCase()];
 export const bookings = (db) => db.queue(["bookings"]);
 
+/** Opens the collections, and builds the indexes that are new. Call it once, when the program starts. */
+export async function openShop(db) {
+  const users = await db.collection("user", {
+    key: "id",
+    indexes: { email: { on: "email", unique: true }, name: { on: "name" } },
+  });
+  const sessions = await db.collection("session", { key: "token", indexes: { user: { on: "userId" } } });
+  return { db, users, sessions };
+}
+
 /** Returns the new user's id, or undefined if the address is taken. */
-export async function signUp(db, name, email) {
+export async function signUp({ db, users }, name, email) {
   const id = await db.increment(["last-user-id"]);
   try {
-    return await db.transaction(async (txn) => {
-      await txn.insert(emailKey(email), id);
-      await txn.put(["user", id], {
-        name,
-        email,
-        joined: new Date(),
-        roles: new Set(["customer"]),
-      });
-      await txn.put(["user-by-name", name, id], true);
-      return id;
-    });
+    await users.insert({ id, name, email: email.toLowerCase(), joined: new Date(), roles: new Set(["customer"]) });
+    return id;
   } catch (error) {
-    if (error instanceof KeyExistsError) return undefined; // the address is taken
+    if (error instanceof UniqueIndexError) return undefined; // the address is taken
     throw error;
   }
 }
 
-/** Returns one page of users, and the cursor to pass as `after` for the next. */
-export async function usersByName(db, after, limit = 20) {
-  const entries = await db.scan({ prefix: ["user-by-name"], after, limit, keyOnly: true }).toArray();
-  const users = await db.batchGet(entries.map(({ key }) => ["user", key[2]]));
-  return { users, next: entries.length === limit ? entries.at(-1).key : undefined };
+/** Returns one page of users as `records`, and the `cursor` for the next. */
+export function usersByName({ users }, cursor, limit = 20) {
+  return users.index("name").page({ cursor, limit });
 }
 
 /** Allows three attempts a minute for each address. */
@@ -40,27 +38,23 @@ export async function mayTryLogIn(db, email) {
 }
 
 /** Returns the token of a session that expires after a day. */
-export async function startSession(db, userId) {
-  const token = randomUUID();
-  await db
-    .batch({ ttlSeconds: 24 * 3600 })
-    .put(["session", token], userId)
-    .put(["session-by-user", userId, token], true)
-    .write();
+export async function startSession({ sessions }, userId) {
+  const { token } = await sessions.insert({ token: randomUUID(), userId }, { ttlSeconds: 24 * 3600 });
   return token;
 }
 
 /** Returns the user of a session, or undefined if the session has ended. */
-export async function userOf(db, token) {
-  const userId = await db.get(["session", token]);
-  return userId === undefined ? undefined : db.get(["user", userId]);
+export async function userOf({ sessions, users }, token) {
+  const session = await sessions.get(token);
+  return session && users.get(session.userId);
 }
 
 /** Ends all sessions of a user. */
-export function logOutEverywhere(db, userId) {
+export function logOutEverywhere({ db, sessions }, userId) {
   return db.transaction(async (txn) => {
-    const sessions = await txn.scan({ prefix: ["session-by-user", userId] }).toArray();
-    await txn.batchDelete(sessions.flatMap(({ key }) => [key, ["session", key[2]]]));
+    for await (const { token } of sessions.index("user").scan({ equal: [userId], txn })) {
+      await sessions.delete(token, { txn });
+    }
   });
 }
 
@@ -100,12 +94,12 @@ export function book(db, job) {
 }
 
 /** Runs in one process at a time, and commits only while it holds the lock. */
-export async function writeReport(db) {
+export async function writeReport({ db, users }) {
   const lock = await db.lock(["reporter"]);
   try {
     const report = {
       at: new Date(),
-      users: await db.count({ prefix: ["user"] }),
+      users: await users.count(),
       cents: await db.get(["revenue"]),
     };
     await db.transaction((txn) => txn.put(["report"], report), { lock });

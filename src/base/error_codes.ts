@@ -365,6 +365,19 @@ export const ERROR_CODES = {
     cause: "A lock acquired with lock() was released, was not renewed in time, or has another holder.",
     remedy: "Stop the work that the lock protects, and acquire the lock again.",
   },
+  "RUTILE:Client:InvalidRecord": {
+    cause: "A record does not fit the schema, the key or an index of its collection.",
+    remedy: "Correct the record.",
+  },
+  "RUTILE:Client:UniqueIndex": {
+    cause: "Two records of a collection would have the same value in a unique index.",
+    remedy: "Use another value, or change the record that has it.",
+  },
+  "RUTILE:Client:CollectionMismatch": {
+    cause:
+      "A collection or an index is not stored as the program declares it, or the collection's prefix holds other keys.",
+    remedy: "Follow the steps in the message; rutile ctl collection shows what is stored.",
+  },
   "RUTILE:Client:NotANumber": {
     cause: "The key of an increment or an add holds no integer, or the sum is too large.",
     remedy: "Use another key, or put an integer there. For a sum beyond ±9,007,199,254,740,991, add a bigint.",

@@ -18,6 +18,10 @@ import {
   VALUES,
   type ValuesForm,
 } from "./coding.js";
+import type { GivenDefinition } from "./collection/arguments.js";
+import { openCollection } from "./collection/catalog.js";
+import type { CollectionHost } from "./collection/store.js";
+import type { Collection, CollectionOptions, FieldList, IndexList } from "./collection/types.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import type { Locks } from "./locks/locks.js";
 import type { BackupOptions, BackupResult, BackupStatus, Backups } from "./options/backup.js";
@@ -59,6 +63,7 @@ export interface Shared {
   readonly watches: Watches;
   readonly locks: Locks;
   readonly queues: Queues;
+  readonly collections: CollectionHost;
   /** Only clients of open() have them. */
   readonly backups?: Backups | undefined;
   /** Throws if this client cannot use transactions. */
@@ -73,6 +78,13 @@ export interface Shared {
 
 /** Returns what is behind a client; for tools that need more than its methods. */
 export let sharedOf: (client: Client) => Shared;
+
+/** Returns the parts of a client that collections use; for tools. Throws if the client cannot use transactions. */
+export function collectionsOf(client: Client): CollectionHost {
+  const { admitTransactions, collections } = sharedOf(client);
+  admitTransactions();
+  return collections;
+}
 
 /**
  * The client that open() and connect() return. Keys and values are bytes; `text`, `json` and `values` are other views
@@ -163,6 +175,27 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
   watch<V extends Named<F> = F["value"], K = KeyPart[]>(...given: WatchArguments): Watch<NoInfer<K>, NoInfer<V>>;
   watch(...given: WatchArguments): Watch<unknown, unknown> {
     return beginWatch(this.#shared.watches, this.#coding, given, { isOfProgram: true });
+  }
+
+  /**
+   * Opens the collection of records under the prefix `[name]`, and creates it if the prefix has no keys. The call
+   * builds each declared index that is not stored yet, and resolves when all are complete. Only the views `json` and
+   * `values` have collections. Throws CollectionMismatch if the key or an index differs from the stored one, and
+   * UniqueIndex or InvalidRecord if the records do not fit a new index.
+   */
+  collection<
+    R extends object = Record<string, unknown>,
+    In = R,
+    const K extends FieldList<R> = FieldList<R>,
+    const I extends IndexList<R> = IndexList<R>,
+  >(
+    this: Client<JsonForm | ValuesForm>,
+    name: string,
+    options: CollectionOptions<R, In, K, I>,
+  ): Promise<Collection<R, In, K, I>>;
+  async collection(name: string, options: GivenDefinition): Promise<unknown> {
+    this.#shared.admitTransactions();
+    return ADMISSION.run("transaction", () => openCollection(this.#shared.collections, this.#coding, name, options));
   }
 
   /** Returns the queue that stores its jobs under the prefix `name`. Job values have the form of this view. */

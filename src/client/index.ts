@@ -9,6 +9,8 @@ export {
   UndecodableError,
   type ValuesForm,
 } from "./coding.js";
+export { InvalidRecordError, UniqueIndexError } from "./collection/errors.js";
+export type * from "./collection/types.js";
 export { ClientError, type UserKey } from "./errors.js";
 export { LockLostError } from "./locks/errors.js";
 export type { AnyLogger } from "./logger.js";

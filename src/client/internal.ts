@@ -2,7 +2,26 @@
 export { ADMISSION } from "./admission.js";
 export { toKeyBytes } from "./arguments.js";
 export { type LogFeed, type LoggedChange, type LogWatch, logFeedOf } from "./change_feed.js";
+export { collectionsOf } from "./client.js";
 export { VALUES } from "./coding.js";
+export { BulkWrites, writeIfRecord } from "./collection/bulk.js";
+export {
+  collectionNames,
+  findDefinition,
+  openCollection,
+  type StoredCollection,
+  storedCollection,
+} from "./collection/catalog.js";
+export {
+  CODINGS,
+  type CollectionView,
+  decodeDefinition,
+  type RecordShape,
+  type StoredIndex,
+  shapeProblem,
+} from "./collection/definition.js";
+export { checkIndex } from "./collection/indexes.js";
+export { CollectionLayout, nameOfDefinition, SECTION, sectionOf, unlessInvalid } from "./collection/layout.js";
 export { closedError, invalidArgument, WARNING_NAME } from "./errors.js";
 export {
   type ExportScanner,
@@ -27,7 +46,7 @@ export { withFreedKeys, withoutTakenKeys } from "./queue/restored_keys.js";
 export { choicesEndMs } from "./queue/worker/job_selector.js";
 export { unlessRawRefused } from "./raw/ranges.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";
-export { isLockKey, queueRecordOf } from "./records/recognize.js";
+export { isLockKey, parsed, queueRecordOf } from "./records/recognize.js";
 export { recordText } from "./records/text.js";
 export { checkOneCluster } from "./region/cluster_check.js";
 export { connectTxnAdmin } from "./setup/admin.js";
@@ -52,5 +71,5 @@ export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
 export { KeyLatches, type KeySpan } from "./txn/order/latches.js";
 export { rangeBelow, type Usage, type UsageSource, usageBelow } from "./txn/sums/usage.js";
-export { adoptWrite } from "./txn/transaction.js";
+export { markedValue } from "./values/read.js";
 export { valueText } from "./values/text.js";

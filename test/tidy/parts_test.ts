@@ -40,7 +40,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["pairs"],
     ["raw", "txn"],
     ["watch"],
-    ["locks", "queue"],
+    ["locks", "queue", "collection"],
     ["client.ts"],
     ["setup"],
     [TOP],

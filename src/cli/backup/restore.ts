@@ -195,7 +195,7 @@ async function intoDirectory(job: Run, path: string): Promise<void> {
       return mark && unfinishedText(path, mark);
     };
     return restoreDirectory(plan, async (filling) => {
-      await context.endpoints(filling.keys, { isRestore: true });
+      await context.endpoints(filling.keys, { purpose: "restore" });
       report = await write(job, point, filling.force, async ({ pd }) => {
         const isEmpty = !filling.force && !request.selection && !(await holdsEtcdKeys(pd));
         filling.begin(isEmpty && context.isAlone);

@@ -12,6 +12,7 @@ import { CTL_DESCRIPTION, dataDirOf, pathOf } from "../flags.js";
 import { addHostCommands } from "../host/command.js";
 import { addRecoverCommand } from "../recover/command.js";
 import { ListOption, listOf, repeatText } from "../repeats.js";
+import { addCollectionCommands } from "../work/collection.js";
 import { addLockCommands } from "../work/lock.js";
 import { addQueueCommands } from "../work/queue.js";
 import { secondsOf, urlOf } from "./arguments.js";
@@ -44,6 +45,7 @@ Examples:
   rutile ctl get hello                                   read it; --no-txn reads a raw key
   rutile ctl --data-dir ./data scan                      list the keys of open("./data"), even while it runs
   rutile ctl watch hello                                 print the changes of a key as they happen
+  rutile ctl collection scan customer                    print the records of a collection as JSON Lines
   rutile ctl queue && rutile ctl lock                    list the queues and named locks of programs
   rutile ctl export pairs.jsonl                          write pairs to a file that ctl import can read
   rutile ctl undo --prefix '["user"]' --at 5m            preview reverting these keys by five minutes
@@ -57,7 +59,7 @@ Examples:
 
 const COMMANDS_BY_TASK = {
   "Read and write keys:": [addRawCommands, addWatchCommand],
-  "Manage queues and named locks:": [addQueueCommands, addLockCommands],
+  "Manage collections, queues and named locks:": [addCollectionCommands, addQueueCommands, addLockCommands],
   "Copy, back up and undo:": [addDataCommands, addBackupCommands],
   "Inspect the cluster:": [addStatusCommand, addPageCommand, addClusterCommands],
   "Change hosts, stores and settings:": [
@@ -75,11 +77,12 @@ const COMMANDS_BY_TASK = {
 const PD_DEFAULT: readonly string[] = ["127.0.0.1:2379"];
 
 /**
- * `region` has a --key of its own, whose value arrives at the --key of ctl too: see CtlContext.takeKey. So that flag is
- * a list, although each of its two meanings takes one value.
+ * `region` and `import` have a --key of their own, whose value arrives at the --key of ctl too: see CtlContext.takeKey.
+ * So that flag is a list, although each of its meanings takes one value.
  */
 function refuseRepeatedKey({ cert, certs, key = [] }: CtlOptions, command: Command): void {
-  const hasOwn = command.options.some(({ long }) => long === "--key") && command.args.length === 0;
+  const hasOwn =
+    command.options.some(({ long }) => long === "--key") && (command.name() === "import" || command.args.length === 0);
   const hasBoth = hasOwn && (cert ?? certs) !== undefined;
   if (key.length > (hasBoth ? 2 : 1)) command.error(repeatText("--key"));
 }

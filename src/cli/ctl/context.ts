@@ -18,7 +18,7 @@ import { printWireKey } from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
 import { PATIENCE_MS } from "../../tools/import_export/index.js";
-import type { ConfigKeys, DataDir } from "../directory/data_dir.js";
+import type { ConfigKeys, DataDir, Purpose } from "../directory/data_dir.js";
 import { EXIT } from "../exit.js";
 import { secretOf } from "../flags.js";
 import { withFlags } from "./flags/advice.js";
@@ -65,6 +65,9 @@ export interface EngineChoice {
 
 /** Of a value in a table, in characters. */
 const CELL_LENGTH_MAX = 100;
+
+/** Lines are printed in pieces of about this length, because each write waits for its reader. */
+const LINES_PIECE_CHARS = 1 << 16;
 
 /** The names of pd-ctl and tikv-ctl. */
 const TLS_FLAGS = { ca: "--cacert", cert: "--cert", key: "--key" };
@@ -126,19 +129,18 @@ export class CtlContext {
   }
 
   /** Returns where PD is. The first call reaches --data-dir; a store that it starts there gets `keys`. */
-  endpoints(keys: ConfigKeys = {}, { isRestore = false } = {}): Promise<readonly string[]> {
-    this.reached ??= this.reach(keys, isRestore);
+  endpoints(keys: ConfigKeys = {}, { purpose }: { purpose?: Purpose } = {}): Promise<readonly string[]> {
+    this.reached ??= this.reach(keys, purpose ?? (this.onlyReads ? "read" : "write"));
     return this.reached;
   }
 
-  private async reach(keys: ConfigKeys, isRestore: boolean): Promise<readonly string[]> {
+  private async reach(keys: ConfigKeys, purpose: Purpose): Promise<readonly string[]> {
     const path = this.dataPath();
     if (path === undefined) return this.options.pdEndpoints;
     const { DataDir } = await import("../directory/data_dir.js");
     const { timeout } = this.options;
     const { binding, library } = this.engine();
     const allKeys = { ...keys, "engine.binding": binding, "engine.library": library };
-    const purpose = isRestore ? "restore" : this.onlyReads ? "read" : "write";
     this.dataDir = new DataDir(path, timeout * 1000, allKeys, purpose, (text) => this.note(text));
     return [await this.dataDir.pdAddress()];
   }
@@ -323,6 +325,18 @@ export class CtlContext {
     if (this.io.deliver !== undefined) return this.io.deliver(forTerminal(text));
     this.io.out(text);
     return true;
+  }
+
+  /** Prints one line for each item, until nobody reads any more. */
+  async printLines<T>(items: AsyncIterable<T>, lineOf: (item: T) => string): Promise<void> {
+    let piece = "";
+    for await (const item of items) {
+      piece += `${lineOf(item)}\n`;
+      if (piece.length < LINES_PIECE_CHARS) continue;
+      if (!(await this.printLine(piece.slice(0, -1)))) return;
+      piece = "";
+    }
+    if (piece !== "") await this.printLine(piece.slice(0, -1));
   }
 
   /** Prints bytes and nothing else. Throws ToolError if a terminal would act on them. */

@@ -123,17 +123,15 @@ export async function* piecesOf(rows: AsyncIterable<Row>, isJson: boolean): Asyn
   else yield isJson ? json([]) : table([]);
 }
 
-/** Returns JSON; bigints become numbers where that is exact and strings where it is not. */
+/** Returns a number where that is exact, and a string where it is not. */
+export function jsonNumber(integer: bigint): number | string {
+  const number = Number(integer);
+  return Number.isSafeInteger(number) ? number : integer.toString();
+}
+
+/** Returns JSON, with bigints as jsonNumber() gives them. */
 export function json(value: unknown): string {
-  return JSON.stringify(
-    value,
-    (_, item: unknown) => {
-      if (typeof item !== "bigint") return item;
-      const number = Number(item);
-      return Number.isSafeInteger(number) ? number : item.toString();
-    },
-    2,
-  );
+  return JSON.stringify(value, (_, item: unknown) => (typeof item === "bigint" ? jsonNumber(item) : item), 2);
 }
 
 /** A carriage return that ends no line lets what follows overwrite what came before. */

@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { TikvError } from "../../base/index.js";
 import type { Client, KeyRange, KvPair, Snapshot, Transaction } from "../../client/index.js";
-import type { ClientConfig } from "../../client/internal.js";
+import { type ClientConfig, collectionsOf, writeIfRecord } from "../../client/internal.js";
 import {
   ClusterKinds,
   checkTransactional,
@@ -12,6 +12,7 @@ import {
   snapshotAt,
   withClient,
 } from "../../tools/import_export/index.js";
+import { pairLine } from "../work/json_lines.js";
 import { checkView, storedIn, VIEWS, type ViewName } from "../work/views.js";
 import {
   bytesOf,
@@ -57,6 +58,7 @@ interface ScanFlags extends ReadFlags {
   readonly limit: number;
   readonly reverse?: boolean;
   readonly keysOnly?: boolean;
+  readonly jsonl?: boolean;
 }
 
 const PUT_HELP = `
@@ -121,22 +123,29 @@ function read<T>(site: Site, work: (from: Client | Snapshot) => Promise<T>): Pro
   return transactional(site, () => withClient(site.config, async (client) => work(await snapshotAt(client, site.at))));
 }
 
-/** Runs `work` with a client of raw keys, or in a transaction, and prints that it is done. */
+/**
+ * Puts the value that `valueFor` returns, or deletes the key if there is none, and prints that it is done. The record
+ * of a collection is written with its index entries.
+ */
 function write(
   context: CtlContext,
-  flags: SideFlags,
+  flags: PutFlags,
   given: Uint8Array,
-  work: (to: Client | Transaction, key: Uint8Array) => Promise<void>,
+  valueFor: (to: Client | Transaction, key: Uint8Array) => Promise<Uint8Array | undefined>,
 ): Promise<void> {
   return context.guard(async () => {
     const site = await siteOf(context, flags);
     const key = await keyIn(site, given, flags);
     const hasRawTwin = await passesRaw(site, rangeOfKey(key));
-    if (site.isTxn) {
-      await transactional(site, () => withClient(site.config, (client) => client.transaction((txn) => work(txn, key))));
-    } else {
-      await withClient(site.config, (client) => work(client, key));
-    }
+    const store = (to: Client | Transaction, value: Uint8Array | undefined): Promise<void> =>
+      value === undefined ? to.delete(key) : to.put(key, value, { ttlSeconds: flags.ttl });
+    const inTransaction = (client: Client): Promise<void> =>
+      client.transaction(async (txn) => {
+        const value = await valueFor(txn, key);
+        if (!(await writeIfRecord(collectionsOf(client), txn, key, value, flags.ttl))) await store(txn, value);
+      });
+    if (site.isTxn) await transactional(site, () => withClient(site.config, inTransaction));
+    else await withClient(site.config, async (client) => store(client, await valueFor(client, key)));
     context.printOne("ok", { ok: true });
     if (key === given && isSpelledAsArray(given)) {
       context.note("this key was a string; pass --array for the array key");
@@ -204,10 +213,28 @@ async function printScan(
   const rows = async function* (): AsyncGenerator<Row> {
     for await (const pair of pairs) yield pairRow(pair, keyOnly, context);
   };
-  const count = await context.printUpTo(limit, rows());
+  const count = await (flags.jsonl === true ? printPairLines(context, pairs, flags) : context.printUpTo(limit, rows()));
   if (count < limit && scanned === scannedMax) {
     context.note(`stopped after ${PASSED_MAX} transactional values; more raw keys may follow`);
   }
+}
+
+/** As CtlContext.printUpTo, in JSON Lines. */
+async function printPairLines(
+  context: CtlContext,
+  pairs: AsyncIterable<KvPair>,
+  { keysOnly, limit }: ScanFlags,
+): Promise<number> {
+  let count = 0;
+  const first = async function* (): AsyncGenerator<KvPair> {
+    for await (const pair of pairs) {
+      if (count++ === limit) return;
+      yield pair;
+    }
+  };
+  await context.printLines(first(), ({ key, value }) => pairLine(key, keysOnly ? undefined : value));
+  if (count > limit) context.stoppedAt(limit);
+  return Math.min(count, limit);
 }
 
 /** Adds the commands to `ctl`. Keys and values are text, or hex after 0x. */
@@ -249,8 +276,8 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
         // A transaction may run twice, but the input can be read only once.
         value ??= await storedIn(flags.view, given ?? (await context.input()));
         const note = flags.view === undefined ? await checkView(to, named, value) : undefined;
-        await to.put(named, value, { ttlSeconds: flags.ttl });
         if (note !== undefined) context.note(note);
+        return value;
       });
     });
   ctl
@@ -260,7 +287,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
-    .action((key: Uint8Array, flags: SideFlags) => write(context, flags, key, (from, named) => from.delete(named)));
+    .action((key: Uint8Array, flags: SideFlags) => write(context, flags, key, async () => undefined));
   ctl
     .command("scan")
     .description("prints the pairs in [start, end)")
@@ -270,6 +297,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--limit <count>", "maximum number of pairs; a note says when there are more", countFrom(0), 100)
     .option("--reverse", "in reverse key order")
     .option("--keys-only", "without values")
+    .option("--jsonl", "print JSON Lines, with the values of the json and values views as data")
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)

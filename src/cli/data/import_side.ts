@@ -4,11 +4,12 @@ import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { equalBytes } from "../../base/index.js";
 import type { Client, Snapshot } from "../../client/index.js";
-import { type ClientConfig, checkNoColumnFamily } from "../../client/internal.js";
+import { BulkWrites, type ClientConfig, checkNoColumnFamily, collectionsOf } from "../../client/internal.js";
 import { isOrdinary } from "../../engine/external_storage/index.js";
 import {
   DataError,
   type DataPair,
+  type ImportPlan,
   liveTxnWriter,
   QueuePauses,
   quoted,
@@ -117,11 +118,11 @@ export class ImportSide {
     });
   }
 
-  /** Runs `work` with the writer of this import of `path`, and its pauses of queues. */
+  /** Runs `work` with the parts of the plan that write this import of `path`. */
   async writing<T>(
     config: ClientConfig,
     path: string,
-    work: (writer: Writer, pauses: QueuePauses) => Promise<T>,
+    work: (parts: Required<Pick<ImportPlan, "writer" | "pauses" | "collections">>) => Promise<T>,
   ): Promise<T> {
     // Without --txn, the column family is that of the file's raw keys.
     if (this.given === true) checkNoColumnFamily(config.cf);
@@ -131,9 +132,14 @@ export class ImportSide {
     return withClient(config, (raw) =>
       withClient({ ...config, cf: "" }, (txn) => {
         this.client = txn;
-        const txnWriter = liveTxnWriter(txn, () => this.lockKeys++);
-        const plan = { command, advice, writer: txnChangeWriter(txn), timestamp: () => txn.timestamp() };
-        return QueuePauses.during(plan, (pauses) => work(either(rawWriter(raw), txnWriter), pauses));
+        const bulk = new BulkWrites();
+        const writer = either(
+          rawWriter(raw),
+          liveTxnWriter(txn, bulk, () => this.lockKeys++),
+        );
+        const finish = async (): Promise<void> => (bulk.isIdle ? undefined : bulk.finish(collectionsOf(txn)));
+        const plan = { command, advice, writer: txnChangeWriter(txn, bulk), timestamp: () => txn.timestamp() };
+        return QueuePauses.during(plan, (pauses) => work({ writer, pauses, collections: { bulk, finish } }));
       }),
     );
   }

@@ -2,9 +2,10 @@
  * The directory of `rutile ctl --data-dir`. The command is a client of whoever has it open. While nobody
  * has, it runs the directory's node in a thread, as open() does, and gives it up when a program asks for it.
  */
-import { realpathSync } from "node:fs";
+import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { NULL_LOGGER, TikvError } from "../../base/index.js";
+import { isClutter, makeDirectory } from "../../base/os/index.js";
 import { keepsTarget } from "../../node/internal.js";
 import { refuseUnfinished } from "../../node/restore/internal.js";
 import { holdsData, type Lease, leaseNode, YieldingNode } from "../../open/internal.js";
@@ -17,11 +18,15 @@ const ADVICE = "stop it, raise --timeout, or specify a server with --pd";
 const NOT_BACKED_UP =
   "warning: the continuous backup lacks what this command changes until a program or a server opens the directory";
 
-/** A restore also gets a directory whose restore has not finished. A reader changes nothing in a stopped one. */
-export type Purpose = "read" | "write" | "restore";
+/**
+ * A restore also gets a directory whose restore has not finished, and an import one that is missing or empty. A reader
+ * changes nothing in a stopped one.
+ */
+export type Purpose = "read" | "write" | "import" | "restore";
 
 export class DataDir {
   private readonly dir: string;
+  private readonly isNew: boolean;
   private readonly ipcClient: IpcClient;
   private readonly routes = new OwnerRoutes((service) => this.enter(service));
   private readonly closing = new AbortController();
@@ -37,6 +42,13 @@ export class DataDir {
     private readonly purpose: Purpose,
     private readonly note: (text: string) => void,
   ) {
+    this.isNew =
+      purpose === "import" &&
+      (!existsSync(path) || (statSync(path).isDirectory() && readdirSync(path).every(isClutter)));
+    if (this.isNew) {
+      makeDirectory(path);
+      note(`creating a new store in ${path}`);
+    }
     this.check(path);
     this.dir = realpathSync(path);
     this.node = new YieldingNode(this.dir, (makeWay) => this.startNode(makeWay));
@@ -67,7 +79,7 @@ export class DataDir {
 
   private check(path: string): void {
     if (this.purpose !== "restore") refuseUnfinished(path);
-    checkHoldsData(path);
+    if (!this.isNew) checkHoldsData(path);
   }
 
   private enter(service: Service): Promise<Entry> {
@@ -92,6 +104,6 @@ export class DataDir {
 
 function checkHoldsData(path: string): void {
   if (holdsData(path)) return;
-  const fix = "specify the path used by open() or rutile start; only restore creates a new directory";
+  const fix = "specify the path used by open() or rutile start; only import and restore create a new directory";
   throw new TikvError("RUTILE:Start:Directory", `--data-dir: ${path} holds no store; ${fix}`);
 }

@@ -7,6 +7,7 @@ import type { Command } from "commander";
 const ALWAYS = [
   ...["get", "scan", "watch", "export", "usage", "backup create", "backup status", "backup verify"],
   ...["queue list", "queue counts", "queue jobs", "queue show", "queue schedules", "lock list"],
+  ...["collection list", "collection scan"],
   ...["status", "dashboard", "stores", "regions", "region", "tso", "store show", "config show"],
   ...["members", "member health", "member leader show", "gc state"],
   ...["operator list", "operator history", "operator why", "operator show"],
@@ -18,6 +19,7 @@ const ALWAYS = [
 export const READING: ReadonlyMap<string, (command: Command) => boolean> = new Map([
   ...ALWAYS.map((name) => [name, (): boolean => true] as const),
   ["import", (command: Command) => command.getOptionValue("dryRun") === true],
+  ["collection check", (command: Command) => command.getOptionValue("repair") !== true],
   ["undo", (command: Command) => command.getOptionValue("yes") !== true],
   ["gc leader", ({ args }: Command) => args.length === 0],
   ["scheduler config", ({ args }: Command) => args.length <= 1],

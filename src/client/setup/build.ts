@@ -96,15 +96,18 @@ export function buildClient(connection: Connection, options: OptionsByKind, setu
   const parts = assembleParts({ ...connection, time, mode }, options.txn, spans);
   const transactions = new Transactions(parts, { ...options.txn, isReadOnly });
   const raw = kind === "raw" ? rawSide(connection, parts, options.raw, closing.signal) : undefined;
-  const pairs = raw?.pairs ?? transactions.newPairs();
+  const txnPairs = transactions.newPairs();
+  const pairs = raw?.pairs ?? txnPairs;
   const presence = store?.presence ?? BY_NAME;
   const queues = new Queues(transactions, presence);
-  const watches = new Watches(transactions, raw?.watching);
+  const txnWatches = new Watches(transactions);
+  const watches = raw ? new Watches(transactions, raw.watching) : txnWatches;
   const locks = new Locks(transactions, presence);
 
   const onStoreFailure = (): void => {
     const failure = storeFailure(store?.failed.reason);
     watches.abort(failure);
+    txnWatches.abort(failure);
     queues.abort(failure);
     transactions.abort(failure);
     disconnect();
@@ -114,6 +117,7 @@ export function buildClient(connection: Connection, options: OptionsByKind, setu
 
   const finish = async (): Promise<void> => {
     watches.close();
+    txnWatches.close();
     // If nothing is awaited before transactions.close(), new transactions are refused as soon as close() returns.
     if (!(pairs instanceof RawPairs)) await Promise.all([pairs.close(), backups?.close()]);
     const released = locks.close();
@@ -131,6 +135,7 @@ export function buildClient(connection: Connection, options: OptionsByKind, setu
     watches,
     locks,
     queues,
+    collections: { transactions, pairs: txnPairs, watches: txnWatches },
     backups,
     admitTransactions: raw?.admitTransactions ?? ((): void => {}),
     apiVersion,

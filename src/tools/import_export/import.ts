@@ -4,6 +4,7 @@ import { createReadStream } from "node:fs";
 import { rm, stat } from "node:fs/promises";
 import { type ErrorCode, errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFile } from "../../base/os/index.js";
+import type { BulkWrites } from "../../client/internal.js";
 import { type InputFile, isOrdinary, readJsonObject } from "../../engine/external_storage/index.js";
 import {
   type ColumnChoice,
@@ -36,6 +37,8 @@ export interface ImportPlan {
   readonly writer: Writer | undefined;
   /** With it, the queues of the file's jobs and schedules are paused before those are written. */
   readonly pauses?: QueuePauses;
+  /** With it, the import ends the writes to collections before it writes jobs. Otherwise its caller must. */
+  readonly collections?: { readonly bulk: BulkWrites; finish(): Promise<void> };
   /** Returns the pairs as they are written. Throws DataError if the cluster cannot hold them. */
   readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[] | Promise<readonly DataPair[]>;
   /** Reads as much of a file as it needs before any pair is written. A pipe cannot be read twice, so it is left out. */
@@ -142,7 +145,7 @@ async function sizeOfFile(path: string): Promise<number | undefined> {
 
 /** Returns the totals of the whole file. Throws DataError, which names the file and the place. */
 export async function importPairs(plan: ImportPlan): Promise<Totals> {
-  const { columns, format, input, note, path, pauses, progress, writer } = plan;
+  const { collections, columns, format, input, note, path, pauses, progress, writer } = plan;
   const size = input?.size ?? (await sizeOfFile(path));
   const journal = await Journal.open(plan);
   const queue = writer && new ImportQueue(placing(writer));
@@ -161,6 +164,10 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
   let foundExpired = 0;
   let isTxn: boolean | undefined;
   let knownLeft = journal.written;
+  // A resumed import would skip the records that still wait in memory.
+  const save = async (into: ImportQueue, isLast = false): Promise<void> => {
+    if (collections?.bulk.isBehind !== true) await journal.save(into.written, isLast);
+  };
   const put = async (into: ImportQueue, pairs: readonly DataPair[]): Promise<void> => {
     // This includes the pairs of an interrupted run, whose pauses this run takes over and ends.
     for (const pair of pairs) if (pair.isTxn === true) pauses?.add(pair);
@@ -168,13 +175,14 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
     const known = Math.min(pairs.length, knownLeft);
     knownLeft -= known;
     into.skip(known);
+    for (const pair of pairs.slice(0, known)) if (pair.isTxn === true) collections?.bulk.note(pair);
     for (const pair of pairs.slice(known)) {
       // A raw and a transactional pair may have the same key, and they have different writers.
       if (pair.isTxn !== isTxn) await into.end();
       isTxn = pair.isTxn;
       await into.put(pair);
     }
-    await journal.save(into.written);
+    await save(into);
   };
   const jobs = new JobsLast();
   try {
@@ -192,12 +200,13 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
     }
     if (queue !== undefined) {
       await queue.end();
+      await collections?.finish();
       await put(queue, jobs.release());
       await queue.end();
     }
   } catch (error) {
     if (!(error instanceof DataError)) {
-      if (queue !== undefined) await journal.save(queue.written, true);
+      if (queue !== undefined) await save(queue, true);
       throw error;
     }
     await queue?.end();

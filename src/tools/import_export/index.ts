@@ -11,6 +11,7 @@ export {
   quoted,
   type Totals,
 } from "./format/index.js";
+export { templateColumns } from "./format/row.js";
 export {
   checkInHistory,
   historyOf,

@@ -1,5 +1,6 @@
 /** Writes the transactional pairs of a file into a cluster whose programs may hold locks and run queues. */
 import type { Client } from "../../client/index.js";
+import type { BulkWrites } from "../../client/internal.js";
 import type { DataPair } from "./format/index.js";
 import { txnWriter, type Writer } from "./sides.js";
 
@@ -7,9 +8,9 @@ import { txnWriter, type Writer } from "./sides.js";
  * As txnWriter, but jobs come as waiting ones. Their queues must be paused (queue_pauses.ts). It leaves out the keys of
  * locks, and calls `onLock` for each: an old lease would give a lock a second holder, and take its token back.
  */
-export function liveTxnWriter(client: Client, onLock: () => void): Writer {
+export function liveTxnWriter(client: Client, bulk: BulkWrites, onLock: () => void): Writer {
   const internal = import("../../client/internal.js");
-  const pairWriter = txnWriter(client, async (txn, pairs) => (await internal).withoutTakenKeys(txn, pairs));
+  const pairWriter = txnWriter(client, bulk, async (txn, pairs) => (await internal).withoutTakenKeys(txn, pairs));
   const write = async (given: readonly DataPair[]): Promise<void> => {
     const { carried, isLockKey } = await internal;
     const pairs: DataPair[] = [];

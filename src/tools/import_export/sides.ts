@@ -4,7 +4,7 @@ import { MIB, reportedElsewhere, TikvError, ToolError } from "../../base/index.j
 import { EXPORT_BLOCK_BYTES, EXPORT_BLOCK_PAIRS } from "../../base/kernel/index.js";
 import type { Client, KeyRange, KvPair, Snapshot, Transaction } from "../../client/index.js";
 import type { ClientConfig } from "../../client/internal.js";
-import { type ExportPage, type PairWithTtl, toWireTtl } from "../../client/internal.js";
+import { type BulkWrites, collectionsOf, type ExportPage, type PairWithTtl, toWireTtl } from "../../client/internal.js";
 import { expiresTsAfter, hasExpired, tsPhysical } from "../../format/codec/index.js";
 import { type Batch, blocksOf } from "./batch.js";
 import { type DataPair, EXPIRES_MAX } from "./format/index.js";
@@ -247,12 +247,14 @@ export function txnReader(snapshot: Snapshot, keepsExpiry = true): Reader {
 
 /**
  * Repeats in halves a transaction that fits into no entry of a Region's log, and so was rolled back. Locks name
- * other keys of their transaction, so a pair may fit only by itself.
+ * other keys of their transaction, so a pair may fit only by itself. It also halves one that has used up its retries:
+ * with their index entries, records can be more keys than a retry locks.
  */
 function halving<P>(write: Writer<P>["write"]): Writer<P>["write"] {
   const attempt = (pairs: readonly P[]): Promise<void> =>
     write(pairs).catch(async (error: unknown) => {
-      const isTooLarge = error instanceof TikvError && error.code === "KV:Raftstore:EntryTooLarge";
+      const isTooLarge =
+        error instanceof TikvError && ["KV:Raftstore:EntryTooLarge", "KV:Storage:WriteConflict"].includes(error.code);
       if (!isTooLarge || pairs.length < 2) throw error;
       await attempt(pairs.slice(0, pairs.length >> 1));
       await attempt(pairs.slice(pairs.length >> 1));
@@ -262,24 +264,24 @@ function halving<P>(write: Writer<P>["write"]): Writer<P>["write"] {
 
 /**
  * Returns a writer that uses one transaction for each call. It leaves out the pairs that have expired
- * by the cluster's time.
+ * by the cluster's time. The command must finish `bulk`, which keeps the indexes of collections right.
  */
-export function txnWriter(client: Client, adjust?: AdjustChanges): Writer {
+export function txnWriter(client: Client, bulk: BulkWrites, adjust?: AdjustChanges): Writer {
   let expired = 0;
-  const internal = import("../../client/internal.js");
   const tsOf = (expires: number): bigint => (expires === 0 ? 0n : tsOfSeconds(expires));
   const write = async (pairs: readonly DataPair[]): Promise<void> => {
-    const { adoptWrite } = await internal;
     const leftOut = await client.transaction(async (txn) => {
       const isAlive = (expires: number): boolean => !hasExpired({ expiresTs: tsOf(expires) }, txn.startTs);
       let gone = 0;
+      const changes: KeyChange[] = [];
       for (const pair of (await adjust?.(txn, pairs)) ?? pairs) {
-        if (isAlive(pair.expires)) adoptWrite(txn, pair.key, pair.value, tsOf(pair.expires));
+        if (isAlive(pair.expires)) changes.push({ key: pair.key, value: pair.value, expiresTs: tsOf(pair.expires) });
         else {
           gone++;
-          if (deletesKey(pair, isAlive)) adoptWrite(txn, pair.key, undefined, 0n);
+          if (deletesKey(pair, isAlive)) changes.push(deletionOf(pair.key));
         }
       }
+      await bulk.write(collectionsOf(client), txn, changes);
       return gone;
     });
     expired += leftOut;
@@ -314,16 +316,15 @@ export type AdjustChanges = <C extends Pick<KeyChange, "key" | "value">>(
   changes: readonly C[],
 ) => Promise<readonly C[]>;
 
-/** As rawChangeWriter, with one transaction for each call. */
-export function txnChangeWriter(client: Client, adjust?: AdjustChanges): Writer<KeyChange> {
-  const internal = import("../../client/internal.js");
+/** As rawChangeWriter, with one transaction for each call. The command must finish `bulk`. */
+export function txnChangeWriter(client: Client, bulk: BulkWrites, adjust?: AdjustChanges): Writer<KeyChange> {
   const write = async (changes: readonly KeyChange[]): Promise<void> => {
-    const { adoptWrite } = await internal;
+    // The transactions of later calls may overtake this one, and must know its collections.
+    for (const change of changes) bulk.note(change);
     await client.transaction(async (txn) => {
-      for (const change of (await adjust?.(txn, changes)) ?? changes) {
-        const value = hasExpired(change, txn.startTs) ? undefined : change.value;
-        adoptWrite(txn, change.key, value, change.expiresTs);
-      }
+      const adjusted = (await adjust?.(txn, changes)) ?? changes;
+      const alive = adjusted.map((change) => (hasExpired(change, txn.startTs) ? deletionOf(change.key) : change));
+      await bulk.write(collectionsOf(client), txn, alive);
     });
   };
   return { most: TXN_WRITE, expired: 0, write: halving(write) };

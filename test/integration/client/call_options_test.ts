@@ -140,7 +140,7 @@ const TABLE = {
   },
 } satisfies Record<string, Rows>;
 
-/** Methods that take no options or are protected, and watch and backup, whose own tests check their options. */
+/** Methods that take no options or are protected, and those whose own tests check their options. */
 const WITHOUT_OPTIONS = [
   "constructor",
   "backupStatus",
@@ -151,6 +151,7 @@ const WITHOUT_OPTIONS = [
   "watch",
   "lock",
   "queue",
+  "collection",
   "backup",
   "ref",
   "unref",

@@ -22,9 +22,10 @@ const PAGE = "docs/guide/example.md";
 const KILLS = 20;
 
 function shop(dir: string, shared: boolean, code: string): UserProgram {
-  const head = `import { addToCart, book, checkOut, shutDown, signUp, writeReport }
+  const head = `import { addToCart, book, checkOut, openShop, shutDown, signUp, writeReport }
       from "./docs/example/shop.mjs";
     const db = (await open(args[0], JSON.parse(args[1]))).values;
+    const data = await openShop(db);
     const bookings = db.queue(["bookings"]);`;
   return new UserProgram(`${head}\n${code}`, dir, JSON.stringify({ shared, config: SMALL }));
 }
@@ -44,12 +45,12 @@ test("sign-ups of four processes all get an answer, and each address one user", 
   const dir = tmpDirInMemory();
   await using db = await open(dir, { ...PATIENT, config: SMALL, shared: true });
   const code = `const ids = await Promise.all(Array.from({ length: 200 },
-      (_, i) => signUp(db, "Ada", i + "@example.com")));
+      (_, i) => signUp(data, "Ada", i + "@example.com")));
     console.log(ids.filter((id) => id !== undefined).length);
     await db.close();`;
   const counts = await Promise.all(upTo(4).map(() => shop(dir, true, code).output()));
   assert.equal(
-    [counts.reduce((sum, count) => sum + Number(count), 0), await db.count({ prefix: ["user"] })],
+    [counts.reduce((sum, count) => sum + Number(count), 0), await db.count({ prefix: ["user", "#record"] })],
     [200, 200],
   );
 });
@@ -57,7 +58,7 @@ test("sign-ups of four processes all get an answer, and each address one user", 
 test(`after each of ${KILLS} kills it goes on without waiting for a lease, and books each order once`, async () => {
   const dir = tmpDirInMemory();
   // Each start is killed with the lock and a job in its hands, whose leases would outlast the test.
-  const code = `await writeReport(db);
+  const code = `await writeReport(data);
     await db.lock(["reporter"], { ttlSeconds: 86_400 });
     const order = (await bookings.counts()).active;
     await addToCart(db, 1, [{ name: "tea", cents: 1n }]);

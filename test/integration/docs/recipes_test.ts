@@ -33,26 +33,6 @@ function start(file: string, code: string): UserProgram {
 }
 
 const CHECKS: Readonly<Record<string, string>> = {
-  "users.mjs": `
-    const save = (id, name, email) => recipe.saveUser(db, { id, name, email });
-    const names = async (typed) => (await recipe.searchUsers(db, typed)).map(({ name }) => name);
-    await Promise.all([save(1, "Adam", "a"), save(2, "Ada", "b"), save(3, "Bob", "c")]);
-    const racers = await Promise.allSettled([save(4, "X", "x"), save(5, "X", "x")]);
-    deepEqual(racers.map(({ reason }) => reason?.name).sort(), ["KeyExistsError", undefined]);
-    deepEqual(await names("AD"), ["Ada", "Adam"]);
-    await save(1, "Bea", "a");
-    await rejects(save(2, "Zoe", "c"), { name: "KeyExistsError" });
-    await save(3, "Bob", "new");
-    await save(6, "Cy", "c");
-    deepEqual(await names(""), ["Ada", "Bea", "Bob", "Cy", "X"]);`,
-  "pages.mjs": `
-    for (const id of [1, 2, 9, 10]) await db.json.put(["user", id], id);
-    await db.json.put(["secret"], "no");
-    const first = await recipe.listUsers(db, undefined, 2);
-    await db.delete(["user", 2]);
-    deepEqual([first.users, await recipe.listUsers(db, first.next, 2)], [[1, 2], { users: [9, 10], next: undefined }]);
-    deepEqual((await recipe.listUsers(db, btoa('["a"]'))).users, [1, 9, 10]);
-    await rejects(recipe.listUsers(db, btoa("{}")));`,
   "files.mjs": `
     const chunks = Array.from({ length: 120 }, (_, i) => Buffer.alloc(65536, i));
     const whole = async (parts) => Buffer.from(await new Response(ReadableStream.from(parts)).arrayBuffer());
@@ -103,13 +83,6 @@ const CHECKS: Readonly<Record<string, string>> = {
     await follow(() => copy.has(59));
     deepEqual([copy.has(1), copy.size], [false, 52]);
     server.close().closeAllConnections();`,
-  "migrate.mjs": `
-    const steps = [(txn) => txn.increment("n", 1), (txn) => txn.increment("n", 10)];
-    await Promise.all([1, 2, 3].map(() => recipe.migrate(db, steps)));
-    const failing = async (txn) => { await txn.increment("n", 100); throw new Error("cut"); };
-    await rejects(recipe.migrate(db, [...steps, failing]), /cut/);
-    deepEqual(await db.json.batchGet(["n", ["schema"]]), [11, 2]);
-    await rejects(recipe.migrate(db, []), /version 2/);`,
   "workers.mjs": `
     const runs = [];
     let onRun;

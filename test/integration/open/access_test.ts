@@ -2,6 +2,8 @@
  * Access rules cover the keys that programs write: text, bytes, arrays and the names of locks, in each key mode.
  * @full
  */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect, open } from "../../../src/open/index.js";
@@ -11,13 +13,16 @@ import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
 import { KEY_MODES } from "../../support/key_modes.js";
 import { startRutile } from "../../support/process/rutile_process.js";
+import { tmpDir } from "../../support/tmp.js";
 
 const authority = new TestAuthority();
 const [server, tls] = [authority.issue("server"), authority.issue("app")];
+const rows = join(tmpDir("access"), "rows.jsonl");
+writeFileSync(rows, '{"id":2}');
 
 for (const [mode, keys] of Object.entries(KEY_MODES)) {
   const keyspace = mode === "V2" ? ", keyspace-id = 0" : "";
-  const prefixes = [`'["user"]'`, `"app/"${keyspace}`, `"0xfe"${keyspace}`];
+  const prefixes = [`'["user"]'`, `'["order"]'`, `"app/"${keyspace}`, `"0xfe"${keyspace}`];
   const config = [
     ...Object.entries(keys).map((entry) => entry.join(" = ")),
     ...(["ca", "cert", "key"] as const).map((name) => `security.${name}-path = "${server[name]}"`),
@@ -36,6 +41,10 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
         for (const key of [["users"], ["user\0"], "user", "apq", Uint8Array.of(0xff)])
           assert.match(await rejection(db.get(key)), "permission denied");
         if (mode !== "V1TTL") {
+          await (await db.json.collection("order", { key: "id" })).put({ id: 1 });
+          const orders = await db.json.collection("order", { key: "id", indexes: { n: { on: "n", unique: true } } });
+          await orders.migrate("n", (old) => ({ ...old, n: 2 }));
+          assert.equal([await orders.index("n").get(2), await orders.dropIndex("n")], [{ id: 1, n: 2 }, true]);
           for (const name of [["user"], ["user", "leader"], "app/leader"]) {
             const held = await db.lock(name);
             const waiting = db.lock(name);
@@ -56,6 +65,14 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
       const kind = mode === "V1TTL" ? "--no-txn" : "--txn";
       assert.is((await runCtl(...flags, "get", kind, '["user",1]')).out, "1");
       if (mode !== "V1") return;
+      // The first --key is that of TLS.
+      for (const more of [
+        ["--key", '["user",{id}]', "--row-as-json", "--txn"],
+        ["--collection", "order"],
+      ]) {
+        const { code, error } = await runCtl(...flags, "import", rows, ...more);
+        assert.is(code, 0, error);
+      }
       for (const command of [["watch"], ["get", "a"], ["stores"]]) {
         // On a machine that stalls, the command may give up before it has found the reason.
         await eventually(`the advice of ${command}`, async () => {

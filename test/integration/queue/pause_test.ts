@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
+import { BulkWrites } from "../../../src/client/internal.js";
 import { encodeJob, idOf, QueueLayout } from "../../../src/client/queue/layout.js";
 import { isSurelyOfQueue } from "../../../src/client/records/recognize.js";
 import { composeTs, encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
@@ -40,7 +41,13 @@ async function withStore(work: (db: Client, dir: string) => Promise<void>): Prom
 }
 
 function planOf(db: Client, more: Partial<PausePlan> = {}): PausePlan {
-  return { command: "test", advice: "advice", writer: txnChangeWriter(db), timestamp: () => db.timestamp(), ...more };
+  return {
+    command: "test",
+    advice: "advice",
+    writer: txnChangeWriter(db, new BulkWrites()),
+    timestamp: () => db.timestamp(),
+    ...more,
+  };
 }
 
 function jobOf(queue: string): KeyChange {
@@ -238,7 +245,7 @@ test("an imported job gets its key if that is freed after the import has passed 
     for (const key of ["before", "between"]) await queue.add(`old ${key}`, { key });
     const [pointers, jobs] = [await mailPairs(db, "job-key"), await mailPairs(db, "waiting")];
     await queue.clear();
-    const writer = liveTxnWriter(db, () => {});
+    const writer = liveTxnWriter(db, new BulkWrites(), () => {});
     await queue.add("new", { key: "before" });
     await writer.write(pointers);
     await queue.add("new", { key: "between" });
@@ -250,7 +257,7 @@ test("an imported job gets its key if that is freed after the import has passed 
 
 test("an import takes a key whose job does not exist, but not that of a running job", () =>
   withStore(async (db) => {
-    const [queue, writer] = [db.json.queue<string>("mail"), liveTxnWriter(db, () => {})];
+    const [queue, writer] = [db.json.queue<string>("mail"), liveTxnWriter(db, new BulkWrites(), () => {})];
     await queue.add("never written", { key: "stale" });
     const leftOver = await mailPairs(db, "job-key");
     await queue.clear();

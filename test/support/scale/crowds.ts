@@ -121,6 +121,14 @@ export const ON_TRANSACTIONS: Readonly<Record<string, Crowd>> = {
     await queue.get({ key });
     await queue.cancel({ key });
   }),
+  "collection: put, get by an index": async (db, count, at) => {
+    const records = await db.json.collection(at, { key: "id", indexes: { n: { on: "n", unique: true } } });
+    await all(count, (id) => records.put({ id, n: id }).then(() => records.index("n").get(id)));
+  },
+  "collection: put of one record": async (db, count, at) => {
+    const records = await db.json.collection(at, { key: "id" });
+    await all(count, () => records.put({ id: 1 }));
+  },
   lock: apart(async (db, name) => (await db.lock(name)).release()),
   "lock of one name": onOneKey(async (db, name) => (await db.lock(name)).release()),
 };

@@ -8,6 +8,7 @@ const RANGE_COMMANDS = ["scan", "watch", "queue list", "export", "restore", "und
 const LISTS = [
   ...["start --join", "up --labels", "up --etcd-endpoints", "pd --join", "pd --etcd-endpoints"],
   ...["store --pd-endpoints", "cert --client", "ctl --pd-endpoints", "ctl pd recover --lost"],
+  "ctl collection scan --equal",
   ...RANGE_COMMANDS.map((command) => `ctl ${command} --prefix`),
 ];
 

@@ -19,7 +19,7 @@ import {
 import type { Session } from "../snapshot/backup.js";
 import { isPdsOwn } from "../snapshot/etcd.js";
 import type { BackupFile, Manifest } from "../snapshot/manifest.js";
-import { type Access, accessTo, partsOf, readingPart, writingPart } from "../snapshot/parts.js";
+import { type Access, accessTo, finishCollections, partsOf, readingPart, writingPart } from "../snapshot/parts.js";
 import { checkKeyspaces, keyspacesOf, restoreKeyspaces, restorePdState } from "../snapshot/pd_state.js";
 import { saveOrigin } from "./origin.js";
 import type { RestorePoint } from "./point.js";
@@ -90,7 +90,9 @@ export async function restore(point: RestorePoint, session: Session, options: Re
   const { lapse, result: changes } = await withQueuesLast(access, point, selection, async (filter) => {
     for (const file of manifest.files.filter((it) => selectsPart(point, selection, it)))
       files.push(await restoreFile(access, point, file, session, options, filter));
-    return replay(access, point, selection, progress, filter);
+    const replayed = await replay(access, point, selection, progress, filter);
+    await finishCollections(access);
+    return replayed;
   });
   if (beginsHistory) await noteRestore(pd);
   if (selection !== undefined) return { files, changes, lapse };

@@ -1,7 +1,7 @@
 /**
  * `rutile ctl undo`: reverts ranges to a point in time. It compares that state with the present one, and writes the
  * differences by ordinary calls. So it can be repeated, and a second run writes only what is left. Locks stay as they
- * are, and jobs have rules of their own (undo_jobs.ts).
+ * are, jobs have rules of their own (undo_jobs.ts), and the indexes of collections follow their records.
  */
 
 import { createHash } from "node:crypto";
@@ -9,6 +9,7 @@ import { EMPTY_BYTES, equalBytes, MIB, rethrowAssertion, ToolError, toHex } from
 import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError, type Snapshot } from "../../../client/index.js";
 import {
+  type BulkWrites,
   type CarriedJob,
   type ClientConfig,
   connectTool,
@@ -34,7 +35,15 @@ import {
 } from "../../import_export/index.js";
 import type { Session } from "../snapshot/backup.js";
 import type { Part } from "../snapshot/manifest.js";
-import { type Access, accessTo, changingPart, configOf, readingPart } from "../snapshot/parts.js";
+import {
+  type Access,
+  accessTo,
+  bulkOf,
+  changingPart,
+  configOf,
+  finishCollections,
+  readingPart,
+} from "../snapshot/parts.js";
 import { joined, namedChange, namedPair, pastPairs } from "./past.js";
 import type { RestorePoint } from "./point.js";
 import { checkMode } from "./restore.js";
@@ -91,6 +100,7 @@ interface Sides {
   readonly present: PairSource;
   /** Reads the current state again, at a newer timestamp. */
   readonly readAnew: () => Promise<PairSource>;
+  readonly collections: { readonly bulk: BulkWrites; finish(): Promise<void> };
 }
 
 export function pairSourceOf(snapshot: Snapshot): PairSource {
@@ -128,7 +138,7 @@ function isSame(a: KeyChange, b: KeyChange): boolean {
  */
 async function compare(
   { isTxn, keys }: UndoOrder,
-  { past, present }: Sides,
+  { collections, past, present }: Sides,
   nowTs: bigint,
   onChange: (change: KeyChange) => Promise<void>,
   onPastJob?: (job: CarriedJob) => void,
@@ -150,7 +160,7 @@ async function compare(
     if ((was ?? is) !== undefined) continue;
     const wanted = then !== undefined && (then.expiresTs === 0n || then.expiresTs > nowTs) ? then : undefined;
     const key = (wanted ?? now)?.key;
-    if (key === undefined) continue;
+    if (key === undefined || (isTxn && collections.bulk.isDerived(key, wanted?.value, now?.value))) continue;
     if (wanted && now && isSame(wanted, now)) {
       if (isTxn && queueOfSchedule(wanted) !== undefined) await onChange(wanted);
       continue;
@@ -189,6 +199,7 @@ async function writeDifferences(
   };
   const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, onChange, (job) => pauses.add(job));
   await queue.end();
+  await sides.collections.finish();
   for (const schedule of schedules) pauses.add(schedule);
   await pauses.begin();
   await putQueuesBack(schedules, jobSpan && sides.past(jobSpan), writer);
@@ -300,6 +311,7 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
         past: point === undefined ? await open(at) : (keys) => pastPairs(point, part, keys),
         present: await open(nowTs),
         readAnew: open,
+        collections: { bulk: bulkOf(access, part), finish: () => finishCollections(access) },
       }),
     );
   } catch (error) {

@@ -3,7 +3,7 @@
 import { EMPTY_BYTES, nextKey, ToolError, utf8 } from "../../../base/index.js";
 import type { ApiVersionName, Client, KeyRange } from "../../../client/index.js";
 import type { ClientConfig } from "../../../client/internal.js";
-import { FOR_BACKUPS, hasRecords } from "../../../client/internal.js";
+import { BulkWrites, collectionsOf, FOR_BACKUPS, hasRecords } from "../../../client/internal.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {
   type AdjustChanges,
@@ -24,7 +24,7 @@ import {
   withTtlReader,
 } from "../../import_export/index.js";
 import { openEtcd } from "./etcd.js";
-import type { Part } from "./manifest.js";
+import { type Part, partName } from "./manifest.js";
 import type { LeaveOut } from "./notes.js";
 import { type Keyspace, keepsKeys, keyspacesOf } from "./pd_state.js";
 
@@ -45,6 +45,8 @@ export interface Access {
   readonly mode: ApiVersionName;
   /** API V1 keeps raw pairs or transactional ones, rarely both. */
   readonly hasTransactions: boolean;
+  /** By the name of a part: what the command has written to its collections. See finishCollections(). */
+  readonly written: Map<string, { readonly part: Part; readonly bulk: BulkWrites }>;
 }
 
 /** Finds out what the cluster holds. */
@@ -52,7 +54,7 @@ export async function accessTo(pd: PdClient, given: ClientConfig): Promise<Acces
   const config = { ...given, [FOR_BACKUPS]: true };
   const mode = await storeMode(config);
   const hasTransactions = mode === "V2" || (mode === "V1" && (await hasRecords(config)));
-  return { pd, config, mode, hasTransactions };
+  return { pd, config, mode, hasTransactions, written: new Map() };
 }
 
 /** Returns the parts of a cluster. They stay the same when a keyspace is disabled or enabled. */
@@ -141,11 +143,25 @@ function tidbReader<B extends Batch>(reader: Reader<B>): Reader<B> {
   return { timestamp: reader.timestamp, read, ...(reader.inBlocks && { inBlocks: tidbReader(reader.inBlocks) }) };
 }
 
+/** Returns the state that all writers of a transactional part share. */
+export function bulkOf({ written }: Access, part: Part): BulkWrites {
+  const found = written.get(partName(part)) ?? { part, bulk: new BulkWrites() };
+  written.set(partName(part), found);
+  return found.bulk;
+}
+
+/** Completes the collections that the writers of parts have written, and builds their indexes. */
+export async function finishCollections(access: Access): Promise<void> {
+  for (const { bulk, part } of access.written.values()) {
+    if (!bulk.isIdle) await withClient(configOf(access, part), (client) => bulk.finish(collectionsOf(client)));
+  }
+}
+
 /** Runs `work` with a writer of a part. */
 export async function writingPart<T>(access: Access, part: Part, work: (writer: Writer) => Promise<T>): Promise<T> {
   const config = await configForWrites(access, part);
   if (part.kind === "raw") return withClient(config, (client) => work(rawWriter(client)));
-  if (part.kind !== "etcd") return withClient(config, (client) => work(txnWriter(client)));
+  if (part.kind !== "etcd") return withClient(config, (client) => work(txnWriter(client, bulkOf(access, part))));
   const etcd = await openEtcd(access.pd);
   return work(etcd).finally(() => etcd.close());
 }
@@ -159,5 +175,5 @@ export async function changingPart<T>(
 ): Promise<T> {
   const config = await configForWrites(access, part);
   if (part.kind === "raw") return withClient(config, (client) => work(rawChangeWriter(client)));
-  return withClient(config, (client) => work(txnChangeWriter(client, adjust)));
+  return withClient(config, (client) => work(txnChangeWriter(client, bulkOf(access, part), adjust)));
 }

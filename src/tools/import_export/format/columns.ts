@@ -2,14 +2,13 @@
 import { FIELDS, type Field } from "./fields.js";
 import type { Notes } from "./notes.js";
 import { DataError, quoted } from "./pair.js";
+import { type RowChoice, templateColumns } from "./row.js";
 
 /** What the flags of an import say about columns. */
-export interface ColumnChoice {
+export interface ColumnChoice extends RowChoice {
   readonly keyColumn?: string | undefined;
   readonly valueColumn?: string | undefined;
   readonly ttlColumn?: string | undefined;
-  /** Whether the value is the whole row, as a JSON object. */
-  readonly rowAsJson?: boolean | undefined;
   /** The names of the columns of a table that has no header. */
   readonly columns?: readonly string[] | undefined;
   /** Whether the cells of a table may be quoted. Undefined: they may, but see `checkQuotes` in csv.ts. */
@@ -39,14 +38,27 @@ export function plainName(name: string): string {
 }
 
 export function choosesColumns(choice: ColumnChoice): boolean {
-  const { columns, keyColumn, rowAsJson, ttlColumn, valueColumn } = choice;
-  return rowAsJson === true || (columns ?? keyColumn ?? valueColumn ?? ttlColumn) !== undefined;
+  const { columns, keyColumn, keyTemplate, rowAsJson, ttlColumn, valueColumn } = choice;
+  return rowAsJson === true || (columns ?? keyColumn ?? keyTemplate ?? valueColumn ?? ttlColumn) !== undefined;
+}
+
+/** Returns the columns from which a key is built; none if one column holds the whole key. */
+function keyColumns({ keyTemplate, records }: ColumnChoice): readonly string[] {
+  return records?.key ?? (keyTemplate === undefined ? [] : templateColumns(keyTemplate));
+}
+
+/** Returns the first of those columns that is not among `names`. A nested field of a record may lie within a member. */
+function lackedByKey(names: readonly string[], choice: ColumnChoice): string | undefined {
+  const holds = (name: string, column: string): boolean =>
+    name === column || (choice.records !== undefined && column.startsWith(`${name}.`));
+  return keyColumns(choice).find((column) => !names.some((name) => holds(name, column)));
 }
 
 /** Returns the fields that flags have taken over, so that columns of these names are not read. */
-function overruled({ keyColumn, rowAsJson, ttl, ttlColumn, valueColumn }: ColumnChoice): Field[] {
-  const fields: Field[] = [];
-  if (keyColumn !== undefined) fields.push("key", "key64");
+function overruled(choice: ColumnChoice): Field[] {
+  const { keyColumn, keyTemplate, records, rowAsJson, ttl, ttlColumn, valueColumn } = choice;
+  const fields: Field[] = records === undefined ? [] : ["key_kind"];
+  if ((keyColumn ?? keyTemplate ?? records) !== undefined) fields.push("key", "key64");
   if (valueColumn !== undefined || rowAsJson === true) fields.push("value", "value64");
   if (ttlColumn !== undefined || rowAsJson === true || ttl === false) fields.push("ttl", "expires");
   return fields;
@@ -77,10 +89,15 @@ export function layoutOf(names: readonly string[], choice: ColumnChoice): Layout
   return layout;
 }
 
-/** Returns the fields of a pair that no column gives. */
-export function missingIn(layout: Layout, { rowAsJson }: ColumnChoice): ("key" | "value")[] {
-  const needed = rowAsJson === true ? (["key"] as const) : (["key", "value"] as const);
-  return needed.filter((field) => !layout.has(field) && !layout.has(`${field}64`));
+/** Returns the fields of a pair that no column gives. Throws what layoutOf() throws. */
+export function missingIn(names: readonly string[], choice: ColumnChoice): ("key" | "value")[] {
+  const layout = layoutOf(names, choice);
+  const needed = choice.rowAsJson === true ? (["key"] as const) : (["key", "value"] as const);
+  return needed.filter((field) =>
+    field === "key" && keyColumns(choice).length > 0
+      ? lackedByKey(names, choice) !== undefined
+      : !layout.has(field) && !layout.has(`${field}64`),
+  );
 }
 
 function listed(names: readonly string[]): string {
@@ -100,9 +117,19 @@ export function missingText(
 ): string {
   const chosen = choice[`${field}Column`];
   const found = names.length === 0 ? "there are none" : `the ${part}s are ${listed(names)}`;
+  const lacked = field === "key" ? lackedByKey(names, choice) : undefined;
+  if (lacked !== undefined) return `no ${part} ${quoted(lacked)}, which the key needs; ${found}`;
   const whole = field === "value" ? ", or pass --row-as-json" : "";
   const name = chosen === undefined ? field : quoted(chosen);
   return `no ${part} ${name}; ${found}. Choose one with --${field}-column${whole}`;
+}
+
+/** Throws DataError if a flag gives a type to a column that a table lacks. */
+export function checkTyped(names: readonly string[], { booleans = [], numbers = [] }: ColumnChoice): void {
+  const lacked = [...numbers, ...booleans].find((name) => !names.includes(name));
+  if (lacked === undefined) return;
+  const flag = numbers.includes(lacked) ? "--numbers" : "--booleans";
+  throw new DataError(`no column ${quoted(lacked)}, which ${flag} names; the columns are ${listed(names)}`);
 }
 
 /** Names the columns that are not read, each once in a file. */
@@ -114,7 +141,7 @@ export function noteUnread(
   notes: Notes,
 ): void {
   if (choice.rowAsJson === true) return;
-  const read = new Set(layout.values());
+  const read = new Set([...layout.values(), ...keyColumns(choice).map((column) => names.indexOf(column))]);
   const isWaived = (name: string): boolean => choice.ttl === false && ["ttl", "expires"].includes(plainName(name));
   const unread = names.filter((name, i) => !read.has(i) && !isWaived(name) && notes.isNew(`unread ${quoted(name)}`));
   if (unread.length === 0) return;

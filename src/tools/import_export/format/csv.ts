@@ -6,6 +6,7 @@
 import { EMPTY_BYTES, utf8 } from "../../../base/index.js";
 import { CellReader, inQuotes, NO_QUOTES_FIX, type Row } from "./cells.js";
 import {
+  checkTyped,
   choosesColumns,
   type Layout,
   layoutOf,
@@ -19,6 +20,7 @@ import { findTable } from "./csv_header.js";
 import { checkFitsText, FIELDS, type Field, type Fields, keyFields, kindName, pairOf, textOrBase64 } from "./fields.js";
 import { Notes } from "./notes.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
+import { recordRow, rowFields, typedRow } from "./row.js";
 import { openText } from "./text.js";
 
 const COLUMNS = ["key", "value", "key64", "value64", "expires", "key_kind"] as const satisfies Field[];
@@ -126,12 +128,13 @@ class Rows {
     const names = namesOf(cells);
     const layout = layoutOf(names, options);
     const lacksTtl = options.ttlColumn !== undefined && !layout.has("ttl");
-    const missing = missingIn(layout, options)[0] ?? (lacksTtl ? "ttl" : undefined);
+    const missing = missingIn(names, options)[0] ?? (lacksTtl ? "ttl" : undefined);
     if (missing !== undefined) throw new DataError(missingText(missing, "column", names, options));
     if (options.rowAsJson === true) {
       const twice = names.toSorted().find((name, i, sorted) => name === sorted[i + 1]);
       if (twice !== undefined) throw new DataError(`the column ${quoted(twice)} appears twice`);
     }
+    checkTyped(names, options);
     noteUnread(names, layout, "column", options, this.notes);
     const kind = !choosesColumns(options) && names.join() === OLD_RAW_HEADER ? kindName(false) : undefined;
     return { names, layout, plain: names.map(plainName), kind };
@@ -148,7 +151,7 @@ class Rows {
     const names = namesOf(cells);
     if (names.length === plain.length && names.every((it, i) => it === plain[i])) return true;
     const isOurs = cells.every(isField) && new Set(cells).size === cells.length;
-    return isOurs && missingIn(layoutOf(cells, this.options), this.options).length === 0;
+    return isOurs && missingIn(cells, this.options).length === 0;
   }
 
   private fields({ kind, layout, names }: Header, { cells, source }: Row): Fields {
@@ -168,16 +171,14 @@ class Rows {
       const cell = cells[index];
       if (cell !== undefined && cell !== "") fields[field] = textOf(cell);
     }
-    if (this.options.rowAsJson === true) fields.value = rowJson(names, cells);
+    const { keyTemplate, records, rowAsJson } = this.options;
+    if (rowAsJson === true || keyTemplate !== undefined) {
+      const row = typedRow(names, cells.map(textOf), this.options);
+      Object.assign(fields, rowFields(records === undefined ? row : recordRow(row), this.options));
+    }
     if (layout.has("value") && fields.value64 === undefined) fields.value ??= "";
     return fields;
   }
-}
-
-/** Every cell stays text: 007 and 4,50 cannot be told from numbers. */
-function rowJson(names: readonly string[], cells: readonly string[]): string {
-  const members = names.map((name, i) => `${JSON.stringify(name)}:${JSON.stringify(textOf(cells[i] ?? ""))}`);
-  return `{${members.join(",")}}`;
 }
 
 /** `nowSeconds`: from when `ttl` counts. */

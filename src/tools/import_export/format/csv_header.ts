@@ -2,7 +2,7 @@
 import type { Parser } from "csv-parse";
 import { KIB } from "../../../base/index.js";
 import { CellReader, type Dialect } from "./cells.js";
-import { type ColumnChoice, layoutOf, missingIn, missingText } from "./columns.js";
+import { type ColumnChoice, missingIn, missingText } from "./columns.js";
 import { atPlace, DataError } from "./pair.js";
 import { HEAD_BYTES, LINE_END, type TextFile } from "./text.js";
 
@@ -68,8 +68,7 @@ function dialectOf({ text }: TextLine, separator: string, { quotes }: ColumnChoi
 /** Returns how near a line is to a header: by the fields that it names, then by its cells. */
 function rankOf({ line, names }: Candidate, choice: ColumnChoice): [lacks: number, cells: number] {
   if (choice.columns !== undefined) return [0, -Math.abs(names.length - choice.columns.length)];
-  const layout = atPlace({ line }, () => layoutOf(names, choice));
-  return [missingIn(layout, choice).length, names.length];
+  return [atPlace({ line }, () => missingIn(names, choice)).length, names.length];
 }
 
 /** Throws DataError, which lists the columns of the line that looks most like a header. */
@@ -100,7 +99,7 @@ export async function findTable(Csv: typeof Parser, file: TextFile, choice: Colu
   if (failure !== undefined && (best === undefined || best.cells < 2)) throw failure;
   if (best === undefined) throw new DataError("the file is empty; it should begin with key,value");
   const { line, names } = best.candidate;
-  const [field = "key"] = missingIn(layoutOf(names, choice), choice);
+  const [field = "key"] = missingIn(names, choice);
   const fix = "a file without a header needs --columns, such as key,value";
   throw new DataError(`${missingText(field, "column", names, choice)}; ${fix}`, { line });
 }

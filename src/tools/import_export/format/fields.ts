@@ -11,6 +11,8 @@ export type Field = (typeof FIELDS)[number];
 export type Fields = { [F in Field]?: string | undefined } & {
   /** Whether `key` is the text of an array. */
   isArray?: boolean | undefined;
+  /** The bytes of a collection's record, in place of the key and the value. */
+  stored?: Pick<DataPair, "key" | "value">;
 };
 
 /** PERSISTED: returns what `key_kind` says of a pair. */
@@ -115,9 +117,9 @@ const LIKE_MILLISECONDS = { from: 1e12, to: 1e13 };
  * place.
  */
 export function pairOf(fields: Fields, place: Place, nowSeconds: number, notes: Notes): DataPair {
-  const key = keyOf(fields);
+  const key = fields.stored?.key ?? keyOf(fields);
   if (key === undefined || key.length === 0) throw new DataError("there is no key");
-  const value = bytesOf(fields, "value");
+  const value = fields.stored?.value ?? bytesOf(fields, "value");
   if (value === undefined) throw new DataError("there is no value; write an empty value as an empty string");
   const ttl = secondsOf(fields.ttl, "ttl");
   const time = secondsOf(fields.expires, "expires");

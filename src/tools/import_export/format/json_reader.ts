@@ -31,12 +31,13 @@ export interface JsonObject extends Place {
   readonly isEtcdPair: boolean;
 }
 
+export function memberJson({ kind, text }: Member): string {
+  return kind === "string" ? JSON.stringify(text) : text;
+}
+
 /** Returns the object as JSON without white space. */
-export function jsonOf({ members, names }: JsonObject): string {
-  const texts = members.map(({ kind, text }, i) => {
-    return `${JSON.stringify(names[i])}:${kind === "string" ? JSON.stringify(text) : text}`;
-  });
-  return `{${texts.join(",")}}`;
+export function jsonOf({ members, names }: Pick<JsonObject, "members" | "names">): string {
+  return `{${members.map((member, i) => `${JSON.stringify(names[i])}:${memberJson(member)}`).join(",")}}`;
 }
 
 /** Returns whether an object begins like the output of etcdctl. */

@@ -14,10 +14,11 @@ import {
 } from "./columns.js";
 import { checkFitsText, type Fields, keyFields, kindName, pairOf, textOrBase64 } from "./fields.js";
 import { jsonArrayOf, nestedKeyFields } from "./json_key.js";
-import { hasEtcdHeader, type JsonObject, JsonReader, jsonOf, type Member } from "./json_reader.js";
+import { hasEtcdHeader, type JsonObject, JsonReader, type Member } from "./json_reader.js";
 import { Notes } from "./notes.js";
 import { oldExportMarker } from "./old_export.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
+import { rowFields } from "./row.js";
 import { openText } from "./text.js";
 
 const isAnyText = (): boolean => true;
@@ -101,7 +102,7 @@ class Objects {
       else if (field === "key") Object.assign(fields, nestedKeyFields(text));
       else throw new DataError(`${field} is an object or an array; only a key or a value may be one`);
     }
-    if (options.rowAsJson === true) fields.value = jsonOf(object);
+    Object.assign(fields, rowFields(object, options));
     // null beside value64 is a member that is not used; alone it is a value like any other.
     if (layout.has("value") && fields.value64 === undefined) fields.value ??= "null";
     return fields;
@@ -113,7 +114,7 @@ class Objects {
       return this.layout;
     }
     const layout = layoutOf(names, options);
-    const [missing] = missingIn(layout, options);
+    const [missing] = missingIn(names, options);
     if (missing !== undefined) throw new DataError(missingText(missing, "member", names, options));
     noteUnread(names, layout, "member", options, this.notes);
     this.hasSeenTtl ||= layout.has("ttl");
@@ -128,7 +129,8 @@ export function jsonlDecoder(nowSeconds: number, options: ReadOptions = {}): Dec
   return async function* decode(source) {
     const file = await openText(source);
     try {
-      if (options.columns !== undefined) throw new DataError("--columns is for tables, not JSON");
+      const flag = (["columns", "numbers", "booleans"] as const).find((name) => options[name] !== undefined);
+      if (flag !== undefined) throw new DataError(`--${flag} is for tables, not JSON`);
       const reader = await JsonReader.open();
       const objects = new Objects(nowSeconds, options);
       const marked = oldExportMarker(file.head);

@@ -9,6 +9,7 @@ const SECTIONS: readonly (readonly [title: string, pattern: RegExp])[] = [
   ["Opening a database", /^/],
   ["Keys and values", /^src\/(format\/|client\/(types|coding|pairs))|ScanArguments$/],
   ["Transactions", /\/txn\b/],
+  ["Collections", /\/collection\//],
   ["Watches", /\/watch\//],
   ["Queues", /\/queue\//],
   ["Locks", /\/locks?\b/],
@@ -20,7 +21,7 @@ const SECTIONS: readonly (readonly [title: string, pattern: RegExp])[] = [
 
 /** These lead their sections; the rest follow by the alphabet. */
 const LEADING = `open Client OpenTarget OpenOptions connect ConnectTarget ConnectOptions Transaction Snapshot Watch
-  Queue Lock ClientError Cluster`.split(/\s+/);
+  Collection Queue Lock ClientError Cluster`.split(/\s+/);
 const COLUMNS_MAX = 120;
 
 const linkTo = (heading: string): string => `[${heading}](#${heading.toLowerCase().replaceAll(" ", "-")})`;

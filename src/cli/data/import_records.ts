@@ -1,0 +1,117 @@
+/** `rutile ctl import --collection`: turns rows into the pairs of a collection's records. */
+import { InvalidArgumentError } from "commander";
+import { isJsonObject, ToolError, utf8 } from "../../base/index.js";
+import { ClientError } from "../../client/index.js";
+import {
+  type ClientConfig,
+  CODINGS,
+  CollectionLayout,
+  type CollectionView,
+  collectionsOf,
+  findDefinition,
+  keyModeOf,
+  openCollection,
+  type RecordShape,
+  shapeProblem,
+} from "../../client/internal.js";
+import { type ColumnChoice, DataError, quoted, withClient } from "../../tools/import_export/index.js";
+
+export interface RecordFlags {
+  readonly collection?: string;
+  readonly keyColumn?: string | undefined;
+  readonly view?: CollectionView;
+  readonly dates?: readonly string[];
+}
+
+/** A date, or a time with its zone. Without a zone, the result would depend on the machine. */
+const ISO_DATE = /^(\d{4}-\d\d-(\d\d))([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:\d\d)?))?$/;
+
+/** Replaces the string at a path with its Date. */
+function reviveDate(record: unknown, path: string): void {
+  const names = path.split(".");
+  const last = names.pop() as string;
+  const own = (holder: unknown, name: string): unknown =>
+    isJsonObject(holder) && Object.hasOwn(holder, name) ? holder[name] : undefined;
+  const holder = names.reduce(own, record);
+  const text = own(holder, last);
+  if (text === undefined || text === null) return;
+  const [, date = "", day] = ISO_DATE.exec(`${text}`) ?? [];
+  const time = new Date(`${text}`);
+  // Date takes February 30 for a day in March.
+  if (new Date(date).getUTCDate() !== Number(day) || Number.isNaN(time.getTime())) {
+    throw new DataError(
+      `${quoted(`${text}`)} in ${quoted(path)} is not a date such as 2026-03-01 or 2026-03-01T14:05:00Z`,
+    );
+  }
+  Object.assign(holder as object, { [last]: time });
+}
+
+export class RecordImport {
+  private creation: Promise<unknown> | undefined;
+  private readonly layout: CollectionLayout;
+
+  private constructor(
+    name: string,
+    shape: RecordShape,
+    private readonly stored: Awaited<ReturnType<typeof findDefinition>>,
+    private readonly dates: readonly string[],
+  ) {
+    // The keys of an import have no keyspace.
+    this.layout = new CollectionLayout(name, shape, keyModeOf("V1", "txn", 0));
+  }
+
+  /** Reads the collection's definition. The flags must agree with it, or else give that of a new collection. */
+  static async open(config: ClientConfig, name: string, flags: RecordFlags): Promise<RecordImport> {
+    const stored = await withClient(config, (client) => findDefinition(collectionsOf(client), name));
+    const key = flags.keyColumn?.split(",") ?? stored?.key;
+    if (key === undefined) {
+      throw new ToolError(
+        `there is no collection ${quoted(name)}; to create it, name the field of its key with --key-column`,
+      );
+    }
+    const shape = { key, view: flags.view ?? stored?.view ?? "json" };
+    const problem = stored && shapeProblem(stored, shape);
+    if (problem) throw new ToolError(`collection ${quoted(name)}: ${problem}; omit --key-column and --view`);
+    if (flags.dates !== undefined && shape.view === "json") {
+      throw new InvalidArgumentError("--dates needs a collection of the values view; JSON keeps dates as strings");
+    }
+    return new RecordImport(name, shape, stored, flags.dates ?? []);
+  }
+
+  get choice(): ColumnChoice {
+    const records = { key: this.layout.shape.key, pairOf: (json: string) => this.pairOf(json) };
+    return { records, rowAsJson: true, keyColumn: undefined };
+  }
+
+  /** Creates the collection if it is new. Call it before the first write, so that a bad file creates nothing. */
+  async create(config: ClientConfig): Promise<void> {
+    const { name, shape } = this.layout;
+    if (this.stored !== undefined) return;
+    this.creation ??= withClient(config, (client) =>
+      openCollection(collectionsOf(client), CODINGS[shape.view], name, { key: shape.key }),
+    );
+    await this.creation;
+  }
+
+  /** Throws DataError if the record fits neither the key nor an index. */
+  private pairOf(json: string): { key: Uint8Array; value: Uint8Array } {
+    const { layout } = this;
+    try {
+      const version = layout.versionOf("the record", { value: this.bytesOf(json), expiry: undefined });
+      for (const index of this.stored?.indexes ?? []) if (index.state !== "dropping") layout.entryKey(index, version);
+      if (version.parts.some((part) => Number.isInteger(part) && !Number.isSafeInteger(part))) {
+        throw new DataError("the key has more digits than a number keeps; write it as a string");
+      }
+      return { key: version.key, value: version.bytes };
+    } catch (error) {
+      throw error instanceof ClientError ? new DataError(error.withoutRemedy) : error;
+    }
+  }
+
+  private bytesOf(json: string): Uint8Array {
+    if (this.layout.shape.view === "json") return utf8(json);
+    const record: unknown = JSON.parse(json);
+    for (const path of this.dates) reviveDate(record, path);
+    return this.layout.coding.bytes("the record", record);
+  }
+}

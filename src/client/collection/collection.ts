@@ -1,0 +1,353 @@
+/** The objects that programs get. types.ts describes their methods, and gives them the types of a schema. */
+import { equalBytes, FUNCTION, reportedElsewhere } from "../../base/index.js";
+import { ADMISSION } from "../admission.js";
+import { limitOf, mapKey, readList } from "../arguments.js";
+import type { Form } from "../coding.js";
+import { invalidArgument } from "../errors.js";
+import { isGiven } from "../options/rules.js";
+import { itemsOfPages } from "../pairs/page_items.js";
+import type { PagePair } from "../region/scan.js";
+import { KeyExistsError } from "../txn/errors.js";
+import { type Expiry, expiryAfter } from "../txn/expiry.js";
+import type { OpenTransaction } from "../txn/open_transaction.js";
+import { KeyLatches } from "../txn/order/latches.js";
+import { readMany } from "../txn/own_reads.js";
+import { bytesViewOf, innerOf } from "../txn/transaction.js";
+import type { OperationOptions } from "../types.js";
+import { beginWatch, type Watch } from "../watch/watch.js";
+import { checkArgument, checkName, type GivenRange, limitsOf, RecordOrder, toParts } from "./arguments.js";
+import type { IndexShape } from "./definition.js";
+import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
+import { dropIndex } from "./indexes.js";
+import type { RecordVersion } from "./layout.js";
+import { migrate } from "./passes.js";
+import { countRecords, type RangeRead, recordPages } from "./reads.js";
+import type { CollectionStore } from "./store.js";
+import type {
+  PassOptions,
+  RecordOptions,
+  RecordPage,
+  RecordPutOptions,
+  RecordScan,
+  RecordSchema,
+  RecordWatchOptions,
+  SchemaResult,
+} from "./types.js";
+import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
+
+const PAGE_DEFAULT = 100;
+
+/** Returns the transaction of the option `txn`. Throws InvalidArgument. */
+function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
+  if (!isGiven(txn)) return undefined;
+  const own = bytesViewOf(txn, context.parts);
+  checkArgument("txn", txn, {
+    expected: "a transaction of the client that opened this collection",
+    accepts: () => !!own,
+  });
+  return own && innerOf(own);
+}
+
+class OrderedRecords {
+  readonly #store: CollectionStore;
+  readonly #order: RecordOrder;
+
+  constructor(store: CollectionStore, order: RecordOrder) {
+    this.#store = store;
+    this.#order = order;
+  }
+
+  scan(options: GivenRange = {}): RecordScan<unknown> {
+    let read: RangeRead | undefined;
+    let failure: unknown;
+    try {
+      read = this.#readOf("scan", options);
+    } catch (error) {
+      // Assertions: as in the scans of a client, the reader of the first record gets the error.
+      failure = error;
+    }
+    return itemsOfPages(() => {
+      if (read === undefined) throw failure;
+      return { pages: recordPages(this.#store, read), convert: this.#decode };
+    });
+  }
+
+  async page(options: GivenRange = {}): Promise<RecordPage<unknown>> {
+    const read = { ...this.#readOf("page", options), limit: options.limit ?? PAGE_DEFAULT };
+    let cursor: string | undefined;
+    const onMore = (lastKey: Uint8Array): void => {
+      cursor = this.#order.cursorOf(lastKey, read.reverse);
+    };
+    const records: unknown[] = [];
+    for await (const page of recordPages(this.#store, read, onMore)) records.push(...page.map(this.#decode));
+    return { records, cursor };
+  }
+
+  async count(options: GivenRange = {}): Promise<number> {
+    return countRecords(this.#store, this.#readOf("count", options));
+  }
+
+  readonly #decode = ({ key, value }: PagePair): unknown => this.#store.layout.decode(key, value);
+
+  #readOf(call: "scan" | "page" | "count", given: GivenRange): RangeRead {
+    const [options, order] = [limitsOf(call, given), this.#order];
+    const open = joined(this.#store, given);
+    return {
+      order,
+      range: order.rangeOf(given),
+      limit: limitOf({ limit: given.limit }),
+      reverse: given.reverse === true,
+      open,
+      options,
+    };
+  }
+}
+
+class OpenIndex extends OrderedRecords {
+  readonly #index: IndexShape;
+
+  constructor(store: CollectionStore, index: IndexShape) {
+    super(store, new RecordOrder(store.layout, index));
+    this.#index = index;
+  }
+
+  async get(value: unknown, options: RecordOptions = {}): Promise<unknown> {
+    const { name, on, unique } = this.#index;
+    if (!unique)
+      throw invalidArgument(`the index ${JSON.stringify(name)} is not unique; use scan() or page() with equal`);
+    const equal = toParts("the value", value, on);
+    limitsOf("call", options);
+    return (await this.scan({ ...options, equal, limit: 1 }).toArray())[0];
+  }
+}
+
+/** Most schemas are synchronous. Their calls then copy their arguments and take their turn before they return. */
+type Soon<T> = T | Promise<T>;
+
+const isPending = <T>(value: Soon<T>): value is Promise<T> => typeof Object(value).then === "function";
+
+export class OpenCollection extends OrderedRecords {
+  readonly name: string;
+  readonly #store: CollectionStore;
+  readonly #order: RecordOrder;
+  readonly #schema: RecordSchema | undefined;
+  readonly #indexes: ReadonlyMap<string, OpenIndex>;
+  readonly #hasArrayKey: boolean;
+  /** Writes of one record outside transactions run in the order of their calls, and so do not conflict. */
+  readonly #latches: KeyLatches;
+
+  constructor(store: CollectionStore, indexes: readonly IndexShape[], hasArrayKey: boolean, schema?: RecordSchema) {
+    const { context, layout } = store;
+    const order = new RecordOrder(layout);
+    super(store, order);
+    this.name = layout.name;
+    this.#store = store;
+    this.#order = order;
+    this.#schema = schema;
+    this.#hasArrayKey = hasArrayKey;
+    this.#latches = new KeyLatches(context.options.pendingMax);
+    this.#indexes = new Map(indexes.map((index) => [index.name, new OpenIndex(store, index)]));
+  }
+
+  async get(key: unknown, options: RecordOptions = {}): Promise<unknown> {
+    const { host, layout } = this.#store;
+    const limits = limitsOf("call", options);
+    if (isGiven(options.txn)) return (await this.#getAll([this.#place("the key", key).key], options))[0];
+    const wire = this.#place("the key", key).key;
+    const value = await ADMISSION.run("read", () => host.pairs.get(wire, limits));
+    return value && layout.decode(wire, value);
+  }
+
+  async batchGet(keys: readonly unknown[], options: RecordOptions = {}): Promise<unknown[]> {
+    return this.#getAll(
+      readList("keys", keys, (key, i) => this.#place(`keys[${i}]`, key).key),
+      options,
+    );
+  }
+
+  put(record: unknown, options: RecordPutOptions = {}): Promise<unknown> {
+    return this.#putOne(record, options, false);
+  }
+
+  insert(record: unknown, options: RecordPutOptions = {}): Promise<unknown> {
+    return this.#putOne(record, options, true);
+  }
+
+  async batchPut(records: readonly unknown[], options: RecordPutOptions = {}): Promise<void> {
+    const prepare = (): Soon<RecordChange[]> => {
+      const expiry = expiryAfter(options.ttlSeconds);
+      const versions = readList("records", records, (record, i) => {
+        const version = this.#validated(`records[${i}]`, record, expiry);
+        // A later record may throw before anything awaits this one.
+        if (isPending(version)) version.catch(reportedElsewhere);
+        return version;
+      });
+      const newest = (all: RecordVersion[]): RecordChange[] => [
+        ...new Map(all.map((it) => [mapKey(it.key), changeTo(it)])).values(),
+      ];
+      return versions.some(isPending) ? Promise.all(versions).then(newest) : newest(versions as RecordVersion[]);
+    };
+    return this.#change("put", options, prepare, (writer, changes) => writer.write(changes));
+  }
+
+  update(key: unknown, change: (old: unknown) => unknown, options: RecordPutOptions = {}): Promise<unknown> {
+    let ttlSeconds: number | undefined;
+    const prepare = (): RecordChange[] => {
+      checkArgument("the change", change, FUNCTION);
+      ({ ttlSeconds } = options);
+      return [this.#place("the key", key)];
+    };
+    return this.#change("put", options, prepare, async (writer, [place]) => {
+      const entry = place && writer.get(place.key);
+      if (place === undefined || entry === undefined) return undefined;
+      const old = writer.layout.stored(place.key, entry, place.parts);
+      const given = change(old.record);
+      if (isPending(given)) {
+        // Assertions: it is the program's own promise, and the call fails anyway.
+        given.then(undefined, () => {});
+        throw invalidArgument("the change returned a promise; await what it needs before update(), in a transaction");
+      }
+      const next = await this.#successor(old, given, isGiven(ttlSeconds) ? expiryAfter(ttlSeconds) : old.expiry);
+      await writer.write([changeTo(next)]);
+      return next.record;
+    });
+  }
+
+  delete(key: unknown, options: RecordOptions = {}): Promise<boolean> {
+    const prepare = (): RecordChange[] => [this.#place("the key", key)];
+    return this.#change("call", options, prepare, async (writer, changes) => {
+      const exists = changes.some((change) => writer.get(change.key) !== undefined);
+      if (exists) await writer.write(changes);
+      return exists;
+    });
+  }
+
+  watch(options: GivenRange & RecordWatchOptions<unknown> = {}): Watch<unknown, unknown> {
+    const { host, layout } = this.#store;
+    const keyOf = (wire: Uint8Array): unknown => (this.#hasArrayKey ? layout.partsOf(wire) : layout.partsOf(wire)[0]);
+    return beginWatch<Form>(
+      host.watches,
+      { ...layout.coding, key: keyOf },
+      () => {
+        limitsOf("watch", options);
+        const { end, equal, key, start, ...others } = options;
+        if ("key" in options && isGiven(equal ?? start ?? end)) {
+          throw invalidArgument("key: a watch takes either a key, or a range given by equal, start and end");
+        }
+        const range = this.#order.rangeOf("key" in options ? { equal: this.#place("key", key).parts } : options);
+        return [{ ...others, start: layout.mode.fromWire(range.start), end: layout.mode.fromWire(range.end) }];
+      },
+      { isOfProgram: true },
+    );
+  }
+
+  index(name: string): OpenIndex {
+    const index = this.#indexes.get(name);
+    if (index !== undefined) return index;
+    const declared = JSON.stringify([...this.#indexes.keys()]);
+    throw invalidArgument(`${subjectOf(this.name)} declares no index ${JSON.stringify(name)}, only ${declared}`);
+  }
+
+  async dropIndex(name: string, options: OperationOptions = {}): Promise<boolean> {
+    checkName("the name of the index", name);
+    return dropIndex(this.#store, name, limitsOf("drop", options));
+  }
+
+  async migrate(name: string, change: (old: unknown) => unknown, options: PassOptions = {}): Promise<void> {
+    checkName("the name of the migration", name);
+    checkArgument("the change", change, FUNCTION);
+    const pass = { ...limitsOf("pass", options), onProgress: options.onProgress };
+    await migrate(this.#store, name, async (old) => this.#successor(old, await change(old.record), old.expiry), pass);
+  }
+
+  /** Returns the change that deletes the record with this key. Throws InvalidArgument. */
+  #place(what: string, given: unknown): RecordChange {
+    const { layout } = this.#store;
+    const parts = toParts(what, given, layout.shape.key);
+    return { key: layout.recordKey(parts), parts, next: undefined };
+  }
+
+  async #getAll(keys: readonly Uint8Array[], options: RecordOptions): Promise<unknown[]> {
+    const { host, layout } = this.#store;
+    const [limits, open] = [limitsOf("call", options), joined(this.#store, options)];
+    const read = async (): Promise<(Uint8Array | undefined)[]> => {
+      if (open !== undefined) return readMany(open.readView(limits), keys);
+      const found = await host.pairs.batchGet(keys, limits);
+      return keys.map((key) => found.get(mapKey(key)));
+    };
+    const values = await ADMISSION.run(open ? "step" : "read", read, keys.length);
+    return values.map((value, i) => value && layout.decode(keys[i] as Uint8Array, value));
+  }
+
+  #putOne(record: unknown, options: RecordPutOptions, mustBeNew: boolean): Promise<unknown> {
+    const prepare = (): Soon<RecordChange[]> => {
+      const version = this.#validated("the record", record, expiryAfter(options.ttlSeconds));
+      return isPending(version) ? version.then((it) => [changeTo(it)]) : [changeTo(version)];
+    };
+    return this.#change("put", options, prepare, async (writer, changes) => {
+      const [{ key, next }] = changes as [RecordChange];
+      if (mustBeNew && writer.get(key) !== undefined) throw new KeyExistsError(writer.layout.mode.fromWire(key));
+      await writer.write(changes);
+      return next?.record;
+    });
+  }
+
+  /** Throws InvalidRecord. */
+  #validated(what: string, given: unknown, expiry: Expiry): Soon<RecordVersion> {
+    const encode = (result: SchemaResult<unknown>): RecordVersion => {
+      if (!result.issues) return this.#store.layout.encode(what, result.value, expiry);
+      const issues = Array.from(result.issues, ({ message, path }) => {
+        const names = Array.from(path ?? [], (step) => String(typeof step === "object" ? step.key : step));
+        return { field: names.join(".") || undefined, message };
+      });
+      throw new InvalidRecordError(this.name, what, issues);
+    };
+    const result = this.#schema?.["~standard"].validate(given) ?? { value: given };
+    return isPending(result) ? result.then(encode) : encode(result);
+  }
+
+  /** Returns the version that replaces `old`. Throws InvalidRecord. */
+  async #successor(old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
+    const what = `the new record ${partsText(old.parts)}`;
+    const next = await this.#validated(what, given, expiry);
+    if (equalBytes(next.key, old.key)) return next;
+    const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
+    const message = "a key cannot change; delete the record and insert another, in one transaction";
+    throw new InvalidRecordError(this.name, what, [{ field: this.#store.layout.shape.key.at(at), message }]);
+  }
+
+  /** Runs a write in the transaction of `options`, or in its own. `write` finds the records of its changes loaded. */
+  async #change<T>(
+    call: "put" | "call",
+    options: RecordOptions,
+    prepare: () => Soon<RecordChange[]>,
+    write: (writer: CollectionWriter, changes: readonly RecordChange[]) => Promise<T>,
+  ): Promise<T> {
+    const store = this.#store;
+    const [limits, given] = [limitsOf(call, options), joined(store, options)];
+    const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>): Promise<T> =>
+      CollectionWriter.run(store, open, limits, async (writer) => {
+        const changes = await prepared;
+        await writer.loadFor(changes);
+        return write(writer, changes);
+      });
+    if (given !== undefined) {
+      return given.change(async () => {
+        const prepared = prepare();
+        // The call may wait for its turn before it awaits the schema.
+        if (isPending(prepared)) prepared.catch(reportedElsewhere);
+        return given.admission.run("step", () => runIn(given, prepared));
+      });
+    }
+    const prepared = prepare();
+    const changes = isPending(prepared) ? await prepared : prepared;
+    const attempt = (open: OpenTransaction): Promise<T> => open.change(() => runIn(open, changes));
+    const keys = changes.map(({ key }) => key);
+    const wait = (ready: Promise<unknown>): Promise<unknown> => store.context.newOp(limits).join(ready);
+    return ADMISSION.run(
+      "transaction",
+      () => this.#latches.run(keys, () => store.run(limits, attempt), wait),
+      keys.length,
+    );
+  }
+}

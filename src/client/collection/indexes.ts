@@ -1,0 +1,244 @@
+/**
+ * Builds, drops and checks indexes.
+ *
+ *     (none) → building → ready → dropping → (none)
+ *                  └──── a bad record ────┘
+ *
+ * Each step is a transaction that reads the stored state and advances it. No step relies on an earlier one of its
+ * process, so any number of processes may take steps, and any of them may die.
+ */
+import { equalBytes } from "../../base/index.js";
+import { mapKey } from "../arguments.js";
+import { UndecodableError } from "../coding.js";
+import { type ClientError, replaceRemedy } from "../errors.js";
+import type { KeyWrite } from "../txn/compound_writes.js";
+import { isSameExpiry } from "../txn/expiry.js";
+import type { OperationOptions } from "../types.js";
+import {
+  type Definition,
+  encodeDefinition,
+  type IndexShape,
+  indexIn,
+  indexProblem,
+  type StoredIndex,
+  withState,
+} from "./definition.js";
+import { InvalidRecordError, mismatch } from "./errors.js";
+import { SECTION, unlessInvalid } from "./layout.js";
+import {
+  type PageEntry,
+  type PassStep,
+  positionAfter,
+  positionIn,
+  positionWrite,
+  reporter,
+  runStep,
+} from "./passes.js";
+import type { CollectionStore } from "./store.js";
+import type { PassOptions } from "./types.js";
+import { type CollectionWriter, uniqueError } from "./writer.js";
+
+const PAGE = 1024;
+
+function setState(
+  writer: CollectionWriter,
+  old: Definition,
+  index: IndexShape,
+  state?: StoredIndex["state"],
+): Promise<void> {
+  return writer.writeKeys([
+    { key: writer.layout.definitionKey, value: encodeDefinition(withState(old, index, state)) },
+  ]);
+}
+
+/** Throws CollectionMismatch if a declared index is stored with other fields. */
+export function checkUnchanged(collection: string, definition: Definition, wanted: IndexShape): void {
+  const stored = indexIn(definition, wanted.name);
+  const problem = stored && stored.state !== "dropping" ? indexProblem(stored, wanted) : undefined;
+  if (problem === undefined) return;
+  const drop = `call dropIndex(${JSON.stringify(wanted.name)})`;
+  throw mismatch(
+    collection,
+    problem,
+    `Declare the new index under another name. When no process declares the old one, ${drop}.`,
+  );
+}
+
+/** Returns the entries that these records lack, and an error for each record that can have none. */
+async function missingEntries(
+  writer: CollectionWriter,
+  index: StoredIndex,
+  records: readonly PageEntry[],
+): Promise<{ readonly writes: KeyWrite[]; readonly errors: ClientError[] }> {
+  const { layout } = writer;
+  const errors: ClientError[] = [];
+  const wanted = records.flatMap((record) => {
+    try {
+      const version = layout.stored(record.key, record);
+      const key = layout.entryKey(index, version);
+      return key ? { key, version } : [];
+    } catch (error) {
+      if (!(error instanceof InvalidRecordError || error instanceof UndecodableError)) throw error;
+      errors.push(error);
+      return [];
+    }
+  });
+  await writer.load(wanted.map(({ key }) => key));
+  const writes = new Map<string, KeyWrite>();
+  for (const { key, version } of wanted) {
+    const { expiry, value } = writes.get(mapKey(key)) ?? writer.get(key) ?? {};
+    const owner = value && unlessInvalid(() => layout.ownerOf(key, value));
+    const isOwn = owner !== undefined && equalBytes(layout.recordKey(owner), version.key);
+    if (owner && !isOwn && index.unique) errors.push(uniqueError(layout, { index, version }, owner));
+    else if (!isOwn || !isSameExpiry(expiry, version.expiry))
+      writes.set(mapKey(key), { key, value: layout.entryValue(version), expiry: version.expiry });
+  }
+  return { writes: [...writes.values()], errors };
+}
+
+/** Deletes the next keys of an index that is being dropped, and returns the last one. Without keys, the index ends. */
+async function clearPage({ page, writer }: PassStep, definition: Definition, index: IndexShape): Promise<void> {
+  const found = await page(writer.layout.rangeOf([SECTION.index, index.name]), undefined, PAGE);
+  await (found.length === 0
+    ? setState(writer, definition, index)
+    : writer.writeKeys(found.map(({ key }) => ({ key }))));
+}
+
+/** Completes the drop of an index, if one has begun. */
+export async function finishDrop(store: CollectionStore, name: string, options: OperationOptions): Promise<void> {
+  const step = async (pass: PassStep): Promise<boolean> => {
+    const definition = await pass.writer.load([]);
+    const index = indexIn(definition, name);
+    if (index?.state !== "dropping") return false;
+    await clearPage(pass, definition, index);
+    return true;
+  };
+  while (await runStep(store, options, step));
+}
+
+/** Returns whether the index existed. */
+export async function dropIndex(store: CollectionStore, name: string, options: OperationOptions): Promise<boolean> {
+  store.host.transactions.checkWritable();
+  const existed = await runStep(store, options, async ({ writer }) => {
+    const definition = await writer.load([]);
+    const index = indexIn(definition, name);
+    if (index !== undefined && index.state !== "dropping") await setState(writer, definition, index, "dropping");
+    return index !== undefined;
+  });
+  await finishDrop(store, name, options);
+  return existed;
+}
+
+/** What a step of a build has come to. A number counts the records that are done. */
+type BuildOutcome = "ready" | "changed" | number | ClientError;
+
+async function buildStep(pass: PassStep, wanted: IndexShape): Promise<BuildOutcome> {
+  const { page, writer } = pass;
+  const { layout } = writer;
+  const key = layout.buildKey(wanted.name);
+  const definition = await writer.load([key]);
+  checkUnchanged(layout.name, definition, wanted);
+  const index = indexIn(definition, wanted.name);
+  if (index?.state === "ready") return "ready";
+  if (index === undefined) {
+    // Keys that were copied here without a definition would pass for entries.
+    const leftovers = await page(layout.rangeOf([SECTION.index, wanted.name]), undefined, 1);
+    await setState(writer, definition, wanted, leftovers.length === 0 ? "building" : "dropping");
+    return "changed";
+  }
+  if (index.state === "dropping") {
+    await clearPage(pass, definition, index);
+    return "changed";
+  }
+  const position = positionIn(layout, key, writer.get(key)?.value);
+  const records = await page(layout.records, position.after, PAGE);
+  const { errors, writes } = await missingEntries(writer, index, records);
+  if (errors[0] !== undefined) {
+    await setState(writer, definition, index, "dropping");
+    return errors[0];
+  }
+  const next = positionAfter(position, records);
+  await writer.writeKeys([...writes, next.isDone ? { key } : positionWrite(layout, key, next)]);
+  if (!next.isDone) return next.records;
+  await setState(writer, definition, index, "ready");
+  return "ready";
+}
+
+/** Resolves when the index is ready. If a record does not fit it, the index is removed, and the call throws. */
+export async function buildIndex(store: CollectionStore, wanted: IndexShape, options: PassOptions): Promise<void> {
+  store.host.transactions.checkWritable();
+  const report = reporter(store, wanted.name, options);
+  for (;;) {
+    const outcome = await runStep(store, options, (pass) => buildStep(pass, wanted));
+    if (outcome === "ready") return;
+    if (typeof outcome === "number") await report(outcome);
+    else if (outcome !== "changed") {
+      await finishDrop(store, wanted.name, options);
+      const failure = `The index ${JSON.stringify(wanted.name)} was not created.`;
+      replaceRemedy(outcome, `${failure} Open the collection without it, correct the records, and try again.`);
+      throw outcome;
+    }
+  }
+}
+
+/** How an index differs from the records. */
+export interface IndexFindings {
+  entries: number;
+  /** Entries that no record has. */
+  stale: number;
+  /** Entries that records lack. */
+  missing: number;
+  /** Records that can have no entry, which no repair helps. */
+  unfit: number;
+  firstError?: ClientError | undefined;
+}
+
+/** Returns the keys of the entries that do not belong to the record to which they point. */
+async function staleEntries(
+  writer: CollectionWriter,
+  index: StoredIndex,
+  entries: readonly PageEntry[],
+): Promise<KeyWrite[]> {
+  const { layout } = writer;
+  const owners = entries.map(({ key, value }) =>
+    layout.recordKey(unlessInvalid(() => layout.ownerOf(key, value)) ?? []),
+  );
+  await writer.load(owners);
+  return entries.flatMap(({ key }, i) => {
+    const owner = owners[i] as Uint8Array;
+    const record = writer.get(owner);
+    const right = record && unlessInvalid(() => layout.entryKey(index, layout.stored(owner, record)));
+    return right && equalBytes(right, key) ? [] : { key };
+  });
+}
+
+/**
+ * Compares a ready index with the records, and with `repairs` corrects it. The invariant of writer.ts holds at every
+ * timestamp, so each page may have its own snapshot.
+ */
+export async function checkIndex(store: CollectionStore, index: StoredIndex, repairs: boolean): Promise<IndexFindings> {
+  const { layout } = store;
+  const findings: IndexFindings = { entries: 0, stale: 0, missing: 0, unfit: 0 };
+  // Stale entries go first, because one may hold the unique value of another record.
+  for (const kind of ["stale", "missing"] as const) {
+    let after: Uint8Array | undefined;
+    do {
+      const { errors, found, writes } = await runStep(store, {}, async ({ page, writer }) => {
+        const found = await page(kind === "stale" ? layout.entriesOf(index.name) : layout.records, after, PAGE);
+        const { errors, writes } =
+          kind === "stale"
+            ? { writes: await staleEntries(writer, index, found), errors: [] }
+            : await missingEntries(writer, index, found);
+        await store.definitionIn(writer.get(layout.definitionKey)?.value, {}, index);
+        if (repairs) await writer.writeKeys(writes);
+        return { errors, found, writes };
+      });
+      if (kind === "stale") findings.entries += found.length;
+      findings[kind] += writes.length;
+      findings.unfit += errors.length;
+      findings.firstError ??= errors[0];
+      after = found.at(-1)?.key;
+    } while (after !== undefined);
+  }
+  return findings;
+}

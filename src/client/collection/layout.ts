@@ -1,0 +1,235 @@
+/**
+ * The keys and values of one collection; docs/reference/formats.md lists them. Keys are in request form. Pure.
+ *
+ * Invariant: the entries of a record are computed from its stored bytes and the stored definition, and from nothing
+ * else. So all processes and tools agree on them, whatever schema they have.
+ */
+import { isDate, isUint8Array } from "node:util/types";
+import { describeGiven, isJsonObject, KIB, nextKey, rethrowAssertion } from "../../base/index.js";
+import {
+  arrayPrefixRange,
+  decodeArrayKey,
+  encodeArrayKey,
+  KEY_BIGINT_BOUND,
+  type KeyPart,
+} from "../../format/codec/index.js";
+import type { Coding, JsonForm, ValuesForm } from "../coding.js";
+import type { KeyMode, WireRange } from "../key_mode.js";
+import type { Entry, Expiry } from "../txn/expiry.js";
+import { CODINGS, type IndexShape, type RecordShape } from "./definition.js";
+import { InvalidRecordError, partsText } from "./errors.js";
+
+/** PERSISTED: the second part of a key. */
+export const SECTION = { index: "#index", migration: "#migration", record: "#record" } as const;
+
+/** Below the stores' default limit, so that a long value fails the call that writes it and not the commit. */
+const KEY_BYTES_MAX = 4 * KIB;
+export const FIELD_EXPECTED = "a string, a number, a bigint, a boolean, bytes or a Date";
+const DATE_MS_MAX = 8_640_000_000_000_000n;
+
+/** A record as it is stored. */
+export interface RecordVersion {
+  readonly key: Uint8Array;
+  /** The values of the key's fields. */
+  readonly parts: readonly KeyPart[];
+  readonly bytes: Uint8Array;
+  /** Decoded from `bytes`. No program gets it before the entries have been computed. */
+  readonly record: object;
+  readonly expiry: Expiry;
+}
+
+/** PERSISTED. ISO strings sort as their times do only in the years 0 to 9999. */
+function dateText(date: Date): string {
+  const text = date.toISOString();
+  if (text[0] === "+") return `~${text}`;
+  return text[0] === "-" ? `-${`${BigInt(date.getTime()) + DATE_MS_MAX}`.padStart(16, "0")}` : text;
+}
+
+/** Returns the part of a key for the value of a field; undefined if there can be none. */
+export function partOf(value: unknown): KeyPart | undefined {
+  switch (typeof value) {
+    case "string":
+      return value.isWellFormed() ? value : undefined;
+    case "number":
+      return Number.isNaN(value) ? undefined : value;
+    case "bigint":
+      return -KEY_BIGINT_BOUND < value && value < KEY_BIGINT_BOUND ? value : undefined;
+    case "boolean":
+      return value;
+    default:
+      if (isDate(value)) return Number.isNaN(value.getTime()) ? undefined : dateText(value);
+      return isUint8Array(value) ? new Uint8Array(value) : undefined;
+  }
+}
+
+function fieldOf(record: object, path: string): unknown {
+  let value: unknown = record;
+  for (const name of path.split("."))
+    value = isJsonObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
+  return value;
+}
+
+/** Returns the name of the collection whose definition would have this key, which is in the user's form. */
+export function nameOfDefinition(key: Uint8Array): string | undefined {
+  const parts = key.indexOf(0) === key.length - 1 ? decodeArrayKey(key) : undefined;
+  return parts?.length === 1 && typeof parts[0] === "string" ? parts[0] : undefined;
+}
+
+/** Returns the collection and section to which a key in the user's form would belong. Hot path of imports. */
+export function sectionOf(key: Uint8Array): { readonly name: string; readonly section: string } | undefined {
+  if (key[key.indexOf(0) + 2] !== SECTION.record.charCodeAt(0)) return undefined;
+  const [name, part] = decodeArrayKey(key) ?? [];
+  const section = Object.values(SECTION).find((it) => it === part);
+  return typeof name === "string" && section !== undefined ? { name, section } : undefined;
+}
+
+/** Returns the range of the keys that begin with these parts. */
+export function rangeOf(mode: KeyMode, parts: readonly KeyPart[]): WireRange {
+  const { end, start } = arrayPrefixRange(parts);
+  return mode.range(start, end);
+}
+
+export class CollectionLayout {
+  readonly coding: Coding<JsonForm> | Coding<ValuesForm>;
+  readonly definitionKey: Uint8Array;
+  readonly all: WireRange;
+  readonly records: WireRange;
+
+  constructor(
+    readonly name: string,
+    readonly shape: RecordShape,
+    readonly mode: KeyMode,
+  ) {
+    this.coding = CODINGS[shape.view];
+    this.definitionKey = this.keyOf([]);
+    this.all = this.rangeOf([]);
+    this.records = this.rangeOf([SECTION.record]);
+  }
+
+  keyOf(parts: readonly KeyPart[]): Uint8Array {
+    return this.mode.toWire(encodeArrayKey([this.name, ...parts]));
+  }
+
+  rangeOf(parts: readonly KeyPart[]): WireRange {
+    return rangeOf(this.mode, [this.name, ...parts]);
+  }
+
+  recordKey(parts: readonly KeyPart[]): Uint8Array {
+    return this.keyOf([SECTION.record, ...parts]);
+  }
+
+  /** The inverse of recordKey(). */
+  partsOf(key: Uint8Array): KeyPart[] {
+    return decodeArrayKey(this.mode.fromWire(key))?.slice(2) ?? [];
+  }
+
+  /** The key that holds the progress of an index's build. It precedes the entries, and is deleted with them. */
+  buildKey(index: string): Uint8Array {
+    return this.keyOf([SECTION.index, index]);
+  }
+
+  entriesOf(index: string): WireRange {
+    const { end, start } = this.rangeOf([SECTION.index, index]);
+    return { start: nextKey(start), end };
+  }
+
+  /** Throws Undecodable. */
+  decode(key: Uint8Array, bytes: Uint8Array): unknown {
+    return this.coding.value(bytes, key, this.mode);
+  }
+
+  /** Returns the version that stores a record. `what` names it in an error. Throws InvalidRecord, InvalidArgument. */
+  encode(what: string, given: unknown, expiry: Expiry): RecordVersion {
+    this.#checkObject(what, given);
+    return this.versionOf(what, { value: this.coding.bytes(what, given), expiry });
+  }
+
+  /** Returns the version for the bytes of a record, under the key that its fields give. Throws InvalidRecord. */
+  versionOf(what: string, { expiry, value: bytes }: Entry, foundAt = this.records.start): RecordVersion {
+    const record = this.decode(foundAt, bytes);
+    this.#checkObject(what, record);
+    const parts = this.shape.key.map((field) => this.#partAt(what, field, fieldOf(record, field), "the key"));
+    return { key: this.#bounded(what, this.recordKey(parts), this.shape.key, "the key"), parts, bytes, record, expiry };
+  }
+
+  /** Returns the version that was read under a key. Throws Undecodable, InvalidRecord. */
+  stored(
+    key: Uint8Array,
+    { expiry, value: bytes }: Entry,
+    parts: readonly KeyPart[] = this.partsOf(key),
+  ): RecordVersion {
+    const record = this.decode(key, bytes);
+    if (!isJsonObject(record)) this.#checkObject(`the record ${partsText(parts)}`, record);
+    return { key, parts, bytes, record, expiry };
+  }
+
+  /** Returns the values that a record has in an index; undefined if it has no entry. Throws InvalidRecord. */
+  valuesIn({ name, on }: IndexShape, { parts, record }: RecordVersion): KeyPart[] | undefined {
+    const values = on.map((field) => fieldOf(record, field));
+    if (values.some((value) => value === undefined || value === null)) return undefined;
+    return values.map(
+      (value, i) =>
+        partOf(value) ??
+        this.#partAt(`the record ${partsText(parts)}`, on[i] as string, value, `the index ${JSON.stringify(name)}`),
+    );
+  }
+
+  /** Returns the key of a record's entry in an index; undefined if it has none. Throws InvalidRecord. */
+  entryKey(index: IndexShape, version: RecordVersion): Uint8Array | undefined {
+    const values = this.valuesIn(index, version);
+    if (values === undefined) return undefined;
+    const key = this.keyOf([SECTION.index, index.name, ...values, ...(index.unique ? [] : version.parts)]);
+    if (key.length <= KEY_BYTES_MAX) return key;
+    return this.#bounded(
+      `the record ${partsText(version.parts)}`,
+      key,
+      index.on,
+      `the index ${JSON.stringify(index.name)}`,
+    );
+  }
+
+  entryValue({ parts }: RecordVersion): Uint8Array {
+    return this.coding.bytes("the key", parts);
+  }
+
+  /** Returns the key of the record to which an entry points, in parts. Throws Undecodable. */
+  ownerOf(key: Uint8Array, value: Uint8Array): KeyPart[] {
+    const parts = this.decode(key, value);
+    return Array.isArray(parts) ? parts.flatMap((part) => partOf(part) ?? []) : [];
+  }
+
+  #checkObject(what: string, given: unknown): asserts given is object {
+    if (isJsonObject(given) && !(Symbol.iterator in given) && !isDate(given)) return;
+    throw this.#invalid(what, undefined, `it is ${describeGiven(given)}, expected an object`);
+  }
+
+  #partAt(what: string, field: string, value: unknown, user: string): KeyPart {
+    const part = partOf(value);
+    if (part !== undefined) return part;
+    const expected = typeof value === "string" ? "a string without a lone surrogate" : FIELD_EXPECTED;
+    throw this.#invalid(what, field, `it is ${describeGiven(value)}, but ${user} needs ${expected}`);
+  }
+
+  #bounded(what: string, key: Uint8Array, fields: readonly string[], user: string): Uint8Array {
+    if (key.length <= KEY_BYTES_MAX) return key;
+    const problem = `${user} would take ${key.length} bytes, but the limit is ${KEY_BYTES_MAX}`;
+    throw new InvalidRecordError(
+      this.name,
+      what,
+      fields.map((field) => ({ field, message: problem })),
+    );
+  }
+
+  #invalid(what: string, field: string | undefined, message: string): InvalidRecordError {
+    return new InvalidRecordError(this.name, what, [{ field, message }]);
+  }
+}
+
+/** Returns the result of `read`, or undefined if it finds a stored value invalid. Such a value has no entries. */
+export function unlessInvalid<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    return rethrowAssertion(error);
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Work on all records of a collection, in one transaction for each page: migrations, and what they share with the
+ * builds of indexes. A page commits together with the progress. So a pass resumes after a crash, and of several
+ * processes that take the same page, only one commits it.
+ */
+import { equalBytes, fromHex, isJsonObject, nextKey, toHex } from "../../base/index.js";
+import { toBigInt } from "../../format/pb/index.js";
+import type { WireRange } from "../key_mode.js";
+import { scanPages } from "../region/scan.js";
+import type { KeyWrite } from "../txn/compound_writes.js";
+import { type Entry, expiryAt } from "../txn/expiry.js";
+import type { OpenTransaction } from "../txn/open_transaction.js";
+import type { OperationOptions } from "../types.js";
+import { type CollectionLayout, type RecordVersion, SECTION } from "./layout.js";
+import type { CollectionStore } from "./store.js";
+import type { PassOptions } from "./types.js";
+import { CollectionWriter, changeTo } from "./writer.js";
+
+/** Each conflict with the application repeats a page, and the retry keeps writers of these records waiting. */
+const MIGRATION_PAGE = 128;
+
+/**
+ * A process can lose many pages in a row to others that run the same pass. But a migration whose function writes its
+ * own record conflicts in every attempt, and must end.
+ */
+const STEP_RETRIES = 100;
+
+export interface PageEntry extends Entry {
+  readonly key: Uint8Array;
+}
+
+/** What one transaction of a pass works with. */
+export interface PassStep {
+  readonly writer: CollectionWriter;
+  /** Returns the next pairs of a range, at most `limit`. It returns none only at the end of the range. */
+  page(range: WireRange, after: Uint8Array | undefined, limit: number): Promise<PageEntry[]>;
+}
+
+async function firstPage(open: OpenTransaction, range: WireRange, limit: number): Promise<PageEntry[]> {
+  const { newOp, reader } = open.readView({});
+  const deps = (await reader(newOp())).scanDeps(false, false, newOp, { needExpiry: true });
+  for await (const page of scanPages({ range, limit, pageSize: limit, keyOnly: false }, deps, false)) {
+    if (page.length === 0) continue;
+    return page.map(({ expiresTs, key, value }) => ({ key, value, expiry: expiryAt(toBigInt(expiresTs ?? 0)) }));
+  }
+  return [];
+}
+
+/** Runs one transaction of a pass. */
+export function runStep<T>(
+  store: CollectionStore,
+  { signal, timeoutMs }: OperationOptions,
+  work: (step: PassStep) => Promise<T>,
+): Promise<T> {
+  return store.run({ signal, timeoutMs, retry: STEP_RETRIES }, (open) => {
+    const page: PassStep["page"] = (range, after, limit) =>
+      firstPage(open, after ? { ...range, start: nextKey(after) } : range, limit);
+    return CollectionWriter.run(store, open, {}, (writer) => work({ writer, page }));
+  });
+}
+
+/** PERSISTED, with `after` in hex. */
+export interface PassPosition {
+  /** The key of the last record that is done; undefined before the first page. */
+  readonly after?: Uint8Array | undefined;
+  readonly records: number;
+  readonly isDone: boolean;
+}
+
+export function positionIn(layout: CollectionLayout, key: Uint8Array, bytes: Uint8Array | undefined): PassPosition {
+  const stored = bytes && layout.decode(key, bytes);
+  if (!isJsonObject(stored)) return { records: 0, isDone: false };
+  const { after, done, records } = stored;
+  const last = typeof after === "string" ? layout.mode.toWire(fromHex(after)) : undefined;
+  return { after: last, records: Number(records), isDone: done === true };
+}
+
+export function positionAfter({ records }: PassPosition, page: readonly PageEntry[]): PassPosition {
+  return { after: page.at(-1)?.key, records: records + page.length, isDone: page.length === 0 };
+}
+
+export function positionWrite(layout: CollectionLayout, key: Uint8Array, position: PassPosition): KeyWrite {
+  const { after, isDone: done, records } = position;
+  const stored = { ...(after && { after: toHex(layout.mode.fromWire(after)) }), records, done };
+  return { key, value: layout.coding.bytes("the progress", stored) };
+}
+
+/** Returns the function that tells the program how many records a pass has done. */
+export function reporter(store: CollectionStore, name: string, options: PassOptions): (done: number) => Promise<void> {
+  const { onProgress, signal, timeoutMs } = options;
+  let total: number | undefined;
+  return async (done) => {
+    if (!onProgress) return;
+    total ??= await store.host.pairs.count(store.layout.records, Infinity, { signal, timeoutMs });
+    onProgress({ name, done, total: Math.max(done, total) });
+  };
+}
+
+/** Replaces each record with the result of `change`, which must keep its key and expiry. */
+export async function migrate(
+  store: CollectionStore,
+  name: string,
+  change: (old: RecordVersion) => Promise<RecordVersion>,
+  options: PassOptions,
+): Promise<void> {
+  const { layout } = store;
+  const key = layout.keyOf([SECTION.migration, name]);
+  const report = reporter(store, name, options);
+  const step = async ({ page, writer }: PassStep): Promise<PassPosition> => {
+    await writer.load([key]);
+    const position = positionIn(layout, key, writer.get(key)?.value);
+    if (position.isDone) return position;
+    store.host.transactions.checkWritable();
+    const olds = await page(layout.records, position.after, MIGRATION_PAGE);
+    const changes = [];
+    for (const old of olds) {
+      const next = await change(layout.stored(old.key, old));
+      if (!equalBytes(next.bytes, old.value)) changes.push(changeTo(next));
+    }
+    await writer.loadFor(changes);
+    await writer.write(changes);
+    const next = positionAfter(position, olds);
+    await writer.writeKeys([positionWrite(layout, key, next)]);
+    return next;
+  };
+  for (;;) {
+    const { isDone, records } = await runStep(store, options, step);
+    if (isDone) return;
+    await report(records);
+  }
+}

@@ -1,0 +1,98 @@
+/** One collection as one client reaches it: its layout, its stored definition, and its own transactions. */
+import { equalBytes } from "../../base/index.js";
+import { BYTES } from "../coding.js";
+import type { ClientError } from "../errors.js";
+import type { TransactionOptions } from "../options/txn.js";
+import type { TxnClientContext } from "../txn/context.js";
+import { changed } from "../txn/isolation/changes.js";
+import type { OpenTransaction } from "../txn/open_transaction.js";
+import type { TxnPairs } from "../txn/single/pairs.js";
+import { innerOf } from "../txn/transaction.js";
+import type { Transactions } from "../txn/transactions.js";
+import type { OperationOptions } from "../types.js";
+import type { Watches } from "../watch/watches.js";
+import {
+  type Definition,
+  decodeDefinition,
+  type IndexShape,
+  indexIn,
+  indexProblem,
+  type RecordShape,
+  shapeProblem,
+} from "./definition.js";
+import { mismatch } from "./errors.js";
+import { CollectionLayout } from "./layout.js";
+
+/** The parts of a client that collections use. All work on transactional keys, even after connect(). */
+export interface CollectionHost {
+  readonly transactions: Transactions;
+  readonly pairs: Pick<TxnPairs, "get" | "batchGet" | "count" | "scan">;
+  readonly watches: Watches;
+}
+
+const REOPEN = "Call collection() again.";
+
+export class CollectionStore {
+  readonly layout: CollectionLayout;
+  readonly context: TxnClientContext;
+  /** The definition that was read last. It saves decoding, and lets a write guess which keys it must read. */
+  #last: { readonly bytes: Uint8Array; readonly definition: Definition } | undefined;
+
+  constructor(
+    readonly host: CollectionHost,
+    name: string,
+    shape: RecordShape,
+  ) {
+    this.context = host.transactions.machinery.context;
+    this.layout = new CollectionLayout(name, shape, this.context.parts.mode);
+  }
+
+  get likelyIndexes(): Definition["indexes"] {
+    return this.#last?.definition.indexes ?? [];
+  }
+
+  /**
+   * Returns the definition that a call has read, or an error if the call cannot work with it. A call that reads an
+   * index names it as `needed`.
+   */
+  examine(bytes: Uint8Array | undefined, needed?: IndexShape): Definition | ClientError {
+    const { name, shape } = this.layout;
+    if (bytes === undefined || this.#last === undefined || !equalBytes(bytes, this.#last.bytes)) {
+      const definition = decodeDefinition(name, bytes);
+      if (bytes === undefined || definition === undefined) return mismatch(name, "it has been deleted", REOPEN);
+      const problem = shapeProblem(definition, shape);
+      if (problem !== undefined) return mismatch(name, problem, REOPEN);
+      this.#last = { bytes: new Uint8Array(bytes), definition };
+    }
+    const { definition } = this.#last;
+    if (needed === undefined) return definition;
+    const index = indexIn(definition, needed.name);
+    const unready = index?.state === "building" ? "is still being built" : "has been dropped";
+    const problem =
+      index?.state === "ready" ? indexProblem(index, needed) : `its index ${JSON.stringify(needed.name)} ${unready}`;
+    return problem === undefined
+      ? definition
+      : mismatch(name, problem, "Call collection() with the index to build it.");
+  }
+
+  /**
+   * Like examine(), for a transaction, and throws the error. Its snapshot may be older than the collection or the
+   * index. That is a conflict, so that transaction() runs its function again.
+   */
+  async definitionIn(
+    bytes: Uint8Array | undefined,
+    options: OperationOptions,
+    needed?: IndexShape,
+  ): Promise<Definition> {
+    const found = this.examine(bytes, needed);
+    if (!(found instanceof Error)) return found;
+    const { definitionKey, mode } = this.layout;
+    const latest = this.examine(await this.host.pairs.get(definitionKey, options), needed);
+    throw latest instanceof Error ? latest : changed(definitionKey, undefined, mode);
+  }
+
+  /** Runs `work` in a transaction. Snapshot isolation is enough for the writes of a collection; see writer.ts. */
+  run<T>(options: TransactionOptions, work: (open: OpenTransaction) => Promise<T>): Promise<T> {
+    return this.host.transactions.run(BYTES, (txn) => work(innerOf(txn)), { isolation: "snapshot", ...options });
+  }
+}

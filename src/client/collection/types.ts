@@ -1,0 +1,249 @@
+/** The public types of collections. Keys, index names and the arguments of indexes follow from the type of a record. */
+import type { AnyTransaction } from "../txn/transaction.js";
+import type { OperationOptions } from "../types.js";
+import type { WatchOptions } from "../watch/arguments.js";
+import type { Watch } from "../watch/watch.js";
+
+/** What a schema has found wrong with a record. */
+export interface SchemaIssue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+/** The result of a schema's validation. */
+export type SchemaResult<R> =
+  | { readonly value: R; readonly issues?: undefined }
+  | { readonly issues: readonly SchemaIssue[] };
+
+/** A Standard Schema, as zod, valibot and arktype create them. It accepts `In`, and returns the record `R`. */
+export interface RecordSchema<In = unknown, R = In> {
+  readonly "~standard": {
+    readonly validate: (value: unknown) => SchemaResult<R> | Promise<SchemaResult<R>>;
+    readonly types?: { readonly input: In; readonly output: R } | undefined;
+  };
+}
+
+/** What a field of a key or of an index can hold. A Date counts as its ISO string. */
+export type FieldValue = string | number | bigint | boolean | Uint8Array | Date;
+
+/** The fields of a record that a key or an index can name, such as "email" and "address.city", up to five deep. */
+export type FieldPath<R, Depth extends unknown[] = []> = Depth["length"] extends 5
+  ? never
+  : R extends readonly unknown[] | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
+    ? never
+    : R extends object
+      ? { [Name in keyof R & string]-?: PathsThrough<Name, R[Name], Depth> }[keyof R & string]
+      : never;
+
+/** The paths that begin with one field, which has the type `V`. */
+export type PathsThrough<Name extends string, V, Depth extends unknown[]> = unknown extends V
+  ? Name | `${Name}.${string}`
+  : V extends FieldValue
+    ? Name
+    : `${Name}.${FieldPath<V, [...Depth, Name]>}`;
+
+/** One field, or several in the order in which they sort. */
+export type FieldList<R> = FieldPath<R> | readonly [FieldPath<R>, ...FieldPath<R>[]];
+
+/** The type of the field at `Path`, without null and undefined. */
+export type FieldAt<R, Path> = unknown extends R
+  ? FieldValue
+  : R extends unknown
+    ? Path extends keyof R
+      ? unknown extends R[Path]
+        ? FieldValue
+        : Extract<R[Path], FieldValue>
+      : Path extends `${infer First extends keyof R & string}.${infer Rest}`
+        ? FieldAt<R[First], Rest>
+        : never
+    : never;
+
+/** The types of some fields, as a tuple. */
+export type FieldValues<R, F> = F extends readonly unknown[]
+  ? { readonly [At in keyof F]: FieldAt<R, F[At]> }
+  : readonly [FieldAt<R, F>];
+
+/** The argument that names a record by some fields: the value of one field, or an array for an array of fields. */
+export type KeyOf<R, F> = F extends readonly unknown[] ? FieldValues<R, F> : FieldAt<R, F>;
+
+/** A key as it is stored, with strings in place of Dates. */
+export type StoredKey<K> = K extends readonly unknown[]
+  ? { readonly [At in keyof K]: StoredKey<K[At]> }
+  : K extends Date
+    ? string
+    : K;
+
+/** A bound need not be a value that the field can have. */
+export type FieldBound<V> = V extends string ? string : V extends number ? number : V extends Date ? Date | string : V;
+
+/** `start` is inclusive, and `end` exclusive. */
+export interface FieldBounds<V> {
+  readonly start?: FieldBound<V> | null | undefined;
+  readonly end?: FieldBound<V> | null | undefined;
+}
+
+/** Selects records: `equal` fixes the first fields, and `start` and `end` bound the next one. */
+export type RecordRange<Values, Fixed extends readonly unknown[] = readonly []> =
+  | ((Fixed extends readonly [] ? { readonly equal?: Fixed | undefined } : { readonly equal: Fixed }) &
+      FieldBounds<Values extends readonly [infer Next, ...unknown[]] ? Next : never>)
+  | (Values extends readonly [infer Next, ...infer Rest]
+      ? RecordRange<Rest, readonly [...Fixed, Next]>
+      : Values extends readonly []
+        ? never
+        : { readonly equal: readonly FieldValue[] } & FieldBounds<FieldValue>);
+
+export interface IndexOptions<R> {
+  /** The fields by which the index sorts. A record in which one of them is missing or null has no entry. */
+  readonly on: FieldList<R>;
+  /**
+   * Refuses a record if another record has the same values in these fields.
+   * @default false
+   */
+  readonly unique?: boolean | undefined;
+}
+
+/** The indexes of a collection, by name. */
+export type IndexList<R> = Readonly<Record<string, IndexOptions<R>>>;
+
+/** How far the build of an index, or a migration, has come. */
+export interface PassProgress {
+  /** The name of the index or of the migration. */
+  readonly name: string;
+  /** The records that are done, including those of other processes and of earlier runs. */
+  readonly done: number;
+  /** The number of records when this call began. */
+  readonly total: number;
+}
+
+/** The options of a call that passes over all records. `timeoutMs` applies to each of its requests. */
+export interface PassOptions extends OperationOptions {
+  /** Called after each page of records. */
+  readonly onProgress?: ((progress: PassProgress) => void) | undefined;
+}
+
+export interface CollectionOptions<R, In, K, I> extends PassOptions {
+  /** Validates each record that is written. Its output is what gets stored. */
+  readonly schema?: RecordSchema<In, R> | undefined;
+  /** The field that identifies a record, or an array of fields. */
+  readonly key: K;
+  /** The indexes that this program reads, by name. It maintains all others too. */
+  readonly indexes?: I | undefined;
+}
+
+export interface RecordOptions extends OperationOptions {
+  /** A transaction of the same client, in any view. The call becomes a part of it. */
+  readonly txn?: AnyTransaction | undefined;
+}
+
+export interface RecordPutOptions extends RecordOptions {
+  /**
+   * Number of seconds until the record expires, together with its index entries. With Infinity, it never expires.
+   * @default never; `update` keeps the expiry that the record has
+   */
+  readonly ttlSeconds?: number | undefined;
+}
+
+export interface RecordCountOptions extends RecordOptions {
+  /**
+   * Maximum number of records.
+   * @default all; 100 for a page
+   */
+  readonly limit?: number | undefined;
+}
+
+export interface RecordScanOptions extends RecordCountOptions {
+  /**
+   * Goes from the last record of the range to the first.
+   * @default false
+   */
+  readonly reverse?: boolean | undefined;
+  /**
+   * Continues after the page that returned this cursor. No cursor leads out of the range.
+   * @default from the beginning
+   */
+  readonly cursor?: string | null | undefined;
+}
+
+export interface RecordPage<R> {
+  readonly records: R[];
+  /** Pass it to get the next page. It is undefined if no record follows. */
+  readonly cursor: string | undefined;
+}
+
+/** The records of a scan, for use with `for await`. */
+export interface RecordScan<R> extends AsyncGenerator<R, void> {
+  /** Reads all remaining records into memory. */
+  toArray(): Promise<R[]>;
+}
+
+/** Records in the order of some fields, whose types are `Values`. Each call reads from one snapshot. */
+export interface RecordIndex<R, Values = readonly FieldValue[]> {
+  /** Yields the records of a range, by default all records. */
+  scan(options?: RecordRange<Values> & RecordScanOptions): RecordScan<R>;
+  /** Returns the first `limit` records of a range, and a cursor for the next page. */
+  page(options?: RecordRange<Values> & RecordScanOptions): Promise<RecordPage<R>>;
+  /** Returns the number of records in a range, up to `limit`. */
+  count(options?: RecordRange<Values> & RecordCountOptions): Promise<number>;
+}
+
+export interface UniqueIndex<R, F> extends RecordIndex<R, FieldValues<R, F>> {
+  /** Returns the record that has this value; undefined if there is none. */
+  get(value: KeyOf<R, F>, options?: RecordOptions): Promise<R | undefined>;
+}
+
+/** The type of the index that the options `O` declare. */
+export type IndexOf<R, O extends IndexOptions<R>> = true extends O["unique" & keyof O]
+  ? UniqueIndex<R, O["on"]>
+  : RecordIndex<R, FieldValues<R, O["on"]>>;
+
+export interface RecordWatchOptions<Key>
+  extends Pick<WatchOptions, "initial" | "since" | "signal" | "timeoutMs" | "bufferBytes"> {
+  /** Watches only the record with this key. */
+  readonly key?: Key;
+}
+
+/**
+ * Records with a key and indexes, which collection() returns. `R` is a record as it is read, and `In` as it is
+ * written. Each call is atomic, and one that throws has changed nothing. Its scans go in the order of the key.
+ */
+export interface Collection<
+  R = Record<string, unknown>,
+  In = R,
+  K = FieldList<R>,
+  I extends IndexList<R> = IndexList<R>,
+> extends RecordIndex<R, FieldValues<R, K>> {
+  readonly name: string;
+  /** Returns a record; undefined if there is none. */
+  get(key: KeyOf<R, K>, options?: RecordOptions): Promise<R | undefined>;
+  /** Returns one record for each key, in the order of the keys. The entry for a missing record is undefined. */
+  batchGet(keys: readonly KeyOf<R, K>[], options?: RecordOptions): Promise<(R | undefined)[]>;
+  /** Adds or replaces a record, and returns it as it is stored. Throws InvalidRecord or UniqueIndex. */
+  put(record: In, options?: RecordPutOptions): Promise<R>;
+  /** Puts all records, or none if the call throws. If two records have the same key, the later one wins. */
+  batchPut(records: readonly In[], options?: RecordPutOptions): Promise<void>;
+  /** Like put(), but throws KeyExists if a record has the same key. */
+  insert(record: In, options?: RecordPutOptions): Promise<R>;
+  /**
+   * Replaces a record with the result of `change`, and returns the new record; undefined if there is no such record.
+   * `change` is synchronous, must keep the key, and is called again after a conflict. Throws what put() throws.
+   */
+  update(key: KeyOf<R, K>, change: (old: R) => In, options?: RecordPutOptions): Promise<R | undefined>;
+  /** Deletes a record, and returns whether it existed. */
+  delete(key: KeyOf<R, K>, options?: RecordOptions): Promise<boolean>;
+  /** Reports each change to the records in a range of keys, as the watch() of a client does. */
+  watch(options?: RecordRange<FieldValues<R, K>> & RecordWatchOptions<KeyOf<R, K>>): Watch<StoredKey<KeyOf<R, K>>, R>;
+  /** Returns one of the declared indexes. */
+  index<Name extends keyof I & string>(name: Name): IndexOf<R, I[Name]>;
+  /** Removes an index for all processes, and deletes its entries. Returns whether it existed. */
+  dropIndex(name: string, options?: OperationOptions): Promise<boolean>;
+  /**
+   * Replaces each record with the result of `change`, in one transaction for each page, and resolves when all records
+   * are done. A migration takes effect once for each `name`, however many processes call it and however often it is
+   * interrupted. After a conflict, `change` is called again for the records of that page.
+   */
+  migrate<Old = Partial<R>>(
+    name: string,
+    change: (old: Old) => Partial<In> | Promise<Partial<In>>,
+    options?: PassOptions,
+  ): Promise<void>;
+}

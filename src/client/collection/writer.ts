@@ -1,0 +1,184 @@
+/**
+ * Writes records together with their index entries. Programs, migrations, imports, undos and restores all write
+ * records here, and nowhere else.
+ *
+ * Invariant: a transaction that changes a record also changes its entries in every index that the stored definition
+ * has at the commit, and gives them the record's expiry. So at every timestamp, an index that is ready has exactly
+ * the entries of the records.
+ *
+ * This holds at every isolation level, because each value on which a write relies is protected until the commit:
+ * - The definition is checked at the commit. A writer that has missed a new index fails, and runs again.
+ * - The old record is overwritten, and so is the entry of each unique value that was found free.
+ * - The build of an index writes the entry of the version that it has read. A write that makes this entry wrong
+ *   overwrites or deletes it, even if it does not exist yet. So one of the two fails with a conflict.
+ */
+import { compareBytes, equalBytes } from "../../base/index.js";
+import type { KeyPart } from "../../format/codec/index.js";
+import { mapKey } from "../arguments.js";
+import { type KeyWrite, type LatchedCall, writeAll } from "../txn/compound_writes.js";
+import { type Entry, isSameExpiry } from "../txn/expiry.js";
+import type { OpenTransaction } from "../txn/open_transaction.js";
+import { readEntries } from "../txn/own_reads.js";
+import type { OperationOptions } from "../types.js";
+import type { Definition, StoredIndex } from "./definition.js";
+import { UniqueIndexError } from "./errors.js";
+import { type CollectionLayout, type RecordVersion, unlessInvalid } from "./layout.js";
+import type { CollectionStore } from "./store.js";
+
+/** Without `next`, it deletes the record. */
+export interface RecordChange {
+  readonly key: Uint8Array;
+  readonly parts: readonly KeyPart[];
+  readonly next: RecordVersion | undefined;
+}
+
+export const changeTo = (next: RecordVersion): RecordChange => ({ key: next.key, parts: next.parts, next });
+
+/** An entry that a change gives up or takes. */
+interface EntryUse {
+  readonly key: Uint8Array;
+  readonly index: StoredIndex;
+  readonly version: RecordVersion;
+}
+
+/** A record that cannot be written, because its unique value is taken. */
+export interface Clash {
+  readonly key: Uint8Array;
+  readonly error: () => UniqueIndexError;
+}
+
+/** Returns the error for a record whose entry in a unique index belongs to the record `owner`. */
+export function uniqueError(
+  layout: CollectionLayout,
+  { index, version }: Omit<EntryUse, "key">,
+  owner: readonly KeyPart[],
+): UniqueIndexError {
+  return new UniqueIndexError(layout.name, index.name, layout.valuesIn(index, version) ?? [], [owner, version.parts]);
+}
+
+/**
+ * Whether another record may hold the entry that a record gives up. A unique index that is being built may cover
+ * duplicates, and the value of an expiring record may have been taken since the record was read.
+ */
+function isDoubtful({ index, version }: EntryUse): boolean {
+  return index.unique && (index.state !== "ready" || version.expiry !== undefined);
+}
+
+/** One call on a collection within a transaction. It holds the latches of the whole collection. */
+export class CollectionWriter {
+  readonly layout: CollectionLayout;
+  readonly #store: CollectionStore;
+  readonly #open: OpenTransaction;
+  readonly #call: LatchedCall;
+  /** What the call has read, by map key. */
+  readonly #known = new Map<string, Entry | undefined>();
+
+  private constructor(store: CollectionStore, open: OpenTransaction, call: LatchedCall) {
+    this.layout = store.layout;
+    this.#store = store;
+    this.#open = open;
+    this.#call = call;
+  }
+
+  /** Runs `work` after the earlier calls of the transaction on this collection, and before the later ones. */
+  static run<T>(
+    store: CollectionStore,
+    open: OpenTransaction,
+    options: OperationOptions,
+    work: (writer: CollectionWriter) => Promise<T>,
+  ): Promise<T> {
+    return open.latched(store.layout.all, options, (call) => work(new CollectionWriter(store, open, call)));
+  }
+
+  /** Reads some keys and the definition in one request, unless the call has read them before. */
+  async load(keys: readonly Uint8Array[]): Promise<Definition> {
+    const { locked, options, view } = this.#call;
+    const { definitionKey } = this.layout;
+    const isNew = (key: Uint8Array): boolean => !this.#known.has(mapKey(key));
+    const wanted = keys.filter(isNew);
+    // With readCommitted, only a lock keeps a value from changing between its read and its write.
+    if (locked !== undefined) await locked.lock(wanted.toSorted(compareBytes), options, view.newOp());
+    if (isNew(definitionKey)) wanted.push(definitionKey);
+    const entries = wanted.length === 0 ? [] : await readEntries(view, wanted);
+    for (const [i, key] of wanted.entries()) this.#known.set(mapKey(key), entries[i]);
+    return this.#store.definitionIn(this.get(definitionKey)?.value, options);
+  }
+
+  /** Loads all that these changes are likely to need. */
+  loadFor(changes: readonly RecordChange[]): Promise<Definition> {
+    const keys = changes.map(({ key }) => key);
+    for (const index of this.#store.likelyIndexes) {
+      if (!index.unique || index.state === "dropping") continue;
+      for (const { next } of changes) {
+        const key = next && unlessInvalid(() => this.layout.entryKey(index, next));
+        if (key !== undefined) keys.push(key);
+      }
+    }
+    return this.load(keys);
+  }
+
+  /** Returns the value of a key that is loaded. */
+  get(key: Uint8Array): Entry | undefined {
+    return this.#known.get(mapKey(key));
+  }
+
+  /** Changes records with distinct keys, or throws and writes nothing. Throws InvalidRecord, UniqueIndex. */
+  async write(changes: readonly RecordChange[]): Promise<void> {
+    const [clash] = await this.tryWrite(changes);
+    if (clash !== undefined) throw clash.error();
+  }
+
+  /**
+   * Like write(), but returns the clashes if there are any. Values must be unique only after all changes, so records
+   * can swap them. The records must be loaded.
+   */
+  async tryWrite(changes: readonly RecordChange[]): Promise<Clash[]> {
+    const { layout } = this;
+    const { released, taken } = this.#entriesOf(changes, await this.load([]));
+    const unsure = [...released.filter(isDoubtful), ...taken.filter(({ index }) => index.unique)];
+    if (unsure.length > 0) await this.load(unsure.map(({ key }) => key));
+    const writes = new Map<string, KeyWrite>();
+    const rivalOf = ({ key, version }: EntryUse): KeyPart[] | undefined => {
+      const { value } = writes.get(mapKey(key)) ?? this.get(key) ?? {};
+      const owner = value && layout.ownerOf(key, value);
+      return owner && !equalBytes(layout.recordKey(owner), version.key) ? owner : undefined;
+    };
+    for (const use of released) if (!isDoubtful(use) || !rivalOf(use)) writes.set(mapKey(use.key), { key: use.key });
+    const clashes: Clash[] = [];
+    for (const use of taken) {
+      const { index, key, version } = use;
+      const rival = index.unique ? rivalOf(use) : undefined;
+      if (rival !== undefined) clashes.push({ key: version.key, error: () => uniqueError(layout, use, rival) });
+      else writes.set(mapKey(key), { key, value: layout.entryValue(version), expiry: version.expiry });
+    }
+    if (clashes.length > 0) return clashes;
+    const records = changes.map(({ key, next }) => (next ? { key, value: next.bytes, expiry: next.expiry } : { key }));
+    await this.writeKeys([...records, ...writes.values()]);
+    return [];
+  }
+
+  /** Writes keys of the collection, provided that the definition is still the same at the commit. */
+  async writeKeys(writes: readonly KeyWrite[]): Promise<void> {
+    await writeAll(this.#call, writes);
+    this.#open.checkAtCommit(this.layout.definitionKey);
+  }
+
+  /** Returns the entries that differ between the old and the new records. Throws InvalidRecord. */
+  #entriesOf(changes: readonly RecordChange[], { indexes }: Definition): Record<"released" | "taken", EntryUse[]> {
+    const { layout } = this;
+    const [released, taken]: [EntryUse[], EntryUse[]] = [[], []];
+    for (const { key, next, parts } of changes) {
+      const entry = this.get(key);
+      const old = entry && unlessInvalid(() => layout.stored(key, entry, parts));
+      for (const index of indexes) {
+        if (index.state === "dropping") continue;
+        const before = old && unlessInvalid(() => layout.entryKey(index, old));
+        const after = next && layout.entryKey(index, next);
+        if (before && after && equalBytes(before, after) && isSameExpiry(old.expiry, next.expiry)) continue;
+        if (before) released.push({ key: before, index, version: old });
+        if (after) taken.push({ key: after, index, version: next });
+      }
+    }
+    return { released, taken };
+  }
+}

@@ -1,0 +1,410 @@
+/** The calls of a collection and of its indexes, their types, and their stored format. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { fromHex, toHex } from "../../../src/base/index.js";
+import {
+  type Client,
+  type Collection,
+  InvalidRecordError,
+  KeyExistsError,
+  open,
+  type RecordPage,
+  UniqueIndexError,
+} from "../../../src/open/index.js";
+import { ROOT, textOf } from "../../tidy/sources.js";
+import {
+  ALL_READY,
+  audit,
+  CUSTOMER,
+  type Customer,
+  customer,
+  customers,
+  customersOf,
+  failure,
+  idsOf,
+  TXN_MODES,
+} from "./support.js";
+
+let nowMs = Date.UTC(2026, 0, 1);
+const opened = open(":memory:", { clock: () => nowMs });
+test.after(async () => (await opened).close());
+
+/** All cases share one store, because starting it costs more than they do. */
+function withCustomers(
+  title: string,
+  work: (all: Awaited<ReturnType<typeof customersOf>>, db: Client) => Promise<void>,
+): void {
+  test(title, async () => {
+    const db = await opened;
+    await db.deleteRange({ start: "", end: "" });
+    await work(await customersOf(db), db);
+    assert.equal(await audit(db), ALL_READY);
+  });
+}
+
+withCustomers("records are written, read and deleted by their keys", async (all, db) => {
+  assert.equal(await all.insert({ id: 7, email: "7@x", status: "trial" }), customer(7));
+  assert.instance(await failure(all.insert(customer(7, { email: null })), "AlreadyExist"), KeyExistsError);
+  await all.batchPut([customer(10), customer(9, { unit: "first" }), customer(9)]);
+  await all.put(customer(7, { email: "new@x" }));
+  assert.equal(await all.batchGet([9, 8, 7]), [customer(9), undefined, customer(7, { email: "new@x" })]);
+  assert.equal(await all.update(9, (old) => ({ ...old, status: "active" })), customer(9, { status: "active" }));
+  assert.is(await all.update(8, () => assert.unreachable() as never), undefined);
+  assert.equal(idsOf(await all.scan().toArray()), [7, 9, 10]);
+  assert.equal(idsOf([await all.index("email").get("new@x"), await all.index("email").get("7@x")]), [7, undefined]);
+  assert.equal(
+    [await all.delete(7), await all.delete(7), await all.get(7), await all.count()],
+    [true, false, undefined, 2],
+  );
+  assert.is(await db.count({ prefix: ["customer"] }), (await db.json.scan().toArray()).length, "one prefix, one view");
+});
+
+withCustomers("writes of a record take effect in the order of their calls", async (all) => {
+  const count = (old: Customer): Customer => ({ ...old, unit: `${old.unit}+` });
+  await Promise.all([
+    all.put(customer(1)),
+    all.delete(1),
+    all.insert(customer(1, { unit: "" })),
+    all.update(1, count),
+    all.update(1, count),
+  ]);
+  assert.is((await all.get(1))?.unit, "++");
+});
+
+withCustomers("equal fixes the first fields, and start and end bound the next", async (all) => {
+  const months = ["2025-12-31", "2026-01", "2026-01-31", "2026-02", "2026-02-01"];
+  await all.batchPut([
+    ...months.map((since, id) => customer(id, { since, status: "active" })),
+    customer(5),
+    customer(6, { status: "gone" }),
+  ]);
+  const status = all.index("status");
+  const january = { equal: ["active"], start: "2026-01", end: "2026-02" } as const;
+  assert.equal(idsOf(await status.scan(january).toArray()), [1, 2]);
+  assert.equal(idsOf(await status.scan({ ...january, reverse: true, limit: 1 }).toArray()), [2]);
+  assert.equal(idsOf(await status.scan({ equal: ["active", "2026-01"] }).toArray()), [1]);
+  assert.equal(idsOf(await status.scan({ start: "b" }).toArray()), [6, 5]);
+  assert.equal([await status.count(), await status.count(january), await status.count({ limit: 3 })], [7, 2, 3]);
+  assert.equal(await status.page({ start: "z", end: "a" }), { records: [], cursor: undefined });
+  assert.equal(idsOf((await all.page({ start: 2, end: 4 })).records), [2, 3]);
+});
+
+withCustomers("pages have each record once in both directions, and no cursor leaves the range", async (all) => {
+  await all.batchPut([
+    ...customers(6),
+    customer(6, { status: "active" }),
+    customer(7, { status: "trial", since: "2027" }),
+  ]);
+  const status = all.index("status");
+  const range = { equal: ["trial"], end: "2027" } as const;
+  for (const reverse of [false, true]) {
+    const pages: unknown[][] = [];
+    for (let page: RecordPage<Customer> | undefined; page === undefined || page.cursor !== undefined; ) {
+      page = await status.page({ ...range, reverse, limit: 3, cursor: page?.cursor });
+      pages.push(idsOf(page.records));
+    }
+    assert.is(pages.join(" "), reverse ? "5,4,3 2,1,0" : "0,1,2 3,4,5");
+    const { cursor: outside } = await status.page({ reverse, limit: 1 });
+    assert.is((await status.page({ equal: ["gone"], reverse, cursor: outside })).records.length, 0);
+    assert.is((await status.page({ ...range, reverse, cursor: outside })).records.length, 6);
+  }
+  const { cursor = "" } = await all.page({ limit: 2 });
+  assert.match(cursor, /^[\w-]+$/);
+  await all.delete(1);
+  assert.equal(idsOf(await all.scan({ cursor, limit: 1 }).toArray()), [2]);
+  for (const call of [
+    status.page({ cursor }),
+    all.page({ cursor, reverse: true }),
+    all.page({ cursor: "../" }),
+    all.page({ cursor: cursor.repeat(999) }),
+  ])
+    await failure(call, "InvalidArgument", "cursor");
+});
+
+withCustomers("a missing or null field has no entry, and fields may be nested", async (all) => {
+  const { email: _, ...bare } = customer(1);
+  await all.batchPut([bare, customer(2, { email: null }), customer(3, { email: null, address: { city: "Oslo" } })]);
+  assert.equal([await all.index("email").count(), idsOf(await all.index("city").scan().toArray())], [0, [3]]);
+});
+
+withCustomers("values has Dates, bigints and bytes in keys and indexes", async (_, db) => {
+  const events = await db.values.collection("event", {
+    key: ["sensor", "at"],
+    indexes: { at: { on: "at" }, tag: { on: ["n", "tag"], unique: true } },
+  });
+  const times = [-8.64e15, -7e13, -1, 0, Date.UTC(2026, 0, 5), 3e14, 8.64e15].map((ms) => new Date(ms));
+  await events.batchPut(times.map((at, i) => ({ sensor: -i, at, n: 2n ** 70n, tag: Uint8Array.of(i) })));
+  assert.equal(
+    (await events.index("at").scan().toArray()).map(({ at }) => at),
+    times,
+  );
+  assert.is(await events.index("at").count({ start: new Date(0), end: "2027" }), 2);
+  assert.equal((await events.get([-3, new Date(0)]))?.tag, Uint8Array.of(3));
+  assert.equal((await events.index("tag").get([2n ** 70n, Uint8Array.of(4)]))?.at, times[4]);
+  assert.is((await db.values.scan({ prefix: ["event"] }).toArray()).length, 22);
+});
+
+withCustomers("a bad record or a taken value fails its own call, which changes nothing", async (all, db) => {
+  await all.put(customer(1));
+  for (const mode of TXN_MODES) {
+    await db.transaction(async (txn) => {
+      const invalid = await failure<InvalidRecordError>(
+        all.batchPut([customer(2), customer(3, { email: "no" })], { txn }),
+        "InvalidRecord",
+        "records[1]",
+      );
+      assert.equal([invalid instanceof InvalidRecordError, invalid.field], [true, "email"]);
+      const taken = await failure<UniqueIndexError>(
+        all.batchPut([customer(2), customer(3, { email: "1@x" })], { txn }),
+        "UniqueIndex",
+        '"1@x"',
+      );
+      assert.equal([taken instanceof UniqueIndexError, taken.index, taken.keys], [true, "email", [[1], [3]]]);
+      await all.put(customer(4), { txn });
+      await failure(
+        all.update(1, (old) => ({ ...old, email: "4@x" }), { txn }),
+        "UniqueIndex",
+      );
+    }, mode);
+    assert.equal(await all.scan().toArray(), [customer(1), customer(4)]);
+    await all.delete(4);
+  }
+  const loose = all as unknown as Collection;
+  const unfit = {
+    id: { id: undefined },
+    "address.city": { address: { city: {} } },
+    email: { email: "@".repeat(5000) },
+    status: { status: "\ud800" },
+  };
+  for (const [field, more] of Object.entries(unfit))
+    assert.is(
+      (await failure<InvalidRecordError>(loose.put({ ...customer(2), ...more }), "InvalidRecord")).field,
+      field,
+    );
+  await failure(
+    all.update(1, (old) => ({ ...old, id: 2 })),
+    "InvalidRecord",
+    '"id"',
+    "cannot change",
+  );
+  await failure(all.batchPut([customer(2, { email: "a@x" }), customer(3, { email: "a@x" })]), "UniqueIndex");
+  await all.batchPut([customer(2, { email: "1@x" }), customer(1, { email: "2@x" })]);
+  const racers = await Promise.allSettled([5, 6, 7].map((id) => all.insert(customer(id, { email: "same@x" }))));
+  assert.equal(racers.map((it) => (it.status === "rejected" ? it.reason.name : "ok")).sort(), [
+    "UniqueIndexError",
+    "UniqueIndexError",
+    "ok",
+  ]);
+});
+
+withCustomers("a schema may be asynchronous", async (_, db) => {
+  const schema = { "~standard": { validate: async (given: unknown) => CUSTOMER["~standard"].validate(given) } };
+  const all = await db.json.collection("customer", { schema, key: "id" });
+  await db.transaction(async (txn) => {
+    void all.put(customer(1), { txn });
+    assert.equal(await all.get(1, { txn }), customer(1));
+  });
+  await failure(all.batchPut([customer(2, { email: "no" }), customer(3, { email: "no" })]), "InvalidRecord");
+});
+
+withCustomers("a transaction sees its own writes, and a scan the state at its beginning", async (all, db) => {
+  await all.batchPut(customers(300));
+  for (const mode of TXN_MODES) {
+    const txn = await db.begin(mode);
+    const status = all.index("status");
+    void all.update(0, (old) => ({ ...old, status: "active" }), { txn });
+    void all.update(1, (old) => ({ ...old, unit: "own" }), { txn });
+    void all.delete(2, { txn });
+    assert.equal(
+      [await status.count({ equal: ["trial"], txn }), await all.count({ txn }), await all.count()],
+      [298, 299, 300],
+    );
+    assert.equal(idsOf([await all.index("email").get("0@x", { txn }), ...(await all.batchGet([1, 2], { txn }))]), [
+      0,
+      1,
+      undefined,
+    ]);
+    const seen: Customer[] = [];
+    for await (const record of status.scan({ equal: ["trial"], txn })) {
+      if (seen.push(record) > 1) continue;
+      await all.put(customer(299, { status: "gone" }), { txn });
+      await all.put(customer(298, { unit: "later" }));
+    }
+    assert.equal([seen.length, seen[0]?.unit, ...seen.slice(-2)], [298, "own", customer(298), customer(299)]);
+    await txn.rollback();
+    await all.put(customer(298));
+  }
+  assert.equal(await all.scan().toArray(), customers(300));
+});
+
+withCustomers("a TTL covers the entries, and an update keeps it", async (all, db) => {
+  await all.batchPut(customers(4), { ttlSeconds: 10 });
+  nowMs += 5000;
+  await all.update(0, (old) => ({ ...old, status: "active" }));
+  await all.update(1, (old) => old, { ttlSeconds: 20 });
+  await all.update(2, (old) => old, { ttlSeconds: Infinity });
+  await audit(db);
+  nowMs += 6000;
+  assert.equal([idsOf(await all.index("status").scan().toArray()), await all.index("email").count()], [[1, 2], 2]);
+  await all.insert(customer(9, { email: "0@x" }));
+  nowMs += 60_000;
+  assert.equal(idsOf(await all.index("email").scan().toArray()), [9, 2]);
+});
+
+withCustomers("a watch reports records, and no entries", async (all) => {
+  await all.put(customer(1));
+  await using every = all.watch({ initial: true });
+  await using one = all.watch({ key: 2 });
+  await all.put(customer(3));
+  await all.put(customer(2));
+  await all.delete(2);
+  const next = async (watch: typeof one): Promise<unknown[]> => {
+    const { value: change } = await watch.next();
+    return [change?.type, change?.key, change?.value, change?.previous];
+  };
+  assert.equal(
+    [await next(every), await next(every)],
+    [1, 3].map((id) => ["put", id, customer(id), undefined]),
+  );
+  assert.equal(
+    [await next(one), await next(one)],
+    [
+      ["put", 2, customer(2), undefined],
+      ["delete", 2, undefined, customer(2)],
+    ],
+  );
+});
+
+withCustomers("a changed definition and a prefix with other keys are refused", async (_, db) => {
+  const refused = (call: Promise<unknown>, ...texts: string[]) => failure(call, "CollectionMismatch", ...texts);
+  await refused(db.json.collection("customer", { key: "email" }), '["id"]', "another name");
+  await refused(db.values.collection("customer", { key: "id" }), "json view");
+  await refused(
+    db.json.collection("customer", { key: "id", indexes: { more: { on: "a" }, email: { on: "email" } } }),
+    'dropIndex("email")',
+  );
+  await db.json.put(["user", 1], {});
+  await db.json.put(["report"], {});
+  await db.json.queue("mails").add({});
+  for (const name of ["user", "report", "mails"])
+    await refused(db.json.collection(name, { key: "id" }), "holds other keys", `["${name}"`);
+  await db.json.put(["later"], { rutileCollection: 2 });
+  await refused(db.json.collection("later", { key: "id" }), "Upgrade");
+  const gone = await db.json.collection("gone", { key: "id" });
+  await db.deleteRange({ prefix: ["gone"] });
+  await refused(gone.put({ id: 1 }), "has been deleted");
+});
+
+withCustomers("wrong arguments do not compile, and are refused in programs without types", async (all, db) => {
+  const [json, status] = [db.json, all.index("status")];
+  const calls: (() => Promise<unknown>)[] = [
+    // @ts-expect-error: bytes have no fields
+    () => db.collection("a", { key: "id" }),
+    // @ts-expect-error: no key
+    () => json.collection("a", {}),
+    // @ts-expect-error: no schema
+    () => json.collection("a", { key: "id", schema: {} }),
+    // @ts-expect-error: no fields
+    () => json.collection("a", { key: "id", indexes: { a: { on: [] } } }),
+    () => json.collection("a", { key: "id", indexes: { a: { on: "a", uniqe: true } } }),
+    () => json.collection("", { key: "id" }),
+    // @ts-expect-error: no such index
+    async () => all.index("mail"),
+    // @ts-expect-error: no key
+    () => all.get(undefined),
+    // @ts-expect-error: too many parts
+    () => all.delete([1, 2]),
+    // @ts-expect-error: null is in no index
+    () => all.index("email").get(null),
+    // @ts-expect-error: not unique
+    () => status.get(["trial", "2026"]),
+    // @ts-expect-error: too many values
+    () => status.count({ equal: ["trial", "2026", 1] }),
+    // @ts-expect-error: no field is left
+    () => status.scan({ equal: ["trial", "2026"], start: "a" }).toArray(),
+    // @ts-expect-error: an option of keys
+    () => status.page({ prefix: ["trial"] }),
+    () => status.page({ limit: 0 }),
+    // @ts-expect-error: no transaction
+    () => all.put(customer(1), { txn: db }),
+    () => all.put(customer(1), { ttlSeconds: 0 }),
+    // @ts-expect-error: it must be synchronous
+    () => all.put(customer(1)).then(() => all.update(1, async (old) => old)),
+    () => all.watch({ key: 1, start: 1 }).next(),
+  ];
+  for (const call of calls) await failure(call(), "InvalidArgument");
+  const _onlyCompiled = async (): Promise<[Customer | undefined, string, number]> => {
+    // @ts-expect-error: a misspelt key
+    await json.collection("a", { schema: CUSTOMER, key: "di" });
+    // @ts-expect-error: a misspelt nested field
+    await json.collection("a", { schema: CUSTOMER, key: "id", indexes: { a: { on: ["status", "address.town"] } } });
+    // @ts-expect-error: an object is no field of an index
+    await json.collection<Customer>("a", { key: "id", indexes: { a: { on: "address" } } });
+    // @ts-expect-error: the key is a number
+    await all.get("7");
+    // @ts-expect-error: no such status
+    await status.page({ equal: ["tiral"] });
+    // @ts-expect-error: `since` is a string
+    await status.page({ equal: ["trial"], start: 2026 });
+    // @ts-expect-error: a field is missing
+    await all.put({ id: 1 });
+    await all.migrate("add-unit", (old) => ({ unit: "call", ...old }));
+    const typed = await json.collection<Customer>("a", {
+      key: "id",
+      indexes: { email: { on: "email", unique: true } },
+    });
+    await typed.index("email").page({ equal: ["a"] });
+    const { since } = await all.put({ id: 1, status: "gone" });
+    return [await typed.index("email").get("a"), since, (await all.watch().next()).value?.key ?? 0];
+  };
+  assert.type(_onlyCompiled, "function");
+});
+
+withCustomers("the stored format stays the same, and its unfinished work is resumed", async (all, db) => {
+  const FIXTURE = "test/fixtures/collection/format_1.json";
+  const eventsOf = () =>
+    db.values.collection("event", { key: ["sensor", "at"], indexes: { n: { on: "n", unique: true } } });
+  const event = { sensor: "a", at: new Date(0), n: 7n };
+  const stopping = () => {
+    const stop = new AbortController();
+    return { signal: stop.signal, onProgress: () => stop.abort() };
+  };
+  const withUnit = (more = {}) =>
+    db.json.collection("customer", { key: "id", indexes: { unit: { on: "unit" } }, ...more });
+  await all.batchPut([customer(1, { address: { city: "Oslo" } }), customer(2, { email: null })]);
+  await (await eventsOf()).put(event);
+  await all.migrate("add-unit", (old) => ({ unit: "call", ...old }));
+  await failure(
+    all.migrate("plural", (old) => ({ ...old, unit: `${old.unit}s` }), stopping()),
+    "Aborted",
+  );
+  await failure(withUnit(stopping()), "Aborted");
+  const pairs = (await db.scan({ start: new Uint8Array(1) }).toArray()).map(({ key, value }) => [
+    toHex(key),
+    toHex(value),
+  ]);
+  if (process.env.REWRITE === "1") {
+    mkdirSync(dirname(join(ROOT, FIXTURE)), { recursive: true });
+    writeFileSync(join(ROOT, FIXTURE), `${JSON.stringify(Object.fromEntries(pairs), null, 2)}\n`, { flag: "wx" });
+  }
+  const stored = Object.entries<string>(JSON.parse(textOf(FIXTURE)));
+  assert.equal(pairs, stored);
+  await db.deleteRange({ start: "", end: "" });
+  await db.batchPut(stored.map(([key, value]) => ({ key: fromHex(key), value: fromHex(value) })));
+  for (const name of ["add-unit", "plural"]) await all.migrate(name, () => assert.unreachable() as never);
+  assert.equal(
+    idsOf(
+      await (await withUnit())
+        .index("unit")
+        .scan({ equal: ["calls"] })
+        .toArray(),
+    ),
+    [1, 2],
+  );
+  assert.equal(await (await eventsOf()).index("n").get(7n), event);
+  await all.dropIndex("unit");
+});
+
+test.run();

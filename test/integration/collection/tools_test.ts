@@ -1,0 +1,333 @@
+/**
+ * Collections and `rutile ctl`: imports, scans, checks, and the indexes across undos and restores.
+ * @full
+ * @timeout 600
+ */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { BulkWrites, collectionsOf } from "../../../src/client/internal.js";
+import { decodeArrayKey } from "../../../src/format/codec/index.js";
+import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
+import { importPairs, ProgressLine, txnWriter, type Writer } from "../../../src/tools/import_export/index.js";
+import { backedUp, done, reaches, refused, withRestored } from "../../support/backup/moments.js";
+import { PATIENT, rejection } from "../../support/client/cluster.js";
+import { runCtl } from "../../support/client/ctl.js";
+import { SMALL } from "../../support/open/owner.js";
+import { tmpDirInMemory } from "../../support/tmp.js";
+import { ALL_READY, audit, type Customer, customer, customers, customersOf, failure, idsOf } from "./support.js";
+
+interface Site {
+  readonly db: Client;
+  readonly flags: readonly string[];
+  /** Returns standard output. */
+  ctl(...args: string[]): Promise<string>;
+}
+
+function file(name: string, text = ""): string {
+  const path = join(tmpDirInMemory(), name);
+  writeFileSync(path, text);
+  return path;
+}
+
+const linesOf = (text: string): Record<string, unknown>[] => text.split("\n").map((line) => JSON.parse(line));
+const jsonl = (rows: readonly unknown[]): string =>
+  file("rows.jsonl", rows.map((row) => JSON.stringify(row)).join("\n"));
+const PREFIX = ["--prefix", '["customer"]'];
+
+function onDirectory(
+  title: string,
+  work: (site: Site) => Promise<void>,
+  options: () => OpenOptions = () => ({}),
+): void {
+  test(title, async () => {
+    const dir = tmpDirInMemory();
+    await using db = await open(dir, { ...PATIENT, config: SMALL, ...options() });
+    const flags = ["--data-dir", dir, "--timeout", "60"];
+    const ctl = async (...args: string[]): Promise<string> => {
+      const { code, error, out } = await runCtl(...flags, ...args);
+      assert.is(code, 0, `${args.join(" ")}: ${error}`);
+      return out;
+    };
+    await work({ db, flags, ctl });
+  });
+}
+
+/** Runs `work` while a program writes records and their indexes are checked. */
+async function underTraffic(db: Client, work: () => Promise<unknown>): Promise<void> {
+  const all = await customersOf(db);
+  let isOver = false;
+  const traffic = async (): Promise<void> => {
+    for (let i = 0; !isOver; i++) {
+      await all.update((i * 131) % 1500, (old) => ({ ...old, since: `traffic ${i}` }));
+      if (i % 10 === 0) assert.equal(await audit(db), ALL_READY);
+    }
+  };
+  await Promise.all([traffic(), work().finally(() => (isOver = true))]);
+  assert.equal(await audit(db), ALL_READY);
+}
+
+onDirectory("rows of CSV, JSON and JSON Lines become records with entries", async ({ ctl, db, flags }) => {
+  const all = await customersOf(db);
+  await all.batchPut([customer(1), customer(2)]);
+  const head = "A title\nid;email;status;since;address.city;vip;key_kind\n";
+  const csv = `${head}1;2@x;active;2026;Oslo;yes;a\n2;1@x;gone;007;;0;\n3;;gone;x;;;\n`;
+  await ctl("import", file("a.csv", csv), "--collection", "customer", "--numbers", "id", "--booleans", "vip");
+  assert.equal(await all.scan().toArray(), [
+    { id: 1, email: "2@x", status: "active", since: "2026", address: { city: "Oslo" }, vip: true, key_kind: "a" },
+    { id: 2, email: "1@x", status: "gone", since: "007", vip: false },
+    { id: 3, status: "gone", since: "x" },
+  ]);
+  await ctl("import", file("a.json", JSON.stringify([customer(4), customer(5)])), "--collection", "customer");
+  await ctl("import", jsonl([{ ...customer(6), life: 3600 }]), "--collection", "customer", "--ttl-column", "life");
+  await ctl("import", jsonl([customer(7)]), "--collection", "customer", "--dry-run");
+  assert.equal([await all.count(), await audit(db)], [6, ALL_READY]);
+  assert.ok(((await db.ttl(["customer", "#record", 6])) ?? Infinity) <= 3601);
+  const refusal = (path: string, ...more: string[]) =>
+    refused(...flags, "import", path, "--collection", "customer", ...more);
+  assert.match(await refusal(jsonl([customer(8, { email: "4@x" })])), /unique index "email": the records 4 and 8/);
+  assert.match(await refusal(jsonl([customer(8), { id: 9, email: {} }])), /line 2: .*field "email"/);
+  assert.match(await refusal(jsonl([customer(8), customer(8)])), /line 2: .* is also at line 1/);
+  assert.match(await refusal(jsonl([{ di: 1 }])), /no member "id"/);
+  assert.match(await refusal(file("a.jsonl", '{"id":12345678901234567890}')), /more digits/);
+  assert.match(await refusal(file("a.csv", "id\n4.50x\n"), "--numbers", "id"), /line 2: .* is not a number/);
+  assert.match(await refusal(file("a.csv", "id\n1\n"), "--numbers", "di"), /no column "di"/);
+  assert.match(await refusal(jsonl([customer(8)]), "--key-column", "email"), /stored with the key/);
+  assert.equal([await all.count(), await audit(db)], [6, ALL_READY]);
+});
+
+onDirectory("--key builds array keys from columns", async ({ ctl, db, flags }) => {
+  const path = file("a.csv", "id,zone,value\n7,{eu},a\n10,us,b\n");
+  await ctl("import", path, "--key", '["customer",{id}]', "--numbers", "id", "--row-as-json");
+  await ctl("import", path, "--key", '["{zone}",{zone},{id}]');
+  await ctl("import", jsonl([{ a: true, b: 1.5, value: "c" }]), "--key", '["j",{a},{b}]');
+  assert.equal(await db.json.get(["customer", 10]), { id: 10, zone: "us", value: "b" });
+  assert.equal(
+    await db.text.batchGet([
+      ["{zone}", "{eu}", "7"],
+      ["j", true, 1.5],
+    ]),
+    ["a", "c"],
+  );
+  assert.match(await refused(...flags, "import", path, "--key", '["a",{di}]'), /no column "di"/);
+  assert.match(
+    await refused(...flags, "import", jsonl([{ a: null, value: 1 }]), "--key", "[{a}]"),
+    /line 1: "a" is empty/,
+  );
+  for (const wrong of [
+    ["--key", "id"],
+    ["--key", '["a"]'],
+    ["--numbers", "id"],
+    ["--key", "[{id}]", "--collection", "a"],
+    ["--view", "json"],
+  ])
+    assert.is((await runCtl(...flags, "import", path, ...wrong)).code, 2, wrong.join(" "));
+});
+
+test("an import creates a missing directory, and a missing collection unless its file is bad", async () => {
+  const dir = join(tmpDirInMemory(), "new/data");
+  const flags = ["--data-dir", dir, "--timeout", "60", "import", "--collection", "event"];
+  await refused(...flags, join(dir, "missing.csv"));
+  assert.not.ok(existsSync(dir));
+  const path = file("a.csv", "sensor,at,n\na,2026-03-01T14:05:00Z,1\n");
+  assert.match(await refused(...flags, path), /--key-column/);
+  assert.match(await refused(...flags, path, "--key-column", "snsor"), /no column "snsor"/);
+  assert.match(
+    await refused(...flags, path, "--key-column", "n", "--view", "values", "--dates", "sensor"),
+    /is not a date/,
+  );
+  await done(...flags, path, "--key-column", "sensor,at", "--view", "values", "--dates", "at", "--numbers", "n");
+  await using db = await open(dir, { config: SMALL });
+  const events = await db.values.collection("event", { key: ["sensor", "at"], indexes: { n: { on: "n" } } });
+  assert.equal(await events.index("n").scan().toArray(), [{ sensor: "a", at: new Date("2026-03-01T14:05:00Z"), n: 1 }]);
+});
+
+onDirectory("collections are listed, and records and pairs are printed as JSON Lines", async ({ ctl, db, flags }) => {
+  await (await customersOf(db)).batchPut([...customers(200), customer(7, { status: "active", since: "2026" })]);
+  const odd = {
+    id: 1n,
+    at: new Date(0),
+    set: new Set([2n ** 70n]),
+    map: new Map([["a", Uint8Array.of(1)]]),
+    text: "\u009b\n",
+  };
+  await (await db.values.collection("event", { key: "id" })).put(odd);
+  await db
+    .batch()
+    .put(["a"], "text")
+    .put(["b", 1], '{"n":\n12345678901234567890}')
+    .put("c", Uint8Array.of(255))
+    .write();
+  assert.equal(JSON.parse(await ctl("--json", "collection")), [
+    {
+      collection: "customer",
+      view: "json",
+      key: ["id"],
+      records: 200,
+      indexes: ["email(email) unique", "status(status since)", "city(address.city)"],
+    },
+    { collection: "event", view: "values", key: ["id"], records: 1, indexes: [] },
+  ]);
+  const scan = async (...more: string[]) => idsOf(linesOf(await ctl("collection", "scan", "customer", ...more)));
+  assert.is((await scan()).length, 200);
+  assert.equal(await scan("--start", "9", "--end", "12", "--reverse", "--limit", "2"), [11, 10]);
+  assert.equal(await scan("--index", "status", "--equal", "active", "--equal", '"2026"'), [7]);
+  const shown = { id: 1, at: "1970-01-01T00:00:00.000Z", set: [`${2n ** 70n}`], map: { a: "AQ==" }, text: odd.text };
+  assert.equal(linesOf(await ctl("collection", "scan", "event")), [shown]);
+  assert.equal(linesOf(await ctl("scan", "--jsonl", "--prefix", '["event","#record"]')), [
+    { key: ["event", "#record", 1], value: shown },
+  ]);
+  assert.equal((await ctl("scan", "--jsonl", "--prefix", '["a"]', "--prefix", '["b"]', "--prefix", "c")).split("\n"), [
+    '{"key":["a"],"value":"text"}',
+    '{"key":["b",1],"value":{"n": 12345678901234567890}}',
+    '{"key":"c","value64":"/w=="}',
+  ]);
+  assert.match((await runCtl(...flags, "scan", "--jsonl", "--limit", "1")).error, "stopped at --limit 1");
+  assert.match(await refused(...flags, "collection", "scan", "a"), /no collection "a"/);
+  assert.match(await refused(...flags, "collection", "scan", "customer", "--index", "mail"), /no index "mail"/);
+});
+
+onDirectory("check finds what has bypassed a collection, and --repair corrects it", async ({ ctl, db, flags }) => {
+  const all = await customersOf(db);
+  await all.batchPut(customers(1500));
+  await ctl("put", "--array", '["customer","#record",1]', JSON.stringify(customer(1, { email: "ctl@x" })));
+  await ctl("delete", "--array", '["customer","#record",2]');
+  assert.not.match(await ctl("collection", "check", "customer"), "wrong");
+  await db.json.put(["customer", "#record", 3], customer(3, { email: "4@x" }));
+  await db.json.put(["customer", "#record", 4], customer(4, { email: "new@x" }));
+  await db.delete(["customer", "#record", 1400]);
+  await db.expire(["customer", "#record", 5], 3600);
+  const { code, out } = await runCtl(...flags, "--json", "collection", "check", "customer");
+  assert.equal(
+    [code, JSON.parse(out)[0]],
+    [1, { index: "email", entries: 1499, stale: 3, missing: 2, unfit: 1, result: "wrong" }],
+  );
+  assert.match(await ctl("collection", "check", "customer", "--repair"), "repaired");
+  assert.equal(await audit(db), ALL_READY);
+  await db.json.put(["customer", "#record", 6], customer(6, { email: "7@x" }));
+  assert.match(await refused(...flags, "collection", "check", "customer", "--repair"), /records 7 and 6/);
+  await ctl("collection", "drop-index", "customer", "email");
+  await failure(all.index("email").count(), "CollectionMismatch");
+});
+
+onDirectory("an undo keeps every index right at every moment, also when unique values go back", async ({ ctl, db }) => {
+  const all = await customersOf(db);
+  await all.batchPut(customers(1500));
+  const at = `${await db.timestamp()}`;
+  await all.batchPut(customers(1500).map((it) => ({ ...it, email: `${1499 - it.id}@x`, status: "gone" as const })));
+  await all.migrate("bad", (old) => ({ ...old, unit: "bad" }));
+  await all.put(customer(2000));
+  assert.match(await ctl("undo", ...PREFIX, "--at", at), "0 to restore, 1500 to change, 2 to delete");
+  await underTraffic(db, () => ctl("undo", ...PREFIX, "--at", at, "--yes"));
+  await ctl("undo", ...PREFIX, "--at", at, "--yes");
+  assert.equal(await all.scan().toArray(), customers(1500));
+  await all.migrate("bad", (old) => ({ ...old, unit: "good" }));
+  assert.is((await all.get(0))?.unit, "good");
+});
+
+onDirectory("an undo of one record, of a drop, of a deletion and of the creation", async ({ ctl, db, flags }) => {
+  const undo = (at: bigint, prefix = '["customer"]') => ["undo", "--prefix", prefix, "--at", `${at}`, "--yes"];
+  const empty = await db.timestamp();
+  const all = await customersOf(db);
+  await all.batchPut(customers(3));
+  const full = await db.timestamp();
+  await all.batchPut([customer(1, { email: "new@x" }), customer(2, { email: "1@x" })]);
+  assert.match(await refused(...flags, ...undo(full, '["customer","#record",1]')), /records 2 and 1/);
+  await ctl(...undo(full, '["customer","#record",2]'));
+  assert.equal([await all.index("email").get("2@x"), await audit(db)], [customer(2), ALL_READY]);
+  await all.dropIndex("email");
+  await db.json.collection("customer", { key: "id", indexes: { later: { on: "email" } } });
+  await ctl(...undo(full));
+  assert.equal(await audit(db), { ...ALL_READY, later: "ready" });
+  assert.match(await ctl(...undo(full)), "0 to restore, 0 to change, 0 to delete");
+  await db.deleteRange({ prefix: ["customer"] });
+  await ctl(...undo(full));
+  assert.equal([await all.index("email").scan().toArray(), await audit(db)], [customers(3), ALL_READY]);
+  await ctl(...undo(empty));
+  assert.is(await db.count({ prefix: ["customer"] }), 0);
+  await db.json.collection("customer", { key: "email" });
+  assert.match(await refused(...flags, ...undo(full)), /stored with the key \["email"\]/);
+});
+
+onDirectory(
+  "an export of the prefix is imported over changed records, and into an empty prefix",
+  async ({ ctl, db }) => {
+    const all = await customersOf(db);
+    await all.batchPut(customers(1500));
+    await all.put(customer(3), { ttlSeconds: 3600.5 });
+    const path = join(tmpDirInMemory(), "pairs.jsonl");
+    await ctl("export", path, ...PREFIX);
+    await all.migrate("m", (old) => ({ ...old, email: `m${old.email}` }));
+    await all.put(customer(2000));
+    await underTraffic(db, () => ctl("import", path));
+    assert.equal(idsOf([await all.index("email").get("1499@x"), await all.index("email").get("2000@x")]), [1499, 2000]);
+    // In this order, entries arrive before their definition. One of them is wrong.
+    const lines = readFileSync(path, "utf8").trim().replace('"email","1@x"', '"email","wrong"').split("\n");
+    for (const again of [path, file("reversed.jsonl", lines.toReversed().join("\n"))]) {
+      await db.deleteRange({ prefix: ["customer"] });
+      await ctl("import", again);
+      assert.equal([await all.scan().toArray(), await audit(db)], [customers(1500), ALL_READY]);
+    }
+  },
+);
+
+onDirectory(
+  "an interrupted import loses neither a definition nor the records that wait for a value",
+  async ({ ctl, db }) => {
+    const all = await customersOf(db);
+    const swapped = customers(2100).map((it) => ({ ...it, email: `${2099 - it.id}@x` }));
+    await all.batchPut(customers(2100));
+    const path = join(tmpDirInMemory(), "pairs.jsonl");
+    await ctl("export", path, ...PREFIX);
+    const run = (isCut: (key: unknown[] | undefined) => boolean): Promise<unknown> => {
+      const bulk = new BulkWrites();
+      const inner = txnWriter(db, bulk);
+      const write: Writer["write"] = (pairs) =>
+        pairs.some(({ key }) => isCut(decodeArrayKey(key))) ? Promise.reject(new Error("cut")) : inner.write(pairs);
+      const writer = { ...inner, most: { ...inner.most, writes: 1 }, write };
+      const collections = { bulk, finish: () => bulk.finish(collectionsOf(db)) };
+      const plan = {
+        path,
+        format: undefined,
+        identity: "same",
+        saveMs: 0,
+        progress: new ProgressLine(),
+        note: () => {},
+      };
+      return importPairs({ ...plan, writer, collections, prepare: (pairs) => pairs });
+    };
+    for (const spoil of [() => all.batchPut(swapped), () => db.deleteRange({ prefix: ["customer"] })]) {
+      await spoil();
+      assert.match(await rejection(run((key) => key?.[1] === "#record" && key[2] === 1500)), "cut");
+      await run(() => false);
+      assert.equal([await all.scan().toArray(), await audit(db)], [customers(2100), ALL_READY]);
+    }
+  },
+);
+
+const target = tmpDirInMemory();
+
+onDirectory(
+  "a restore has the indexes of its point in time, and a forced one keeps those of the range right",
+  async ({ ctl, db }) => {
+    const all = await customersOf(db);
+    await all.batchPut(customers(1500));
+    await reaches(target, await db.timestamp());
+    const first = await db.timestamp();
+    await all.dropIndex("email");
+    await all.put(customer(1, { email: "2@x" }));
+    const second = await db.timestamp();
+    await reaches(target, second);
+    await withRestored([target, "--at", `${second}`], async (copy) => {
+      assert.equal(await audit(copy), { status: "ready", city: "ready" });
+      assert.is(await (await copy.json.collection<Customer>("customer", { key: "id" })).count(), 1500);
+    });
+    await all.migrate("m", (old) => ({ ...old, email: `m${old.id}@x` }));
+    await underTraffic(db, () => ctl("restore", target, "--at", `${first}`, ...PREFIX, "--force"));
+    assert.is((await all.index("email").get("1@x"))?.id, 1);
+  },
+  () => ({ config: backedUp(target) }),
+);
+
+test.run();
