@@ -33,6 +33,7 @@ import {
 } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
+import { collectionFacts } from "./records.js";
 import { previewOf, shownAlone } from "./values.js";
 import type { ChangedJson, KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
 
@@ -285,7 +286,7 @@ export async function pageOf(pairs: AsyncIterable<KvPair>, limit: number, contai
     examinedBytes += key.length + value.length;
     if (!includes(key, contains) && !includes(value, contains)) continue;
     bytes += value.length;
-    page.push({ key: toHex(key), ...arrayOf(key), ...previewOf(value, limit, key) });
+    page.push({ key: toHex(key), ...arrayOf(key), ...previewOf(value, limit, key), ...collectionFacts(key, value) });
   }
   return { pairs: page, examined };
 }

@@ -261,6 +261,10 @@ export interface PairJson extends ShownValue {
   readonly key: string;
   /** The key as text, not hex, if it is an array: `["user",10]`. */
   readonly array?: string;
+  /** For a record of a collection: the name and the text of each field. */
+  readonly fields?: readonly (readonly [string, string])[];
+  /** For the definition of a collection: the prefix of its records, as text. */
+  readonly recordsPrefix?: string;
   /** Until it expires; 0 = never. Missing where keys cannot expire, or no transactional one of a list does. */
   readonly ttlSeconds?: number;
 }

@@ -6,6 +6,7 @@ import { hrefOf, type Page, type Query, type View } from "../page.js";
 import { badge, bytes, type Column, choice, table, textLines } from "../parts.js";
 import { count, dateTime, duration, size, timeOfTs, typedToHex } from "../text.js";
 import type { ChangedJson, KeysJson, KeyspacesJson, PairJson, ValueJson, VersionJson } from "../types.js";
+import { valueColumns } from "./records.js";
 
 const KINDS = [
   { kind: "raw", text: "Raw" },
@@ -70,10 +71,7 @@ function columns(page: Page, pairs: readonly PairJson[]): readonly Column<PairJs
       cell: ({ array, key }) =>
         h("a", { class: "key", href: hrefOf("keys", given(page, { key })) }, keyText(key, array)),
     },
-    {
-      title: "Value",
-      cell: ({ decoded, value }) => (decoded === undefined ? bytes(value) : textLines([decoded])),
-    },
+    ...valueColumns(page, pairs),
     ...(pairs.some(({ ttlSeconds }) => ttlSeconds !== undefined) ? [expires] : []),
     { title: "Size", isNumber: true, cell: ({ valueBytes }) => size(valueBytes) },
   ];

@@ -1,0 +1,29 @@
+/** The columns of the key browser that show values. The records of a collection get one column for each field. */
+import { type Child, h } from "../dom.js";
+import { hrefOf, type Page } from "../page.js";
+import { bytes, type Column, textLines } from "../parts.js";
+import type { PairJson } from "../types.js";
+
+/** With more fields than this, the records are shown as any other values. */
+const FIELDS_MAX = 24;
+
+function valueCell({ query }: Page, { decoded, recordsPrefix: prefix, value }: PairJson): Child {
+  const shown = decoded === undefined ? bytes(value) : textLines([decoded]);
+  if (prefix === undefined) return shown;
+  const href = hrefOf("keys", { kind: "txn", keyspace: query.get("keyspace") ?? undefined, prefix });
+  return [h("a", { href }, "Records of this collection"), " ", shown];
+}
+
+export function valueColumns(page: Page, pairs: readonly PairJson[]): Column<PairJson>[] {
+  const names = [...new Set(pairs.flatMap(({ fields = [] }) => fields.map(([name]) => name)))];
+  const columns = names.length > FIELDS_MAX ? [] : names;
+  const ofFields = columns.map(
+    (title): Column<PairJson> => ({
+      title,
+      cell: ({ fields }) => textLines([fields?.find(([name]) => name === title)?.[1] ?? ""]),
+    }),
+  );
+  const isPlain = ({ fields }: PairJson): boolean => fields === undefined || columns.length === 0;
+  if (columns.length > 0 && !pairs.some(isPlain)) return ofFields;
+  return [{ title: "Value", cell: (pair) => (isPlain(pair) ? valueCell(page, pair) : "") }, ...ofFields];
+}
