@@ -19,7 +19,7 @@ import {
   STALE,
   serverIsBusy,
 } from "../../../format/region/index.js";
-import { ProgressState, type Proposed } from "../../raft/index.js";
+import { encodeConfChange, ProgressState, type Proposed } from "../../raft/index.js";
 import {
   closingContext,
   commandHeader,
@@ -107,10 +107,11 @@ function proposeEntry(peer: Peer, ctx: PeerContext, accepted: readonly WriteComm
   };
   const ids = writeIds.length === 0 ? EMPTY_BYTES : concatBytes(...writeIds);
   const write = new ProposedWrites(headerOf(peer, inFlashback), parts, ids);
-  const proposed = peer.rawNode.propose(write, closingContext(closedIds));
+  const context = closingContext(closedIds);
+  const proposed = peer.rawNode.propose(write, context);
   const batchIndex = BatchIndex.join(accepted.map(({ batchIndex, data }) => batchIndex ?? BatchIndex.of(data)));
   const onCommitted = committedHook(peer, accepted);
-  const index = onProposed(peer, proposed, done, { write, batchIndex, onCommitted });
+  const index = onProposed(peer, proposed, write.length + context.length, done, { write, batchIndex, onCommitted });
   assert(index !== undefined || !accepted.some(({ isJoint }) => isJoint), "Raft takes all parts of a joint write");
   if (index === undefined) return;
   peer.pace ??= new WritePace();
@@ -178,6 +179,7 @@ function hold<T>(peer: Peer, kind: EpochCommand, header: RequestHeader, done: Do
 function onProposed(
   peer: Peer,
   proposed: Proposed,
+  sizeBytes: number,
   done: ProposalDone,
   { batchIndex, onCommitted, write }: Pick<Proposal, "batchIndex" | "onCommitted" | "write"> = {},
 ): number | undefined {
@@ -186,8 +188,9 @@ function onProposed(
     peer.proposals.push({ index, term, write, batchIndex, onCommitted, done });
     return index;
   }
-  const error = proposed.ok ? notLeader(peer) : stepError(peer, proposed.error);
-  done(err(error));
+  if (proposed.ok) done(err(notLeader(peer)));
+  else if (proposed.error === "EntryTooLarge") done(err(raftEntryTooLarge(peer.region.id, sizeBytes)));
+  else done(err(stepError(peer, proposed.error)));
   return undefined;
 }
 
@@ -248,11 +251,14 @@ export function proposeAdmin(peer: Peer, ctx: PeerContext, request: AdminRequest
     return;
   }
   const logged = commandHeader(peer.region, peer.self, term);
-  const proposed =
-    command.kind === "changePeer"
-      ? peer.rawNode.proposeConfChange(confChange(logged, command.changes))
-      : peer.rawNode.propose(encodeAdmin(logged, withMinIndex(peer, ctx, command)), contextOf(command));
-  const index = onProposed(peer, proposed, done);
+  let index: number | undefined;
+  if (command.kind === "changePeer") {
+    const change = confChange(logged, command.changes);
+    index = onProposed(peer, peer.rawNode.proposeConfChange(change), encodeConfChange(change).length, done);
+  } else {
+    const [data, context] = [encodeAdmin(logged, withMinIndex(peer, ctx, command)), contextOf(command)];
+    index = onProposed(peer, peer.rawNode.propose(data, context), data.length + context.length, done);
+  }
   if (index !== undefined) peer.barrier.onProposed(kind, term, index);
 }
 

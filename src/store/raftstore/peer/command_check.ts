@@ -7,7 +7,6 @@ import {
   CLOSING,
   notLeader,
   type RegionError,
-  raftEntryTooLarge,
   refusal,
   regionNotFound,
   STALE,
@@ -37,11 +36,9 @@ export function checkCommand(
   return checkEpoch(kind, header, peer.region);
 }
 
-/** Returns the region error for a refusal by Raft. */
+/** Returns the region error for a refusal by Raft. EntryTooLarge is left to the proposer, which knows the size. */
 export function stepError(peer: Peer, error: StepError): RegionError {
   switch (error) {
-    case "EntryTooLarge":
-      return raftEntryTooLarge(peer.region.id, 0);
     case "UncommittedTooLarge":
       return serverIsBusy("raft log is full");
     case "TooManyReads":

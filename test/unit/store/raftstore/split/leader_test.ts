@@ -64,4 +64,13 @@ test("a read waits until the split is applied, and then learns the new epoch", a
   assert.is(outcomes(answers), "epochNotMatch");
 });
 
+test("a split that fits into no entry is refused with its size", async () => {
+  const cluster = await RaftCluster.open({ options: { raftEntryMaxSizeBytes: 1000 } });
+  const parts = [{ ...PART, splitKey: new Uint8Array(3000).fill(0x6d) }];
+  const answers = cluster.admin(await cluster.mustLead(), 2, { kind: "split", parts, rightDerive: true });
+  await cluster.settle();
+  const [answer] = answers;
+  assert.match(answer?.ok === false ? answer.error.message : "", /^raft entry is too large, region 2, entry size 30\d\d$/);
+});
+
 test.run();
