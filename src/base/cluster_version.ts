@@ -47,7 +47,7 @@ export function whyTooOld(store: { id: number; address: string; gitHash: string 
   if (!isRutile || clusterVersionIn(gitHash) >= CLUSTER_VERSION.first) return undefined;
   return (
     `store ${id} at ${address} has a version of Rutile before 0.7.0, which is too old for this ` +
-    "cluster: start it on the same data directory with the version that the other members run"
+    "cluster; start it on the same data directory with the version that the other members run"
   );
 }
 

@@ -216,7 +216,7 @@ export const ERROR_CODES = {
   },
   "RUTILE:Store:Refused": {
     cause: "PD refused to register this store.",
-    remedy: "Read PD's message: another store may use this address or this data directory.",
+    remedy: "Correct what PD's message names. A duplicated address means that another store uses this address.",
   },
   "RUTILE:Snapshot:Damaged": {
     cause: "A received snapshot file that a region needs is damaged or missing.",

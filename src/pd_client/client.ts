@@ -28,7 +28,7 @@ import type { ClientTls } from "../rpc/tls/index.js";
 import { PdCaller } from "./caller.js";
 import { converted, keyspaceInfo, storeMessage } from "./convert.js";
 import { isUnimplemented, unavailable } from "./failure.js";
-import { agreeOnFeeds, checkPdVersion } from "./feed_terms.js";
+import { agreeOnFeeds, checkNewPdVersion, checkPdVersion } from "./feed_terms.js";
 import * as gc from "./gc.js";
 import { type OnRegionOrder, RegionHeartbeats, reportMinResolvedTs, storeHeartbeat } from "./heartbeat.js";
 import { exchangeMarks } from "./marks.js";
@@ -108,9 +108,11 @@ export class PdClient {
 
   /**
    * Registers the first store and the first region. Never retried here: after "unavailable" the
-   * cluster may be bootstrapped.
+   * cluster may be bootstrapped. Refused under a PD that is older than 0.7.0.
    */
   async bootstrap(store: StoreInfo, first: Region): Promise<PdReply<void>> {
+    const checked = await checkNewPdVersion(this.caller);
+    if (!checked.ok) return checked;
     const body = { store: storeMessage(store), region: regionToPb(first) };
     const reply = await this.caller.call(BOOTSTRAP, (header) => ({ header, ...body }), undefined, false);
     return reply.ok ? ok(undefined) : reply;

@@ -86,7 +86,7 @@ const CHECK_STORES_MS = 1000;
 const AT_REST_REGIONS_MAX = 128;
 
 const BOOTSTRAPPED_BEFORE =
-  "stores of this cluster exist, but PD's data is from before the cluster began: " +
+  "stores of this cluster exist, but PD's data is from before the cluster began; " +
   "rebuild it from the stores with `rutile ctl pd recover --data-dir DIR STORES`";
 
 const BURIAL_WAITS = "store seems empty, and becomes a tombstone once the leaders of all regions have reported";

@@ -85,7 +85,7 @@ function forgottenCluster(storeId: number): TikvError {
   return new TikvError(
     "RUTILE:Store:Refused",
     `store ${storeId} has been a member of this cluster, but PD says that the cluster has no store ` +
-      "yet: PD's data is from before the cluster began. Keep this directory, and rebuild PD's data " +
+      "yet: PD's data is from before the cluster began; keep this directory, and rebuild PD's data " +
       "from the stores with `rutile ctl pd recover --data-dir DIR STORES`",
   );
 }

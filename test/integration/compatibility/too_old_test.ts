@@ -40,6 +40,10 @@ async function isRefused(member: Rutile, why: RegExp): Promise<void> {
   try {
     const oldPd = pd(old);
     await oldPd.ready();
+    const pdTooOld = /PD runs a version of Rutile before 0.7.0.*; stop all members, .* with this version$/m;
+    await isRefused(store(3), pdTooOld);
+    const stores = await fetch(`http://${address}/pd/api/v1/stores`);
+    assert.match(await stores.text(), /not bootstrapped/i);
     const oldStores = [0, 1, 2].map((index) => store(index, old));
     await Promise.all(oldStores.map((it) => it.ready()));
     const before = await (await openOf(old as Program))(`rutile://${address}`, PATIENT);
@@ -48,11 +52,11 @@ async function isRefused(member: Rutile, why: RegExp): Promise<void> {
       const [region] = JSON.parse(await (await fetch(`http://${address}/pd/api/v1/regions`)).text()).regions;
       return region.peers.filter(({ role }: { role?: number }) => !role).length === 3 && !region.pending_peers?.length;
     });
-    await isRefused(store(3), /PD runs a version of Rutile before 0.7.0.*: stop all members, and start them/);
+    await isRefused(store(3), pdTooOld);
 
     await oldPd.stop();
     await pd().ready();
-    const tooOld = /before 0.7.0, which is too old for this cluster: start it on the same data directory/;
+    const tooOld = /before 0.7.0, which is too old for this cluster; start it on the same data directory/;
     await Promise.all(oldStores.map((running) => isRefused(running, tooOld)));
     await isRefused(store(2, old), tooOld);
 

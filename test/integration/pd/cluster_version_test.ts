@@ -35,7 +35,7 @@ test("a build id has the cluster version, and the names that 0.7.0 looks for", (
 test("a store before 0.7.0 is refused and told what to do; later ones and TiKV's are admitted", () =>
   withPdOnDisk(async (pd) => {
     for (const id of [1, 2]) {
-      for (const gitHash of TOO_OLD) assert.match(await register(pd, id, gitHash), /before 0.7.0.*: start it on the/);
+      for (const gitHash of TOO_OLD) assert.match(await register(pd, id, gitHash), /before 0.7.0.*; start it on the/);
       for (const gitHash of [OF_TIKV, OF_0_7, BUILD_ID]) assert.is(await register(pd, id, gitHash), "");
     }
   }));
