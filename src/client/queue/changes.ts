@@ -7,7 +7,7 @@ import { JobFinder, type JobName, type Located, LockingFinder } from "./finder.j
 import { type CallScope, type Jobs, KEYED_RETRIES } from "./jobs.js";
 import { msOf, type SectionRange, type StoredJob } from "./layout.js";
 import { RoundWrites } from "./round_writes.js";
-import { firstIn } from "./sections.js";
+import { claimsIn, firstIn } from "./sections.js";
 
 /** A larger job has a transaction of its own, so that its size cannot fail the adds beside it. */
 const GROUPED_BYTES_MAX = 4096;
@@ -109,7 +109,7 @@ export class JobChanges {
     // Workers have moved jobs meanwhile, in both directions. So the last batch takes all states from one snapshot.
     const rest = async (txn: Transaction): Promise<KvPair[]> => {
       const idle = [waiting, failed].map((section) => firstIn(txn, section, CLEARED_MAX));
-      return (await Promise.all([jobs.claims(txn), ...idle])).flat().slice(0, CLEARED_MAX);
+      return (await Promise.all([claimsIn(txn, jobs.layout), ...idle])).flat().slice(0, CLEARED_MAX);
     };
     await this.#clearAll(rest, operation);
   }

@@ -9,8 +9,8 @@ import { KeyReads } from "../txn/key_reads.js";
 import type { ReadView } from "../txn/own_reads.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { CallScope, Jobs } from "./jobs.js";
-import { addedMsOf, decodeJob, decodePointer, type Pointer, type StoredJob } from "./layout.js";
-import { namedValue, pairsIn, valueIn } from "./sections.js";
+import { addedMsOf, decodeJob, decodePointer, type Pointer, type QueueLayout, type SectionRange, type StoredJob } from "./layout.js";
+import { claimsIn, namedValue, pairsIn, valueIn } from "./sections.js";
 
 export type JobName = { readonly id: string } | { readonly key: string };
 
@@ -26,11 +26,11 @@ export function located(section: Located["section"], key: Uint8Array, stored: Ui
 }
 
 export class JobFinder {
-  readonly #jobs: Jobs;
+  readonly #layout: QueueLayout;
   readonly #txn: KeyReads;
 
-  constructor(jobs: Jobs, txn: KeyReads) {
-    this.#jobs = jobs;
+  constructor({ layout }: Pick<Jobs, "layout">, txn: KeyReads) {
+    this.#layout = layout;
     this.#txn = txn;
   }
 
@@ -41,13 +41,31 @@ export class JobFinder {
 
   /** Returns the waiting or active job that has a key. */
   async holderOf(key: string): Promise<Located | undefined> {
-    const pointer = decodePointer(await namedValue(this.#txn, this.#jobs.layout.key("job-key", key)));
-    return pointer && ((await this.#pointedAt(pointer)) ?? this.living(pointer.job));
+    const pointer = decodePointer(await namedValue(this.#txn, this.#layout.key("job-key", key)));
+    return pointer && (await this.namedBy([pointer])).get(pointer.job);
+  }
+
+  /**
+   * Returns the jobs that pointers name, by id. One search serves all those that are not where their pointers say. It
+   * reads the running jobs and then `ranges`, by default all waiting jobs.
+   */
+  async namedBy(pointers: readonly Pointer[], ranges?: readonly SectionRange[]): Promise<Map<string, Located>> {
+    const keys = pointers.map(({ dueMs, place }) => this.#layout.key("waiting", dueMs, place));
+    const values = await this.#txn.batchGet(keys);
+    const found = new Map<string, Located>();
+    const missing = new Set<string>();
+    for (const [i, { job: id }] of pointers.entries()) {
+      const pointedAt = values[i] && located("waiting", keys[i] as Uint8Array, values[i]);
+      if (pointedAt?.job.id === id) found.set(id, pointedAt);
+      else missing.add(id);
+    }
+    for (const each of await this.#search(missing, ranges)) found.set(each.job.id, each);
+    return found;
   }
 
   async failed(id: string): Promise<Located | undefined> {
-    const key = this.#jobs.layout.key("failed", id);
-    const stored = await valueIn(this.#txn, this.#jobs.layout.failed, key);
+    const key = this.#layout.key("failed", id);
+    const stored = await valueIn(this.#txn, this.#layout.failed, key);
     return stored && located("failed", key, stored, id);
   }
 
@@ -56,30 +74,35 @@ export class JobFinder {
    * exist.
    */
   async living(id: string): Promise<Located | undefined> {
-    const running = (await this.active()).find(({ job }) => job.id === id);
-    if (running !== undefined) return running;
-    const { layout } = this.#jobs;
-    const addedMs = addedMsOf(id);
-    // Only an undo or an import makes a job due before it was added.
-    for (const range of [layout.dueBetween(addedMs, Infinity), layout.dueBetween(0, addedMs)]) {
-      for await (const { key, value } of pairsIn(this.#txn, range)) {
-        const found = located("waiting", key, value);
-        if (found.job.id === id) return found;
-      }
-    }
-    return undefined;
+    return (await this.#search(new Set([id])))[0];
   }
 
   /** Returns all jobs that workers have taken. */
   async active(): Promise<Located[]> {
-    return (await this.#jobs.claims(this.#txn)).map(({ key, value }) => located("active", key, value));
+    return (await claimsIn(this.#txn, this.#layout)).map(({ key, value }) => located("active", key, value));
   }
 
-  async #pointedAt({ dueMs, job: id, place }: Pointer): Promise<Located | undefined> {
-    const key = this.#jobs.layout.key("waiting", dueMs, place);
-    const stored = await this.#txn.get(key);
-    const found = stored && located("waiting", key, stored);
-    return found?.job.id === id ? found : undefined;
+  /** Removes the ids that it finds from `missing`. */
+  async #search(missing: Set<string>, ranges?: readonly SectionRange[]): Promise<Located[]> {
+    const [first] = missing;
+    if (first === undefined) return [];
+    const found = (await this.active()).filter(({ job }) => missing.delete(job.id));
+    for (const range of ranges ?? this.#rangesFor(first)) {
+      if (missing.size === 0) break;
+      for await (const { key, value } of pairsIn(this.#txn, range)) {
+        const each = located("waiting", key, value);
+        if (missing.delete(each.job.id)) found.push(each);
+        if (missing.size === 0) break;
+      }
+    }
+    return found;
+  }
+
+  /** Returns ranges that cover all waiting jobs, beginning where a job most likely is. */
+  #rangesFor(id: string): SectionRange[] {
+    const [layout, addedMs] = [this.#layout, addedMsOf(id)];
+    // Only an undo or an import makes a job due before it was added.
+    return [layout.dueBetween(addedMs, Infinity), layout.dueBetween(0, addedMs)];
   }
 }
 

@@ -7,7 +7,6 @@ import { ClientError, invalidArgument } from "../errors.js";
 import type { Presence } from "../records/presence.js";
 import { CLOCK_STEP_MS, type TxnClientContext } from "../txn/context.js";
 import { withJobs } from "../txn/internal_keys.js";
-import type { KeyReads } from "../txn/key_reads.js";
 import type { LockResolver } from "../txn/lock/resolver.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { KeyLatches } from "../txn/order/latches.js";
@@ -19,12 +18,10 @@ import {
   ABANDONED,
   addedMsOf,
   decodeJob,
-  decodeLease,
   decodePointer,
   encodeJob,
   encodePointer,
   idOf,
-  type Lease,
   msOf,
   plainFailure,
   type QueueLayout,
@@ -32,7 +29,6 @@ import {
   stampOf,
 } from "./layout.js";
 import { RoundWrites } from "./round_writes.js";
-import { firstIn } from "./sections.js";
 
 /** Pagination cursors: the key of a page's last job, by job id. They save a search, even if that job is gone. */
 type Bookmarks = RecentMap<string, Uint8Array>;
@@ -186,17 +182,6 @@ export class Jobs {
   fail(writes: RoundWrites, job: StoredJob): void {
     writes.put(this.layout.key("failed", job.id), encodeJob(job));
     void this.freeKey(writes, job);
-  }
-
-  async leases(txn: KeyReads): Promise<Lease[]> {
-    const pairs = await firstIn(txn, this.layout.leases, Infinity);
-    return pairs.map(({ key, value }) => decodeLease(key, value));
-  }
-
-  /** Returns the pairs of all jobs that workers have taken. */
-  async claims(txn: KeyReads): Promise<KvPair[]> {
-    const leases = await this.leases(txn);
-    return (await Promise.all(leases.map((lease) => txn.scan(this.layout.claimsOf(lease)).toArray()))).flat();
   }
 
   /**

@@ -245,6 +245,11 @@ export class QueueLayout {
     return encodeArrayKey([...this.#name, section, ...parts]);
   }
 
+  /** The jobs that an undo or an import has taken out of "active". They are due at 0. */
+  get requeued(): SectionRange {
+    return this.dueBetween(0, Number.MIN_VALUE);
+  }
+
   /** Returns the waiting jobs that are due in `[fromMs, toMs)`. */
   dueBetween(fromMs: number, toMs: number): SectionRange {
     const lastPartAt = this.key("waiting").length + NUMBER_BYTES;

@@ -4,7 +4,7 @@ import type { Transaction } from "../txn/transaction.js";
 import { JobFinder, type Located, located } from "./finder.js";
 import type { Jobs } from "./jobs.js";
 import { addedMsOf, lastPartOf, msOf, type SectionRange } from "./layout.js";
-import { countIn, firstIn } from "./sections.js";
+import { countIn, firstIn, leasesIn } from "./sections.js";
 import type { JobState, QueueCounts } from "./types.js";
 
 export class Listing {
@@ -28,7 +28,7 @@ export class Listing {
     const waiting = await countIn(txn, this.#rangeOf("waiting"), limit);
     const delayed = await countIn(txn, this.#rangeOf("delayed"), limit);
     let active = 0;
-    for (const lease of await this.#jobs.leases(txn)) active += await txn.count(layout.claimsOf(lease));
+    for (const lease of await leasesIn(txn, layout)) active += await txn.count(layout.claimsOf(lease));
     // With values, because a program may well keep records under [name, "failed", id].
     const failed = await countIn(txn, layout.failed, limit, false);
     return { waiting, delayed, active: Math.min(active, limit), failed };

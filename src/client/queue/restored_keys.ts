@@ -4,11 +4,11 @@
  * job, and a job keeps its key only if its own transaction writes the pointer.
  */
 import { latin1 } from "../../base/index.js";
-import { arrayPrefixRange, encodeArrayKey, type KeyPart, queueSectionOf } from "../../format/codec/index.js";
+import { encodeArrayKey, type KeyPart, queueSectionOf } from "../../format/codec/index.js";
 import { queueRecordOf } from "../records/recognize.js";
-import { withJobs } from "../txn/internal_keys.js";
 import type { Transaction } from "../txn/transaction.js";
-import { decodeJob, decodePointer, encodeJob, encodePointer, QueueLayout } from "./layout.js";
+import { JobFinder, type Located } from "./finder.js";
+import { decodeJob, decodePointer, encodeJob, encodePointer, type Pointer, QueueLayout, type SectionRange } from "./layout.js";
 
 interface Change {
   readonly key: Uint8Array;
@@ -54,51 +54,78 @@ export async function withFreedKeys<C extends Change>(txn: Transaction, changes:
   return [...freed.map(({ change, pointerKey }) => ({ ...change, key: pointerKey })), ...changes];
 }
 
-/**
- * Returns the stored pointer of each one. If a restored pointer meets one whose job does not exist, as after an import
- * that has failed, the key is free. A restored job obeys any pointer, because that may name one that is yet to come.
- */
-async function pointersOf(txn: Transaction, keyed: readonly Keyed<Change>[]): Promise<(Uint8Array | undefined)[]> {
-  const stored = await txn.batchGet(keyed.map(({ pointerKey }) => pointerKey));
-  const rivals = keyed.flatMap(({ id, keyless, queue }, at) => {
-    const pointer = keyless === undefined ? decodePointer(stored[at]) : undefined;
-    return pointer === undefined || pointer.job === id ? [] : [{ at, queue, ...pointer }];
-  });
-  const idOf = (job: Uint8Array | undefined): string | undefined => job && decodeJob(job, () => "").id;
-  const pointedAt = await txn.batchGet(
-    rivals.map((it) => new QueueLayout(it.queue).key("waiting", it.dueMs, it.place)),
-  );
-  const sought = rivals.filter(({ job }, i) => idOf(pointedAt[i]) !== job);
-  const missing = new Set<string | undefined>(sought.map(({ job }) => job));
-  // One search serves all pointers of a queue. JobFinder would read the queue once for each.
-  for (const queue of new Map(sought.map((it) => [latin1(encodeArrayKey(it.queue)), it.queue])).values()) {
-    for (const section of ["active", "waiting"]) {
-      for await (const { value } of txn.scan(withJobs(arrayPrefixRange([...queue, section])))) {
-        if (missing.size === 0) break;
-        missing.delete(idOf(value));
-      }
-    }
+/** Returns the jobs that pointers name, with one search in each queue. */
+async function jobsNamedBy(
+  txn: Transaction,
+  pointers: readonly (Pointer & Pick<Keyed<Change>, "queue">)[],
+  rangesOf?: (layout: QueueLayout) => SectionRange[],
+): Promise<Located[]> {
+  const found: Located[] = [];
+  const queues = new Map<string, (typeof pointers)[number][]>();
+  for (const pointer of pointers) {
+    const name = latin1(encodeArrayKey(pointer.queue));
+    if (queues.get(name)?.push(pointer) === undefined) queues.set(name, [pointer]);
   }
-  const stale = new Set(sought.filter(({ job }) => missing.has(job)).map(({ at }) => at));
-  return stored.map((pointer, at) => (stale.has(at) ? undefined : pointer));
+  for (const own of queues.values()) {
+    const layout = new QueueLayout(own[0]?.queue ?? []);
+    found.push(...(await new JobFinder({ layout }, txn).namedBy(own, rangesOf?.(layout))).values());
+  }
+  return found;
 }
 
 /**
- * Returns the changes, with a pointer for each waiting job whose key is free or its own. The restored pointer is not
- * enough, because programs may take and free the key before the job is written. If another job has the key, the
- * restored job loses it, as in retry(), and the restored pointer is dropped.
+ * Returns by id the stored jobs that keep the keys from the restored ones: a rival of a restored pointer, or the
+ * original of a restored job, unless the changes overwrite or delete that job.
+ */
+async function holdersOf(
+  txn: Transaction,
+  changes: readonly Change[],
+  keyed: readonly Keyed<Change>[],
+  stored: readonly (Uint8Array | undefined)[],
+): Promise<Set<string | undefined>> {
+  const met = keyed.flatMap(({ id, keyless, queue }, i) => {
+    const pointer = decodePointer(stored[i]);
+    return pointer === undefined ? [] : [{ ...pointer, queue, isOwn: pointer.job === id, isPointer: keyless === undefined }];
+  });
+  const rivals = await jobsNamedBy(
+    txn,
+    met.filter(({ isOwn, isPointer }) => isPointer && !isOwn),
+  );
+  // Usually there is no original, and the restored pointer has merely come first. So this search skips the backlog:
+  // only an undo moves a waiting job without its pointer.
+  const originals = await jobsNamedBy(
+    txn,
+    met.filter(({ isOwn }) => isOwn),
+    (layout) => [layout.requeued],
+  );
+  const changed = new Set(changes.map(({ key }) => latin1(key)));
+  return new Set([...rivals, ...originals.filter(({ key }) => !changed.has(latin1(key)))].map(({ job }) => job.id));
+}
+
+/**
+ * Returns the changes, with a pointer for each waiting job whose key is free. The restored pointer is not enough,
+ * because programs may take and free the key before the job is written. If another job has the key, the restored job
+ * loses it, as in retry(), and the restored pointer is dropped. The job's own original counts as another job, because
+ * it frees the key when it ends.
  */
 export async function withoutTakenKeys<C extends Change>(
   txn: Transaction,
   changes: readonly C[],
 ): Promise<readonly C[]> {
   const keyed = changes.flatMap((change) => keyedOf(change, change.value));
-  const stored = await pointersOf(txn, keyed);
+  if (keyed.length === 0) return changes;
+  const stored = await txn.batchGet(keyed.map(({ pointerKey }) => pointerKey));
+  const holders = await holdersOf(txn, changes, keyed, stored);
   const pointers = new Map<string, C>();
   const jobs: C[] = [];
   for (const [i, { change, id, keyless, pointer, pointerKey }] of keyed.entries()) {
-    const held = pointers.get(latin1(pointerKey))?.value ?? stored[i];
-    const isFree = held === undefined || decodePointer(held)?.job === id;
+    const written = pointers.get(latin1(pointerKey))?.value;
+    const held = written ?? stored[i];
+    const named = decodePointer(held)?.job;
+    // A restored pointer replaces one whose job does not exist, as after an import that has failed. A restored job
+    // obeys any pointer, because that may name a job that is yet to come.
+    const mayReplace = named === id || (named !== undefined && keyless === undefined && written === undefined);
+    const isFree = held === undefined || (mayReplace && !holders.has(named));
     if (isFree) pointers.set(latin1(pointerKey), { ...change, key: pointerKey, value: pointer });
     if (keyless !== undefined) jobs.push(isFree ? change : { ...change, value: keyless() });
   }

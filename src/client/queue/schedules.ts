@@ -9,7 +9,7 @@ import { nextTime, type Times } from "./cron.js";
 import { JobFinder } from "./finder.js";
 import type { Jobs } from "./jobs.js";
 import { decodeSchedule, encodeSchedule, isPausedAt, lastPartOf, msOf, type StoredSchedule } from "./layout.js";
-import { countIn, firstIn, namedValue, valueIn } from "./sections.js";
+import { countIn, firstIn, leasesIn, namedValue, valueIn } from "./sections.js";
 
 /** The limit for one queue. Each of its workers keeps the times of all schedules in memory. */
 const SCHEDULES_MAX = 1000;
@@ -59,7 +59,7 @@ export class Schedules {
     const schedule = stored && decodeSchedule(stored);
     const scheduledMs = schedule?.nextMs;
     if (schedule === undefined || scheduledMs === undefined || scheduledMs > this.#nowMs) return scheduledMs;
-    if (isPausedAt(await this.#jobs.leases(this.#txn), this.#nowMs)) return this.#nowMs + PAUSED_CHECK_MS;
+    if (isPausedAt(await leasesIn(this.#txn, this.#jobs.layout), this.#nowMs)) return this.#nowMs + PAUSED_CHECK_MS;
     const nextMs = nextTime(schedule, this.#nowMs);
     const id = this.#jobs.newId(this.#txn);
     const { bytes, key } = schedule;

@@ -7,7 +7,7 @@ import { isQueuePair } from "../records/recognize.js";
 import { withJobs } from "../txn/internal_keys.js";
 import type { KeyReads } from "../txn/key_reads.js";
 import type { KvPair } from "../types.js";
-import { isOwnKey, type SectionRange } from "./layout.js";
+import { decodeLease, isOwnKey, type Lease, type QueueLayout, type SectionRange } from "./layout.js";
 
 const DIGIT_ZERO = 0x30;
 
@@ -78,4 +78,15 @@ export async function countIn(txn: KeyReads, section: SectionRange, limit: numbe
   let count = 0;
   for await (const _ of pairsIn(txn, section, { keyOnly, pageSize })) if (++count >= limit) break;
   return Math.min(count, limit);
+}
+
+export async function leasesIn(txn: KeyReads, layout: QueueLayout): Promise<Lease[]> {
+  const pairs = await firstIn(txn, layout.leases, Infinity);
+  return pairs.map(({ key, value }) => decodeLease(key, value));
+}
+
+/** Returns the pairs of all jobs that workers have taken. */
+export async function claimsIn(txn: KeyReads, layout: QueueLayout): Promise<KvPair[]> {
+  const leases = await leasesIn(txn, layout);
+  return (await Promise.all(leases.map((lease) => txn.scan(layout.claimsOf(lease)).toArray()))).flat();
 }

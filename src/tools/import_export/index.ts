@@ -28,7 +28,7 @@ export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";
 export { askPd, checkOwnPd, isOwnPd, leaderUrl, type Method, needsOwnPd, PdRefusal, unlessMissing } from "./pd_http.js";
 export { mustPd, PATIENCE_MS, patiently } from "./pd_retry.js";
 export { ProgressLine } from "./progress.js";
-export { type PausedOutcome, QueuePauses } from "./queue_pauses.js";
+export { type PausedOutcome, QueueList, QueuePauses } from "./queue_pauses.js";
 export { confinedReader, type RangeBounds, RangeSet } from "./range_set.js";
 export { RegionShare } from "./region_share.js";
 export { RepeatedKeys } from "./repeated_keys.js";

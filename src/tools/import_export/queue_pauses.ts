@@ -1,5 +1,5 @@
 /**
- * Pauses the queues to which an undo, an import or the restore of a range writes, so that no job starts before the last
+ * Pauses the queues to which an undo, an import or a restore writes, so that no job starts before the last
  * one is written. A pause is a lease of its queue (src/client/queue/README.md), so it expires if the command dies or
  * fails. Nothing is read.
  */
@@ -31,6 +31,8 @@ export interface PausePlan {
   /** What to do if a pause has expired while the command ran. */
   readonly advice: string;
   readonly lifeMs?: number;
+  /** The queues that were listed beforehand. */
+  readonly queues?: QueueList;
 }
 
 export interface PausedOutcome<T> {
@@ -39,10 +41,25 @@ export interface PausedOutcome<T> {
   readonly lapse?: ToolError | undefined;
 }
 
+export class QueueList {
+  readonly names = new SpillingList(new SpillingPages(NAMES_MEMORY_BYTES / PAGE_BYTES, "queues"));
+  private readonly known = new RecentMap<string, true>(KNOWN_QUEUES_MAX);
+
+  /** Lists the queue of a transactional pair, if the pair is a job or a schedule. */
+  add({ key, value }: Pick<KeyChange, "key" | "value">): void {
+    const record = value && startsWork(key) ? queueRecordOf(key, value) : undefined;
+    if (record === undefined) return;
+    const name = encodeArrayKey(record.queue);
+    if (this.known.get(latin1(name))) return;
+    this.known.set(latin1(name), true);
+    this.names.push(name);
+  }
+}
+
 export class QueuePauses {
   private readonly stamp: string;
-  private readonly known = new RecentMap<string, true>(KNOWN_QUEUES_MAX);
-  private readonly names = new SpillingList(new SpillingPages(NAMES_MEMORY_BYTES / PAGE_BYTES, "queues"));
+  private readonly queues: QueueList;
+  private readonly names: SpillingList;
   private readonly serial = new Serial();
   /** The queues before this position in `names` are paused. */
   private pausedEnd = 0;
@@ -54,6 +71,8 @@ export class QueuePauses {
 
   private constructor(private readonly plan: PausePlan) {
     this.stamp = `0${hash("sha256", plan.command).slice(0, 15)}`;
+    this.queues = plan.queues ?? new QueueList();
+    this.names = this.queues.names;
   }
 
   /** Runs `work`, and ends its pauses if it succeeds. Then throws ToolError if one of them had expired meanwhile. */
@@ -74,14 +93,9 @@ export class QueuePauses {
     }
   }
 
-  /** Lists the queue of a transactional pair for begin(), if the pair is a job or a schedule. */
-  add({ key, value }: Pick<KeyChange, "key" | "value">): void {
-    const record = value && startsWork(key) ? queueRecordOf(key, value) : undefined;
-    if (record === undefined) return;
-    const name = encodeArrayKey(record.queue);
-    if (this.known.get(latin1(name))) return;
-    this.known.set(latin1(name), true);
-    this.names.push(name);
+  /** Lists the queue of a pair for begin(). */
+  add(pair: Pick<KeyChange, "key" | "value">): void {
+    this.queues.add(pair);
   }
 
   /** Pauses the listed queues. Their jobs and schedules may be written once it resolves. */

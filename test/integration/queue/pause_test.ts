@@ -226,6 +226,48 @@ test("a forced restore leaves the keys of newer jobs alone, so that they are ret
   });
 });
 
+test("so does a forced restore of a whole backup", async () => {
+  const shop = new Shop();
+  const queueOf = (db: Client) => db.json.queue<string>("mail");
+  const dir = join(tmpDir("pause"), "data");
+  await shop.with(async (db) => {
+    await shop.mark(db, "begun", "1");
+    for (const key of ["ended", "shared", "free"]) await queueOf(db).add(`old ${key}`, { key });
+    await queueOf(db).cancel({ key: "ended" });
+    const at = await shop.mark(db, "marked", "1");
+    {
+      await using live = await open(dir, { config: SMALL });
+      for (const key of ["ended", "shared"]) await queueOf(live).add(`new ${key}`, { key });
+    }
+    await done("--data-dir", dir, "restore", shop.target, "--force", "--at", `${at}`);
+  });
+  await using live = await open(dir, { config: SMALL });
+  const holders = await Promise.all(["ended", "shared", "free"].map((key) => queueOf(live).get({ key })));
+  assert.equal(
+    holders.map((job) => job?.value),
+    ["new ended", "new shared", "old free"],
+  );
+  await areRetried(queueOf(live), ["new ended", "new shared", "old free", "old shared"]);
+});
+
+test("a job that is imported while its original runs is retried after the original has ended", () =>
+  withStore(async (db) => {
+    const [queue, writer] = [db.json.queue<string>("mail"), liveTxnWriter(db, () => {})];
+    await queue.add("twice", { key: "k" });
+    const file = [await mailPairs(db, "job-key"), await mailPairs(db, "waiting")];
+    // A job that still waits is overwritten, and keeps its key.
+    for (const pairs of file) await writer.write(pairs);
+    assert.equal([await mailPairs(db, "job-key"), await mailPairs(db, "waiting")], file);
+    let finish: (() => void) | undefined;
+    const worker = queue.work(() => new Promise<void>((resolve) => (finish = resolve)));
+    await eventually("the job runs", () => finish !== undefined);
+    const closed = worker.close();
+    for (const pairs of file) await writer.write(pairs);
+    finish?.();
+    await closed;
+    await areRetried(queue, ["twice"]);
+  }));
+
 test("an import leaves the keys of newer jobs alone, so that they are retried", () =>
   withStore(async (db, dir) => {
     const [queue, file] = [db.json.queue<string>("mail"), join(dir, "..", "all.jsonl")];

@@ -32,6 +32,7 @@ import {
   stampOf,
 } from "../layout.js";
 import { RoundWrites } from "../round_writes.js";
+import { leasesIn } from "../sections.js";
 import type { WorkOptions } from "../types.js";
 import { ContendedJobs } from "./contended_jobs.js";
 import { JobSelector } from "./job_selector.js";
@@ -340,7 +341,7 @@ export class Rounds {
   async #look(txn: Transaction, writes: RoundWrites, room: number): Promise<number> {
     const nowMs = msOf(txn.startTs);
     let others: Lease[] = [];
-    const share = this.#jobs.leases(txn).then((leases) => {
+    const share = leasesIn(txn, this.#jobs.layout).then((leases) => {
       others = leases.filter(({ worker }) => worker !== this.#worker);
       const rank = others.filter(({ worker }) => worker < this.#worker).length;
       return { rank, busy: others.length + 1 };
@@ -371,7 +372,7 @@ export class Rounds {
 
   /** While the side task waited for its key, the other worker may have renewed its lease or ended the job. */
   async #recoverOne(txn: Transaction, writes: RoundWrites, worker: string, key: Uint8Array): Promise<void> {
-    const [leases, value] = await Promise.all([this.#jobs.leases(txn), txn.get(key)]);
+    const [leases, value] = await Promise.all([leasesIn(txn, this.#jobs.layout), txn.get(key)]);
     if (value !== undefined && leases.some((lease) => lease.worker === worker && this.#isOver(lease, txn)))
       await this.#jobs.recover(txn, writes, [{ key, value }], this.#plan.attempts);
   }

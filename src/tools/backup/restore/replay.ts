@@ -54,7 +54,7 @@ class PartWriters {
         resolve(new ImportQueue(writer));
         return this.released;
       };
-      const client = changingPart(this.access, part, work, this.filter.adjust);
+      const client = changingPart(this.access, part, work, part.kind === "txn" ? this.filter.adjust : undefined);
       this.clients.push(client.catch(reject));
     });
   }

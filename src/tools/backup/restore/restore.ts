@@ -50,7 +50,7 @@ export interface Restored {
   readonly files: readonly BackupFile[];
   /** Of the log. */
   readonly changes: number;
-  /** Set if the pause of a range's queues had expired. The restore is complete all the same. */
+  /** Set if the pause of the queues had expired. The restore is complete all the same. */
   readonly lapse?: ToolError | undefined;
 }
 
@@ -87,7 +87,7 @@ export async function restore(point: RestorePoint, session: Session, options: Re
     await restoreKeyspaces(pd, manifest.pd);
   }
   const files: BackupFile[] = [];
-  const { lapse, result: changes } = await withQueuesLast(access, point, selection, async (filter) => {
+  const { lapse, result: changes } = await withQueuesLast(access, point, options, async (filter) => {
     for (const file of manifest.files.filter((it) => selectsPart(point, selection, it)))
       files.push(await restoreFile(access, point, file, session, options, filter));
     const replayed = await replay(access, point, selection, progress, filter);
@@ -108,7 +108,7 @@ export async function restore(point: RestorePoint, session: Session, options: Re
   if (!isOfFamily(clusterId, BigInt(manifest.clusterId))) {
     note(`the cluster has the id ${clusterId}, not ${manifest.clusterId}: restart its clients`);
   }
-  return { files, changes };
+  return { files, changes, lapse };
 }
 
 /** A client may have written since the cluster was found empty, so it is checked again once no client can. */
