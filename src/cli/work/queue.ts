@@ -16,7 +16,8 @@ Examples:
   rutile ctl queue                                   list all queues, with their counts
   rutile ctl queue jobs mails --state failed         list the jobs in one state
   rutile ctl queue show mails 0680c3f0a4c0000100000000
-  rutile ctl queue retry mails --all                 run all failed jobs again`;
+  rutile ctl queue retry mails --all                 run all failed jobs again
+  rutile ctl queue discard mails --all --state waiting`;
 
 const STATES: readonly JobState[] = ["failed", "active", "waiting", "delayed"];
 const NAME_HELP = `the queue's name: a string, or an array such as '["mails"]'`;
@@ -65,14 +66,20 @@ export function addQueueCommands(ctl: Command, context: CtlContext): void {
     .action((name: KeyPart[], job: string) => on(name, (queue) => showJob(context, queue, job)));
   named("schedules", "its schedules").action((name: KeyPart[]) => on(name, (queue) => listSchedules(context, queue)));
   for (const [verb, change] of Object.entries(CHANGES)) {
-    named(verb, change.description)
+    const command = named(verb, change.description)
       .argument("[ids...]", "the jobs")
       .option("--all", "all failed jobs")
-      .action((name: KeyPart[], ids: string[], { all = false }: { all?: boolean }) =>
-        all === ids.length > 0
-          ? context.fail(new InvalidArgumentError("specify job ids, or --all"))
-          : on(name, (queue) => changeJobs(context, queue, change, all ? undefined : ids)),
-      );
+      .action((name: KeyPart[], ids: string[], { all = false, state }: { all?: boolean; state?: JobState }) => {
+        if (all === ids.length > 0) return context.fail(new InvalidArgumentError("specify job ids, or --all"));
+        if (state !== undefined && !all) return context.fail(new InvalidArgumentError("--state needs --all, not ids"));
+        return on(name, async (queue) =>
+          all
+            ? context.print([{ [change.done]: await change.applyToAll(queue, state ?? "failed") }])
+            : changeJobs(context, queue, change, ids),
+        );
+      });
+    if (change.takesState)
+      command.addOption(new Option("--state <state>", "with --all: the jobs in this state instead").choices(STATES));
   }
 }
 
@@ -119,7 +126,7 @@ async function listJobs(context: CtlContext, queue: Queue, { limit, state }: Job
     for (const each of state === undefined ? STATES : [state]) {
       for await (const job of jobsIn(queue, each)) {
         const error = job.error && context.shorten(job.error);
-        yield { ...factsOf(job), ...valueCells(context, job.bytes), error };
+        yield { ...factsOf(job), ...valueCells(context, job.bytes), error, priority: job.priority };
       }
     }
   };
@@ -132,9 +139,9 @@ async function showJob(context: CtlContext, queue: Queue, given: string): Promis
     return context.missing("no job has this id or key; finished jobs are deleted", {
       found: false,
     });
-  const { bytes, error, errorName, stack } = job;
+  const { bytes, error, errorName, priority, stack } = job;
   const { hex } = context.options;
-  const facts = { ...factsOf(job), error, error_name: errorName, stack };
+  const facts = { ...factsOf(job), priority, error, error_name: errorName, stack };
   const lines = Object.entries({
     ...facts,
     value: decodedText(bytes, hex) ?? linesText(bytes, hex),
@@ -146,12 +153,13 @@ async function showJob(context: CtlContext, queue: Queue, given: string): Promis
 }
 
 async function listSchedules(context: CtlContext, queue: Queue): Promise<void> {
-  const rows = (await queue.schedules()).map(({ bytes, cron, name, nextAt, timeZone }) => ({
+  const rows = (await queue.schedules()).map(({ bytes, cron, name, nextAt, priority, timeZone }) => ({
     name,
     cron,
     time_zone: timeZone,
     next: nextAt?.toJSON(),
     ...valueCells(context, bytes),
+    priority,
   }));
   context.print(rows);
 }
@@ -162,6 +170,10 @@ interface Change {
   /** Is followed by "the id …" for a job to which it does not apply. */
   readonly needs: string;
   apply(queue: Queue, id: string): Promise<boolean>;
+  /** Returns the number of changed jobs. */
+  applyToAll(queue: Queue, state: JobState): Promise<number>;
+  /** Whether --all may be given another state than "failed". */
+  readonly takesState: boolean;
 }
 
 const CHANGES: Readonly<Record<string, Change>> = {
@@ -170,27 +182,27 @@ const CHANGES: Readonly<Record<string, Change>> = {
     done: "retried",
     needs: "no failed job has",
     apply: (queue, id) => queue.retry(id),
+    // Each job is retried once, because one that fails again keeps its id.
+    async applyToAll(queue) {
+      let count = 0;
+      for await (const { id } of jobsIn(queue, "failed")) count += Number(await queue.retry(id));
+      return count;
+    },
+    takesState: false,
   },
   discard: {
-    description: "deletes failed, waiting or delayed jobs",
+    description: "deletes failed, waiting or delayed jobs by id, or all jobs in one state",
     done: "discarded",
     needs: "no failed, waiting or delayed job has",
     apply: async (queue, id) => (await queue.discard(id)) || queue.cancel(id),
+    applyToAll: (queue, state) => queue.discardAll(state),
+    takesState: true,
   },
 };
 
-/** Without `ids` it takes all failed jobs, each once: one that fails again keeps its id. */
-async function changeJobs(
-  context: CtlContext,
-  queue: Queue,
-  change: Change,
-  ids: readonly string[] | undefined,
-): Promise<void> {
+async function changeJobs(context: CtlContext, queue: Queue, change: Change, ids: readonly string[]): Promise<void> {
   let count = 0;
   const missed: string[] = [];
-  if (ids === undefined) {
-    for await (const { id } of jobsIn(queue, "failed")) count += Number(await change.apply(queue, id));
-  }
   for (const id of new Set(ids)) {
     if (await change.apply(queue, id)) count++;
     else missed.push(id);

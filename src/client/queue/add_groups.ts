@@ -3,13 +3,14 @@ import { hasDirectCalls } from "../txn/direct/routes.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
 import { BATCH_MAX, type Jobs } from "./jobs.js";
+import type { StoredJob } from "./layout.js";
 import { addStamped } from "./stamped_add.js";
 
 type Add = (txn: Transaction) => Promise<string>;
 
 interface AddGroup {
   readonly adds: Add[];
-  /** The values of the jobs that are due immediately. */
+  /** The values of the jobs that a direct call could add. */
   readonly values: Uint8Array[];
   readonly ids: Promise<string[]>;
   bytes: number;
@@ -30,14 +31,14 @@ export class AddGroups {
   }
 
   /** Adds a job in a group with concurrent adds. `add` writes the job if the group uses a transaction. */
-  async run(add: Add, value: Uint8Array, isDueAtOnce: boolean): Promise<string> {
+  async run(add: Add, job: StoredJob, isStampable: boolean): Promise<string> {
     const { context, layout } = this.#jobs;
-    const bytes = layout.bytesToStore({ id: "", attempts: 0, bytes: value });
+    const bytes = layout.bytesToStore(job);
     if ((this.#open?.bytes ?? 0) + bytes > context.options.txnBytesMax) this.#open = undefined;
     this.#open ??= this.#begin();
     this.#open.bytes += bytes;
     const { adds, ids, values } = this.#open;
-    if (isDueAtOnce) values.push(value);
+    if (isStampable) values.push(job.bytes);
     const count = adds.push(add);
     if (count === BATCH_MAX) this.#open = undefined;
     return (await ids)[count - 1] as string;
@@ -48,13 +49,14 @@ export class AddGroups {
    * request its timestamp synchronously.
    */
   async alone(transact: () => Promise<string>, operation: OperationOptions, stampable?: Stampable): Promise<string> {
-    this.#open = undefined;
-    const [id] = await this.#inOrder(
-      async () => [await transact()],
-      operation,
-      () => stampable,
-    );
+    const [id] = await this.many(async () => [await transact()], operation, stampable);
     return id as string;
+  }
+
+  /** As alone(), for a transaction that adds any number of jobs. */
+  many(transact: () => Promise<string[]>, operation: OperationOptions, stampable?: Stampable): Promise<string[]> {
+    this.#open = undefined;
+    return this.#inOrder(transact, operation, () => stampable);
   }
 
   #begin(): AddGroup {

@@ -4,9 +4,9 @@
  * while it writes the jobs.
  */
 import type { KeyRange } from "../../base/index.js";
-import { arrayPrefixRange, decodeArrayKey, type KeyPart } from "../../format/codec/index.js";
+import { arrayPrefixRange, decodeArrayKey, type KeyPart, queueSectionOf } from "../../format/codec/index.js";
 import { type QueuePlace, queuePlaceOf, queueRecordOf } from "../records/recognize.js";
-import { decodeJob, encodeJob, encodeLease, QueueLayout } from "./layout.js";
+import { decodeJob, encodeJob, encodeLease, encodeTimer, QueueLayout } from "./layout.js";
 
 /** A job that waits or runs. A failed one is a pair like any other. */
 export interface CarriedJob {
@@ -41,6 +41,24 @@ export function carried(key: Uint8Array, value: Uint8Array): CarriedJob | "lease
   // The attempt that the claim counted is undone.
   const attempts = Math.max(0, job.attempts - 1);
   return { id, queue, key: waitingKeyOfActive(place), value: encodeJob({ ...job, attempts }) };
+}
+
+/**
+ * Adds the timers of the jobs among the changes. The tools write stored timers like any other pair, but a worker
+ * deletes a timer that is due before its job has arrived.
+ */
+export function withTimers<C extends { readonly key: Uint8Array; readonly value: Uint8Array | undefined }>(
+  changes: readonly C[],
+): readonly C[] {
+  const timers = changes.flatMap((change) => {
+    const { key, value } = change;
+    const place = value && queueSectionOf(key) === "waiting" ? queueRecordOf(key, value) : undefined;
+    if (value === undefined || place === undefined) return [];
+    const job = decodeJob(value, () => "");
+    const timer = job.priority && new QueueLayout(place.queue).timerOf(key, job);
+    return timer ? [{ ...change, key: timer, value: encodeTimer(job) }] : [];
+  });
+  return timers.length === 0 ? changes : [...changes, ...timers];
 }
 
 /** A change of a pause. Its transaction must also delete `notification`. */

@@ -7,9 +7,11 @@ import {
   encodeArrayKey,
   type KeyPart,
 } from "../../format/codec/index.js";
-import { queuePlaceOf, queueRecordOf } from "../records/recognize.js";
+import { pathOf, queuePlaceOf, queueRecordOf } from "../records/recognize.js";
 import { withJobs } from "../txn/internal_keys.js";
 import type { Transaction } from "../txn/transaction.js";
+import { msOf, QueueLayout } from "./layout.js";
+import type { JobState } from "./types.js";
 
 export interface QueueSearch {
   /** Only queues whose names begin with these parts. */
@@ -59,7 +61,7 @@ class KeyWalk {
         return undefined;
       }
       if (found && name) this.names.set(name, found.queue);
-      const passed = found ? arrayPrefixRange([...found.queue, found.section]) : this.#rangeToSkip(parts);
+      const passed = found ? arrayPrefixRange([...found.queue, ...pathOf(found.section)]) : this.#rangeToSkip(parts);
       if (passed !== undefined) return passed.end;
     }
     return undefined;
@@ -83,4 +85,17 @@ export async function findQueues(txn: Transaction, limits: QueueSearch): Promise
   const search = new KeyWalk(txn, limits);
   await search.run(limits.prefix.length > 0 ? arrayPrefixRange(limits.prefix) : ARRAY_KEYS);
   return { names: [...search.names.values()], isComplete: search.isComplete };
+}
+
+/**
+ * Lets the stores count the keys in the range of a state, which costs the caller nothing for each job. A program's
+ * records in that range count too.
+ */
+export function countJobKeys(
+  txn: Transaction,
+  name: readonly KeyPart[],
+  state: Exclude<JobState, "active">,
+): Promise<number> {
+  const { end, start } = new QueueLayout(name).rangeOf(state, msOf(txn.startTs));
+  return txn.count(withJobs({ start, end }));
 }

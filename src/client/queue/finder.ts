@@ -9,7 +9,16 @@ import { KeyReads } from "../txn/key_reads.js";
 import type { ReadView } from "../txn/own_reads.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { CallScope, Jobs } from "./jobs.js";
-import { addedMsOf, decodeJob, decodePointer, type Pointer, type QueueLayout, type SectionRange, type StoredJob } from "./layout.js";
+import {
+  addedMsOf,
+  decodeJob,
+  decodePointer,
+  mayHavePriority,
+  type Pointer,
+  type QueueLayout,
+  type SectionRange,
+  type StoredJob,
+} from "./layout.js";
 import { claimsIn, namedValue, pairsIn, valueIn } from "./sections.js";
 
 export type JobName = { readonly id: string } | { readonly key: string };
@@ -101,8 +110,10 @@ export class JobFinder {
   /** Returns ranges that cover all waiting jobs, beginning where a job most likely is. */
   #rangesFor(id: string): SectionRange[] {
     const [layout, addedMs] = [this.#layout, addedMsOf(id)];
-    // Only an undo or an import makes a job due before it was added.
-    return [layout.dueBetween(addedMs, Infinity), layout.dueBetween(0, addedMs)];
+    // Only a rank, an undo or an import puts a job before the time of its add.
+    const later = layout.dueBetween(addedMs, Infinity);
+    if (!mayHavePriority(id)) return [later, layout.dueBetween(0, addedMs)];
+    return [layout.dueBetween(0, 1), later, layout.dueBetween(1, addedMs)];
   }
 }
 
@@ -164,7 +175,7 @@ export class LockingFinder {
         if ("id" in name && found.job.key !== undefined) await this.pointerOf(found.job.key);
         if ((await txn.getForUpdate(found.key, operation)) === undefined) continue;
       }
-      await txn.delete(found.key, operation);
+      await this.#jobs.remove(txn, found.key, found.job, operation);
       return found;
     }
   }

@@ -21,12 +21,15 @@ import {
   decodePointer,
   encodeJob,
   encodePointer,
+  encodeTimer,
   idOf,
   msOf,
+  PRIORITY_SERIAL,
   plainFailure,
   type QueueLayout,
+  rankOf,
+  STAMP_DIGITS,
   type StoredJob,
-  stampOf,
 } from "./layout.js";
 import { RoundWrites } from "./round_writes.js";
 
@@ -104,18 +107,22 @@ export class Jobs {
     return this.#common.transactions.run(BYTES, work, own, EXEMPT);
   }
 
-  /** Runs `work`, which reads `key` before it writes, after the earlier calls of this client or transaction on it. */
-  latched<T>(key: Uint8Array, { operation, txn }: CallScope, work: (txn: Transaction) => Promise<T>): Promise<T> {
+  /** Runs `work`, which reads `keys` before it writes, after earlier calls of this client or transaction on them. */
+  latched<T>(
+    keys: readonly Uint8Array[],
+    { operation, txn }: CallScope,
+    work: (txn: Transaction) => Promise<T>,
+  ): Promise<T> {
     if (txn === undefined) {
       const op = this.context.newOp(operation);
       const run = (): Promise<T> => this.transact(work, { retry: KEYED_RETRIES, ...operation });
-      return this.#common.latches.run([key], run, (ready) => op.join(ready));
+      return this.#common.latches.run(keys, run, (ready) => op.join(ready));
     }
     const open = innerOf(txn);
     const latches = LATCHES_OF_CALLERS.get(open) ?? new KeyLatches(this.context.options.pendingMax);
     LATCHES_OF_CALLERS.set(open, latches);
     // Registered as one change, so that a commit cannot overtake it.
-    return open.change(() => latches.run([key], () => work(txn)));
+    return open.change(() => latches.run(keys, () => work(txn)));
   }
 
   /** Returns a caller's transaction with bytes as values. Throws InvalidArgument. */
@@ -131,15 +138,19 @@ export class Jobs {
     return msOf(startTs) + (delayMs > 0 ? Math.ceil(delayMs) + stepMs : 0);
   }
 
-  newId({ startTs }: Pick<Writer, "startTs">): string {
-    return idOf(startTs, this.#common.nextSerial());
+  /** Returns a place, or the id of a job with this priority. */
+  newId({ startTs }: Pick<Writer, "startTs">, priority?: number): string {
+    return idOf(startTs, this.#common.nextSerial() | (priority === undefined ? 0 : PRIORITY_SERIAL));
   }
 
   decode(txn: Transaction, stored: Uint8Array): StoredJob {
     return decodeJob(stored, () => this.newId(txn));
   }
 
-  /** Stores a waiting job and notifies the workers. If the job has a key, no other job may hold that key. */
+  /**
+   * Stores a waiting job and notifies the workers. If the job has a key, no other job may hold that key. A job with a
+   * priority gets its rank if it is due, and otherwise a timer.
+   */
   async enqueue(
     txn: Writer,
     job: StoredJob,
@@ -148,12 +159,23 @@ export class Jobs {
     options?: OperationOptions,
   ): Promise<void> {
     const { layout } = this;
+    const { id, key, priority } = job;
+    const position = priority !== undefined && dueMs <= msOf(txn.startTs) ? rankOf(priority, dueMs) : dueMs;
+    const waiting = layout.key("waiting", position, place);
+    const timer = layout.timerOf(waiting, job);
     await Promise.all([
-      txn.delete(layout.key("bell", dueMs, stampOf(txn.startTs)), options),
-      txn.put(layout.key("waiting", dueMs, place), encodeJob(job), options),
-      job.key !== undefined &&
-        txn.put(layout.key("job-key", job.key), encodePointer({ job: job.id, dueMs, place }), options),
+      txn.delete(layout.key("bell", position, place.slice(0, STAMP_DIGITS)), options),
+      txn.put(waiting, encodeJob(job), options),
+      timer && txn.put(timer, encodeTimer(job), options),
+      key !== undefined &&
+        txn.put(layout.key("job-key", key), encodePointer({ job: id, dueMs: position, place }), options),
     ]);
+  }
+
+  /** Deletes a job and its timer, but not its pointer. */
+  async remove(txn: Writer, key: Uint8Array, job: StoredJob, options?: OperationOptions): Promise<void> {
+    const timer = this.layout.timerOf(key, job);
+    await Promise.all([txn.delete(key, options), timer && txn.delete(timer, options)]);
   }
 
   /** Requeues an interrupted job, ahead of those that were added after it. */

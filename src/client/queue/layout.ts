@@ -1,5 +1,5 @@
 /** PERSISTED: the keys and values of a queue. README.md has their table. */
-import { compareBytes, concatBytes, type KeyRange, utf8 } from "../../base/index.js";
+import { compareBytes, concatBytes, type KeyRange, keyInRange, utf8 } from "../../base/index.js";
 import {
   arrayPrefixRange,
   decodeArrayKey,
@@ -9,7 +9,7 @@ import {
   tsPhysical,
 } from "../../format/codec/index.js";
 import { MARK_LENGTH_MAX } from "../records/presence.js";
-import { fieldsOf, JOB_ID, joinHeaded, type Section, splitHeaded } from "../records/recognize.js";
+import { fieldsOf, JOB_ID, joinHeaded, pathOf, type Section, splitHeaded } from "../records/recognize.js";
 import { withJobs } from "../txn/internal_keys.js";
 
 /** Why an attempt has failed. */
@@ -19,7 +19,7 @@ export interface Failure {
   readonly stack: string | undefined;
 }
 
-/** Workers of older versions keep only `id`, `attempts`, `error` and the bytes when they move a job. */
+/** Workers of older versions drop the fields that they do not know when they move a job. */
 export interface StoredJob {
   readonly id: string;
   /** The number of attempts that have begun. */
@@ -29,6 +29,8 @@ export interface StoredJob {
   readonly errorName?: string | undefined;
   readonly stack?: string | undefined;
   readonly key?: string | undefined;
+  /** From 1 to PRIORITY_MAX. */
+  readonly priority?: number | undefined;
   /** The option `at` of its add. */
   readonly atMs?: number | undefined;
   /** The schedule that has added it, and for which time. */
@@ -51,6 +53,7 @@ export interface Lease {
 /** An index entry: the job that has a key, and its latest position among the waiting jobs. */
 export interface Pointer {
   readonly job: string;
+  /** The number in the job's key: a time or a rank. */
   readonly dueMs: number;
   readonly place: string;
 }
@@ -58,8 +61,9 @@ export interface Pointer {
 export interface StoredSchedule {
   readonly cron: string;
   readonly timeZone: string;
-  /** The key of its jobs. */
+  /** The key and the priority of its jobs. */
   readonly key?: string | undefined;
+  readonly priority?: number | undefined;
   /** The first time that has no job yet; undefined if none is left. */
   readonly nextMs: number | undefined;
   readonly bytes: Uint8Array;
@@ -85,6 +89,21 @@ const PAUSE_DUE_MS = Number.MAX_SAFE_INTEGER;
 /** In an encoded array key: the size of a number part, and the first byte of a string part. */
 const [NUMBER_BYTES, TEXT_CODE] = [9, 0x02];
 
+export const PRIORITY_MAX = 100;
+/** The 53 bits of a rank: 7 for the priority, and 46 for the time, as in a timestamp. */
+const [RANK_PRIORITIES, RANK_TIMES] = [2 ** 7, 2 ** 46];
+/** Set in the serial number of the id of a job with a priority. It only tells a search where to begin. */
+export const PRIORITY_SERIAL = 0x8000_0000;
+
+/**
+ * Returns the *rank* of a job that has a priority and is due: an exact fraction between 0 and 1, which takes the place
+ * of the time in its key. Ranks sort by descending priority and then by time. To workers of older versions, they are
+ * times that have long passed.
+ */
+export function rankOf(priority: number, dueMs: number): number {
+  return (RANK_PRIORITIES - priority + dueMs / RANK_TIMES) / RANK_PRIORITIES;
+}
+
 /** Returns the cluster's time at a timestamp. No clock of a client is ever stored. */
 export function msOf(ts: bigint): number {
   return Number(tsPhysical(ts));
@@ -104,12 +123,18 @@ export function addedMsOf(id: string): number {
   return msOf(BigInt(`0x${id.slice(0, STAMP_DIGITS)}`));
 }
 
+export function mayHavePriority(id: string): boolean {
+  return Number.parseInt(id.slice(STAMP_DIGITS), 16) >= PRIORITY_SERIAL;
+}
+
 const textIn = (field: unknown): string | undefined => (typeof field === "string" ? field : undefined);
 const numberIn = (field: unknown): number | undefined => (typeof field === "number" ? field : undefined);
+const priorityIn = (field: unknown): number | undefined =>
+  typeof field === "number" && Number.isInteger(field) && field >= 1 && field <= PRIORITY_MAX ? field : undefined;
 
 function headOf(job: StoredJob): object {
-  const { atMs, attempts, error, errorName, id, key, schedule, scheduledMs, stack } = job;
-  return { id, attempts, error, errorName, key, atMs, schedule, scheduledMs, stack };
+  const { atMs, attempts, error, errorName, id, key, priority, schedule, scheduledMs, stack } = job;
+  return { id, attempts, error, errorName, key, priority, atMs, schedule, scheduledMs, stack };
 }
 
 export function encodeJob(job: StoredJob): Uint8Array {
@@ -132,6 +157,7 @@ export function decodeJob(stored: Uint8Array, fallbackId: () => string): StoredJ
     errorName: textIn(head.errorName),
     stack: textIn(head.stack),
     key: textIn(head.key)?.toWellFormed(),
+    priority: priorityIn(head.priority),
     atMs: numberIn(head.atMs),
     schedule: textIn(head.schedule),
     scheduledMs: numberIn(head.scheduledMs),
@@ -165,19 +191,24 @@ export function decodePointer(stored: Uint8Array | undefined): Pointer | undefin
   return { job, dueMs: numberIn(dueMs) ?? 0, place: textIn(place)?.toWellFormed() ?? "" };
 }
 
-export function encodeSchedule({ bytes, cron, key, nextMs, timeZone }: StoredSchedule): Uint8Array {
-  return joinHeaded({ cron, timeZone, nextMs, key }, bytes);
+export function encodeTimer({ id }: StoredJob): Uint8Array {
+  return utf8(JSON.stringify({ timedJob: id }));
+}
+
+export function encodeSchedule({ bytes, cron, key, nextMs, priority, timeZone }: StoredSchedule): Uint8Array {
+  return joinHeaded({ cron, timeZone, nextMs, key, priority }, bytes);
 }
 
 /** A schedule that cannot be read has no time left. */
 export function decodeSchedule(stored: Uint8Array): StoredSchedule {
   const { bytes, head } = splitHeaded(stored);
   const [cron = "", timeZone = ""] = [textIn(head.cron), textIn(head.timeZone)];
-  const key = textIn(head.key)?.toWellFormed();
+  const [key, priority] = [textIn(head.key)?.toWellFormed(), priorityIn(head.priority)];
   return {
     cron,
     timeZone,
     ...(key !== undefined && { key }),
+    ...(priority !== undefined && { priority }),
     nextMs: numberIn(head.nextMs),
     bytes,
   };
@@ -233,16 +264,17 @@ export class QueueLayout {
     this.keyBytesMax = this.waiting.start.length + KEY_REST_BYTES_MAX;
   }
 
-  /** Returns the most bytes that a job, its key, its notification and its pointer add to a transaction. */
+  /** Returns the most bytes that a job, its key, its notification, its pointer and its timer add to a transaction. */
   bytesToStore(job: StoredJob): number {
     const plain = 2 * this.keyBytesMax + PLAIN_BYTES_MAX + job.bytes.length;
-    if ((job.error ?? job.key ?? job.atMs ?? job.schedule) === undefined) return plain;
+    if ((job.error ?? job.key ?? job.priority ?? job.atMs ?? job.schedule) === undefined) return plain;
+    const timer = job.priority === undefined ? 0 : this.keyBytesMax + PLAIN_BYTES_MAX;
     const pointer = job.key === undefined ? 0 : this.keyBytesMax + Buffer.byteLength(job.key);
-    return plain + pointer + Buffer.byteLength(JSON.stringify(headOf(job)));
+    return plain + timer + pointer + Buffer.byteLength(JSON.stringify(headOf(job)));
   }
 
   key(section: Section | "bell", ...parts: KeyPart[]): Uint8Array {
-    return encodeArrayKey([...this.#name, section, ...parts]);
+    return encodeArrayKey([...this.#name, ...pathOf(section), ...parts]);
   }
 
   /** The jobs that an undo or an import has taken out of "active". They are due at 0. */
@@ -250,7 +282,33 @@ export class QueueLayout {
     return this.dueBetween(0, Number.MIN_VALUE);
   }
 
-  /** Returns the waiting jobs that are due in `[fromMs, toMs)`. */
+  /** The jobs that have a rank. */
+  get ranked(): SectionRange {
+    return this.dueBetween(Number.MIN_VALUE, 1);
+  }
+
+  rangeOf(state: "waiting" | "delayed" | "failed", nowMs: number): SectionRange {
+    if (state === "failed") return this.failed;
+    return state === "waiting" ? this.dueBetween(0, nowMs + 1) : this.dueBetween(nowMs + 1, Infinity);
+  }
+
+  /** Returns the timers that are due by `nowMs`. */
+  timersBy(nowMs: number): SectionRange {
+    const start = this.key("timer", 0);
+    return { start, end: this.key("timer", nowMs + 1), lastPartAt: start.length };
+  }
+
+  /** Returns the key of the timer of a job under `key`. A waiting job has one if it has a priority but no rank yet. */
+  timerOf(key: Uint8Array, { priority }: StoredJob): Uint8Array | undefined {
+    if (priority === undefined || !keyInRange(key, this.ranked.end, this.waiting.end)) return undefined;
+    return this.#moved(key, "waiting", "timer");
+  }
+
+  waitingKeyOf(timer: Uint8Array): Uint8Array {
+    return this.#moved(timer, "timer", "waiting");
+  }
+
+  /** Returns the waiting jobs whose keys have a time or rank in `[fromMs, toMs)`. */
   dueBetween(fromMs: number, toMs: number): SectionRange {
     const lastPartAt = this.key("waiting").length + NUMBER_BYTES;
     return { start: this.key("waiting", fromMs), end: this.key("waiting", toMs), lastPartAt };
@@ -277,10 +335,15 @@ export class QueueLayout {
   /** Returns the key just before the waiting jobs that a notification announces. A pause announces all jobs. */
   placeOf(notification: Uint8Array): Uint8Array {
     if (compareBytes(notification, this.#firstPauseKey) >= 0) return this.waiting.start;
-    return concatBytes(this.key("waiting"), notification.subarray(this.key("bell").length));
+    return this.#moved(notification, "bell", "waiting");
   }
 
   dueMsOf(waiting: Uint8Array): number {
-    return Number(decodeArrayKey(waiting)?.[this.#name.length + 1] ?? Infinity);
+    const number = Number(decodeArrayKey(waiting)?.[this.#name.length + 1] ?? Infinity);
+    return number < 1 ? ((number * RANK_PRIORITIES) % 1) * RANK_TIMES : number;
+  }
+
+  #moved(key: Uint8Array, from: Section | "bell", to: Section): Uint8Array {
+    return concatBytes(this.key(to), key.subarray(this.key(from).length));
   }
 }

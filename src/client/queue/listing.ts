@@ -3,30 +3,29 @@ import { JOB_ID } from "../records/recognize.js";
 import type { Transaction } from "../txn/transaction.js";
 import { JobFinder, type Located, located } from "./finder.js";
 import type { Jobs } from "./jobs.js";
-import { addedMsOf, lastPartOf, msOf, type SectionRange } from "./layout.js";
+import { addedMsOf, lastPartOf, mayHavePriority, msOf } from "./layout.js";
 import { countIn, firstIn, leasesIn } from "./sections.js";
 import type { JobState, QueueCounts } from "./types.js";
 
 export class Listing {
   readonly #jobs: Jobs;
   readonly #txn: Transaction;
-  /** Jobs that are due from then on are delayed. */
-  readonly #futureMs: number;
+  readonly #nowMs: number;
 
   constructor(jobs: Jobs, txn: Transaction) {
     this.#jobs = jobs;
     this.#txn = txn;
-    this.#futureMs = msOf(txn.startTs) + 1;
+    this.#nowMs = msOf(txn.startTs);
   }
 
   stateOf({ key, section }: Located): JobState {
-    return section === "waiting" && this.#jobs.layout.dueMsOf(key) >= this.#futureMs ? "delayed" : section;
+    return section === "waiting" && this.#jobs.layout.dueMsOf(key) > this.#nowMs ? "delayed" : section;
   }
 
   async counts(limit: number): Promise<QueueCounts> {
     const [{ layout }, txn] = [this.#jobs, this.#txn];
-    const waiting = await countIn(txn, this.#rangeOf("waiting"), limit);
-    const delayed = await countIn(txn, this.#rangeOf("delayed"), limit);
+    const waiting = await countIn(txn, layout.rangeOf("waiting", this.#nowMs), limit);
+    const delayed = await countIn(txn, layout.rangeOf("delayed", this.#nowMs), limit);
     let active = 0;
     for (const lease of await leasesIn(txn, layout)) active += await txn.count(layout.claimsOf(lease));
     // With values, because a program may well keep records under [name, "failed", id].
@@ -35,8 +34,8 @@ export class Listing {
   }
 
   /**
-   * Returns the jobs after the one with the id `after`. Waiting and delayed jobs are ordered by due time, and others by
-   * id.
+   * Returns the jobs after the one with the id `after`. Waiting jobs are ordered by priority and due time, delayed
+   * jobs by due time, and others by id.
    */
   async page(state: JobState, after: string | undefined, limit: number): Promise<Located[]> {
     const [{ bookmarks, layout }, txn] = [this.#jobs, this.#txn];
@@ -51,17 +50,12 @@ export class Listing {
       });
       return pairs.map(({ key, value }) => located("failed", key, value, lastPartOf(key)));
     }
-    const pairs = await firstIn(txn, this.#rangeOf(state), limit, {
+    const pairs = await firstIn(txn, layout.rangeOf(state, this.#nowMs), limit, {
       after: await this.#placeOf(after),
     });
     const page = pairs.map(({ key, value }) => located("waiting", key, value, lastPartOf(key)));
     for (const last of page.slice(-1)) bookmarks.set(last.job.id, last.key);
     return page;
-  }
-
-  #rangeOf(state: "waiting" | "delayed"): SectionRange {
-    const { layout } = this.#jobs;
-    return state === "waiting" ? layout.dueBetween(0, this.#futureMs) : layout.dueBetween(this.#futureMs, Infinity);
   }
 
   /** For a job that no longer waits, returns a position at or before its former one, so that no job is skipped. */
@@ -71,6 +65,7 @@ export class Listing {
     const marked = bookmarks.get(id);
     if (marked !== undefined || !JOB_ID.test(id)) return marked;
     const found = await new JobFinder(this.#jobs, this.#txn).living(id);
-    return found?.section === "waiting" ? found.key : layout.key("waiting", addedMsOf(id), id);
+    if (found?.section === "waiting") return found.key;
+    return mayHavePriority(id) ? undefined : layout.key("waiting", addedMsOf(id), id);
   }
 }

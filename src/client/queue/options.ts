@@ -21,7 +21,8 @@ import type { OperationOptions } from "../types.js";
 import type { NewJob } from "./changes.js";
 import type { Times } from "./cron.js";
 import type { JobName } from "./finder.js";
-import type { AddOptions, JobRef, ScheduleTimes } from "./types.js";
+import { PRIORITY_MAX } from "./layout.js";
+import type { JobOptions, JobRef, NewJobEntry, ScheduleTimes } from "./types.js";
 import type { WorkPlan } from "./worker/rounds.js";
 
 /** A whole batch of such jobs still fits into a transaction. */
@@ -56,14 +57,19 @@ export const NAME: OptionKind = {
 /** Jobs.join() checks it. */
 const TXN = CALL_KINDS.prefix;
 
+const PRIORITY = integerFrom(0, PRIORITY_MAX);
+
+const JOB = { delayMs: DELAY, at: TIME, key: NAME, replace: BOOLEAN, priority: PRIORITY };
+/** The view checks the value. */
+const ENTRY = { value: CALL_KINDS.prefix, ...JOB };
 const OPERATION = { timeoutMs: CALL_KINDS.timeoutMs, signal: CALL_KINDS.signal };
 const PAGE = { limit: CALL_KINDS.limit, after: TEXT, ...OPERATION };
 export const STATE = oneOf("waiting", "delayed", "active", "failed");
 
 export const KINDS = {
   operation: OPERATION,
-  add: { delayMs: DELAY, at: TIME, key: NAME, replace: BOOLEAN, txn: TXN, ...OPERATION },
-  cancel: { txn: TXN, ...OPERATION },
+  add: { ...JOB, txn: TXN, ...OPERATION },
+  inTxn: { txn: TXN, ...OPERATION },
   counts: { limit: CALL_KINDS.limit, ...OPERATION },
   failed: PAGE,
   list: { state: STATE, ...PAGE },
@@ -78,8 +84,8 @@ export const KINDS = {
   },
 };
 
-function refuse(problem: string | undefined): void {
-  if (problem !== undefined) throw invalidArgument(problem);
+function refuse(problem: string | undefined, where = ""): void {
+  if (problem !== undefined) throw invalidArgument(where + problem);
 }
 
 export function check(what: string, given: unknown, kind: OptionKind): void {
@@ -93,16 +99,37 @@ export function checkedOperation(options: OperationOptions, kinds: OptionKinds):
   return { ...(isGiven(signal) && { signal }), ...(isGiven(timeoutMs) && { timeoutMs }) };
 }
 
-export function checkSize({ length }: Uint8Array): void {
+export function checkSize(what: string, { length }: Uint8Array): void {
   const advice = "store the data under a key, and put that key in the job";
-  if (length > JOB_BYTES_MAX) refuse(`the job has ${length} bytes, more than ${JOB_BYTES_MAX}; ${advice}`);
+  if (length > JOB_BYTES_MAX) refuse(`${what} has ${length} bytes, more than ${JOB_BYTES_MAX}; ${advice}`);
 }
 
-export function toNewJob(bytes: Uint8Array, { at, delayMs, key, replace }: AddOptions): NewJob {
-  if (isGiven(at) && isGiven(delayMs)) refuse("at and delayMs both set when the job is due; pass only one of them");
-  if (replace && !isGiven(key)) refuse("replace: requires the key option, which identifies the job to replace");
-  const atMs = isGiven(at) ? +at : undefined;
-  return { bytes, delayMs: delayMs ?? 0, atMs, key: key ?? undefined, replaces: replace ?? false };
+export function toNewJob(bytes: Uint8Array, { at, delayMs, key, priority, replace }: JobOptions, where = ""): NewJob {
+  if (isGiven(at) && isGiven(delayMs))
+    refuse("at and delayMs both set when the job is due; pass only one of them", where);
+  if (replace && !isGiven(key)) refuse("replace: requires the key option, which identifies the job to replace", where);
+  return {
+    bytes,
+    delayMs: delayMs ?? 0,
+    atMs: isGiven(at) ? +at : undefined,
+    key: key ?? undefined,
+    replaces: replace ?? false,
+    priority: priority || undefined,
+  };
+}
+
+export function toNewJobs(
+  given: Iterable<NewJobEntry<unknown>>,
+  bytesOf: (value: unknown, what: string) => Uint8Array,
+): NewJob[] {
+  if (typeof given !== "object" || !(Symbol.iterator in Object(given)))
+    refuse(invalidValueText("jobs", given, "an array such as [{ value: … }]"));
+  return Array.from(given, (entry, at) => {
+    const what = `jobs[${at}]`;
+    if (!("value" in Object(entry))) refuse(invalidValueText(what, entry, "an object such as { value: … }"));
+    refuse(optionsProblem("the job", entry, ENTRY), `${what}: `);
+    return toNewJob(bytesOf(entry.value, `${what}.value`), entry, `${what}: `);
+  });
 }
 
 export function toJobName(given: JobRef): JobName {
@@ -115,12 +142,13 @@ export function toJobName(given: JobRef): JobName {
   return { key: key as string };
 }
 
-export function toTimes(given: ScheduleTimes): Times & Pick<ScheduleTimes, "key"> {
-  refuse(optionsProblem("the times", given, { cron: NAME, timeZone: NAME, key: NAME }));
+export function toTimes(given: ScheduleTimes): Times & Pick<ScheduleTimes, "key" | "priority"> {
+  refuse(optionsProblem("the times", given, { cron: NAME, timeZone: NAME, key: NAME, priority: PRIORITY }));
   check("cron", given.cron, NAME);
   return {
     cron: given.cron.trim(),
     timeZone: given.timeZone ?? "UTC",
     key: given.key ?? undefined,
+    priority: given.priority || undefined,
   };
 }

@@ -21,6 +21,7 @@ import {
   TIME_MAX_MS,
   toJobName,
   toNewJob,
+  toNewJobs,
   toTimes,
   WORK_DEFAULTS,
 } from "./options.js";
@@ -37,6 +38,7 @@ import type {
   JobState,
   ListedJob,
   ListOptions,
+  NewJobEntry,
   QueueCounts,
   QueueWorker,
   Schedule,
@@ -82,11 +84,23 @@ export class Queue<V = Uint8Array> {
   }
 
   /**
+   * Adds jobs in one commit, and returns their ids in the same order. Each job has a `value`, and may have the options
+   * of add() except `txn`, `timeoutMs` and `signal`. With `txn`, let an error of this call fail the transaction.
+   */
+  async addMany(jobs: Iterable<NewJobEntry<Given<V>>>, options: CancelOptions = {}): Promise<string[]> {
+    const scope = this.#scope(options, KINDS.inTxn);
+    const all = toNewJobs(jobs, (value, what) => this.#bytesOf(value, what));
+    if (all.length === 0) return [];
+    const size = all.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    return ADMISSION.run(scope.txn ? "rangeStep" : "transaction", () => this.#changes.addMany(all, scope), 0, size);
+  }
+
+  /**
    * Deletes a waiting or delayed job, and returns whether such a job existed. Given an id, the call searches the
    * waiting and delayed jobs.
    */
   async cancel(job: JobRef, options: CancelOptions = {}): Promise<boolean> {
-    const [name, scope] = [toJobName(job), this.#scope(options, KINDS.cancel)];
+    const [name, scope] = [toJobName(job), this.#scope(options, KINDS.inTxn)];
     const kind = scope.txn ? "rangeStep" : "transaction";
     return ("key" in name || JOB_ID.test(name.id)) && ADMISSION.run(kind, () => this.#changes.cancel(name, scope));
   }
@@ -137,7 +151,8 @@ export class Queue<V = Uint8Array> {
   }
 
   /**
-   * Returns a page of the jobs in one state. Waiting and delayed jobs are ordered by due time, and other jobs by id.
+   * Returns a page of the jobs in one state. Waiting jobs are ordered by priority and then by due time, delayed jobs
+   * by due time, and other jobs by id.
    */
   async list(options: ListOptions): Promise<ListedJob<V>[]> {
     const operation = checkedOperation(options, KINDS.list);
@@ -184,6 +199,16 @@ export class Queue<V = Uint8Array> {
   }
 
   /**
+   * Deletes all jobs in one state, and returns their number. The call is not atomic, so a job that enters the state
+   * meanwhile may remain. The handlers of active jobs continue, and their `job.finish` throws JobLost.
+   */
+  async discardAll(state: JobState, options: OperationOptions = {}): Promise<number> {
+    check("state", state, STATE);
+    const { operation } = this.#scope(options, KINDS.operation);
+    return ADMISSION.run("transaction", () => this.#changes.discardAll(state, operation));
+  }
+
+  /**
    * Deletes the queue's schedules and its jobs in every state. The call is not atomic, so a job that is added or
    * requeued meanwhile may remain. Running handlers continue, and their `job.finish` throws JobLost.
    */
@@ -211,12 +236,12 @@ export class Queue<V = Uint8Array> {
     const jobs = this.#jobs;
     const scope = this.#scope(options, KINDS.operation);
     const key = jobs.layout.key("job-schedule", name);
-    return ADMISSION.run("transaction", () => jobs.latched(key, scope, (txn) => change(new Schedules(jobs, txn))));
+    return ADMISSION.run("transaction", () => jobs.latched([key], scope, (txn) => change(new Schedules(jobs, txn))));
   }
 
-  #bytesOf(value: unknown): Uint8Array {
-    const bytes = this.#coding.bytes("the job", value);
-    checkSize(bytes);
+  #bytesOf(value: unknown, what = "the job"): Uint8Array {
+    const bytes = this.#coding.bytes(what, value);
+    checkSize(what, bytes);
     return bytes;
   }
 

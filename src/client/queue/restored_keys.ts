@@ -8,7 +8,15 @@ import { encodeArrayKey, type KeyPart, queueSectionOf } from "../../format/codec
 import { queueRecordOf } from "../records/recognize.js";
 import type { Transaction } from "../txn/transaction.js";
 import { JobFinder, type Located } from "./finder.js";
-import { decodeJob, decodePointer, encodeJob, encodePointer, type Pointer, QueueLayout, type SectionRange } from "./layout.js";
+import {
+  decodeJob,
+  decodePointer,
+  encodeJob,
+  encodePointer,
+  type Pointer,
+  QueueLayout,
+  type SectionRange,
+} from "./layout.js";
 
 interface Change {
   readonly key: Uint8Array;
@@ -85,7 +93,9 @@ async function holdersOf(
 ): Promise<Set<string | undefined>> {
   const met = keyed.flatMap(({ id, keyless, queue }, i) => {
     const pointer = decodePointer(stored[i]);
-    return pointer === undefined ? [] : [{ ...pointer, queue, isOwn: pointer.job === id, isPointer: keyless === undefined }];
+    return pointer === undefined
+      ? []
+      : [{ ...pointer, queue, isOwn: pointer.job === id, isPointer: keyless === undefined }];
   });
   const rivals = await jobsNamedBy(
     txn,

@@ -31,7 +31,11 @@ export class Schedules {
    * Creates or updates a schedule. An occurrence that is already due and has no job yet still gets one. Throws
    * InvalidArgument.
    */
-  async declare(name: string, times: Times & Pick<StoredSchedule, "key">, bytes: Uint8Array): Promise<void> {
+  async declare(
+    name: string,
+    times: Times & Pick<StoredSchedule, "key" | "priority">,
+    bytes: Uint8Array,
+  ): Promise<void> {
     const comingMs = nextTime(times, this.#nowMs);
     const key = this.#keyOf(name);
     const stored = await namedValue(this.#txn, key);
@@ -61,9 +65,16 @@ export class Schedules {
     if (schedule === undefined || scheduledMs === undefined || scheduledMs > this.#nowMs) return scheduledMs;
     if (isPausedAt(await leasesIn(this.#txn, this.#jobs.layout), this.#nowMs)) return this.#nowMs + PAUSED_CHECK_MS;
     const nextMs = nextTime(schedule, this.#nowMs);
-    const id = this.#jobs.newId(this.#txn);
-    const { bytes, key } = schedule;
-    const job = { id, attempts: 0, key, schedule: name, scheduledMs, bytes };
+    const { bytes, key, priority } = schedule;
+    const job = {
+      id: this.#jobs.newId(this.#txn, priority),
+      attempts: 0,
+      key,
+      priority,
+      schedule: name,
+      scheduledMs,
+      bytes,
+    };
     const isTaken = key !== undefined && (await new JobFinder(this.#jobs, this.#txn).holderOf(key));
     if (!isTaken) await this.#jobs.enqueue(this.#txn, job, this.#nowMs);
     await this.#txn.put(this.#keyOf(name), encodeSchedule({ ...schedule, nextMs }));

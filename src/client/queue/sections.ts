@@ -1,5 +1,5 @@
 /** Scans the sections of a queue, skipping the keys of nested queues and of the program. */
-import { nextKey } from "../../base/index.js";
+import { compareBytes, nextKey } from "../../base/index.js";
 import { quoteKey } from "../../format/codec/index.js";
 import { invalidArgument } from "../errors.js";
 import { SCAN_PAGE_DEFAULT, SCAN_PAGE_MAX } from "../options/client.js";
@@ -85,8 +85,28 @@ export async function leasesIn(txn: KeyReads, layout: QueueLayout): Promise<Leas
   return pairs.map(({ key, value }) => decodeLease(key, value));
 }
 
+/**
+ * Returns the leases, and the first `limit` timers that are due by `nowMs`. The timers follow the leases, so they cost
+ * a queue without timers no request.
+ */
+export async function leasesAndTimersIn(
+  txn: KeyReads,
+  layout: QueueLayout,
+  nowMs: number,
+  limit: number,
+): Promise<{ readonly leases: Lease[]; readonly timers: KvPair[] }> {
+  const [leases, timers]: [Lease[], KvPair[]] = [[], []];
+  const due = layout.timersBy(nowMs);
+  for await (const pair of txn.scan(withJobs({ start: layout.leases.start, end: due.end }))) {
+    if (compareBytes(pair.key, due.start) < 0) {
+      if (isOwn(layout.leases, pair, {})) leases.push(decodeLease(pair.key, pair.value));
+    } else if (isOwn(due, pair, {}) && timers.push(pair) === limit) break;
+  }
+  return { leases, timers };
+}
+
 /** Returns the pairs of all jobs that workers have taken. */
-export async function claimsIn(txn: KeyReads, layout: QueueLayout): Promise<KvPair[]> {
-  const leases = await leasesIn(txn, layout);
+export async function claimsIn(txn: KeyReads, layout: QueueLayout, known?: readonly Lease[]): Promise<KvPair[]> {
+  const leases = known ?? (await leasesIn(txn, layout));
   return (await Promise.all(leases.map((lease) => txn.scan(layout.claimsOf(lease)).toArray()))).flat();
 }

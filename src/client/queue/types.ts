@@ -7,7 +7,7 @@ export interface CancelOptions extends OperationOptions {
   readonly txn?: AnyTransaction | undefined;
 }
 
-export interface AddOptions extends CancelOptions {
+export interface JobOptions {
   /**
    * How long the job waits before it may run, in ms. With `txn`, the delay is measured from the commit.
    * @default 0
@@ -22,6 +22,18 @@ export interface AddOptions extends CancelOptions {
    * @default false
    */
   readonly replace?: boolean | undefined;
+  /**
+   * An integer from 0 to 100. Of the jobs that are due, workers start those with the highest priority first.
+   * @default 0
+   */
+  readonly priority?: number | undefined;
+}
+
+export interface AddOptions extends JobOptions, CancelOptions {}
+
+/** A job for addMany(). */
+export interface NewJobEntry<V = Uint8Array> extends JobOptions {
+  readonly value: V;
 }
 
 /** A job's id, or an object with its id or its key. */
@@ -37,6 +49,11 @@ export interface ScheduleTimes {
   readonly timeZone?: string | undefined;
   /** The key of the schedule's jobs. While a job with this key is waiting or running, occurrences are skipped. */
   readonly key?: string | undefined;
+  /**
+   * The priority of the schedule's jobs.
+   * @default 0
+   */
+  readonly priority?: number | undefined;
 }
 
 export interface Schedule<V = Uint8Array> extends ScheduleTimes {
@@ -90,6 +107,8 @@ export interface WorkOptions {
 export interface JobOrigin {
   /** The `key` option that was passed to add(). */
   readonly key?: string;
+  /** The `priority` option, unless it was 0. */
+  readonly priority?: number;
   /**
    * The schedule that added the job, and the occurrence for which it was added. After a pause, `at` is the first missed
    * occurrence.

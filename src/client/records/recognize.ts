@@ -10,6 +10,7 @@ import {
   type KeyPart,
   LOCK_PREFIX,
   queueSectionOf,
+  TIMER_PARTS,
 } from "../../format/codec/index.js";
 import { jsonText } from "../json_text.js";
 
@@ -26,7 +27,7 @@ const STAMP = /^[0-9a-f]{16}$/;
 export const JOB_ID = /^[0-9a-f]{24}$/;
 const JOB = {
   first: ["id", "attempts"],
-  further: ["error", "errorName", "stack", "key", "atMs", "schedule", "scheduledMs"],
+  further: ["error", "errorName", "stack", "key", "priority", "atMs", "schedule", "scheduledMs"],
   start: /^\{"id":"[0-9a-f]{24}","attempts":/,
   isHeaded: true,
 } as const;
@@ -50,6 +51,13 @@ const SECTIONS = {
     start: /^\{"untilMs":\d+,"firstClaim":\d+[,}]/,
     isHeaded: false,
   },
+  timer: {
+    rest: [isNumber, isText],
+    first: ["timedJob"],
+    further: [],
+    start: /^\{"timedJob":"[0-9a-f]{24}"/,
+    isHeaded: false,
+  },
   "job-key": {
     rest: [isText],
     first: ["job", "dueMs"],
@@ -60,7 +68,7 @@ const SECTIONS = {
   "job-schedule": {
     rest: [isText],
     first: ["cron"],
-    further: ["timeZone", "nextMs", "key"],
+    further: ["timeZone", "nextMs", "key", "priority"],
     start: /^\{"cron":"/,
     isHeaded: true,
   },
@@ -76,13 +84,19 @@ export interface QueuePlace {
   readonly rest: KeyPart[];
 }
 
+/** Returns the parts that follow the name of a queue in all keys of a section. */
+export function pathOf(section: Section | "bell"): readonly string[] {
+  return section === "timer" ? TIMER_PARTS : [section];
+}
+
 /** Returns the queue and section to which an array key would belong, judging only by its shape. */
 export function queuePlaceOf(parts: readonly KeyPart[]): QueuePlace | undefined {
   for (const section of SECTION_NAMES) {
     const { rest: shape } = SECTIONS[section];
-    const at = parts.length - shape.length - 1;
-    if (at < 1 || parts[at] !== section) continue;
-    const rest = parts.slice(at + 1);
+    const path = pathOf(section);
+    const at = parts.length - shape.length - path.length;
+    if (at < 1 || path.some((part, i) => parts[at + i] !== part)) continue;
+    const rest = parts.slice(at + path.length);
     if (shape.every((fits, i) => fits(rest[i]))) return { queue: parts.slice(0, at), section, rest };
   }
   return undefined;
@@ -128,7 +142,7 @@ export function isSurelyOfQueue(key: Uint8Array, value: Uint8Array | undefined):
   const known: readonly string[] = [...first, ...further];
   if (!Object.keys(fields).every((name) => known.includes(name))) return false;
   if (section === "job-schedule") return "timeZone" in fields;
-  return section === "lease" || `${fields.id ?? fields.job}`.startsWith("0");
+  return section === "lease" || `${fields[first[0]]}`.startsWith("0");
 }
 
 export const ALL_LOCKS = arrayPrefixRange(LOCK_PREFIX);
@@ -184,7 +198,7 @@ export function readRecord(key: Uint8Array, stored: Uint8Array, read: (bytes: Ui
 /** Returns whether a value has a field of a queue's records. That rules out nearly all others. Hot path. */
 export function mayBeRecord(given: unknown): given is Fields {
   if (typeof given !== "object" || given === null) return false;
-  return "attempts" in given || "cron" in given || "firstClaim" in given || "place" in given;
+  return "attempts" in given || "cron" in given || "firstClaim" in given || "place" in given || "timedJob" in given;
 }
 
 /**

@@ -5,7 +5,10 @@
 import { arrayPrefixRange } from "./array_key.js";
 import { LOCK_PREFIX } from "./lock_keys.js";
 
-export type QueueSection = "waiting" | "active" | "failed" | "lease" | "job-key" | "job-schedule" | "bell";
+export type QueueSection = "waiting" | "active" | "failed" | "lease" | "timer" | "job-key" | "job-schedule" | "bell";
+
+/** PERSISTED: the parts that name the section "timer". It begins where the leases end, so one scan reads both. */
+export const TIMER_PARTS = ["lease", "a"] as const;
 
 const [TEXT_CODE, NUMBER_CODE, NUMBER_BYTES] = [0x02, 0x21, 9];
 /** A stamp, and an id or place, as parts of a key. */
@@ -17,6 +20,7 @@ const LOCKS = arrayPrefixRange(LOCK_PREFIX).start;
 const partOf = (section: QueueSection): Uint8Array => arrayPrefixRange([section]).start;
 const [WAITING, ACTIVE, FAILED, LEASE] = [partOf("waiting"), partOf("active"), partOf("failed"), partOf("lease")];
 const [POINTER, SCHEDULE, BELL] = [partOf("job-key"), partOf("job-schedule"), partOf("bell")];
+const TIMER = arrayPrefixRange(TIMER_PARTS).start;
 
 function endsAt(key: Uint8Array, end: number, part: Uint8Array): boolean {
   for (let i = 1; i <= part.length; i++) if (key[end - i] !== part[part.length - i]) return false;
@@ -39,7 +43,9 @@ function sectionOfStamped(key: Uint8Array, at: number, part: Uint8Array): QueueS
   const dueAt = at - NUMBER_BYTES;
   if (key[dueAt] !== NUMBER_CODE) return undefined;
   if (endsAt(key, dueAt, BELL)) return "bell";
-  return part === FAILED && endsAt(key, dueAt, WAITING) ? "waiting" : undefined;
+  if (part !== FAILED) return undefined;
+  if (endsAt(key, dueAt, WAITING)) return "waiting";
+  return endsAt(key, dueAt, TIMER) ? "timer" : undefined;
 }
 
 /** Returns the section of a key whose last part is any text. */

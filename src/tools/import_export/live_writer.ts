@@ -10,7 +10,10 @@ import { txnWriter, type Writer } from "./sides.js";
  */
 export function liveTxnWriter(client: Client, bulk: BulkWrites, onLock: () => void): Writer {
   const internal = import("../../client/internal.js");
-  const pairWriter = txnWriter(client, bulk, async (txn, pairs) => (await internal).withoutTakenKeys(txn, pairs));
+  const pairWriter = txnWriter(client, bulk, async (txn, pairs) => {
+    const { withoutTakenKeys, withTimers } = await internal;
+    return withoutTakenKeys(txn, withTimers(pairs));
+  });
   const write = async (given: readonly DataPair[]): Promise<void> => {
     const { carried, isLockKey } = await internal;
     const pairs: DataPair[] = [];

@@ -67,6 +67,11 @@ each("queue lists, counts, shows, retries and discards", async (db) => {
   assert.equal(await rows("queue", "counts", '["mails"]'), [
     { queue: '["mails"]', ...NONE, waiting: 39, schedules: 0 },
   ]);
+  const urgent = await mails.add("urgent", { priority: 7 });
+  assert.match((await ctl("queue", "show", "mails", urgent)).out, "priority: 7");
+  assert.is((await ctl("queue", "discard", "mails", urgent, "--state", "waiting")).code, 2);
+  assert.equal(await rows("queue", "discard", "mails", "--all"), [{ discarded: 0 }]);
+  assert.equal(await rows("queue", "discard", "mails", "--all", "--state", "waiting"), [{ discarded: 40 }]);
 });
 
 each("lock shows holders and waiters, and frees a lock", async (db) => {

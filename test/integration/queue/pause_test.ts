@@ -11,7 +11,7 @@ import { BulkWrites } from "../../../src/client/internal.js";
 import { encodeJob, idOf, QueueLayout } from "../../../src/client/queue/layout.js";
 import { isSurelyOfQueue } from "../../../src/client/records/recognize.js";
 import { composeTs, encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
-import { type Client, open, type Queue } from "../../../src/open/index.js";
+import { type Client, open } from "../../../src/open/index.js";
 import {
   type DataPair,
   type KeyChange,
@@ -28,6 +28,7 @@ import { SMALL } from "../../support/open/owner.js";
 import { MAIN } from "../../support/process/rutile.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
+import { areRetried } from "./support.js";
 
 /** Long enough for a worker that ignores a pause to start a job. */
 const QUIET_MS = 500;
@@ -54,16 +55,6 @@ function jobOf(queue: string): KeyChange {
   const id = idOf(1n, 0);
   const value = encodeJob({ id, attempts: 0, bytes: utf8("1") });
   return { key: new QueueLayout([queue]).key("waiting", 0, id), value, expiresTs: 0n };
-}
-
-/** Fails the first attempt of each job, and expects a second attempt of `values`. */
-async function areRetried(queue: Queue<string>, values: readonly string[]): Promise<void> {
-  const retried: string[] = [];
-  queue.work(({ attempt, value }) => (attempt > 1 ? retried.push(value) : Promise.reject(new Error("once"))), {
-    backoffMs: 1,
-  });
-  await eventually("all jobs are retried", () => retried.length === values.length);
-  assert.equal(retried.sort(), values);
 }
 
 async function mailPairs(db: Client, section: string): Promise<DataPair[]> {
@@ -224,30 +215,6 @@ test("a forced restore leaves the keys of newer jobs alone, so that they are ret
     assert.equal([values, await db.get(record)], [["new ended", "new shared", "old free"], undefined]);
     await areRetried(queue, ["new ended", "new shared", "old free", "old shared"]);
   });
-});
-
-test("so does a forced restore of a whole backup", async () => {
-  const shop = new Shop();
-  const queueOf = (db: Client) => db.json.queue<string>("mail");
-  const dir = join(tmpDir("pause"), "data");
-  await shop.with(async (db) => {
-    await shop.mark(db, "begun", "1");
-    for (const key of ["ended", "shared", "free"]) await queueOf(db).add(`old ${key}`, { key });
-    await queueOf(db).cancel({ key: "ended" });
-    const at = await shop.mark(db, "marked", "1");
-    {
-      await using live = await open(dir, { config: SMALL });
-      for (const key of ["ended", "shared"]) await queueOf(live).add(`new ${key}`, { key });
-    }
-    await done("--data-dir", dir, "restore", shop.target, "--force", "--at", `${at}`);
-  });
-  await using live = await open(dir, { config: SMALL });
-  const holders = await Promise.all(["ended", "shared", "free"].map((key) => queueOf(live).get({ key })));
-  assert.equal(
-    holders.map((job) => job?.value),
-    ["new ended", "new shared", "old free"],
-  );
-  await areRetried(queueOf(live), ["new ended", "new shared", "old free", "old shared"]);
 });
 
 test("a job that is imported while its original runs is retried after the original has ended", () =>

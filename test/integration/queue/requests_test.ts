@@ -90,6 +90,8 @@ test("jobs share commits, an idle worker asks nothing, and its scans leave finis
         .map(({ startKey }) => Buffer.from(startKey as Uint8Array))
         .filter((key) => key.includes("waiting"));
       assert.ok(starts.length > 0 && starts.every((start) => compareBytes(start, last?.key as Uint8Array) > 0));
+      // Priorities cost this queue nothing: each look makes one further scan, for the leases and the timers.
+      assert.is(wire.of("Scan").length, 2 * starts.length);
     }),
   ));
 

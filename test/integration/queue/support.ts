@@ -1,5 +1,6 @@
 /** What the tests of queues share. */
 import { isDeepStrictEqual } from "node:util";
+import * as assert from "uvu/assert";
 import { tsPhysical } from "../../../src/format/codec/index.js";
 import { type Client, type ClientError, connect, open, type Queue, type QueueCounts } from "../../../src/open/index.js";
 import { Cluster } from "../../../src/testing/index.js";
@@ -53,6 +54,16 @@ export function gate(): { readonly opened: Promise<void>; readonly open: () => v
 export async function reaches(queue: Pick<Queue, "counts">, some: Partial<QueueCounts> = {}): Promise<void> {
   const wanted = { ...NONE, ...some };
   await eventually(JSON.stringify(wanted), async () => isDeepStrictEqual(await queue.counts(), wanted));
+}
+
+/** Fails the first attempt of each job, and expects a second attempt of `values`. */
+export async function areRetried(queue: Queue<string>, values: readonly string[]): Promise<void> {
+  const retried: string[] = [];
+  queue.work(({ attempt, value }) => (attempt > 1 ? retried.push(value) : Promise.reject(new Error("once"))), {
+    backoffMs: 1,
+  });
+  await eventually("all jobs are retried", () => retried.length === values.length);
+  assert.equal(retried.sort(), values);
 }
 
 /** Returns the code and message of what `call` throws. */

@@ -12,6 +12,7 @@ export interface Task {
    */
   readonly kind: "plain" | "once" | "flaky" | "bad" | "fatal" | "poison" | "tick";
   readonly key?: string;
+  readonly priority?: number;
 }
 
 export interface Run {
@@ -85,6 +86,10 @@ export class QueueModel {
   onListed(keys: readonly (string | undefined)[]): void {
     const given = keys.filter((key) => key !== undefined);
     if (new Set(given).size < given.length) this.fail("a key has one job", `${given}`);
+  }
+
+  onStart({ number, priority }: Task, given: number | undefined): void {
+    if (given !== priority) this.fail("a job keeps its priority", `job ${number} has ${given}, not ${priority}`);
   }
 
   onTick(id: string, dueMs: number, nowMs: number): void {

@@ -175,6 +175,11 @@ export class QueueUser implements StepWorker {
     return this.cluster.deps.options.seed % 2n === 0n;
   }
 
+  /** In two of five seeds, half of the jobs have a priority, and some are added together. */
+  private get hasPriorities(): boolean {
+    return this.cluster.deps.options.seed % 5n >= 3n;
+  }
+
   private disturb({ process, worker }: NonNullable<QueueUser["working"]>): void {
     const { host, prng } = this;
     host.setRatePpm(prng.below(2 * DRIFT_PPM) - DRIFT_PPM);
@@ -208,6 +213,7 @@ export class QueueUser implements StepWorker {
       number: model.tasks.length,
       kind,
       ...(options.key && { key: options.key }),
+      ...(this.hasPriorities && prng.ratio(1, 2) && { priority: prng.pick([1, 2, 100]) }),
     };
     model.tasks.push(task);
     model.notBeforeMs.set(task.number, Number(options.at ?? 0));
@@ -220,7 +226,7 @@ export class QueueUser implements StepWorker {
     const delayMs = prng.pick([0, 0, 2000]);
     const task = this.newTask({ at: this.nowMs + delayMs });
     try {
-      model.alone.set(task.number, await own.queue.add(task, { delayMs }));
+      model.alone.set(task.number, await own.queue.add(task, { delayMs, priority: task.priority }));
     } catch (error) {
       if (error instanceof CommitUndeterminedError) model.doubtful.add(task.number);
       throw error;
@@ -230,9 +236,20 @@ export class QueueUser implements StepWorker {
 
   /** Returns the new task, or the one that has its key. */
   private async addOne(txn: Transaction<JsonForm>, options: AddOptions): Promise<Task> {
-    const { model, own } = this;
+    const { own } = this;
     const task = this.newTask(options);
-    const holder = model.onAdd(task, await own.queue.add(task, { txn, ...options }), txn.startTs);
+    return this.noteAdd(txn, task, await own.queue.add(task, { txn, priority: task.priority, ...options }));
+  }
+
+  private async addMany(txn: Transaction<JsonForm>, count: number, delayMs: number): Promise<Task[]> {
+    const tasks = Array.from({ length: count }, () => this.newTask({}));
+    const jobs = tasks.map((value) => ({ value, delayMs, priority: value.priority }));
+    const ids = await this.own.queue.addMany(jobs, { txn });
+    return Promise.all(tasks.map((task, i) => this.noteAdd(txn, task, ids[i] as string)));
+  }
+
+  private async noteAdd(txn: Transaction<JsonForm>, task: Task, id: string): Promise<Task> {
+    const holder = this.model.onAdd(task, id, txn.startTs);
     if (holder === task) await txn.put(["added", task.number], task.number);
     return holder;
   }
@@ -243,6 +260,7 @@ export class QueueUser implements StepWorker {
       const delayMs = prng.pick([0, 0, 0, 2000]);
       const tasks: Task[] = [];
       for (let left = prng.pick([1, 1, 1, 3]); left > 0; left--) tasks.push(await this.addOne(txn, { delayMs }));
+      if (this.hasPriorities && prng.ratio(1, 6)) tasks.push(...(await this.addMany(txn, 3, delayMs)));
       if (prng.ratio(1, 6)) await this.sleep(prng.below(4000));
       if (prng.ratio(1, 10)) await txn.rollback();
       for (const { number } of tasks) model.notBeforeMs.set(number, delayMs && this.nowMs + delayMs);
@@ -277,7 +295,8 @@ export class QueueUser implements StepWorker {
 
   private async look(): Promise<boolean> {
     const { queue } = this.own;
-    await queue.schedule("tick", { cron: this.prng.pick(["*/2 * * * * *", "*/3 * * * * *"]) }, TICK);
+    const cron = this.prng.pick(["*/2 * * * * *", "*/3 * * * * *"]);
+    await queue.schedule("tick", { cron, priority: Number(this.hasPriorities) }, TICK);
     this.model.onListed((await queue.list({ state: "delayed" })).map(({ key }) => key));
     return true;
   }
@@ -289,6 +308,7 @@ export class QueueUser implements StepWorker {
       value: { kind, number },
     } = job;
     if (job.schedule !== undefined) return model.onTick(job.id, job.schedule.at.getTime(), this.nowMs);
+    model.onStart(job.value, job.priority);
     const isRecalled = (): boolean => process.isClosing && job.signal.aborted;
     model.runs.push({ id: job.id, number, attempt, atMs: this.nowMs, isRecalled });
     await this.sleep(prng.ratio(1, 20) ? 1.5 * LEASE_MS : prng.below(100));

@@ -26,9 +26,9 @@ const RESOURCE_TYPE = "RutileJob";
 /** How far PD's clock may be ahead of this machine's. A larger lead means that one of them is wrong. */
 const LEAD_MAX_MS = 5000;
 
-export function originOf({ key, schedule, scheduledMs }: StoredJob): JobOrigin {
+export function originOf({ key, priority, schedule, scheduledMs }: StoredJob): JobOrigin {
   const at = schedule === undefined ? undefined : { name: schedule, at: new Date(scheduledMs ?? 0) };
-  return { ...(key !== undefined && { key }), ...(at && { schedule: at }) };
+  return { ...(key !== undefined && { key }), ...(priority && { priority }), ...(at && { schedule: at }) };
 }
 
 export class HandlerAttempts {

@@ -52,6 +52,7 @@ function shareOf(key: Uint8Array, shares: number): number {
 
 export class JobSelector {
   readonly #layout: QueueLayout;
+  readonly #rankedEnd: Uint8Array;
   #floor: Uint8Array;
   /** The lowest position that notifications have announced since lowerFloor(). */
   #notified: Uint8Array | undefined;
@@ -72,6 +73,7 @@ export class JobSelector {
 
   constructor(layout: QueueLayout) {
     this.#layout = layout;
+    this.#rankedEnd = layout.ranked.end;
     this.#floor = layout.waiting.start;
   }
 
@@ -110,10 +112,17 @@ export class JobSelector {
 
   /** Call it before a transaction begins: an older snapshot would lack the job, and raise the floor past it. */
   lowerFloor(): void {
-    // This may announce a pause, which cannot wait for choices to end while PD's time stands still.
-    if (this.#notified && equalBytes(this.#notified, this.#layout.waiting.start)) this.forget();
+    if (this.#notified && this.#overtakes(this.#notified)) this.forget();
     this.#floor = lower(this.#floor, this.#notified);
     this.#notified = undefined;
+  }
+
+  /** Returns whether a notification must end the choices at once. Other jobs can wait for the next rotation. */
+  #overtakes(place: Uint8Array): boolean {
+    // This may announce a pause, which cannot wait for choices to end while PD's time stands still.
+    if (equalBytes(place, this.#layout.waiting.start)) return true;
+    const reach = this.#resumeKey ?? this.#chosen.at(-1);
+    return reach !== undefined && compareBytes(place, lower(this.#rankedEnd, reach)) < 0;
   }
 
   /** Returns the values of the first `count` chosen keys. It reads ahead, so most rounds of quick jobs read nothing. */

@@ -32,10 +32,11 @@ import {
   stampOf,
 } from "../layout.js";
 import { RoundWrites } from "../round_writes.js";
-import { leasesIn } from "../sections.js";
+import { leasesAndTimersIn, leasesIn } from "../sections.js";
 import type { WorkOptions } from "../types.js";
 import { ContendedJobs } from "./contended_jobs.js";
 import { JobSelector } from "./job_selector.js";
+import { Promoter } from "./promoter.js";
 import { SideTasks } from "./side_tasks.js";
 
 export type WorkPlan = Defined<Omit<WorkOptions, "signal">>;
@@ -86,6 +87,7 @@ export class Rounds {
   /** The side tasks that store the outcome of a claim, or recover it from another worker, by the claim's key. */
   readonly #sideTasks: SideTasks;
   readonly #contended: ContendedJobs;
+  readonly #promoter: Promoter;
   /** The claims of a dead worker that the current round recovers. */
   #abandoned: { readonly worker: string; readonly claims: readonly KvPair[] } | undefined;
   #lookAtMs = 0;
@@ -107,6 +109,7 @@ export class Rounds {
     this.#plan = plan;
     this.#signal = signal;
     this.#contended = new ContendedJobs(jobs, this.selector, signal, wake);
+    this.#promoter = new Promoter(jobs, this.selector, signal, wake);
     this.#sideTasks = new SideTasks(jobs.context, signal, () => {
       // This requests a scan of the leases, even from within a round, and leaves the floor where it is.
       this.selector.notify(jobs.layout.waiting.end);
@@ -119,10 +122,14 @@ export class Rounds {
     const { held } = this;
     const { kind } = this.#state;
     if (kind === "settling" || this.#ended().length > 0 || this.#contended.turns.length > 0) return 0;
-    if (kind === "leased" && held.length === 0) return 0;
+    if ((kind === "leased" && held.length === 0) || this.#mustPromote) return 0;
     const renewAtMs = kind === "leased" ? this.renewedAtMs + this.#plan.leaseMs / RENEWALS_PER_LEASE : Infinity;
     if (this.#roomBeside(held) === 0) return renewAtMs;
     return this.selector.isNotified ? 0 : Math.min(renewAtMs, this.#lookAtMs);
+  }
+
+  get #mustPromote(): boolean {
+    return this.#promoter.isNeeded && !this.isClosing && this.#state.kind !== "settling";
   }
 
   /** Whether this worker can detect the death of another before that one's lease expires. */
@@ -137,6 +144,7 @@ export class Rounds {
 
   /** Runs a round, and returns the new claims. After an error, the next round redoes its work. */
   async run(): Promise<readonly Claim[]> {
+    if (this.#mustPromote) await this.#promoter.run();
     const beganMs = this.#nowMs();
     const state = this.#state;
     assert(state.kind !== "idle" || this.held.length === 0, "a worker holds jobs under a lease");
@@ -341,7 +349,8 @@ export class Rounds {
   async #look(txn: Transaction, writes: RoundWrites, room: number): Promise<number> {
     const nowMs = msOf(txn.startTs);
     let others: Lease[] = [];
-    const share = leasesIn(txn, this.#jobs.layout).then((leases) => {
+    const scan = leasesAndTimersIn(txn, this.#jobs.layout, nowMs, this.#promoter.timersToRead);
+    const share = scan.then(({ leases }) => {
       others = leases.filter(({ worker }) => worker !== this.#worker);
       const rank = others.filter(({ worker }) => worker < this.#worker).length;
       return { rank, busy: others.length + 1 };
@@ -349,9 +358,12 @@ export class Rounds {
     const dueMs = await this.selector.look(txn, nowMs, share, room);
     const isPaused = isPausedAt(others, nowMs);
     if (isPaused) this.selector.rewind();
+    const defers = this.#promoter.onScan(isPaused ? [] : (await scan).timers);
+    if (defers) this.selector.forget();
     const ended = others.filter((lease) => this.#isOver(lease, txn));
     this.#others = others;
     for (const lease of ended) if (await this.#recover(txn, writes, lease)) return 0;
+    if (defers) return 0;
     const living = others.filter((lease) => !ended.includes(lease));
     const waitMs = Math.min(isPaused ? Infinity : dueMs, ...living.map(({ untilMs }) => untilMs)) - nowMs;
     return waitMs > 0 ? this.#nowMs() + Math.max(waitMs, LOOK_PAUSE_MIN_MS) : 0;

@@ -4,7 +4,7 @@
  * would run a job of the base that the log deletes later.
  */
 import { equalBytes, latin1, nextKey, type ToolError, toHex } from "../../../base/index.js";
-import { queueRecordOf, requeuedKey, withFreedKeys, withoutTakenKeys } from "../../../client/internal.js";
+import { queueRecordOf, requeuedKey, withFreedKeys, withoutTakenKeys, withTimers } from "../../../client/internal.js";
 import { queueSectionOf } from "../../../format/codec/index.js";
 import {
   type AdjustChanges,
@@ -61,7 +61,7 @@ const isRequeued = (change: Change): change is Requeued => "activeKey" in change
  */
 const asRestored: AdjustChanges = async (txn, changes) => {
   const taken = changes.flatMap((it) => (isRequeued(it) ? [{ ...it, key: it.activeKey, value: undefined }] : []));
-  return withoutTakenKeys(txn, [...taken, ...changes]);
+  return withoutTakenKeys(txn, [...taken, ...withTimers(changes)]);
 };
 
 /** What was held back of one part. */

@@ -15,6 +15,7 @@ import {
   connectTool,
   logFeedOf,
   scanWithExpiry,
+  withTimers,
 } from "../../../client/internal.js";
 import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
 import type { GcBarrier } from "../../../pd_client/index.js";
@@ -295,12 +296,13 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     await patiently(() => pd.setGcBarrier(barrier, point === undefined ? at : before, RESUME_SECONDS));
     if (!isTxn && isLogged) await renewStamps(configOf(access, part), order.keys);
     order.onBegin(at, isTxn || isLogged ? before : undefined);
-    const found = await changingPart(access, part, (bulk) => {
+    const write = (bulk: Writer<KeyChange>): Promise<Differences> => {
       const writer = { ...bulk, most: { ...bulk.most, pairs: KEYS_AT_ONCE } };
       const timestamp = (): Promise<bigint> => patiently(() => pd.getTimestamps(1));
       const plan = { command: barrier, writer, timestamp, advice: "run the same command again" };
       return QueuePauses.during(plan, (pauses) => writeDifferences(order, sides, nowTs, writer, pauses, progress));
-    });
+    };
+    const found = await changingPart(access, part, write, async (_, changes) => withTimers(changes));
     const isReversible = await keepsBefore(found);
     await patiently(() => pd.deleteGcBarrier(barrier));
     return { at, before, isReversible, ...found };

@@ -70,7 +70,10 @@ test("a split that fits into no entry is refused with its size", async () => {
   const answers = cluster.admin(await cluster.mustLead(), 2, { kind: "split", parts, rightDerive: true });
   await cluster.settle();
   const [answer] = answers;
-  assert.match(answer?.ok === false ? answer.error.message : "", /^raft entry is too large, region 2, entry size 30\d\d$/);
+  assert.match(
+    answer?.ok === false ? answer.error.message : "",
+    /^raft entry is too large, region 2, entry size 30\d\d$/,
+  );
 });
 
 test.run();
