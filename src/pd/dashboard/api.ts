@@ -1,7 +1,7 @@
 /** GET /dashboard/api/NAME: what the dashboard shows, as JSON. Its types are web/types.ts. */
 import { fromHex, rethrowAssertion } from "../../base/index.js";
 import type { Client } from "../../client/index.js";
-import { type KeyKind, parseArrayKey } from "../../format/codec/index.js";
+import { type KeyKind, type KeyPart, parseArrayKey } from "../../format/codec/index.js";
 import { FLOW_KINDS, type Json, type PdView } from "../index.js";
 import { DIVIDED_ROWS, dividedHeat, regionHeat } from "./heat.js";
 import { withKeyNames } from "./key_names.js";
@@ -22,7 +22,7 @@ import type {
   Settings,
   ToleranceJson,
 } from "./web/types.js";
-import { jobsOf, locksOf, queuesOf, usageOf } from "./work.js";
+import { jobsOf, locksOf, QUEUES_MAX, queueMetricsOf, queuesOf, usageOf } from "./work.js";
 
 export interface ApiDeps {
   readonly view: PdView;
@@ -127,12 +127,23 @@ function reading<T>(deps: ApiDeps, query: URLSearchParams, read: (client: Client
   return keyReader(deps).withClient(placeIn(query).keyspace, read);
 }
 
+function queueName(text: string | null): KeyPart[] {
+  if (!text) throw new BadRequest("queue: expected a name");
+  return parseArrayKey(text) ?? [text];
+}
+
+/** Answers GET /metrics/queues. It is apart from /metrics, because it reads keys and shows the names of queues. */
+export function queueMetrics(deps: ApiDeps, query: URLSearchParams): Promise<string> {
+  const names = query.getAll("queue").map(queueName);
+  if (names.length > QUEUES_MAX) throw new BadRequest(`queue: expected at most ${QUEUES_MAX} names in one request`);
+  return reading(deps, query, (client) => queueMetricsOf(client, names, placeIn(query).keyspace));
+}
+
 function jobs(deps: ApiDeps, query: URLSearchParams): Promise<JobsJson> {
-  const name = query.get("queue");
-  if (!name) throw new BadRequest("queue: expected a name");
+  const name = queueName(query.get("queue"));
   const state = oneOf(query, "state", ["waiting", "delayed", "active", "failed"] as const);
   const wanted = {
-    name: parseArrayKey(name) ?? [name],
+    name,
     state,
     after: query.get("after") ?? undefined,
   };

@@ -1,8 +1,8 @@
-/** Serves the dashboard: its files and its JSON. GET only. PD's port has refused other web sites already. */
+/** Serves the dashboard: its files, its JSON and the metrics of queues. GET only. PD's port refuses other web sites. */
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { errorMessage, type Logger, rethrowAssertion } from "../../base/index.js";
 import { jsonText } from "../index.js";
-import { API, type ApiDeps, BadRequest } from "./api.js";
+import { API, type ApiDeps, BadRequest, queueMetrics } from "./api.js";
 import { type PageFile, readPageFiles } from "./files.js";
 
 export interface PageDeps extends ApiDeps {
@@ -12,7 +12,9 @@ export interface PageDeps extends ApiDeps {
 /** As TiDB Dashboard's place on PD. */
 const PAGE_PATH = "/dashboard/";
 const API_PATH = `${PAGE_PATH}api/`;
-/** Requests for JSON at a time; some ask all stores. */
+const QUEUE_METRICS_PATH = "/metrics/queues";
+const METRICS_HEADERS = { "content-type": "text/plain; version=0.0.4; charset=utf-8", "cache-control": "no-store" };
+/** Requests for JSON or metrics at a time; some ask all stores. */
 const RUNNING_MAX = 64;
 
 const PAGE_HEADERS = {
@@ -45,6 +47,10 @@ class PageServer {
       send(response, 302, { location: PAGE_PATH }, "");
     } else if (path.startsWith(API_PATH)) {
       await this.answer(response, path.slice(API_PATH.length), new URLSearchParams(query));
+    } else if (path === QUEUE_METRICS_PATH) {
+      await this.counted(response, path, async () =>
+        send(response, 200, METRICS_HEADERS, await queueMetrics(this.deps, new URLSearchParams(query))),
+      );
     } else this.sendFile(request, response, path);
   }
 
@@ -69,13 +75,18 @@ class PageServer {
       this.fail(response, 404, `404 page not found: ${API_PATH}${name}`);
       return;
     }
+    await this.counted(response, name, async () => this.sendJson(response, 200, await ask(this.deps, query)));
+  }
+
+  /** Runs `respond` unless too many requests are running, and reports its error. */
+  private async counted(response: ServerResponse, name: string, respond: () => Promise<void>): Promise<void> {
     if (this.running >= RUNNING_MAX) {
       this.fail(response, 503, "too many requests at a time");
       return;
     }
     this.running++;
     try {
-      this.sendJson(response, 200, await ask(this.deps, query));
+      await respond();
     } catch (error) {
       rethrowAssertion(error);
       const status = error instanceof BadRequest ? error.status : 502;

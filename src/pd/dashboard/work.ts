@@ -8,13 +8,14 @@ import {
   type ListedJob,
   type Transaction,
 } from "../../client/index.js";
-import { findQueues, lockUsers, type TxnAdmin } from "../../client/internal.js";
-import { encodeArrayKey, printKey } from "../../format/codec/index.js";
+import { countJobKeys, findQueues, lockUsers, type TxnAdmin } from "../../client/internal.js";
+import { encodeArrayKey, parseArrayKey, printKey } from "../../format/codec/index.js";
 import { previewOf, shownAlone } from "./values.js";
 import type { JobJson, JobsJson, LockJson, LocksJson, QueuesJson, UsageJson } from "./web/types.js";
 
 /** PD's event loop does this work, so each answer has these bounds. */
-const SEARCH = { prefix: [], queuesMax: 50, keysEach: 1000, keysMax: 20_000 };
+export const QUEUES_MAX = 50;
+const SEARCH = { prefix: [], queuesMax: QUEUES_MAX, keysEach: 1000, keysMax: 20_000 };
 const COUNTED_IN_LIST = 1000;
 const COUNTED_ALONE = 10_000;
 const JOBS_MAX = 20;
@@ -55,12 +56,46 @@ export async function queuesOf(client: Client): Promise<QueuesJson> {
   };
 }
 
-function jobJson({ attempts, bytes, dueAt, error, id, key, schedule, stack }: ListedJob): JobJson {
+/** Returns the name of a queue as commands and queries take it. */
+function nameText(name: readonly KeyPart[]): string {
+  const [first] = name;
+  const isPlain = name.length === 1 && typeof first === "string" && first !== "" && parseArrayKey(first) === undefined;
+  return isPlain ? first : printKey(encodeArrayKey(name));
+}
+
+const labelText = (text: string): string => `"${text.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
+
+const gaugeHead = (name: string, help: string): string => `# HELP ${name} ${help}\n# TYPE ${name} gauge\n`;
+
+/** Returns Prometheus's text for the `named` queues, or else for those that the search finds. */
+export async function queueMetricsOf(client: Client, named: KeyPart[][], keyspace?: string): Promise<string> {
+  const none = { names: [], isComplete: true };
+  const found =
+    named.length > 0 ? undefined : ((await inTransaction(client, (txn) => findQueues(txn, SEARCH))) ?? none);
+  const common = keyspace === undefined ? [] : [`keyspace=${labelText(keyspace)}`];
+  const sample = (metric: string, value: number, ...own: string[]): string =>
+    `${metric}${common.length + own.length > 0 ? `{${[...common, ...own]}}` : ""} ${value}\n`;
+  let text = gaugeHead("rutile_queue_jobs", "Jobs of a queue, by state.");
+  for (const [label, name] of new Map((found?.names ?? named).map((each) => [nameText(each), each]))) {
+    const counts = await client.queue(name).counts({ limit: COUNTED_ALONE });
+    for (const [state, counted] of Object.entries(counts) as [JobState, number][]) {
+      const isCut = counted === COUNTED_ALONE && state !== "active";
+      const count = isCut ? await client.transaction((txn) => countJobKeys(txn, name, state)) : counted;
+      text += sample("rutile_queue_jobs", count, `queue=${labelText(label)}`, `state="${state}"`);
+    }
+  }
+  if (found === undefined) return text;
+  text += gaugeHead("rutile_queue_search_complete", "0 if the search for queues has skipped keys, else 1.");
+  return text + sample("rutile_queue_search_complete", Number(found.isComplete));
+}
+
+function jobJson({ attempts, bytes, dueAt, error, id, key, priority, schedule, stack }: ListedJob): JobJson {
   const facts = {
     id,
     attempts,
     dueMs: dueAt?.getTime(),
     key,
+    priority,
     schedule: schedule?.name,
     error,
     stack,

@@ -339,6 +339,7 @@ export interface JobJson extends ShownValue {
   readonly attempts: number;
   readonly dueMs: number | undefined;
   readonly key: string | undefined;
+  readonly priority: number | undefined;
   readonly schedule: string | undefined;
   readonly error: string | undefined;
   readonly stack: string | undefined;

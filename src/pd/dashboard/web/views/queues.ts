@@ -54,9 +54,10 @@ function errorCell({ error, stack }: JobJson): Child {
 const JOB_COLUMNS: readonly Column<JobJson>[] = [
   {
     title: "Job",
-    cell: ({ id, key, schedule }) => [
+    cell: ({ id, key, priority, schedule }) => [
       h("code", { class: "unbroken" }, id),
       key !== undefined && h("small", { class: "label" }, "key ", text(key)),
+      priority !== undefined && h("small", { class: "label" }, `priority ${priority}`),
       schedule !== undefined && h("small", { class: "label" }, "schedule ", text(schedule)),
     ],
   },
