@@ -1,6 +1,6 @@
 /** Sums the pairs of a scan in the store, for `count`, `checksum` and `ctl usage`. */
 
-import { type KeyRange, KIB, prefixNext } from "../../../base/index.js";
+import { type KeyRange, KIB, MIB, prefixNext } from "../../../base/index.js";
 import { keyToRaw, mayBeInternalKey, SHORT_VALUE_MAX_BYTES } from "../../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../../format/pb/index.js";
 import { inSlices, type RowsSum, type SummedRows, type TxnPair, type TxnStorage } from "../../storage/index.js";
@@ -17,6 +17,11 @@ interface ScanPage {
 const SAMPLE_BYTES_MIN = 64 * KIB;
 /** So many records fill a sample, however short they are. */
 const SAMPLE_KEYS = 16_384;
+/**
+ * The files lack what is still in the memtable, which may be most of a range of which they hold little. So a range
+ * with less than this and than SAMPLE_KEYS in files is read to its end.
+ */
+const ESTIMATE_BYTES_MIN = 4 * MIB;
 
 /** The page may have a key of a queue or lock. The client decides whether a checksum covers that. */
 export const NEEDS_PAIRS = Symbol("needs pairs");
@@ -106,9 +111,9 @@ export async function sumOf(
   if (scale === undefined) return partial;
   // Long values may begin only after the sample.
   const allLong = values.scale === undefined ? Math.max(values.whole, longBytes * scale) : longBytes * values.scale;
-  return {
-    totalKvs: Math.round(pairs.length * scale),
-    totalBytes: Math.round((bytes - longBytes) * scale + allLong),
-    isEstimate: true,
-  };
+  const totalKvs = Math.round(pairs.length * scale);
+  const totalBytes = Math.round((bytes - longBytes) * scale + allLong);
+  return totalKvs < SAMPLE_KEYS && totalBytes < ESTIMATE_BYTES_MIN
+    ? partial
+    : { totalKvs, totalBytes, isEstimate: true };
 }
