@@ -411,7 +411,7 @@ async function bindStatus(
     diskUsage: () => running.store?.diskUsage(),
     incomingBytes: () => running.store?.incomingBytes(),
     appliedBytes: () => running.store?.appliedBytes(),
-    keyLoad: (direction) => keyLoad.report(direction),
+    keyLoad: (direction, lastMs) => keyLoad.report(direction, lastMs),
     regionMeta: (id) => running.store?.regionMeta(id),
     txn: () => running.store?.txnStatus(),
     slow: () => running.store?.slowCommands(),

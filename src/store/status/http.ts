@@ -66,8 +66,8 @@ export interface StatusSources {
   incomingBytes(): number | undefined;
   /** Returns the part of them that is in the engine. */
   appliedBytes?(): number | undefined;
-  /** Returns the JSON of the sampled keys of the last hour. */
-  keyLoad(direction: "read" | "written"): unknown;
+  /** Returns the JSON of the sampled keys of the last hour, or of the last `lastMs` of it. */
+  keyLoad(direction: "read" | "written", lastMs: number): unknown;
   /** Returns the JSON of a region, or undefined if it is not on this store. */
   regionMeta(id: number): unknown;
   /** Returns the JSON of the state of transactions; undefined until the store has started. */
@@ -188,7 +188,9 @@ async function answerOf(
   }
   if (path === "/key-load") {
     const direction = query.get("of") ?? "written";
-    if (direction === "read" || direction === "written") return json(sources.keyLoad(direction));
+    const lastMs = Number(query.get("last_ms") ?? Number.POSITIVE_INFINITY);
+    if (!(lastMs > 0)) return text(400, "last_ms: expected a positive number");
+    if (direction === "read" || direction === "written") return json(sources.keyLoad(direction, lastMs));
     return text(400, "of: expected read or written");
   }
   if (path.startsWith("/region")) return regionAnswer(path, sources);

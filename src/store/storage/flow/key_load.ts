@@ -119,12 +119,13 @@ export class KeyLoad {
     }
   }
 
-  report(direction: LoadDirection): KeyLoadReport {
+  /** Returns the samples that are younger than `lastMs`. */
+  report(direction: LoadDirection, lastMs = Number.POSITIVE_INFINITY): KeyLoadReport {
     const nowMs = this.deps.clock.monotonicMs();
     const samples = this.windows[direction].flatMap(({ samples: drawn, weight }) =>
       drawn.map(({ atMs, bytes, key }) => [Math.round(nowMs - atMs), key, weight, Math.round(bytes * weight)] as const),
     );
-    return { uptime_ms: Math.round(nowMs - this.startedMs), samples };
+    return { uptime_ms: Math.round(nowMs - this.startedMs), samples: samples.filter(([ageMs]) => ageMs < lastMs) };
   }
 
   private draw(window: Window, count: number, at: (index: number) => Access | undefined): void {

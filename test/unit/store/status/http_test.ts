@@ -108,6 +108,7 @@ for (const [path, method, status, body] of [
   ["/disk", "GET", 200, '{"stalled":false,"slow_score":4,"usage":"Normal","incoming_snapshot_bytes":9}'],
   ["/leaderless", "GET", 200, "[7]"],
   ["/key-load?of=read", "GET", 200, '{"direction":"read"}'],
+  ["/key-load?last_ms=x", "GET", 400, "last_ms: expected a positive number"],
   ["/key-load?of=x", "GET", 400, "of: expected read or written"],
   ["/config", "POST", 404, "path not found"],
 ] as const) {
