@@ -127,9 +127,12 @@ function operatorsJson({ clock, cluster }: ViewDeps): Json {
   const { checkers, operators } = cluster.coordinator;
   const running = operators.all();
   const finished = [...operators.records.since(0)];
-  const waiting = allRegions(cluster).flatMap(({ meta }) => {
-    const why = checkers.repairReasonFor(meta.id);
-    return why === undefined ? [] : [{ region_id: meta.id, reason: why.reason }];
+  const waiting = allRegions(cluster).flatMap((region) => {
+    const why = checkers.repairReasonFor(region.meta.id);
+    if (why === undefined) return [];
+    // The checkers also explain a replica that is missing only because there are no more stores.
+    const isComplete = REGION_CHECKS["miss-peer"]?.(region, cluster) && problemsOf(cluster, region).length === 0;
+    return isComplete ? [] : [{ region_id: region.meta.id, reason: why.reason }];
   });
   return {
     running_total: running.length,

@@ -65,7 +65,7 @@ function downFindings(host: string, roles: readonly Role[], mayRetire: boolean):
   const text = isWhole
     ? `Host ${host} does not answer (${titlesOf(down)}).`
     : `On ${host}, ${titlesOf(down)} ${down.length === 1 ? "does" : "do"} not answer.`;
-  let advice = "Start it again with its data.";
+  let advice = isWhole || down.length === 1 ? "Start it again with its data." : "Start them again with their data.";
   if (down.every(({ isExternal }) => isExternal))
     advice = "Start it, or replace it with `etcdctl member remove` and `etcdctl member add`.";
   else if (isWhole && mayRetire) advice = `Start it, or retire it with \`rutile ctl host remove ${host}\`.`;
