@@ -70,6 +70,13 @@ export {
 export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
 export { KeyLatches, type KeySpan } from "./txn/order/latches.js";
-export { rangeBelow, type Usage, type UsageSource, usageBelow } from "./txn/sums/usage.js";
+export {
+  groupOf,
+  rangeBelow,
+  type TxnUsageSource,
+  type Usage,
+  type UsageSource,
+  usageBelow,
+} from "./txn/sums/usage.js";
 export { markedValue } from "./values/read.js";
 export { valueText } from "./values/text.js";

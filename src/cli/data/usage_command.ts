@@ -20,13 +20,15 @@ import { withRawSource } from "./raw_usage.js";
 
 const HELP = `
 Groups keys by the next part of an array, or up to the next / : or ! of a string. Sizes count
-keys and values, uncompressed and without old versions. A figure marked ~ is estimated from a sample and
-from file sizes. Raw keys are shown in separate rows, which are computed by reading all raw pairs.
+keys and values, uncompressed and without old versions. A figure marked ~ is estimated from the files on
+disk, which lack the newest writes. Raw keys are shown in separate rows, which are computed by reading all raw pairs.
 
 Examples:
   rutile ctl usage
   rutile ctl usage tenant7/ tenant8/
   rutile ctl usage '["user"]'`;
+
+const ESTIMATE_NOTE = "estimates count the files on disk, which lack the newest writes and still hold deleted keys";
 
 /** Without --no-txn; see RawSearch. */
 const SEARCHED_PAGES_MAX = 32;
@@ -70,7 +72,7 @@ async function groupsOf(
     }
   };
   const below = async (prefix: Uint8Array, limit: number): Promise<Group[]> => [
-    ...(hasTxn ? await admin.usage(prefix, limit) : []),
+    ...(hasTxn ? await usageBelow(await admin.usageSource(), prefix, limit) : []),
     ...(await rawBelow(prefix, limit)),
   ];
   const prefixes: Uint8Array[] = [];
@@ -106,6 +108,7 @@ export function addUsageCommand(ctl: Command, context: CtlContext): void {
       context.withTxn(async (admin) => {
         const groups = await groupsOf(context, admin, given.length === 0 ? [EMPTY_BYTES] : given, flags);
         if (groups.length === 0) context.note("no key found");
+        if (groups.some(({ isEstimate }) => isEstimate)) context.note(ESTIMATE_NOTE);
         const hasRaw = groups.some(({ raw }) => raw);
         context.print(
           groups.map(({ bytes, isEstimate, keys, kind, name, raw }) => {

@@ -8,7 +8,7 @@ import { GcLocks, type GcLocksResult } from "./lock/gc_locks.js";
 import { lockPages } from "./lock/scan.js";
 import type { LockView } from "./lock/view.js";
 import { SnapshotReader } from "./snapshot_reader.js";
-import { txnUsageSource, type Usage, usageBelow } from "./sums/usage.js";
+import { type TxnUsageSource, txnUsageSource } from "./sums/usage.js";
 import type { Transactions } from "./transactions.js";
 
 export interface TxnAdmin {
@@ -27,8 +27,8 @@ export interface TxnAdmin {
   timestamp(): Promise<bigint>;
   /** Returns all stored versions of a user key, and its lock. */
   mvcc(key: Uint8Array): Promise<kvrpcpb.IMvccInfo>;
-  /** Returns keys and bytes by the next level below a prefix or an encoded array, in at most `limit` + 1 rows. */
-  usage(prefix: Uint8Array, limit: number): Promise<Usage[]>;
+  /** Returns what counts the keys and bytes of ranges, as they are now. */
+  usageSource(): Promise<TxnUsageSource>;
   /** Closes the client; pending operations reject. */
   close(): void;
 }
@@ -54,9 +54,9 @@ export function adminOf(transactions: Transactions): Omit<TxnAdmin, "close"> {
       const { info } = await sender.sendTo(wireKey, "MvccGetByKey", { key: wireKey }, op);
       return info ?? {};
     },
-    async usage(prefix, limit) {
+    async usageSource() {
       const reader = new SnapshotReader(await context.timestamp(context.newOp()), context, resolver);
-      return usageBelow(txnUsageSource(context, reader), prefix, limit);
+      return txnUsageSource(context, reader);
     },
   };
 }

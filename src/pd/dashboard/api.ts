@@ -1,15 +1,17 @@
 /** GET /dashboard/api/NAME: what the dashboard shows, as JSON. Its types are web/types.ts. */
 import { fromHex, rethrowAssertion } from "../../base/index.js";
 import type { Client } from "../../client/index.js";
-import { type KeyKind, type KeyPart, parseArrayKey } from "../../format/codec/index.js";
+import type { KeyKind, KeyPart } from "../../format/codec/index.js";
 import { FLOW_KINDS, type Json, type PdView } from "../index.js";
-import { DIVIDED_ROWS, dividedHeat, regionHeat } from "./heat.js";
+import { DIVIDED_ROWS, dividedHeat, HOT_MS, hottestOf, regionHeat } from "./heat.js";
 import { withKeyNames } from "./key_names.js";
+import type { KeyQuery } from "./key_search.js";
 import type { KeyPlace, KeyReader } from "./keys.js";
 import { LOAD_PATH, loadOf } from "./load.js";
 import { overview } from "./overview.js";
 import { PAGE_MAX, type RegionSort, regionsPage } from "./regions.js";
 import { type StoreHttp, survey } from "./stores.js";
+import { typedArray } from "./typed_keys.js";
 import type {
   ChangedJson,
   ConfigJson,
@@ -82,16 +84,13 @@ async function heat({ http, keys, view }: ApiDeps, query: URLSearchParams): Prom
   const kind = oneOf(query, "of", FLOW_KINDS);
   const isHour = oneOf(query, "last", ["hour", "day"]) === "hour";
   const whole = regionHeat(view.heatMap(kind));
-  const rows = whole.keys.length;
   // Samples are keys, which the dashboard must not show where the browser of keys is off.
-  if (keys === undefined || !isHour || rows === 0 || rows >= DIVIDED_ROWS) return whole;
-  const path = `/key-load?of=${kind.startsWith("read") ? "read" : "written"}`;
-  const { stores } = await http.all<KeyLoadJson>(view.stores(), path);
-  return dividedHeat(
-    whole,
-    kind,
-    stores.map(({ value }) => value),
-  );
+  if (keys === undefined || whole.keys.length === 0) return whole;
+  const isDivided = isHour && whole.keys.length < DIVIDED_ROWS;
+  // Many Regions mean many stores, and an hour of their samples would hold up PD's event loop.
+  const path = `/key-load?of=${kind.startsWith("read") ? "read" : "written"}${isDivided ? "" : `&last_ms=${HOT_MS}`}`;
+  const loads = (await http.all<KeyLoadJson>(view.stores(), path)).stores.map(({ value }) => value);
+  return { ...(isDivided ? dividedHeat(whole, kind, loads) : whole), hottest: hottestOf(kind, loads) };
 }
 
 async function regions({ view }: ApiDeps, query: URLSearchParams): Promise<RegionsJson> {
@@ -109,6 +108,11 @@ async function regions({ view }: ApiDeps, query: URLSearchParams): Promise<Regio
 function placeIn(query: URLSearchParams): KeyPlace {
   const kind = query.has("kind") ? oneOf(query, "kind", KINDS) : undefined;
   return { kind, keyspace: query.get("keyspace") || undefined };
+}
+
+function pageIn(query: URLSearchParams): Pick<KeyQuery, "page"> {
+  if (query.has("before")) return { page: { before: bytesIn(query, "before") } };
+  return query.has("at") ? { page: { at: bytesIn(query, "at") } } : {};
 }
 
 async function changed(deps: ApiDeps, query: URLSearchParams): Promise<ChangedJson> {
@@ -129,7 +133,7 @@ function reading<T>(deps: ApiDeps, query: URLSearchParams, read: (client: Client
 
 function queueName(text: string | null): KeyPart[] {
   if (!text) throw new BadRequest("queue: expected a name");
-  return parseArrayKey(text) ?? [text];
+  return typedArray(text) ?? [text];
 }
 
 /** Answers GET /metrics/queues. It is apart from /metrics, because it reads keys and shows the names of queues. */
@@ -172,14 +176,14 @@ function keysIn(json: unknown): unknown[] {
   );
 }
 
-async function storePages({ http, view }: ApiDeps, path: string): Promise<object> {
+async function storePages({ http, nowMs, view }: ApiDeps, path: string): Promise<object> {
   const pages = await http.all(view.stores(), path);
-  return withKeyNames(pages, keysIn(pages));
+  return withKeyNames({ ...pages, atMs: nowMs() }, keysIn(pages));
 }
 
 export const API: Readonly<Record<string, Ask>> = {
-  overview: async ({ keys, startedMs, view }) => {
-    const answer = await overview(view, { startedMs, keyBrowser: keys !== undefined });
+  overview: async ({ keys, nowMs, startedMs, view }) => {
+    const answer = await overview(view, { nowMs, startedMs, keyBrowser: keys !== undefined });
     const ranges = answer.regions.unavailable?.ranges ?? [];
     return withKeyNames(
       answer,
@@ -203,15 +207,17 @@ export const API: Readonly<Record<string, Ask>> = {
       prefix: bytesIn(query, "prefix"),
       contains: bytesIn(query, "contains"),
       limit: Math.max(1, numberIn(query, "count", KEYS_DEFAULT, PAGE_MAX)),
+      ...pageIn(query),
     }),
   changed,
   queues: (deps, query) => reading(deps, query, queuesOf),
   jobs,
   usage(deps, query) {
     const prefix = bytesIn(query, "prefix");
-    const read = (limit: number) =>
-      keyReader(deps).withAdmin(placeIn(query).keyspace, (admin) => admin.usage(prefix, limit));
-    return reading(deps, query, (client) => usageOf(client, read));
+    const within = { start: bytesIn(query, "start"), end: bytesIn(query, "end") };
+    return reading(deps, query, (client) =>
+      keyReader(deps).withAdmin(placeIn(query).keyspace, (admin) => usageOf(client, admin, prefix, within)),
+    );
   },
   locks: (deps, query) => reading(deps, query, locksOf),
   value: (deps, query) => keyReader(deps).value(placeIn(query), bytesIn(query, "key")),

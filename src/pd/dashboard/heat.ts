@@ -2,10 +2,10 @@
  * The heat map. PD knows the load of whole Regions; where these are few, their rows are divided by the
  * keys that the stores have sampled. Keys are hex here, which sorts as they do. PURE.
  */
-import { fromHex, lowerBound, prefixNext, toHex } from "../../base/index.js";
-import { wireKeyOf } from "../../format/codec/index.js";
+import { fromHex, lowerBound, toHex } from "../../base/index.js";
+import { decodeArrayKey, printWireKey, wireKeyOf } from "../../format/codec/index.js";
 import type { FlowKind, HeatMap } from "../index.js";
-import { rowPrinter, withKeyNames } from "./key_names.js";
+import { rowPrinter, userKeyOf, withKeyNames } from "./key_names.js";
 import type { HeatJson, KeyLoadJson } from "./web/types.js";
 
 /** A map with so many Regions is not divided, and a divided one has about as many rows. */
@@ -15,6 +15,56 @@ const SAMPLES_MIN = 8;
 /** The present column may have just begun; a rate over a shorter time would be a spike. */
 const COLUMN_MS_MIN = 5000;
 const SAMPLED_MS = 3_600_000;
+/** A key is hot with this share of the load, unless chance could explain its samples. */
+const HOT_SHARE = 0.01;
+const HOT_SAMPLES_MIN = 4;
+/** So many hot keys of the hour have rows of their own. */
+const HOT_ROWS_MAX = 3;
+/** The list has so many hot keys of so long a time. */
+const HOT_KEYS_MAX = 10;
+export const HOT_MS = 300_000;
+/** Where stores cut the keys that they sample. */
+const SAMPLED_BYTES_MAX = 64;
+
+type Loads = readonly (KeyLoadJson | undefined)[];
+type Sample = KeyLoadJson["samples"][number];
+
+function samplesOf(loads: Loads, lastMs: number): Sample[] {
+  return loads.flatMap((load) => load?.samples ?? []).filter(([ageMs]) => ageMs < lastMs);
+}
+
+function amountOf([, , keys, bytes]: Sample, kind: FlowKind): number {
+  return kind.endsWith("Bytes") ? bytes : keys;
+}
+
+/** Returns the hot keys, the hottest first. */
+function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amount: number; share: number }[] {
+  const sums = new Map<string, { amount: number; drawn: number }>();
+  let total = 0;
+  for (const sample of samples) {
+    const { amount = 0, drawn = 0 } = sums.get(sample[1]) ?? {};
+    sums.set(sample[1], { amount: amount + amountOf(sample, kind), drawn: drawn + 1 });
+    total += amountOf(sample, kind);
+  }
+  return (
+    [...sums]
+      .filter(([, { amount, drawn }]) => drawn >= HOT_SAMPLES_MIN && amount / total >= HOT_SHARE)
+      // Scans from the beginning, such as the dashboard's own, name the empty key.
+      .filter(([key]) => userKeyOf(key).length > 0)
+      .map(([key, { amount }]) => ({ key, amount, share: amount / total }))
+      .sort((a, b) => b.amount - a.amount)
+  );
+}
+
+/** Returns the hottest keys of the last minutes. `loads` is as in `dividedHeat`. */
+export function hottestOf(kind: FlowKind, loads: Loads): NonNullable<HeatJson["hottest"]> {
+  const hot = hotKeys(samplesOf(loads, HOT_MS), kind).slice(0, HOT_KEYS_MAX);
+  const print = rowPrinter(hot.map(({ key }) => key));
+  return hot.map(({ key, ...load }) => {
+    const more = key.length < 2 * SAMPLED_BYTES_MAX ? "" : " …";
+    return { name: printWireKey(fromHex(key), print) + more, ...load };
+  });
+}
 
 const rounded = (value: number): number => Number(value.toPrecision(4));
 
@@ -42,8 +92,16 @@ function branchesOf(keys: readonly string[], most: number): string[][] {
   return kept.map((start, at) => keys.slice(start, kept[at + 1]));
 }
 
+/** Returns at least `length` digits of a key. An array is cut after a part: half a number reads as another one. */
+function cutKey(key: string, length: number): string {
+  if (decodeArrayKey(userKeyOf(key)) === undefined) return key.slice(0, length);
+  let end = length;
+  while (decodeArrayKey(userKeyOf(key.slice(0, end))) === undefined) end += 2;
+  return key.slice(0, end);
+}
+
 /**
- * Returns where at most `most` rows begin, and where the last of them ends. Keys are divided where they
+ * Returns where at most `most` rows begin. Keys are divided where they
  * branch, level by level, so "order/…" and "user/…" get rows of their own whatever their load is. Rows
  * with equal shares of the samples would all have the same color.
  */
@@ -60,16 +118,25 @@ export function boundariesOf(sampled: readonly string[], most: number): string[]
       return parts;
     });
   }
-  const starts = groups.map((group, at) => {
+  return groups.map((group, at) => {
     const prefix = commonPrefix(group);
     // Branches that were kept together have a prefix in common with their neighbours.
     const below = groups[at - 1]?.at(-1) ?? "";
     const first = group[0] as string;
     let length = prefix.length;
     while (length < first.length && first.slice(0, length) <= below) length += 2;
-    return first.slice(0, length);
+    return cutKey(first, length);
   });
-  return [...starts, toHex(prefixNext(fromHex(commonPrefix(groups.at(-1) as string[]))))];
+}
+
+/** As `boundariesOf`, with a row for each of the hottest keys, which is then the label of its load. */
+function rowStarts(samples: readonly Sample[], kind: FlowKind, most: number): string[] {
+  const sampled = [...new Set(samples.map(([, key]) => key))].sort();
+  const hot = hotKeys(samples, kind).slice(0, Math.min(HOT_ROWS_MAX, Math.floor((most - 1) / 2)));
+  const own = hot.flatMap(({ key }) => sampled.slice(sampled.indexOf(key)).slice(0, 2));
+  // A branch that begins with one of these keys would be left with an empty row.
+  const isTaken = (start: string): boolean => own.includes(sampled.find((key) => key >= start) as string);
+  return [...own, ...boundariesOf(sampled, most - own.length).filter((start) => !isTaken(start))];
 }
 
 function rowOf(starts: readonly string[], key: string): number {
@@ -80,21 +147,21 @@ function rowOf(starts: readonly string[], key: string): number {
  * Returns the last hour of `heat` with its Regions divided; `heat` itself if the samples are too few.
  * `loads` has the answer of each store, or undefined where it gave none.
  */
-export function dividedHeat(heat: HeatJson, kind: FlowKind, loads: readonly (KeyLoadJson | undefined)[]): HeatJson {
+export function dividedHeat(heat: HeatJson, kind: FlowKind, loads: Loads): HeatJson {
   const nowMs = heat.columns.at(-1)?.endMs ?? 0;
-  const samples = loads.flatMap((load) => load?.samples ?? []).filter(([age]) => age < SAMPLED_MS);
+  const samples = samplesOf(loads, SAMPLED_MS);
   if (samples.length < SAMPLES_MIN) return heat;
   const regions = [...heat.keys].sort();
-  const sampled = samples.map(([, key]) => key);
-  const added = boundariesOf(sampled, DIVIDED_ROWS - regions.length);
+  const added = rowStarts(samples, kind, DIVIDED_ROWS - regions.length);
   const keys = [...new Set([...regions, ...added])].sort();
   const owners = keys.map((key) => heat.keys.indexOf(regions[rowOf(regions, key)] as string));
   const columns = heat.columns.filter(({ endMs }) => endMs > nowMs - SAMPLED_MS);
   const sums = columns.map(() => keys.map(() => 0));
-  for (const [ageMs, key, keysCount, bytes] of samples) {
+  for (const sample of samples) {
+    const [ageMs, key] = sample;
     const sum = sums[lowerBound(columns, ({ endMs }) => endMs < nowMs - ageMs)] as number[];
     const row = rowOf(keys, key);
-    sum[row] = (sum[row] as number) + (kind.endsWith("Bytes") ? bytes : keysCount);
+    sum[row] = (sum[row] as number) + amountOf(sample, kind);
   }
   const sampledFromMs = nowMs - Math.min(...loads.map((load) => load?.uptime_ms ?? 0));
   const divided = columns.map(({ endMs, startMs, values }, at) => {
@@ -110,5 +177,5 @@ export function dividedHeat(heat: HeatJson, kind: FlowKind, loads: readonly (Key
     });
     return { startMs, endMs, values: rates.map(rounded) };
   });
-  return withKeyNames({ keys, columns: divided, isSampled: true }, keys, rowPrinter(sampled));
+  return withKeyNames({ keys, columns: divided, isSampled: true }, keys, rowPrinter(samples.map(([, key]) => key)));
 }

@@ -13,6 +13,12 @@ import type { KeyNames } from "./web/types.js";
 /** The first byte of an array that begins with a text. */
 const TEXT_CODE = 0x02;
 
+/** Returns a sampled key without the prefix of its keyspace. */
+export function userKeyOf(hex: string): Uint8Array {
+  const wireKey = fromHex(hex);
+  return inKeyspace(wireKey)?.key ?? wireKey;
+}
+
 /**
  * Returns how to print the rows of a divided heat map, which begin in the middle of keys. A few bytes of a
  * hash can look like the start of an array, so the sampled keys decide; long ones are cut too.
@@ -21,8 +27,7 @@ export function rowPrinter(sampled: readonly string[]): (key: Uint8Array) => str
   /** One sample speaks for all keys with its first byte. */
   const isArray = new Map<number | undefined, boolean>();
   for (const hex of new Set(sampled)) {
-    const wireKey = fromHex(hex);
-    const key = inKeyspace(wireKey)?.key ?? wireKey;
+    const key = userKeyOf(hex);
     if (isArray.has(key[0])) continue;
     const array = key[0] === TEXT_CODE ? cutArrayText(key) : decodeArrayKey(key);
     isArray.set(key[0], array !== undefined);

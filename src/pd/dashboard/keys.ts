@@ -2,16 +2,9 @@
  * Reads keys and values for the dashboard, as any client does: raw ones, and the committed state of
  * transactional ones, past their locks. It writes nothing.
  */
-import { EMPTY_BYTES, fromHex, MIB, TikvError, toHex, utf8Decode } from "../../base/index.js";
+import { EMPTY_BYTES, fromHex, TikvError, toHex } from "../../base/index.js";
 import { startTimer } from "../../base/timers/index.js";
-import {
-  type Client,
-  connect,
-  type KeyRange,
-  type KvPair,
-  type Transaction,
-  WatchTooOldError,
-} from "../../client/index.js";
+import { type Client, connect, type KeyRange, WatchTooOldError } from "../../client/index.js";
 import {
   connectClient,
   connectTxnAdmin,
@@ -23,19 +16,12 @@ import {
   tlsOptionOf,
   toWireTtl,
 } from "../../client/internal.js";
-import {
-  arrayKeyText,
-  arrayPrefixRange,
-  encodeArrayKey,
-  type KeyKind,
-  omittedBy,
-  parseArrayKey,
-} from "../../format/codec/index.js";
+import { hasExpired, type KeyKind } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
-import { collectionFacts } from "./records.js";
-import { previewOf, shownAlone } from "./values.js";
-import type { ChangedJson, KeysJson, PairJson, ValueJson, VersionJson } from "./web/types.js";
+import { arrayOf, findPage, type KeyQuery, LIST_BYTES } from "./key_search.js";
+import { ValueTexts } from "./values.js";
+import type { ChangedJson, KeysJson, ValueJson, VersionJson } from "./web/types.js";
 
 /** Which keys are meant. */
 export interface KeyPlace {
@@ -43,17 +29,6 @@ export interface KeyPlace {
   readonly kind: KeyKind | undefined;
   /** Its name; undefined = the default one, or none outside API V2. */
   readonly keyspace: string | undefined;
-}
-
-/** Empty bytes leave no key out. */
-export interface KeyQuery {
-  /** It may stand for an array, as the prefix does. */
-  readonly start: Uint8Array;
-  /** If no key begins with it and it is spelled as an array, it stands for that array. */
-  readonly prefix: Uint8Array;
-  /** Bytes that the key or the value must contain. */
-  readonly contains: Uint8Array;
-  readonly limit: number;
 }
 
 export interface KeyReader {
@@ -69,14 +44,6 @@ export interface KeyReader {
   withClient<T>(keyspace: string | undefined, read: (client: Client) => Promise<T>): Promise<T>;
 }
 
-/** A list ends after this many bytes of values. */
-const LIST_BYTES = MIB;
-/** Pairs that one request asks for: their values may be long. */
-const PAGE_SIZE = 16;
-/** A search reads more at a time, and ends after so many pairs or bytes; the reader may go on. */
-const SEARCH_PAGE_SIZE = 256;
-const SEARCH_PAIRS = 10_000;
-const SEARCH_BYTES = 16 * MIB;
 const TIMEOUT_MS = 5000;
 const VERSIONS_MAX = 200;
 /** A wait for a change lasts until the dashboard would ask for the list anyway. */
@@ -97,62 +64,17 @@ export class ClientKeyReader implements KeyReader {
   constructor(private readonly deps: KeyReaderDeps) {}
 
   async list(place: KeyPlace, query: KeyQuery): Promise<KeysJson> {
-    const { keyspace } = place;
-    const kind = place.kind ?? (await this.usualKind(keyspace));
-    const { prefix } = query;
-    const start = await this.startOf(keyspace, kind, query);
-    const found = await this.listIn(keyspace, kind, { start, prefix }, query);
-    const parts = found.examined === 0 ? parseArrayKey(utf8Decode(prefix)) : undefined;
-    if (parts === undefined) return { kind, ...found };
-    const { end, start: first } = arrayPrefixRange(parts);
-    const arrays = await this.listIn(keyspace, kind, { start, end, prefix: first }, query);
-    const omits = omittedBy(parts);
-    return { kind, ...arrays, pairs: arrays.pairs.filter(({ key }) => !omits?.(fromHex(key))) };
-  }
-
-  private async startOf(keyspace: string | undefined, kind: KeyKind, query: KeyQuery): Promise<Uint8Array> {
-    const { start } = query;
-    const parts = parseArrayKey(utf8Decode(start));
-    if (parts === undefined) return start;
-    const first = { ...query, contains: EMPTY_BYTES, limit: 1 };
-    const texts = await this.listIn(keyspace, kind, { prefix: start }, first);
-    return texts.examined === 0 ? encodeArrayKey(parts) : start;
+    const kind = place.kind ?? (await this.usualKind(place.keyspace));
+    return this.withClient(place.keyspace, async (client) => {
+      const page = await (kind === "raw" ? rawPage(client, query) : txnPage(client, query));
+      return { kind, ...page, hasKeyspaces: client.apiVersion === "V2" };
+    });
   }
 
   private usualKind(keyspace: string | undefined): Promise<KeyKind> {
     return this.withClient(keyspace, ({ apiVersion }) =>
       defaultKind({ ...this.config(keyspace), apiVersion }, apiVersion),
     );
-  }
-
-  private async listIn(
-    keyspace: string | undefined,
-    kind: KeyKind,
-    range: KeyRange<Uint8Array>,
-    query: KeyQuery,
-  ): Promise<KeysJson> {
-    const { contains, limit } = query;
-    const pageSize = contains.length > 0 ? SEARCH_PAGE_SIZE : Math.min(PAGE_SIZE, limit + 1);
-    const options = { ...range, pageSize };
-    return this.withClient(keyspace, async (client) => {
-      const hasKeyspaces = client.apiVersion === "V2";
-      if (kind === "raw") {
-        const page = await pageOf(client.scan(options), limit, contains);
-        const pairs = page.pairs.map(async (pair) => ({
-          ...pair,
-          ...(await ttlOf(client, fromHex(pair.key))),
-        }));
-        return { ...page, pairs: await Promise.all(pairs), hasKeyspaces };
-      }
-      // A read-only transaction that reads past locks neither waits for them nor resolves them.
-      const txn = await client.begin({ isolation: "readCommitted" });
-      try {
-        const page = await txnPage(txn, range, query, pageSize);
-        return { ...page, hasKeyspaces, follow: followOf(range, page.next, txn.startTs) };
-      } finally {
-        await txn.rollback();
-      }
-    });
   }
 
   async value({ keyspace, kind }: KeyPlace, key: Uint8Array): Promise<ValueJson> {
@@ -185,14 +107,16 @@ export class ClientKeyReader implements KeyReader {
   private rawValue(keyspace: string | undefined, key: Uint8Array): Promise<ValueJson> {
     return this.withClient(keyspace, async (client) => {
       const [value, ttl] = await Promise.all([client.get(key), ttlOf(client, key)]);
-      if (value === undefined) return { valueBytes: 0, versions: [] };
-      return { ...shownAlone(value, 1), ...ttl, versions: [] };
+      if (value === undefined) return { gone: "absent", valueBytes: 0, versions: [] };
+      return { ...new ValueTexts(1).whole(value), ...ttl, versions: [] };
     });
   }
 
   private async versions(keyspace: string | undefined, key: Uint8Array): Promise<ValueJson> {
-    const info = await this.withAdmin(keyspace, (admin) => admin.mvcc(key));
-    return { valueBytes: 0, versions: versionsOf(info, key) };
+    const [info, nowTs] = await this.withAdmin(keyspace, (admin) => Promise.all([admin.mvcc(key), admin.timestamp()]));
+    const { writes } = kvrpcpb.MvccInfo.create(info);
+    const olderVersions = Math.max(0, writes.length - VERSIONS_MAX);
+    return { ...presenceOf(writes, nowTs), valueBytes: 0, versions: versionsOf(info, key), olderVersions };
   }
 
   async withAdmin<T>(keyspace: string | undefined, read: (admin: TxnAdmin) => Promise<T>): Promise<T> {
@@ -232,63 +156,45 @@ function followOf(
   return { start: toHex(start), end: next ?? toHex(end), prefix: toHex(prefix), since: `${ts}` };
 }
 
-function arrayOf(key: Uint8Array): { array?: string } {
-  const array = arrayKeyText(key);
-  return array === undefined ? {} : { array };
-}
-
 /** Returns how long a raw key has left; nothing where keys cannot expire, or if it is gone. */
 async function ttlOf(client: Client, key: Uint8Array): Promise<{ ttlSeconds?: number }> {
   const ttlSeconds = client.apiVersion === "V1" ? undefined : await client.ttl(key);
   return ttlSeconds === undefined ? {} : { ttlSeconds: toWireTtl(ttlSeconds) };
 }
 
+async function rawPage(client: Client, query: KeyQuery): Promise<KeysJson> {
+  const { page } = await findPage(client, query, (range, pageSize) => client.scan({ ...range, pageSize }));
+  const pairs = page.pairs.map(async (pair) => ({ ...pair, ...(await ttlOf(client, fromHex(pair.key))) }));
+  return { ...page, pairs: await Promise.all(pairs) };
+}
+
 /** Returns a page of transactional pairs. It shows expiries only if one of its pairs has one. */
-async function txnPage(
-  txn: Transaction,
-  range: KeyRange<Uint8Array>,
-  { contains, limit }: KeyQuery,
-  pageSize: number,
-): Promise<KeysJson> {
+async function txnPage(client: Client, query: KeyQuery): Promise<KeysJson> {
+  // A read-only transaction that reads past locks neither waits for them nor resolves them.
+  const txn = await client.begin({ isolation: "readCommitted" });
   const ttls = new Map<string, number>();
-  const scanned = async function* (): AsyncGenerator<KvPair> {
-    for await (const pair of scanWithExpiry(txn, range, pageSize)) {
+  const { page, range } = await findPage(txn, query, async function* (within, pageSize) {
+    for await (const pair of scanWithExpiry(txn, within, pageSize)) {
       const { expiresTs: atTs, key } = pair;
       if (atTs !== 0n) ttls.set(toHex(key), secondsLeft({ atTs }, txn.startTs));
       yield pair;
     }
-  };
-  const page = await pageOf(scanned(), limit, contains);
-  if (!page.pairs.some(({ key }) => ttls.has(key))) return page;
-  return {
-    ...page,
-    pairs: page.pairs.map((pair) => ({ ...pair, ttlSeconds: ttls.get(pair.key) ?? 0 })),
-  };
+  }).finally(() => txn.rollback());
+  const hasTtls = page.pairs.some(({ key }) => ttls.has(key));
+  const pairs = hasTtls ? page.pairs.map((pair) => ({ ...pair, ttlSeconds: ttls.get(pair.key) ?? 0 })) : page.pairs;
+  return { ...page, pairs, follow: followOf(range, page.next, txn.startTs) };
 }
 
-function includes(bytes: Uint8Array, part: Uint8Array): boolean {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(part) >= 0;
-}
-
-/**
- * Returns the first `limit` pairs whose key or value `contains` some bytes. It returns fewer when their
- * values are long, or when it has searched far.
- */
-export async function pageOf(pairs: AsyncIterable<KvPair>, limit: number, contains = EMPTY_BYTES): Promise<KeysJson> {
-  const page: PairJson[] = [];
-  let [bytes, examined, examinedBytes] = [0, 0, 0];
-  for await (const { key, value } of pairs) {
-    const isFar = examined === SEARCH_PAIRS || examinedBytes > SEARCH_BYTES;
-    if (page.length === limit || bytes > LIST_BYTES || isFar) {
-      return { pairs: page, examined, next: toHex(key) };
-    }
-    examined++;
-    examinedBytes += key.length + value.length;
-    if (!includes(key, contains) && !includes(value, contains)) continue;
-    bytes += value.length;
-    page.push({ key: toHex(key), ...arrayOf(key), ...previewOf(value, limit, key), ...collectionFacts(key, value) });
-  }
-  return { pairs: page, examined };
+/** Returns what a read at `nowTs` finds of a key with these writes, the newest first. */
+function presenceOf(writes: readonly kvrpcpb.IMvccWrite[], nowTs: bigint): Pick<ValueJson, "gone" | "ttlSeconds"> {
+  const newest = writes
+    .map((write) => kvrpcpb.MvccWrite.create(write))
+    .find(({ type }) => type === kvrpcpb.Op.Put || type === kvrpcpb.Op.Del);
+  if (newest === undefined) return { gone: "absent" };
+  if (newest.type === kvrpcpb.Op.Del) return { gone: "deleted" };
+  const atTs = toBigInt(newest.expiresTs);
+  if (atTs === 0n) return {};
+  return hasExpired({ expiresTs: atTs }, nowTs) ? { gone: "expired" } : { ttlSeconds: secondsLeft({ atTs }, nowTs) };
 }
 
 /** Returns the lock of a key, then its versions, the newest first. */
@@ -300,10 +206,10 @@ function versionsOf(info: kvrpcpb.IMvccInfo, key: Uint8Array): VersionJson[] {
       return [toBigInt(startTs), value] as const;
     }),
   );
-  const count = Math.min(writes.length, VERSIONS_MAX) + (lock == null ? 0 : 1);
+  const texts = new ValueTexts(Math.min(writes.length, VERSIONS_MAX) + 1);
   const valueIn = (type: kvrpcpb.Op, short: Uint8Array, startTs: bigint) =>
     type === kvrpcpb.Op.Put
-      ? shownAlone(short.length > 0 ? short : (long.get(startTs) ?? short), count, key)
+      ? texts.whole(short.length > 0 ? short : (long.get(startTs) ?? short), key)
       : { valueBytes: 0 };
   const expiryIn = (expiresTs: bigint) => (expiresTs === 0n ? {} : { expiresTs: `${expiresTs}` });
   const shownLock = lock == null ? [] : [kvrpcpb.MvccLock.create(lock)];

@@ -1,6 +1,7 @@
 /** Serves the dashboard: its files, its JSON and the metrics of queues. GET only. PD's port refuses other web sites. */
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { errorMessage, type Logger, rethrowAssertion } from "../../base/index.js";
+import { isPassing } from "../../client/internal.js";
 import { jsonText } from "../index.js";
 import { API, type ApiDeps, BadRequest, queueMetrics } from "./api.js";
 import { type PageFile, readPageFiles } from "./files.js";
@@ -91,7 +92,8 @@ class PageServer {
       rethrowAssertion(error);
       const status = error instanceof BadRequest ? error.status : 502;
       if (status === 502) this.deps.logger.info("page request failed", { name }, error);
-      this.fail(response, status, errorMessage(error));
+      // A client's error lists its attempts, and names options that the reader cannot set. The log has it.
+      this.fail(response, status, isPassing(error) ? "the keys cannot be read at the moment" : errorMessage(error));
     } finally {
       this.running--;
     }

@@ -26,11 +26,12 @@ function regionCounts(view: PdView, liveness: Liveness): OverviewJson["regions"]
 
 export async function overview(
   view: PdView,
-  own: { readonly startedMs: number; readonly keyBrowser: boolean },
+  own: { readonly nowMs: () => number; readonly startedMs: number; readonly keyBrowser: boolean },
 ): Promise<OverviewJson> {
   const { liveness, stores } = await survey(view);
   const { clientUrls, name } = view.member();
   return {
+    atMs: own.nowMs(),
     version: VERSION,
     clusterId: view.clusterId,
     pd: { name, urls: clientUrls, startedMs: own.startedMs },

@@ -1,10 +1,11 @@
 /** Chooses, orders and pages regions for the dashboard. PURE. */
-import { compareBytes, concatBytes, rethrowAssertion, toHex, utf8 } from "../../base/index.js";
-import { DEFAULT_KEYSPACE_ID, inKeyspace, keyspacePrefix, parseKey, wireKeyOf } from "../../format/codec/index.js";
+import { compareBytes, concatBytes, parseBytes, rethrowAssertion, toHex, utf8 } from "../../base/index.js";
+import { DEFAULT_KEYSPACE_ID, inKeyspace, keyspacePrefix, wireKeyOf } from "../../format/codec/index.js";
 import { PEER_ROLE_NAMES } from "../../format/region/index.js";
 import type { PdView, RegionInfo } from "../index.js";
 import { type Liveness, outageOf } from "./availability.js";
 import { withKeyNames } from "./key_names.js";
+import { typedKey } from "./typed_keys.js";
 import type { RegionJson, RegionsJson } from "./web/types.js";
 
 export const PAGE_MAX = 200;
@@ -30,7 +31,7 @@ const AMOUNTS: Readonly<Record<Exclude<RegionSort, "key">, (region: RegionInfo) 
 
 function keyOf(text: string): Uint8Array {
   try {
-    return parseKey(text);
+    return text.startsWith("0x") ? parseBytes(text) : typedKey(text);
   } catch (error) {
     rethrowAssertion(error);
     return utf8(text);

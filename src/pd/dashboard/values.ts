@@ -7,35 +7,48 @@ import type { ShownValue } from "./web/types.js";
 /** Bytes of each value in a list, and of one that is shown alone. */
 const PREVIEW_BYTES = 200;
 const VALUE_BYTES = 64 * KIB;
-/** PD's event loop decodes, so the values of one answer share this many items. Larger ones stay bytes. */
+/** PD's event loop decodes, so one answer has at most twice this many items. Further values stay bytes. */
 const ANSWER_ITEMS = 20_000;
+const PREVIEW_LAYOUT = { depth: 2, maxArrayLength: 10 };
+const WHOLE_LAYOUT = { depth: 16, maxArrayLength: 100, compact: 3, breakLength: 80 };
 
-function shown(value: Uint8Array, count: number, length: number, layout: InspectOptions, key?: Uint8Array): ShownValue {
-  const bytes = { value: toHex(value.subarray(0, length)), valueBytes: value.length };
-  const itemsMax = Math.ceil(ANSWER_ITEMS / count);
-  const options = { itemsMax, maxStringLength: length, ...layout };
-  const text = valueText(value, options) ?? (key && recordText(key, value, options));
-  if (text === undefined) return bytes;
-  return { decoded: text.length > length ? `${text.slice(0, length)} …` : text, ...bytes };
-}
+/**
+ * The values of one answer. Each has an equal share of the items. Those that come first may also use a reserve, so
+ * the newest version of a key is decoded however many versions there are.
+ */
+export class ValueTexts {
+  private readonly share: number;
+  private reserve = ANSWER_ITEMS;
 
-/** Returns a value for a list of at most `count` pairs. */
-export function previewOf(value: Uint8Array, count: number, key?: Uint8Array): ShownValue {
-  return shown(value, count, PREVIEW_BYTES, { depth: 2, maxArrayLength: 10 }, key);
-}
+  /** `count`: the most values that the answer has. */
+  constructor(count: number) {
+    this.share = Math.ceil(ANSWER_ITEMS / count);
+  }
 
-/** Returns one of the `count` versions of a key. */
-export function shownAlone(value: Uint8Array, count: number, key?: Uint8Array): ShownValue {
-  return shown(
-    value,
-    count,
-    VALUE_BYTES,
-    {
-      depth: 16,
-      maxArrayLength: 100,
-      compact: 3,
-      breakLength: 80,
-    },
-    key,
-  );
+  /** Returns a value for a list. */
+  preview(value: Uint8Array, key?: Uint8Array): ShownValue {
+    return this.shown(value, PREVIEW_BYTES, PREVIEW_LAYOUT, key);
+  }
+
+  /** Returns a value that is shown in full. */
+  whole(value: Uint8Array, key?: Uint8Array): ShownValue {
+    return this.shown(value, VALUE_BYTES, WHOLE_LAYOUT, key);
+  }
+
+  private shown(value: Uint8Array, length: number, layout: InspectOptions, key?: Uint8Array): ShownValue {
+    const textWithin = (itemsMax: number): string | undefined => {
+      const options = { itemsMax, maxStringLength: length, ...layout };
+      return valueText(value, options) ?? (key && recordText(key, value, options));
+    };
+    let text = textWithin(this.share);
+    // An item has at least one byte.
+    const extra = Math.min(value.length, this.reserve);
+    if (text === undefined && extra > this.share) {
+      this.reserve -= extra;
+      text = textWithin(extra);
+    }
+    const bytes = { value: toHex(value.subarray(0, length)), valueBytes: value.length };
+    if (text === undefined) return bytes;
+    return { decoded: text.length > length ? `${text.slice(0, length)} …` : text, ...bytes };
+  }
 }

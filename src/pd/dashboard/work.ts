@@ -1,5 +1,5 @@
 /** Reads queues, named locks and the usage by prefix for the dashboard, as any client does. */
-import { toHex } from "../../base/index.js";
+import type { KeyRange } from "../../base/index.js";
 import {
   type Client,
   ClientError,
@@ -8,9 +8,10 @@ import {
   type ListedJob,
   type Transaction,
 } from "../../client/index.js";
-import { countJobKeys, findQueues, lockUsers, type TxnAdmin } from "../../client/internal.js";
-import { encodeArrayKey, parseArrayKey, printKey } from "../../format/codec/index.js";
-import { previewOf, shownAlone } from "./values.js";
+import { countJobKeys, findQueues, type LockUser, lockUsers, type TxnAdmin } from "../../client/internal.js";
+import { encodeArrayKey, parseArrayKey, printKey, tsPhysical } from "../../format/codec/index.js";
+import { usageRows } from "./usage.js";
+import { ValueTexts } from "./values.js";
 import type { JobJson, JobsJson, LockJson, LocksJson, QueuesJson, UsageJson } from "./web/types.js";
 
 /** PD's event loop does this work, so each answer has these bounds. */
@@ -20,7 +21,6 @@ const COUNTED_IN_LIST = 1000;
 const COUNTED_ALONE = 10_000;
 const JOBS_MAX = 20;
 const LOCK_USERS_MAX = 200;
-const USAGE_GROUPS_MAX = 100;
 
 export interface JobsQuery {
   readonly name: KeyPart[];
@@ -89,7 +89,7 @@ export async function queueMetricsOf(client: Client, named: KeyPart[][], keyspac
   return text + sample("rutile_queue_search_complete", Number(found.isComplete));
 }
 
-function jobJson({ attempts, bytes, dueAt, error, id, key, priority, schedule, stack }: ListedJob): JobJson {
+function jobJson({ attempts, bytes, dueAt, error, id, key, priority, schedule, stack }: ListedJob, texts: ValueTexts): JobJson {
   const facts = {
     id,
     attempts,
@@ -100,7 +100,7 @@ function jobJson({ attempts, bytes, dueAt, error, id, key, priority, schedule, s
     error,
     stack,
   };
-  return { ...facts, ...shownAlone(bytes, JOBS_MAX) };
+  return { ...facts, ...texts.whole(bytes) };
 }
 
 export async function jobsOf(client: Client, { after, name, state }: JobsQuery): Promise<JobsJson> {
@@ -110,26 +110,34 @@ export async function jobsOf(client: Client, { after, name, state }: JobsQuery):
     queue.list({ state, after, limit: JOBS_MAX + 1 }),
     queue.schedules(),
   ]);
+  const [ofJobs, ofSchedules] = [new ValueTexts(JOBS_MAX), new ValueTexts(all.length)];
   const schedules = all.map(({ bytes, cron, name: own, nextAt, timeZone }) => ({
     ...{ name: own, cron, timeZone, nextMs: nextAt?.getTime() },
-    ...previewOf(bytes, all.length),
+    ...ofSchedules.preview(bytes),
   }));
   const next = jobs.length > JOBS_MAX ? jobs[JOBS_MAX - 1]?.id : undefined;
   return {
     counts,
     countedMax: COUNTED_ALONE,
-    jobs: jobs.slice(0, JOBS_MAX).map(jobJson),
+    jobs: jobs.slice(0, JOBS_MAX).map((job) => jobJson(job, ofJobs)),
     next,
     schedules,
   };
 }
 
+/** A stored lease outlasts its TTL by minutes, unless another caller takes the lock. */
+function overdueOf({ renewedMs, ttlSeconds }: LockUser, nowMs: number): Pick<LockJson, "overdueMs"> {
+  const overdueMs = renewedMs === undefined || ttlSeconds === undefined ? 0 : nowMs - renewedMs - ttlSeconds * 1000;
+  return overdueMs > 0 ? { overdueMs } : {};
+}
+
 export async function locksOf(client: Client): Promise<LocksJson> {
+  const nowMs = Number(tsPhysical(await client.timestamp()));
   const users: LockJson[] = [];
   const isCut = await inTransaction(client, async (txn) => {
     for await (const user of lockUsers(txn)) {
       if (users.length === LOCK_USERS_MAX) return true;
-      users.push({ ...user, name: printKey(user.name) });
+      users.push({ ...user, name: printKey(user.name), ...overdueOf(user, nowMs) });
     }
     return false;
   });
@@ -138,13 +146,10 @@ export async function locksOf(client: Client): Promise<LocksJson> {
 
 export async function usageOf(
   client: Client,
-  read: (limit: number) => ReturnType<TxnAdmin["usage"]>,
+  admin: TxnAdmin,
+  prefix: Uint8Array,
+  within: KeyRange,
 ): Promise<UsageJson> {
-  const found = (await inTransaction(client, () => read(USAGE_GROUPS_MAX))) ?? [];
-  const groups = found.map((group) => ({
-    ...group,
-    name: printKey(group.name),
-    hex: toHex(group.name),
-  }));
-  return { groups, hasKeyspaces: client.apiVersion === "V2" };
+  const rows = await inTransaction(client, async () => usageRows(await admin.usageSource(), prefix, within));
+  return { groups: [], path: [], ...rows, hasKeyspaces: client.apiVersion === "V2" };
 }

@@ -3,7 +3,7 @@
 import { compareBytes, EMPTY_BYTES, type KeyRange, nextKey, prefixNext } from "../../../base/index.js";
 import { arrayPrefixRange, decodeArrayKey, encodeArrayKey } from "../../../format/codec/index.js";
 import { earlierEnd } from "../../region/locator.js";
-import { isEmptyRange, scanForward } from "../../region/scan.js";
+import { isEmptyRange, pairsOf, scanPages } from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 import { sumRange } from "./range_sum.js";
@@ -23,7 +23,7 @@ export interface Usage {
 type Group = Pick<Usage, "kind" | "name"> & { readonly end: Uint8Array };
 
 /** A level ends with the next part of an array key, or with the next separator of a string key. */
-function groupOf(key: Uint8Array, prefix: Uint8Array): Group {
+export function groupOf(key: Uint8Array, prefix: Uint8Array): Group {
   const alone: Group = { kind: "key", name: key, end: nextKey(key) };
   const parts = decodeArrayKey(key);
   if (parts !== undefined) {
@@ -52,15 +52,22 @@ export interface UsageSource {
   sum(range: KeyRange): Promise<Omit<Usage, "kind" | "name">>;
 }
 
-export function txnUsageSource(context: TxnClientContext, reader: SnapshotReader): UsageSource {
+/** All its answers are of one snapshot. */
+export interface TxnUsageSource extends UsageSource {
+  lastKey(range: KeyRange): Promise<Uint8Array | undefined>;
+}
+
+export function txnUsageSource(context: TxnClientContext, reader: SnapshotReader): TxnUsageSource {
   const { mode } = context.parts;
-  const deps = reader.scanDeps(true, false, () => context.newOp());
+  const outermost = async ({ end, start }: KeyRange, reverse: boolean): Promise<Uint8Array | undefined> => {
+    const plan = { range: mode.range(start, end), limit: 1, pageSize: 1, keyOnly: true };
+    const deps = reader.scanDeps(true, reverse, () => context.newOp());
+    const { value: pair } = await pairsOf(scanPages(plan, deps, reverse)).next();
+    return pair ? mode.fromWire(pair.key) : undefined;
+  };
   return {
-    async firstKey({ end, start }) {
-      const plan = { range: mode.range(start, end), limit: 1, pageSize: 1, keyOnly: true };
-      const { value: first } = await scanForward(plan, deps).next();
-      return first ? mode.fromWire(first.key) : undefined;
-    },
+    firstKey: (range) => outermost(range, false),
+    lastKey: (range) => outermost(range, true),
     async sum({ end, start }) {
       const range = mode.range(start, end);
       const sum = await sumRange(reader, "estimate", range, Infinity, context.newOp());
@@ -72,9 +79,14 @@ export function txnUsageSource(context: TxnClientContext, reader: SnapshotReader
 }
 
 /** Returns the first `limit` groups below a prefix or an encoded array, and the rest; the largest first. */
-export async function usageBelow(source: UsageSource, prefix: Uint8Array, limit: number): Promise<Usage[]> {
+export async function usageBelow(
+  source: UsageSource,
+  prefix: Uint8Array,
+  limit: number,
+  within = rangeBelow(prefix),
+): Promise<Usage[]> {
   const found: Usage[] = [];
-  for (let left = rangeBelow(prefix); found.length <= limit && !isEmptyRange(left); ) {
+  for (let left = within; found.length <= limit && !isEmptyRange(left); ) {
     const key = await source.firstKey(left);
     if (key === undefined) break;
     const { end, ...group }: Group =

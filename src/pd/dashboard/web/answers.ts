@@ -1,7 +1,7 @@
-/** What the views of users' data share: answers that know their questions, and the choice of a keyspace. */
+/** What views share: answers that know their questions, and the choice of a keyspace. */
 import { type Child, h } from "./dom.js";
 import { hrefOf, type Page, type Query, type View } from "./page.js";
-import { choice } from "./parts.js";
+import { asking, choice } from "./parts.js";
 import type { KeyspacesJson } from "./types.js";
 
 export const DEFAULT_KEYSPACE = "DEFAULT";
@@ -10,14 +10,17 @@ export const DEFAULT_KEYSPACE = "DEFAULT";
 export interface Answered<T> {
   readonly to: string;
   readonly answer: T;
+  /** When it came. What it says of the future counts from then. */
+  readonly atMs: number;
 }
 
 export async function ask<T>(page: Page, name: string, query: Query): Promise<Answered<T>> {
-  return { to: JSON.stringify(query), answer: await page.get<T>(name, query) };
+  return { to: JSON.stringify(query), answer: await page.get<T>(name, query), atMs: Date.now() };
 }
 
-export function answerTo<T>(query: Query, known: Answered<T> | undefined): T | undefined {
-  return known?.to === JSON.stringify(query) ? known.answer : undefined;
+/** Returns `known` if it answers `query`. */
+export function answered<T>(query: Query, known: Answered<T> | undefined): Answered<T> | undefined {
+  return known?.to === JSON.stringify(query) ? known : undefined;
 }
 
 /** Returns what stands in place of `things` where PD shows no data. */
@@ -64,8 +67,8 @@ export function keyspaceView<T extends { readonly hasKeyspaces: boolean }>(
       keyspaces = await keyspaceNames(page, found.answer);
     },
     draw(page) {
-      const answer = answerTo(queryOf(page), found);
-      if (answer === undefined) return withheld(page, things) ?? h("p", { class: "empty" }, "Asking the stores …");
+      const answer = answered(queryOf(page), found)?.answer;
+      if (answer === undefined) return withheld(page, things) ?? asking("the stores");
       return [keyspaceChoice(page, name, keyspaces), ...drawAnswer(answer, page)];
     },
   };

@@ -1,9 +1,12 @@
 /** Shows the view that the address names, and asks the server again and again for what it shows. */
 import { type Child, h, update } from "./dom.js";
+import { FocusKeeper } from "./focus.js";
+import { resetFields } from "./form.js";
 import { learnKeyNames, learnNames, storeName } from "./names.js";
-import { outageNotice, outageTitle } from "./outage.js";
+import { outageNotice, outageTitle, silenceNotice } from "./outage.js";
 import type { Page, Query, View } from "./page.js";
 import { badge, withAddresses } from "./parts.js";
+import { dateTime } from "./text.js";
 import { isTroubled, toleranceBadge, toleranceNotice, verdictFor } from "./tolerance.js";
 import type { ErrorJson, KeyNames, LoadJson, OverviewJson, ToleranceJson } from "./types.js";
 
@@ -15,6 +18,8 @@ const LOAD_MS = 2000;
 /** Five minutes. */
 const LOADS_MAX = 150;
 const ANSWER_TIMEOUT_MS = 15_000;
+/** After a failure, however seldom the view is loaded otherwise. */
+const RETRY_MS = 2000;
 
 interface Task {
   everyMs: number;
@@ -22,11 +27,13 @@ interface Task {
   isRunning: boolean;
   /** Why the last answer did not come. */
   failure: string | undefined;
+  /** The time of day of the last answer. */
+  answeredMs: number | undefined;
   run(): Promise<void>;
 }
 
 function task(everyMs: number, run: () => Promise<void>): Task {
-  return { everyMs, run, dueMs: 0, isRunning: false, failure: undefined };
+  return { everyMs, run, dueMs: 0, isRunning: false, failure: undefined, answeredMs: undefined };
 }
 
 /** Returns the JSON of an answer. Rejects with the server's reason, or why there is no answer. */
@@ -48,9 +55,11 @@ function stateOf({ regions, stores }: OverviewJson): Child {
   const present = stores.filter(({ state }) => state !== "Tombstone");
   const silent = present.filter(({ health, isLost }) => health === "silent" || isLost);
   const who = silent.length > 1 ? `${silent.length} stores do` : `${storeName(silent[0]?.id ?? 0)} does`;
+  const full = present.filter(({ disk }) => disk === "full").length;
   const wrong = [
     regions.unavailable !== undefined && badge("bad", outageTitle(regions.unavailable)),
     silent.length > 0 && badge("bad", `${who} not answer`),
+    full > 0 && badge("bad", full === 1 ? "A disk is full" : `${full} disks are full`),
   ];
   if (wrong.some((each) => each !== false)) return wrong;
   if (present.length === 0) return badge("warn", "No store yet");
@@ -66,12 +75,16 @@ export class App implements Page {
   /** When the view wants to be loaded ahead of its interval. */
   private reloadMs = Number.POSITIVE_INFINITY;
   private leaving = new AbortController();
+  /** Whether the address is so new that its panel, if it has one, is kept in sight. */
+  private isOpening = false;
+  private readonly focus: FocusKeeper;
   private readonly viewTask = task(0, async () => this.view.load?.(this));
+  private readonly overviewTask = task(OVERVIEW_MS, async () => {
+    this.overview = await ask<OverviewJson>("overview", {}, new AbortController().signal);
+    learnNames(this.overview.stores);
+  });
   private readonly tasks = [
-    task(OVERVIEW_MS, async () => {
-      this.overview = await ask<OverviewJson>("overview", {}, new AbortController().signal);
-      learnNames(this.overview.stores);
-    }),
+    this.overviewTask,
     task(OVERVIEW_MS, async () => {
       // A failure must not leave an old "yes" standing.
       let verdict: ToleranceJson | undefined;
@@ -99,7 +112,9 @@ export class App implements Page {
     private readonly content: HTMLElement,
     private readonly state: HTMLElement,
     private readonly links: readonly HTMLAnchorElement[],
-  ) {}
+  ) {
+    this.focus = new FocusKeeper(content);
+  }
 
   start(): void {
     addEventListener("hashchange", () => this.open());
@@ -118,23 +133,27 @@ export class App implements Page {
   }
 
   draw(): void {
-    const { title } = this.view;
-    const unavailable = this.overview?.regions.unavailable;
-    const verdict = this.overview && this.verdict && verdictFor(this.overview, this.verdict);
-    const isExplained = verdict !== undefined && (isTroubled(verdict) || this.name === "overview");
+    const { overview, view } = this;
+    const silence = this.overviewTask.failure;
+    const current = silence === undefined ? overview : undefined;
+    const verdict = current && this.verdict && verdictFor(current, this.verdict);
+    const unavailable = current?.regions.unavailable;
+    const failed = [this.viewTask, this.overviewTask].find(({ failure }) => failure !== undefined);
     // Notices come and go inside of boxes that stay, so that the view keeps its elements.
-    update(this.content, [
-      h("div", {}, unavailable !== undefined && outageNotice(unavailable)),
-      h("div", {}, isExplained && toleranceNotice(verdict)),
-      h("h1", {}, title),
-      h("div", {}, this.problem()),
-      this.view.draw(this),
-    ]);
-    this.view.paint?.(this.content);
-    const failed = this.tasks[0]?.failure !== undefined;
-    const state = this.overview === undefined ? "" : stateOf(this.overview);
-    const states = [state, verdict && toleranceBadge(verdict)];
-    update(this.state, failed ? [badge("bad", "PD does not answer")] : states);
+    const parts = [
+      h("div", {}, silence !== undefined && silenceNotice(silence)),
+      h("div", {}, current && unavailable && outageNotice(unavailable, current.stores)),
+      h("div", {}, verdict && isTroubled(verdict) && toleranceNotice(verdict)),
+      h("h1", {}, view.title),
+      h("div", {}, silence === undefined && this.problem(), failed && oldNotice(failed)),
+      h("div", { class: failed && "old" }, view.draw(this)),
+      h("div", {}, verdict && !isTroubled(verdict) && this.name === "overview" && toleranceNotice(verdict)),
+    ];
+    this.focus.during(() => update(this.content, parts));
+    view.paint?.(this.content, this);
+    const states = [current && stateOf(current), verdict && toleranceBadge(verdict)];
+    update(this.state, silence === undefined ? states : [badge("bad", "PD does not answer")]);
+    if (this.isOpening) this.content.querySelector(".panel")?.scrollIntoView({ block: "nearest" });
   }
 
   private get view(): View {
@@ -144,16 +163,16 @@ export class App implements Page {
   private problem(): Child {
     const failure = this.tasks.find((each) => each.failure !== undefined)?.failure;
     if (failure === undefined) return undefined;
-    return h("p", { class: "notice bad", role: "alert" }, withAddresses(`${failure}. The dashboard keeps trying.`));
+    const reason = failure.charAt(0).toUpperCase() + failure.slice(1).replace(/\.$/, "");
+    return h("p", { class: "notice bad", role: "alert" }, withAddresses(`${reason}; the dashboard keeps trying.`));
   }
 
   /** Shows what the address names. */
   private open(): void {
     const [, name = "", query = ""] = /^#\/(\w+)(?:\?(.*))?$/.exec(location.hash) ?? [];
     const isOther = name !== this.name;
-    // "#content" is the link that skips the navigation.
     if (!Object.hasOwn(this.views, name)) {
-      if (location.hash !== "#content" || this.name === "") location.replace("#/overview");
+      location.replace("#/overview");
       return;
     }
     const isFirst = this.name === "";
@@ -166,16 +185,18 @@ export class App implements Page {
       const isCurrent = link.hash === `#/${name}`;
       if (isCurrent) link.setAttribute("aria-current", "page");
       else link.removeAttribute("aria-current");
-      if (isCurrent) link.scrollIntoView({ block: "nearest", inline: "center" });
+      if (isCurrent && isOther) link.scrollIntoView({ block: "nearest", inline: "center" });
     }
-    Object.assign(this.viewTask, { everyMs: this.view.everyMs, dueMs: 0, isRunning: false });
-    this.viewTask.failure = undefined;
+    Object.assign(this.viewTask, task(this.view.everyMs, this.viewTask.run));
     if (isOther) this.content.replaceChildren();
+    this.isOpening = true;
     this.draw();
+    resetFields(this.content);
     if (isOther && !isFirst) {
-      this.content.focus({ preventScroll: true });
+      this.focus.reset();
       scrollTo(0, 0);
     }
+    this.tick();
   }
 
   private tick(): void {
@@ -185,7 +206,10 @@ export class App implements Page {
       this.reloadMs = Number.POSITIVE_INFINITY;
       this.viewTask.dueMs = 0;
     }
-    for (const each of this.tasks) if (!each.isRunning && each.dueMs <= nowMs) void this.run(each, this.leaving.signal);
+    // The overview says what a view may ask for.
+    const isWaiting = (each: Task): boolean => each === this.viewTask && this.overviewTask.dueMs === 0;
+    for (const each of this.tasks)
+      if (!each.isRunning && each.dueMs <= nowMs && !isWaiting(each)) void this.run(each, this.leaving.signal);
   }
 
   private async run(each: Task, signal: AbortSignal): Promise<void> {
@@ -200,14 +224,22 @@ export class App implements Page {
     if (each === this.viewTask && signal.aborted) return;
     each.failure = failure;
     each.isRunning = false;
-    each.dueMs = performance.now() + each.everyMs;
+    each.dueMs = performance.now() + (failure === undefined ? each.everyMs : RETRY_MS);
+    if (failure === undefined) each.answeredMs = Date.now();
     this.draw();
+    if (each === this.viewTask) this.isOpening = false;
   }
+}
+
+/** The style sheet hides this while the view has nothing to show. */
+function oldNotice({ answeredMs }: Task): Child {
+  const since = answeredMs === undefined ? "" : `: it has not been updated since ${dateTime(answeredMs)}`;
+  return h("p", { id: "old", class: "notice warn" }, `What you see below is old${since}.`);
 }
 
 function reasonOf(error: unknown): string {
   // fetch rejects with a TypeError when there is no connection.
-  if (error instanceof TypeError) return "PD does not answer";
-  if (error instanceof DOMException) return "PD did not answer in time";
+  if (error instanceof TypeError) return "there is no connection";
+  if (error instanceof DOMException) return `no answer has come within ${ANSWER_TIMEOUT_MS / 1000} s`;
   return error instanceof Error ? error.message : String(error);
 }

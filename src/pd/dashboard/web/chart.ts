@@ -2,7 +2,7 @@
  * Lines over time. The plot stretches with the page; its labels are HTML beside it, so they do not. All
  * charts of a view share the moment that the user points at, and say its values.
  */
-import { type Child, h, s } from "./dom.js";
+import { type Child, h, pointing, s } from "./dom.js";
 import { clock, roundUp } from "./text.js";
 
 export interface Series {
@@ -62,10 +62,6 @@ export function lineChart(options: ChartOptions): Child {
   const known = series.flatMap(({ values }) => values.filter((value) => !Number.isNaN(value)));
   const top = roundUp(Math.max(0, ...known), isBytes);
   const cursorX = (shown / Math.max(1, last)) * WIDTH;
-  const onpointermove = (event: PointerEvent): void => {
-    const box = (event.currentTarget as Element).getBoundingClientRect();
-    onPoint(Math.round(Math.min(1, Math.max(0, (event.clientX - box.left) / box.width)) * last));
-  };
   const onkeydown = (event: KeyboardEvent): void => {
     const step = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
     if (event.key === "Escape") onPoint(undefined);
@@ -81,7 +77,7 @@ export function lineChart(options: ChartOptions): Child {
     series.map(({ values }, index) => s("path", { class: `c${index}`, d: pathOf(values, top) })),
     at !== undefined && s("line", { class: "cursor", x1: cursorX, x2: cursorX, y1: 0, y2: HEIGHT }),
   );
-  const handlers = { onpointermove, onkeydown, onpointerleave: leave, onblur: leave };
+  const handlers = { ...pointing((x) => onPoint(Math.round(x * last)), leave), onkeydown, onblur: leave };
   const label = `${title}; the arrow keys choose a point in time`;
   return h(
     "section",

@@ -17,6 +17,7 @@ const HANDLERS = [
   "onclick",
   "oninput",
   "onkeydown",
+  "onpointerdown",
   "onpointerleave",
   "onpointermove",
   "onsubmit",
@@ -56,10 +57,9 @@ export function s(tag: string, props: Props = {}, ...children: readonly Child[])
   return fill(document.createElementNS(SVG, tag), props, children);
 }
 
-function isSame(old: Node, next: Node): boolean {
-  if (old.nodeName !== next.nodeName) return false;
-  if (!(old instanceof Element && next instanceof Element)) return true;
-  return old.getAttribute("data-key") === next.getAttribute("data-key");
+/** Only a node with the same identity can take over from another. */
+function identityOf(node: Node): string {
+  return node instanceof Element ? `${node.nodeName} ${node.getAttribute("data-key") ?? node.id}` : node.nodeName;
 }
 
 /** What the user opened, and the size that was given to a drawing: they stay. */
@@ -87,25 +87,38 @@ function updateElement(old: Element, next: Element): void {
  * focus, selection, scroll positions and what was typed.
  */
 export function update(parent: Element, children: readonly Child[]): void {
-  const holder = document.createDocumentFragment();
   const box = document.createElement("div");
   append(box, children);
-  holder.append(...box.childNodes);
-  let old = parent.firstChild;
-  for (const next of [...holder.childNodes]) {
-    if (old === null || !isSame(old, next)) {
-      if (old === null) parent.append(next);
-      else old.replaceWith(next);
-      old = next.nextSibling;
-      continue;
+  const nodes = [...box.childNodes];
+  const lastPlaces = new Map(nodes.map((node, at) => [identityOf(node), at]));
+  const olds = [...parent.childNodes];
+  nodes.forEach((next, at) => {
+    // What no later node can take over goes. So a row that comes or goes leaves the rows after it as they are.
+    while (olds[0] !== undefined && (lastPlaces.get(identityOf(olds[0])) ?? -1) < at) olds.shift()?.remove();
+    const [old] = olds;
+    if (old === undefined || identityOf(old) !== identityOf(next)) {
+      parent.insertBefore(next, old ?? null);
+      return;
     }
+    olds.shift();
     if (old instanceof Element && next instanceof Element) updateElement(old, next);
     else if (old.nodeValue !== next.nodeValue) old.nodeValue = next.nodeValue;
-    old = old.nextSibling;
-  }
-  while (old !== null) {
-    const after = old.nextSibling;
-    old.remove();
-    old = after;
-  }
+  });
+  for (const old of olds) old.remove();
+}
+
+/**
+ * Returns the handlers that tell where in an element a mouse points or a finger touches, as shares of its width and
+ * height. A mouse that leaves takes its choice along; a finger leaves it there, or nobody could read the result.
+ */
+export function pointing(onPoint: (x: number, y: number) => void, onLeave: () => void): Props {
+  const point = ({ clientX, clientY, currentTarget }: PointerEvent): void => {
+    const { height, left, top, width } = (currentTarget as Element).getBoundingClientRect();
+    const share = (value: number): number => Math.min(1, Math.max(0, value));
+    onPoint(share((clientX - left) / width), share((clientY - top) / height));
+  };
+  const onpointerleave = ({ pointerType }: PointerEvent): void => {
+    if (pointerType === "mouse") onLeave();
+  };
+  return { onpointerdown: point, onpointermove: point, onpointerleave };
 }

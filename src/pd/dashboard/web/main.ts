@@ -33,4 +33,10 @@ function byId(id: string): HTMLElement {
   return document.getElementById(id) as HTMLElement;
 }
 
+// Following this link would put "#content" in place of the view's address.
+byId("skip").addEventListener("click", (event) => {
+  event.preventDefault();
+  byId("content").focus();
+});
+
 new App(VIEWS, byId("content"), byId("state"), [...byId("views").querySelectorAll("a")]).start();

@@ -13,6 +13,15 @@ export function storeName(id: number): string {
   return name === undefined ? `Store ${id}` : `${name} (id ${id})`;
 }
 
+/** "store 4", and in the summaries of operators "store 1 to 4" and "store [1] to [4]". */
+const STORE_IDS = /\bstore ((?:\d+|\[[\d, ]+\])(?: to (?:\d+|\[[\d, ]+\]))?)/g;
+
+/** Returns a text of PD, which knows stores by id, with their names. */
+export function withStoreNames(text: string): string {
+  if (![...names.values()].some(Boolean)) return text;
+  return text.replace(STORE_IDS, (_, ids: string) => ids.replace(/\d+/g, (id) => storeName(Number(id))));
+}
+
 /** Far more than a view shows at once; beyond it the names that were sent longest ago are forgotten. */
 const KEY_NAMES_MAX = 10_000;
 const namesOfKeys = new Map<string, string>();

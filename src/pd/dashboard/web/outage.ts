@@ -1,10 +1,10 @@
-/** Says that keys cannot be read, and which. It stands above every view. */
+/** Says that PD is silent, or which keys cannot be read, and what to do. It stands above every view. */
 import { type Child, h } from "./dom.js";
 import { storeName } from "./names.js";
 import { hrefOf } from "./page.js";
-import { boundary } from "./parts.js";
+import { boundary, withAddresses, withCommands } from "./parts.js";
 import { count, whole } from "./text.js";
-import type { UnavailableJson } from "./types.js";
+import type { StoreJson, UnavailableJson } from "./types.js";
 
 function isEverything({ ranges: [first] }: UnavailableJson): boolean {
   return first?.start === "" && first.end === "";
@@ -15,7 +15,30 @@ export function outageTitle(unavailable: UnavailableJson): string {
   return isEverything(unavailable) ? "Keys cannot be read" : "Some keys cannot be read";
 }
 
-function reasons({ regions, stores, withoutMajority }: UnavailableJson): Child {
+/** Returns how to start stores that have ended. Only those of `rutile up` have names. */
+export function howToStart(stores: readonly StoreJson[]): Child {
+  const [them, host] = stores.length === 1 ? ["it", "its host"] : ["them", "each host"];
+  return withCommands(
+    stores.some(({ name }) => name !== undefined)
+      ? `To start ${them}, stop \`rutile up\` and run it again with the same \`--data-dir\`.`
+      : `To start ${them}, run \`rutile start\` or \`rutile store\` on ${host} as before, with the same data.`,
+  );
+}
+
+/** `reason` is what the browser, or `rutile ctl dashboard`, has got in place of an answer. */
+export function silenceNotice(reason: string): Child {
+  const advice =
+    "Start the server again, or check the network to it. If `rutile ctl dashboard` served this page and has ended, " +
+    "run it again and open its new address. The dashboard keeps trying.";
+  return h(
+    "section",
+    { id: "silence", class: "notice bad", role: "alert" },
+    h("strong", {}, "PD does not answer: ", withAddresses(reason), "."),
+    h("p", {}, withCommands(advice)),
+  );
+}
+
+function reasons({ regions, stores, withoutMajority }: UnavailableJson, all: readonly StoreJson[]): Child {
   const link = (number: number, problem: string): Child => [
     h("a", { href: hrefOf("regions", { problem }) }, count(number, "Region")),
     number === 1 ? " has" : " have",
@@ -27,10 +50,10 @@ function reasons({ regions, stores, withoutMajority }: UnavailableJson): Child {
         "p",
         {},
         link(withoutMajority, "no-majority"),
-        " no majority of replicas on the stores that run. ",
-        "Start again, with the same data: ",
+        " no majority of replicas without ",
         stores.map((id, at) => [at > 0 && ", ", h("span", { class: "whole" }, storeName(id))]),
-        ".",
+        ". ",
+        howToStart(all.filter(({ id }) => stores.includes(id))),
       ),
     electing > 0 &&
       h(
@@ -42,7 +65,7 @@ function reasons({ regions, stores, withoutMajority }: UnavailableJson): Child {
   ];
 }
 
-export function outageNotice(unavailable: UnavailableJson): Child {
+export function outageNotice(unavailable: UnavailableJson, stores: readonly StoreJson[]): Child {
   const { ranges, rangesTotal } = unavailable;
   const items = ranges.map(({ end, start }) =>
     h("li", {}, "from ", boundary(start, "the first key"), " to ", boundary(end, "the last key")),
@@ -57,6 +80,6 @@ export function outageNotice(unavailable: UnavailableJson): Child {
           h("strong", {}, "These keys cannot be read or written:"),
           h("ul", {}, items, more > 0 && h("li", {}, `and ${whole(more)} more such ranges`)),
         ],
-    reasons(unavailable),
+    reasons(unavailable, stores),
   );
 }

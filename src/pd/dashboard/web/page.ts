@@ -7,7 +7,7 @@ export type Query = Readonly<Record<string, string | number | undefined>>;
 export interface Page {
   /** What follows the view's name in the address: filters and choices, so that links keep them. */
   readonly query: URLSearchParams;
-  /** Undefined until the first answer. */
+  /** Undefined until the first answer. A view is not loaded before PD has been asked once. */
   readonly overview: OverviewJson | undefined;
   /** The stores' counters of the last minutes, oldest first. */
   readonly loads: readonly LoadJson[];
@@ -26,8 +26,13 @@ export interface View {
   /** Asks for what `draw` shows. */
   load?(page: Page): Promise<void>;
   draw(page: Page): Child;
-  /** Called after the document is up to date: paints canvases, sets the text of inputs. */
-  paint?(content: HTMLElement): void;
+  /** Called after the document is up to date: paints canvases. */
+  paint?(content: HTMLElement, page: Page): void;
+}
+
+/** Returns what the address names, with changes. */
+export function queryWith({ query }: Page, changes: Query): Query {
+  return { ...Object.fromEntries(query), ...changes };
 }
 
 /** Returns the address of a view. Empty values are left out. */

@@ -47,6 +47,20 @@ const ADDRESS = /((?:https?:\/\/)?(?:\[[\da-f:.]+\]|[\w.-]+):\d+)/i;
 /** What a store inside a program has in place of an address (src/rpc/tls/portless.ts). */
 export const PORTLESS = /(?:https?:\/\/)?[\w-]+\.in-process\.invalid(?::\d+)?/;
 
+export function withoutScheme(url: string): string {
+  return url.replace(/^https?:\/\//, "");
+}
+
+/** Returns a text whose commands stand between backticks. */
+export function withCommands(text: string): Child {
+  return text.split("`").map((part, at) => (at % 2 === 0 ? part : h("code", { class: "command" }, part)));
+}
+
+/** Returns what stands in place of a view that has no answer yet. */
+export function asking(whom: string): Child {
+  return h("p", { class: "empty asking" }, `Asking ${whom} …`);
+}
+
 /** Returns text in which no line ends in the middle of an address. */
 export function withAddresses(text: string): Child {
   return text
@@ -67,6 +81,18 @@ export interface Column<T> {
   readonly isNumber?: boolean;
 }
 
+/** A panel between the rows of a table: next to the link that opens it, for the eye and for the Tab key. */
+export interface Inset {
+  readonly afterRows: number;
+  readonly panel: Child;
+}
+
+/** Returns the details of one row. `close`: the address without them, and the id of the link that opens them. */
+export function panel(title: Child, close: { readonly href: string; readonly opener: string }, body: Child): Child {
+  const link = h("a", { href: close.href, "data-heirs": close.opener }, "Close");
+  return h("section", { class: "panel" }, h("div", { class: "title" }, h("h2", {}, title), link), body);
+}
+
 /**
  * Returns a table with a caption, which screen readers announce. On a narrow screen each row becomes a
  * card; the roles stay, although the cells are no longer laid out as a table.
@@ -77,8 +103,9 @@ export function table<T>(
   rows: readonly T[],
   keyOf: (row: T) => string | number,
   ifEmpty = "Nothing.",
+  inset?: Inset,
 ): Child {
-  if (rows.length === 0) return h("p", { class: "empty" }, ifEmpty);
+  if (rows.length === 0) return [inset?.panel, h("p", { class: "empty" }, ifEmpty)];
   const of = (isNumber: boolean | undefined) => (isNumber ? "number" : undefined);
   const head = columns.map(({ isNumber, title }) =>
     h("th", { role: "columnheader", scope: "col", class: of(isNumber) }, title),
@@ -92,6 +119,10 @@ export function table<T>(
       ),
     ),
   );
+  if (inset !== undefined) {
+    const cell = h("td", { role: "cell", colspan: columns.length }, inset.panel);
+    lines.splice(inset.afterRows, 0, h("tr", { role: "row", class: "inset", "data-key": "inset" }, cell));
+  }
   return h(
     "div",
     { class: "scroll", tabindex: 0, role: "region", "aria-label": caption },
@@ -143,6 +174,14 @@ export function choice(
     { class: "choice", "aria-label": name },
     options.map(({ href, isChosen, text }) => h("a", { href, "aria-current": isChosen ? "true" : undefined }, text)),
   );
+}
+
+/** Returns the links to other pages, of those that have an address. The focus stays among them. */
+export function pager(summary: Child, hrefs: Partial<Record<"First" | "Previous" | "Next", string | false>>): Child {
+  const links = Object.entries(hrefs).map(
+    ([id, href]) => href !== false && h("a", { id, href, "data-heirs": `${id} Previous Next First` }, id),
+  );
+  return h("nav", { class: "pager", "aria-label": "Pages" }, summary !== false && h("span", {}, summary), links);
 }
 
 /** Returns what stores could not say, one line each. */

@@ -24,15 +24,21 @@ export function size(bytes: number): string {
   return `${SHORT.format(value)} ${SIZES[unit]}`;
 }
 
-/** "250 µs", "12 ms", "3.5 s", "2 min", "5 h", "3 d" */
+/** Returns a time in a large and a small unit. It is rounded to the small one. */
+function inTwoUnits(smalls: number, smallsEach: number, large: string, small: string): string {
+  const rest = smalls % smallsEach;
+  return `${whole((smalls - rest) / smallsEach)} ${large}${rest === 0 ? "" : ` ${rest} ${small}`}`;
+}
+
+/** "250 µs", "12 ms", "3.5 s", "1 min 30 s", "1 h 58 min", "3 d 4 h" */
 export function duration(ms: number): string {
   if (ms === 0) return "0 s";
   if (ms < 1) return `${SHORT.format(ms * 1000)} µs`;
   if (ms < 1000) return `${SHORT.format(ms)} ms`;
   if (ms < 60_000) return `${SHORT.format(ms / 1000)} s`;
-  if (ms < 3_600_000) return `${whole(Math.floor(ms / 60_000))} min`;
-  if (ms < 48 * 3_600_000) return `${whole(Math.floor(ms / 3_600_000))} h`;
-  return `${whole(Math.floor(ms / 86_400_000))} d`;
+  const [seconds, minutes] = [Math.round(ms / 1000), Math.round(ms / 60_000)];
+  if (seconds < 3600) return inTwoUnits(seconds, 60, "min", "s");
+  return minutes < 48 * 60 ? inTwoUnits(minutes, 60, "h", "min") : inTwoUnits(Math.round(minutes / 60), 24, "d", "h");
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Says whether any one host may fail now, and if not, why and what to do. */
 import { type Child, h } from "./dom.js";
-import { badge, PORTLESS, withAddresses } from "./parts.js";
+import { withStoreNames } from "./names.js";
+import { badge, PORTLESS, withAddresses, withCommands } from "./parts.js";
 import type { OverviewJson, ToleranceJson } from "./types.js";
 
 /** Having few hosts is a choice, and no reason for alarm. */
@@ -21,17 +22,16 @@ function titleOf({ may_fail }: ToleranceJson): string {
 
 /** Returns the few words for the head of the dashboard. */
 export function toleranceBadge(verdict: ToleranceJson): Child {
+  if (!isTroubled(verdict) && verdict.hosts.length === 1) return badge("plain", "One host");
   const ifNot = isTroubled(verdict) ? "warn" : "plain";
   return badge(verdict.may_fail ? "good" : ifNot, titleOf(verdict));
 }
 
-function withCommands(advice: string): Child {
-  return advice.split("`").map((part, at) => (at % 2 === 0 ? part : h("code", {}, part)));
-}
-
 export function toleranceNotice(verdict: ToleranceJson): Child {
   if (verdict.findings.length === 0) return undefined;
-  const items = verdict.findings.map(({ advice, text }) => h("li", {}, withAddresses(text), " ", withCommands(advice)));
+  const items = verdict.findings.map(({ advice, text }) =>
+    h("li", {}, withAddresses(withStoreNames(text)), " ", withCommands(advice)),
+  );
   return h(
     "section",
     { id: "tolerance", class: isTroubled(verdict) ? "notice" : "notice calm" },

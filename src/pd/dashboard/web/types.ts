@@ -58,6 +58,8 @@ export interface UnavailableJson {
 }
 
 export interface OverviewJson {
+  /** PD's time of the answer. Ages count from it, so they stand still when no answer comes. */
+  readonly atMs: number;
   readonly version: string;
   readonly clusterId: string;
   readonly pd: {
@@ -96,6 +98,7 @@ export interface ToleranceJson {
     readonly text: string;
     readonly advice: string;
   }[];
+  readonly hosts: readonly unknown[];
 }
 
 export interface HeatJson extends KeyNames {
@@ -108,6 +111,8 @@ export interface HeatJson extends KeyNames {
   }[];
   /** Present if the ranges are parts of Regions, and the values estimates from samples of keys. */
   readonly isSampled?: true;
+  /** Of the last five minutes, with their keys or bytes and their share of all. Missing where keys are not shown. */
+  readonly hottest?: readonly { readonly name: string; readonly amount: number; readonly share: number }[];
 }
 
 /** GET /key-load of a store. */
@@ -283,6 +288,8 @@ export interface KeysJson {
   readonly hasKeyspaces?: boolean;
   /** Where to go on; missing at the end. */
   readonly next?: string;
+  /** The key before which the previous page ends; missing on the first page. */
+  readonly previous?: string;
   /** For transactional keys: the query of `changed` that waits until this list is out of date. */
   readonly follow?: Readonly<Record<"start" | "end" | "prefix" | "since", string>>;
 }
@@ -315,8 +322,12 @@ export interface ValueJson {
   readonly valueBytes: number;
   /** As in PairJson. */
   readonly ttlSeconds?: number;
+  /** Why a read finds no value; missing if it finds one. "absent": nothing is stored that would tell. */
+  readonly gone?: "expired" | "deleted" | "absent";
   /** Of a transactional key, the newest first. */
   readonly versions: readonly VersionJson[];
+  /** How many further versions are stored. */
+  readonly olderVersions?: number;
 }
 
 export type JobStateJson = "waiting" | "delayed" | "active" | "failed";
@@ -368,6 +379,8 @@ export interface LockJson {
   readonly sinceMs: number | undefined;
   readonly renewedMs?: number | undefined;
   readonly ttlSeconds?: number | undefined;
+  /** Since the end of the holder's lease; missing while it lasts. */
+  readonly overdueMs?: number;
 }
 
 export interface LocksJson {
@@ -397,5 +410,9 @@ export interface UsageJson {
     readonly keys: number;
     readonly bytes: number;
     readonly isEstimate: boolean;
+    /** Of a "rest", which is a range from `hex` on: its last group, and where it ends. */
+    readonly last?: { readonly name: string; readonly end: string };
   }[];
+  /** The prefixes that lead to the one that was asked for, itself the last. */
+  readonly path: readonly { readonly name: string; readonly hex: string }[];
 }

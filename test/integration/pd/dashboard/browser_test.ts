@@ -13,7 +13,7 @@ import { EMPTY_BYTES, toHex, utf8 } from "../../../../src/base/index.js";
 import { connect } from "../../../../src/client/index.js";
 import { encodeArrayKey, keyFromRaw } from "../../../../src/format/codec/index.js";
 import { eventually } from "../../../support/eventually.js";
-import { browserPresent, launchBrowser, newPage, PHONE, shows } from "../../../support/page/browser.js";
+import { browserPresent, DESKTOP, launchBrowser, newPage, PHONE, shows } from "../../../support/page/browser.js";
 import { regionOf, regionsOf } from "../../../support/page/regions.js";
 import { viewOf, withPage } from "../../../support/page/served.js";
 import { ANY_PORTS, Rutile } from "../../../support/process/rutile.js";
@@ -42,8 +42,6 @@ const HOSTILE = [
   ["a\u202egnp.exe", "a\\u{202e}gnp.exe"],
   ["b\u0000\u001b[31m", "b\\x00\\x1b[31m"],
 ] as const;
-
-const WIDE = { width: 1200, height: 800 };
 
 interface Context {
   readonly browser: Browser;
@@ -103,9 +101,9 @@ test("every view shows its part of a live cluster, and fits a phone", async (con
 
 test("keys, values and boundaries stay text", async (context) => {
   const page = await open(context, "keys");
-  await page.setViewportSize(WIDE);
+  await page.setViewportSize(DESKTOP);
   for (const [key, shown] of HOSTILE) {
-    await page.locator("main td a", { hasText: shown }).first().click();
+    await page.locator("main a.key", { hasText: shown }).first().click();
     await page.locator(".panel", { hasText: `<b>${shown}</b>` }).waitFor();
     assert.match(page.url(), `key=${toHex(utf8(key))}`);
   }
@@ -145,8 +143,6 @@ test("a key that is an array is shown as one, and found by its first parts", asy
   const client = await connect(context.address, { connectTimeoutMs: 60_000 });
   await client.put(["user", 10], "Ada").finally(() => client.close());
   const page = await open(context, "keys");
-  // The form still holds what the case above has typed.
-  await page.getByLabel("Key or value contains").fill("");
   await page.getByLabel("Key begins with").fill('["user"]');
   await page.getByRole("button", { name: "Show" }).click();
   await page.locator("main td a", { hasText: '["user",10]' }).click();
@@ -244,10 +240,11 @@ test("a request that fails is reported, and tried again", async (context) => {
 
 test("the head says whether a host may fail, and the reasons stay text", async (context) => {
   const page = await open(context, "overview");
-  await page.locator("#state", { hasText: "Not safe against the loss of a host" }).waitFor();
+  await page.locator("#state", { hasText: "One host" }).waitFor();
+  await page.locator("#tolerance", { hasText: "Not safe against the loss of a host" }).waitFor();
   await page.locator("#tolerance.calm code", { hasText: "--join FIRST" }).waitFor();
   const findings = [{ kind: "down", text: "<b>h4</b> is down.", advice: "Run `<b>it</b>`." }];
-  await page.route(/api\/tolerance/, (it) => it.fulfill({ json: { may_fail: true, findings } }));
+  await page.route(/api\/tolerance/, (it) => it.fulfill({ json: { may_fail: true, findings, hosts: [] } }));
   await open(context, "settings");
   await page.locator("#state", { hasText: "Any one host may fail" }).waitFor();
   await shows(page, "<b>h4</b> is down. Run <b>it</b>.");
@@ -303,7 +300,7 @@ test("a boundary that is an array is shown and found as one", (context) => {
   const regions = [regionOf(10, EMPTY_BYTES, at), regionOf(11, at, EMPTY_BYTES)];
   return withPage(viewOf({ regions }), async (address) => {
     const own = { ...context, page: await newPage(context.browser, []) };
-    await own.page.setViewportSize(WIDE);
+    await own.page.setViewportSize(DESKTOP);
     await shows(await open(own, "heat", address), '["user",10]');
     const page = await open(own, "regions", address);
     await page.getByLabel("Id or key").fill('["user",9]');

@@ -43,7 +43,7 @@ Object.assign(globalThis, {
   Node: FakeElement,
   FormData: class {
     get(name: string): string {
-      return name === "find" || name === "start" ? TYPED : "";
+      return name === "by-find" || name === "by-start" ? TYPED : "";
     }
   },
 });
@@ -75,7 +75,7 @@ async function open(address: string) {
 
 for (const [from, to] of [
   ["#/regions?order=size", "#/regions?order=size&find=gc"],
-  ["#/keys?kind=txn", "#/keys?kind=txn&start=6763"],
+  ["#/keys?kind=txn", "#/keys?kind=txn&start=gc"],
   ["#/settings?of=pd", "#/settings?of=pd&find=gc"],
 ] as const) {
   test(`what is typed at ${from} goes into the address, beside the choice`, async () => {
@@ -90,9 +90,9 @@ test("the server is asked for what the address names, and links keep the filter"
   assert.equal(regions.asked, { find: "k1", store: "2", count: 50 });
   assert.ok(regions.all("value").includes("k1"));
   assert.ok(regions.all("href").includes("#/regions?find=k1&store=2&order=size"));
-  const keys = await open("#/keys?kind=txn&keyspace=shop&start=61&prefix=a&contains=0xff");
+  const keys = await open("#/keys?kind=txn&keyspace=shop&start=a&at=62&prefix=a&contains=0xff");
   const filters = { prefix: "61", contains: "ff" };
-  assert.equal(keys.asked, { kind: "txn", keyspace: "shop", start: "61", ...filters });
+  assert.equal(keys.asked, { kind: "txn", keyspace: "shop", start: "61", at: "62", before: undefined, ...filters });
 });
 
 test("settings are filtered by the address alone", async () => {

@@ -3,8 +3,8 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng, toHex, utf8 } from "../../../../src/base/index.js";
 import { WriteBatchBuilder } from "../../../../src/engine/write_batch.js";
-import { dataKey, encodeBytes } from "../../../../src/format/codec/index.js";
-import { boundariesOf, dividedHeat } from "../../../../src/pd/dashboard/heat.js";
+import { dataKey, encodeArrayKey, encodeBytes } from "../../../../src/format/codec/index.js";
+import { boundariesOf, dividedHeat, hottestOf } from "../../../../src/pd/dashboard/heat.js";
 import type { HeatJson } from "../../../../src/pd/dashboard/web/types.js";
 import { KeyLoad, SAMPLES_MAX } from "../../../../src/store/storage/flow/key_load.js";
 import { FakeClock } from "../../../support/time/fake_clock.js";
@@ -94,15 +94,30 @@ test("where the samples went with a store, the load of the Region is spread over
   assert.is(dividedHeat(few, "readKeys", [undefined]), few);
 });
 
+test("a hot key has a row and a name, for five minutes in the list, and no label is a number cut short", () => {
+  const { load, timers } = sampler();
+  const ids = Array.from({ length: 2000 }, (_, at) => 1_700_000_000_001 + at * 0.5 - (at % 2) * 2e12);
+  load.onRead(2000, 0, (at) => encodeArrayKey(["user", ids[at] as number]));
+  load.onRead(500, 0, () => encodeArrayKey(["user", ids[777] as number, "visits"]));
+  const hot = `["user",${ids[777]},"visits"]`;
+  const { columns, keyNames = {}, keys } = dividedHeat(oneRegion(0), "readKeys", [load.report("read")]);
+  const values = columns[0]?.values ?? [];
+  assert.is(keyNames[keys[values.indexOf(Math.max(...values))] as string], hot);
+  for (const name of Object.values(keyNames)) assert.ok(ids.includes(JSON.parse(name)[1]), name);
+  const listed = () => hottestOf("readKeys", [load.report("read")]).map(({ name }) => name);
+  assert.equal(listed(), [hot]);
+  timers.advance(5 * MINUTE_MS);
+  assert.equal([listed(), load.report("read", MINUTE_MS).samples], [[], []]);
+});
+
 test("rows are in order, bounded, and each has a sampled key", () => {
   for (let seed = 1n; seed <= 200n; seed++) {
     const prng = new Prng(seed);
     const key = () => toHex(Uint8Array.from({ length: prng.range(1, 5) }, () => prng.below(9) * 16));
     const keys = Array.from({ length: prng.range(1, 300) }, key);
     const most = prng.range(1, 32);
-    const bounds = boundariesOf(keys, most);
-    assert.ok(bounds.length <= most + 1, `seed ${seed}`);
-    const starts = bounds.slice(0, -1);
+    const starts = boundariesOf(keys, most);
+    assert.ok(starts.length <= most, `seed ${seed}`);
     const rows = keys.map((each) => starts.filter((start) => start <= each).length);
     assert.equal(starts, [...new Set(starts)].sort(), `seed ${seed}`);
     assert.equal([new Set(rows).size, rows.includes(0)], [starts.length, false], `seed ${seed}`);

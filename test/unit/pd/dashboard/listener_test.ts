@@ -6,7 +6,7 @@ import * as assert from "uvu/assert";
 import { MIB } from "../../../../src/base/index.js";
 import type { KvPair } from "../../../../src/client/index.js";
 import type { KeyReader } from "../../../../src/pd/dashboard/index.js";
-import { pageOf } from "../../../../src/pd/dashboard/keys.js";
+import { pageOf } from "../../../../src/pd/dashboard/key_search.js";
 import type { HeatJson, OverviewJson, RegionsJson } from "../../../../src/pd/dashboard/web/types.js";
 import { eventually } from "../../../support/eventually.js";
 import { regionsOf } from "../../../support/page/regions.js";

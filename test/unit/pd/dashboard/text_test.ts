@@ -39,7 +39,9 @@ test("numbers are short", () => {
   assert.equal([0, 12.345, 1234, 45_678, 2.5e6].map(short), ["0", "12.3", "1,230", "45.7k", "2.5M"]);
   assert.equal([0, 1536, 2 ** 40].map(size), ["0 B", "1.5 KiB", "1 TiB"]);
   const times = [0, 0.25, 12, 3500, 150_000, 2 * 3_600_000, 72 * 3_600_000];
-  assert.equal(times.map(duration), ["0 s", "250 µs", "12 ms", "3.5 s", "2 min", "2 h", "3 d"]);
+  assert.equal(times.map(duration), ["0 s", "250 µs", "12 ms", "3.5 s", "2 min 30 s", "2 h", "3 d"]);
+  const near = [90_000, 7_080_000, 3_599_700, 7_199_000, 47.999 * 3_600_000, 76.6 * 3_600_000];
+  assert.equal(near.map(duration), ["1 min 30 s", "1 h 58 min", "1 h", "2 h", "2 d", "3 d 5 h"]);
   assert.is(timeOfTs(String(1_700_000_000_000n << 18n)), 1_700_000_000_000);
   assert.is(timeOfTs("0"), undefined);
   assert.is(timeOfTs(null), undefined);

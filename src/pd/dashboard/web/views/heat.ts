@@ -1,7 +1,8 @@
 /** Which parts of the key space are read and written, over time. */
-import { type Child, h } from "../dom.js";
-import { hrefOf, type Page, type View } from "../page.js";
-import { boundary, choice } from "../parts.js";
+import { type Answered, answered, ask } from "../answers.js";
+import { type Child, h, pointing } from "../dom.js";
+import { hrefOf, type Page, type Query, type View } from "../page.js";
+import { asking, boundary, type Column, choice, table, textLines } from "../parts.js";
 import { clock, short, size, whole } from "../text.js";
 import type { HeatJson } from "../types.js";
 
@@ -33,7 +34,7 @@ interface Cell {
   readonly row: number;
 }
 
-let heat: HeatJson | undefined;
+let found: Answered<HeatJson> | undefined;
 let cursor: Cell | undefined;
 
 function kindOf(query: URLSearchParams): (typeof KINDS)[number] {
@@ -42,6 +43,10 @@ function kindOf(query: URLSearchParams): (typeof KINDS)[number] {
 
 function spanOf(query: URLSearchParams): (typeof SPANS)[number] {
   return SPANS.find(({ last }) => last === query.get("last")) ?? SPANS[0];
+}
+
+function heatQuery({ query }: Page): Query {
+  return { of: kindOf(query).of, last: spanOf(query).last };
 }
 
 /** Returns the columns that are shown, the present one last. */
@@ -143,7 +148,7 @@ function flowText(of: string, value: number): string {
 function detail({ keys }: HeatJson, columns: HeatJson["columns"], of: string): Child {
   const column = cursor === undefined ? undefined : columns[cursor.column];
   if (cursor === undefined || column === undefined) {
-    return "Point at the map, or move through it with the arrow keys.";
+    return "Point at the map, touch it, or move through it with the arrow keys.";
   }
   const { row } = cursor;
   return [
@@ -162,11 +167,6 @@ function map(page: Page, all: HeatJson): Child {
   const choose = (cell: Cell | undefined): void => {
     cursor = cell;
     page.draw();
-  };
-  const onpointermove = (event: PointerEvent): void => {
-    const box = (event.currentTarget as Element).getBoundingClientRect();
-    const [x, y] = [(event.clientX - box.left) / box.width, (event.clientY - box.top) / box.height];
-    choose(cellAt(columns, rows, x, y));
   };
   const onkeydown = (event: KeyboardEvent): void => {
     const cell = moved(event, columns.length, rows);
@@ -192,9 +192,11 @@ function map(page: Page, all: HeatJson): Child {
         role: "img",
         "aria-label": `${text} over time, by key; the arrow keys move through the map`,
         "aria-describedby": "cell",
-        onpointermove,
         onkeydown,
-        onpointerleave: () => choose(undefined),
+        ...pointing(
+          (x, y) => choose(cellAt(columns, rows, x, y)),
+          () => choose(undefined),
+        ),
       }),
       h(
         "div",
@@ -214,19 +216,43 @@ function map(page: Page, all: HeatJson): Child {
   ];
 }
 
+function hottestKeys({ hottest }: HeatJson, { of, text }: (typeof KINDS)[number]): Child {
+  if (hottest === undefined) return undefined;
+  const columns: Column<(typeof hottest)[number]>[] = [
+    { title: "Key", cell: ({ name }) => textLines([name]) },
+    { title: "Share", isNumber: true, cell: ({ share }) => `~${whole(share * 100)}%` },
+    { title: text, isNumber: true, cell: ({ amount }) => `~${of.endsWith("Bytes") ? size(amount) : short(amount)}` },
+  ];
+  return [
+    h("h2", {}, "The hottest keys of the last five minutes"),
+    table("The hottest keys", columns, hottest, ({ name }) => name, "No key stands out."),
+  ];
+}
+
+function explanation({ isSampled, keys }: HeatJson): string {
+  return isSampled
+    ? "The rows divide the Regions where their keys branch. Each is labelled with its first key, and the hottest " +
+        "keys begin rows of their own. The load is estimated from keys that the stores have sampled in the last " +
+        "hour; a scan counts where it begins."
+    : `Each of the ${whole(keys.length)} rows is a Region, or neighbours that are quiet together. ` +
+        "Regions report once a minute; PD keeps a day, in memory.";
+}
+
+function drawHeat(page: Page, heat: HeatJson): Child {
+  if (heat.keys.length === 0) return h("p", { class: "empty" }, "No Region has reported yet.");
+  return [map(page, heat), h("p", { class: "muted small" }, explanation(heat)), hottestKeys(heat, kindOf(page.query))];
+}
+
 export const HEAT: View = {
   title: "Heat map",
   everyMs: 10_000,
   async load(page) {
-    heat = await page.get<HeatJson>("heat", {
-      of: kindOf(page.query).of,
-      last: spanOf(page.query).last,
-    });
+    found = await ask<HeatJson>(page, "heat", heatQuery(page));
   },
   draw(page) {
     const [kind, span] = [kindOf(page.query), spanOf(page.query)];
     const href = (of: string, last: string): string => hrefOf("heat", { of, last });
-    const rows = heat?.keys.length ?? 0;
+    const heat = answered(heatQuery(page), found)?.answer;
     return [
       h(
         "div",
@@ -248,24 +274,14 @@ export const HEAT: View = {
           })),
         ),
       ),
-      rows === 0 ? h("p", { class: "empty" }, "No Region has reported yet.") : map(page, heat as HeatJson),
-      h(
-        "p",
-        { class: "muted small" },
-        heat?.isSampled
-          ? "The rows divide the Regions where their keys branch. The load of each is estimated from " +
-              "keys that the stores have sampled in the last hour; a scan counts where it begins."
-          : `Each of the ${whole(rows)} rows is a Region, or neighbours that are quiet together. ` +
-              "Regions report once a minute; PD keeps a day, in memory.",
-      ),
+      heat === undefined ? asking("PD") : drawHeat(page, heat),
     ];
   },
-  paint(content) {
+  paint(content, { query }) {
     const canvas = content.querySelector<HTMLCanvasElement>("#heat");
     const legend = content.querySelector<HTMLCanvasElement>("#ramp");
-    if (canvas === null || legend === null || heat === undefined) return;
-    const query = new URLSearchParams(location.hash.split("?")[1]);
-    paintMap(canvas, columnsOf(heat, query), heat.keys.length);
+    if (canvas === null || legend === null || found === undefined) return;
+    paintMap(canvas, columnsOf(found.answer, query), found.answer.keys.length);
     paintLegend(legend);
   },
 };

@@ -1,21 +1,30 @@
 /** A browser of keys and values: raw ones, and transactional ones with their versions. It only reads. */
-import { type Answered, answerTo, ask, DEFAULT_KEYSPACE, withheld } from "../answers.js";
+import { type Answered, answered, ask, DEFAULT_KEYSPACE, withheld } from "../answers.js";
 import { type Child, h } from "../dom.js";
-import { jsonLines } from "../json.js";
-import { hrefOf, type Page, type Query, type View } from "../page.js";
-import { badge, bytes, type Column, choice, table, textLines } from "../parts.js";
-import { count, dateTime, duration, size, timeOfTs, typedToHex } from "../text.js";
-import type { ChangedJson, KeysJson, KeyspacesJson, PairJson, ValueJson, VersionJson } from "../types.js";
+import { type Field, filterForm } from "../form.js";
+import { hrefOf, type Page, type Query, queryWith, type View } from "../page.js";
+import { asking, bytes, type Column, choice, pager, table, textLines } from "../parts.js";
+import { count, size, typedToHex } from "../text.js";
+import type { ChangedJson, KeysJson, KeyspacesJson, PairJson, ValueJson } from "../types.js";
+import { welcome } from "../welcome.js";
+import { expiry, keyPanel, keyText } from "./key_panel.js";
 import { valueColumns } from "./records.js";
 
 const KINDS = [
   { kind: "raw", text: "Raw" },
   { kind: "txn", text: "Transactional" },
 ] as const;
-/** Bytes of a value that is shown alone. */
-const VALUE_BYTES = 65_536;
+const FIELDS: readonly Field[] = [
+  { name: "prefix", label: "Key begins with", placeholder: 'user/, ["user"] or 0x…' },
+  { name: "contains", label: "Key or value contains", placeholder: "text or 0x…" },
+  { name: "start", label: "From key", placeholder: 'user/7, ["user",7] or 0x…' },
+];
+const SYNTAX = ' Write a text as user/7, an array as ["user",7], and bytes as 0x75ff.';
+/** Changes of the address that lead to the first page, with no key open. */
+const FIRST_PAGE = { at: undefined, before: undefined, key: undefined };
+const EVERY_MS = 10_000;
 /** Raw keys are polled: most modes have no feed of them, and in V2 it makes stores keep their history. */
-const RAW_EVERY_MS = 2000;
+const POLL_MS = 2000;
 /** Keys that change all the time are listed no more often than this allows. */
 const PAUSE_MS = 250;
 
@@ -24,14 +33,11 @@ let chosen: Answered<ValueJson> | undefined;
 /** Empty unless the cluster uses API V2. */
 let keyspaces: readonly string[] = [];
 
-function given({ query }: Page, changes: Query = {}): Query {
-  return { ...Object.fromEntries(query), ...changes };
-}
-
 /** The address holds the filters as they were typed; the server takes hex. */
 function listQuery({ query }: Page): Query {
-  const { contains = "", keyspace, kind, prefix = "", start } = Object.fromEntries(query);
-  return { kind, keyspace, start, prefix: typedToHex(prefix), contains: typedToHex(contains) };
+  const { at, before, keyspace, kind } = Object.fromEntries(query);
+  const filters = FIELDS.map(({ name }) => [name, typedToHex(query.get(name) ?? "")]);
+  return { kind, keyspace, at, before, ...Object.fromEntries(filters) };
 }
 
 function valueQuery({ query }: Page): Query {
@@ -44,179 +50,76 @@ function kindOf(page: Page): string {
   return page.query.get("kind") ?? found?.answer.kind ?? "txn";
 }
 
-function keyText(hex: string, array: string | undefined, max?: number): Child {
-  return bytes(array === undefined ? hex : typedToHex(array), max);
-}
-
-function expiry(ttlSeconds: number | undefined): Child {
-  if (ttlSeconds === undefined) return "–";
-  if (ttlSeconds === 0) return h("span", { class: "muted" }, "never");
-  const end = new Date(Date.now() + ttlSeconds * 1000).getTime();
-  return [
-    `in ${duration(ttlSeconds * 1000)}`,
-    // A TTL may reach beyond the dates that there are.
-    !Number.isNaN(end) && h("small", { class: "label" }, dateTime(end)),
-  ];
-}
-
-function columns(page: Page, pairs: readonly PairJson[]): readonly Column<PairJson>[] {
+function columns(page: Page, { answer, atMs }: Answered<KeysJson>): readonly Column<PairJson>[] {
   const expires: Column<PairJson> = {
     title: "Expires",
     isNumber: true,
-    cell: ({ ttlSeconds }) => expiry(ttlSeconds),
+    cell: ({ ttlSeconds }) => expiry(ttlSeconds, atMs),
   };
   return [
     {
       title: "Key",
       cell: ({ array, key }) =>
-        h("a", { class: "key", href: hrefOf("keys", given(page, { key })) }, keyText(key, array)),
+        h("a", { id: `key-${key}`, class: "key", href: hrefOf("keys", queryWith(page, { key })) }, keyText(key, array)),
     },
-    ...valueColumns(page, pairs),
-    ...(pairs.some(({ ttlSeconds }) => ttlSeconds !== undefined) ? [expires] : []),
+    ...valueColumns(page, answer.pairs),
+    ...(answer.pairs.some(({ ttlSeconds }) => ttlSeconds !== undefined) ? [expires] : []),
     { title: "Size", isNumber: true, cell: ({ valueBytes }) => size(valueBytes) },
   ];
 }
 
-function timeCell(ts: string | undefined): Child {
-  const ms = timeOfTs(ts);
-  return ms === undefined ? "–" : [dateTime(ms), h("small", { class: "label" }, ts)];
-}
-
-/** Returns a value that is shown alone: JSON and CBOR indented, unless the reader wants it as it is stored. */
-function wholeValue(page: Page, hex: string, length: number, decoded?: string): Child {
-  const lines = page.query.has("stored") ? undefined : (decoded?.split("\n") ?? jsonLines(hex));
-  const shown = lines === undefined ? bytes(hex, VALUE_BYTES, length) : textLines(lines);
-  return h("div", { class: "value" }, shown);
-}
-
-function versionColumns(page: Page, versions: readonly VersionJson[]): readonly Column<VersionJson>[] {
-  const expires: Column<VersionJson> = {
-    title: "Expires",
-    cell: ({ expiresTs }) => timeCell(expiresTs),
-  };
-  return [
-    {
-      title: "What",
-      cell: ({ commitTs, kind }) => badge(commitTs === undefined ? "warn" : "plain", kind),
-    },
-    {
-      title: "Value",
-      cell: ({ decoded, value, valueBytes }) =>
-        value === undefined ? "–" : wholeValue(page, value, valueBytes, decoded),
-    },
-    { title: "Committed", cell: ({ commitTs }) => timeCell(commitTs) },
-    { title: "Began", cell: ({ startTs }) => timeCell(startTs) },
-    ...(versions.some(({ expiresTs }) => expiresTs !== undefined) ? [expires] : []),
-  ];
-}
-
-function layouts(page: Page, shown: ValueJson): Child {
-  const hasLayout = [shown, ...shown.versions].some(
-    ({ decoded, value = "" }) => (decoded ?? jsonLines(value)) !== undefined,
-  );
-  if (!hasLayout) return undefined;
-  const isStored = page.query.has("stored");
-  const href = (stored: number | undefined): string => hrefOf("keys", given(page, { stored }));
-  return h(
-    "div",
-    { class: "controls" },
-    choice("Layout", [
-      { text: "Indented", href: href(undefined), isChosen: !isStored },
-      { text: "As stored", href: href(1), isChosen: isStored },
-    ]),
-  );
-}
-
-function content(page: Page, shown: ValueJson): Child {
-  const { decoded, ttlSeconds, value, valueBytes, versions } = shown;
-  if (kindOf(page) === "txn") {
-    const keyOf = ({ kind, startTs }: VersionJson): string => kind + startTs;
-    return table("Versions", versionColumns(page, versions), versions, keyOf, "No version.");
-  }
-  if (value === undefined) return h("p", {}, "This key is gone.");
-  return [
-    wholeValue(page, value, valueBytes, decoded),
-    h("p", { class: "muted small" }, size(valueBytes), ttlSeconds !== undefined && [", expires ", expiry(ttlSeconds)]),
-  ];
-}
-
-function details(page: Page): Child {
-  const key = page.query.get("key");
-  if (key === null) return undefined;
-  const close = h("a", { href: hrefOf("keys", given(page, { key: undefined })) }, "Close");
-  const shown = answerTo(valueQuery(page), chosen);
-  return h(
-    "section",
-    { class: "panel" },
-    h("h2", {}, keyText(key, shown?.array, 200), " ", h("small", {}, close)),
-    shown === undefined ? h("p", {}, "Asking the store …") : [layouts(page, shown), content(page, shown)],
-  );
-}
-
 function form(page: Page): Child {
-  const onsubmit = (event: SubmitEvent): void => {
-    event.preventDefault();
-    const data = new FormData(event.currentTarget as HTMLFormElement);
-    const typed = (name: string): string => String(data.get(name) ?? "");
-    const filters = { prefix: typed("prefix"), contains: typed("contains") };
-    const place = { keyspace: typed("keyspace"), start: typedToHex(typed("start")) };
-    location.hash = hrefOf("keys", given(page, { ...filters, ...place, key: undefined }));
-  };
-  const input = (name: string, label: string, placeholder: string, value?: string | null): Child =>
-    h(
-      "label",
-      { "data-key": name },
-      label,
-      h("input", {
-        name,
-        placeholder,
-        value: value ?? "",
-        autocomplete: "off",
-        spellcheck: "false",
-      }),
-    );
-  const keyspace = page.query.get("keyspace") ?? DEFAULT_KEYSPACE;
-  const onchange = ({ currentTarget }: Event): void => (currentTarget as HTMLSelectElement).form?.requestSubmit();
-  const options = [...new Set([...keyspaces, keyspace])].map((name) =>
-    h("option", { value: name, selected: name === keyspace }, name),
-  );
+  const names = new Set([DEFAULT_KEYSPACE, ...keyspaces, page.query.get("keyspace") ?? DEFAULT_KEYSPACE]);
+  const keyspace: Field = { name: "keyspace", label: "Keyspace", options: [...names].map((name) => [name, name]) };
   const hasKeyspaces = keyspaces.length > 0 || page.query.has("keyspace");
-  return h(
-    "form",
-    { class: "controls", onsubmit, role: "search" },
-    input("prefix", "Key begins with", 'user/, ["user"] or 0x…', page.query.get("prefix")),
-    input("contains", "Key or value contains", "text or 0x…", page.query.get("contains")),
-    input("start", "From key", 'user/7, ["user",7] or 0x…'),
-    hasKeyspaces && h("label", {}, "Keyspace", h("select", { name: "keyspace", onchange }, options)),
-    h("button", {}, "Show"),
+  return filterForm(page, hasKeyspaces ? [...FIELDS, keyspace] : FIELDS, "Show", (filters) =>
+    hrefOf("keys", queryWith(page, { ...filters, ...FIRST_PAGE })),
   );
 }
 
-function list(page: Page, { examined, next, pairs }: KeysJson): Child {
-  const from = (start: string | undefined): string => hrefOf("keys", given(page, { start, key: undefined }));
-  const isSearch = Boolean(page.query.get("contains"));
-  const none = isSearch || page.query.get("prefix") ? "No key fits." : "No key from here on.";
+function whyEmpty(page: Page, { next }: KeysJson): string {
+  if (next !== undefined) return "No key fits so far; Next searches further.";
   const hint =
     kindOf(page) === "txn" ? " Raw keys are under Raw." : " Keys that transactions wrote are under Transactional.";
-  const empty = next === undefined ? none + hint : "No key fits so far; Next searches further.";
+  const isFiltered = FIELDS.some(({ name }) => page.query.get(name));
+  return (isFiltered ? `No key fits.${SYNTAX}` : "No key from here on.") + hint;
+}
+
+function list(page: Page, shown: Answered<KeysJson>): Child {
+  const { examined = 0, next, pairs, previous } = shown.answer;
+  if (pairs.length === 0 && page.query.size === 0 && page.overview) return welcome(page.overview, shown.answer);
+  const key = page.query.get("key");
+  // By the order of keys, so the panel keeps its place when its key leaves the list.
+  const inset =
+    key === null
+      ? undefined
+      : {
+          afterRows: pairs.filter((pair) => pair.key <= key).length,
+          panel: keyPanel(page, key, answered(valueQuery(page), chosen)),
+        };
+  const href = (position: Query): string => hrefOf("keys", queryWith(page, { ...FIRST_PAGE, ...position }));
   return [
-    table("Keys", columns(page, pairs), pairs, ({ key }) => key, empty),
-    h(
-      "nav",
-      { class: "pager", "aria-label": "Pages" },
-      isSearch && h("span", {}, `${count(examined ?? 0, "key")} searched`),
-      Boolean(page.query.get("start")) && h("a", { href: from(undefined) }, "First keys"),
-      next !== undefined && h("a", { href: from(next) }, "Next"),
-    ),
+    table("Keys", columns(page, shown), pairs, (pair) => pair.key, whyEmpty(page, shown.answer), inset),
+    pager(Boolean(page.query.get("contains")) && `${count(examined, "key")} searched`, {
+      First: previous !== undefined && href({}),
+      Previous: previous !== undefined && href({ before: previous }),
+      Next: next !== undefined && href({ at: next }),
+    }),
   ];
 }
 
-/** Has the list loaded again when one of its keys changes. Only a signal travels, and no key. */
-function follow(page: Page, list: KeysJson): void {
+function expiresSoon({ ttlSeconds = 0 }: Pick<PairJson, "ttlSeconds">): boolean {
+  return ttlSeconds > 0 && ttlSeconds * 1000 <= EVERY_MS;
+}
+
+/** Has the list loaded again when one of its keys changes or expires. Only a signal travels, and no key. */
+function follow(page: Page, list: KeysJson, open: ValueJson | undefined): void {
+  const isExpiring = open !== undefined && expiresSoon(open);
   // A search may read many keys, so it is repeated only at the interval of the view.
-  if (page.query.get("contains")) return;
-  if (list.follow === undefined) {
-    page.reloadIn(RAW_EVERY_MS);
+  if (page.query.get("contains") && !isExpiring) return;
+  // An expiry is no write, so no feed tells of it.
+  if (list.follow === undefined || isExpiring || list.pairs.some(expiresSoon)) {
+    page.reloadIn(POLL_MS);
     return;
   }
   const query = { ...list.follow, keyspace: page.query.get("keyspace") ?? undefined };
@@ -229,7 +132,7 @@ function follow(page: Page, list: KeysJson): void {
 
 export const KEYS: View = {
   title: "Keys",
-  everyMs: 10_000,
+  everyMs: EVERY_MS,
   async load(page) {
     if (page.overview?.keyBrowser === false) return;
     const [pairs, one, spaces] = await Promise.all([
@@ -239,21 +142,20 @@ export const KEYS: View = {
     ]);
     [found, chosen] = [pairs, one];
     keyspaces = pairs.answer.hasKeyspaces ? spaces.names : [];
-    follow(page, pairs.answer);
+    follow(page, pairs.answer, one?.answer);
   },
   draw(page) {
     if (page.overview?.keyBrowser === false) return withheld(page, "Keys");
     const kinds = KINDS.map(({ kind, text }) => ({
       text,
-      href: hrefOf("keys", given(page, { kind, start: undefined, key: undefined })),
+      href: hrefOf("keys", queryWith(page, { kind, ...FIRST_PAGE })),
       isChosen: kind === kindOf(page),
     }));
-    const pairs = answerTo(listQuery(page), found);
+    const shown = answered(listQuery(page), found);
     return [
       h("div", { class: "controls" }, choice("Kind", kinds)),
       form(page),
-      details(page),
-      pairs === undefined ? h("p", { class: "empty" }, "Asking the stores …") : list(page, pairs),
+      shown === undefined ? asking("the stores") : list(page, shown),
     ];
   },
 };

@@ -1,6 +1,6 @@
 /** The named locks of programs: who holds each, and who waits. */
 import { keyspaceIn, keyspaceView } from "../answers.js";
-import { h } from "../dom.js";
+import { type Child, h } from "../dom.js";
 import type { View } from "../page.js";
 import { badge, type Column, table, textLines } from "../parts.js";
 import { dateTime, duration } from "../text.js";
@@ -8,12 +8,16 @@ import type { LockJson, LocksJson } from "../types.js";
 
 const time = (ms: number | undefined): string => (ms === undefined ? "–" : dateTime(ms));
 
+function roleCell({ overdueMs, role }: LockJson): Child {
+  if (role === "waiter") return badge("plain", "waits");
+  if (overdueMs === undefined) return badge("good", "holds");
+  const since = duration(Math.ceil(overdueMs / 1000) * 1000);
+  return [badge("warn", "overdue"), h("small", { class: "label" }, `the lease ended ${since} ago`)];
+}
+
 const COLUMNS: readonly Column<LockJson>[] = [
   { title: "Lock", cell: ({ name }) => textLines([name]) },
-  {
-    title: "Role",
-    cell: ({ role }) => (role === "holder" ? badge("good", "holds") : badge("plain", "waits")),
-  },
+  { title: "Role", cell: roleCell },
   { title: "Process", cell: ({ process }) => (process === undefined ? "–" : textLines([process])) },
   { title: "Since", cell: ({ sinceMs }) => time(sinceMs) },
   { title: "Renewed", cell: ({ renewedMs }) => time(renewedMs) },
@@ -35,6 +39,8 @@ export const LOCKS: View = {
         "p",
         { class: "muted small" },
         !isComplete && "These are only the first. ",
+        users.some(({ overdueMs }) => overdueMs !== undefined) &&
+          "An overdue holder has died or cannot renew its lease. A caller that waits gets the lock within one lease. ",
         "Of the calls that wait in one client, only the earliest is shown. ",
         h("code", {}, "rutile ctl lock"),
         " lists all locks, and frees one.",

@@ -1,7 +1,8 @@
 /** What PD changes in the cluster: plans under way, those that ended, and Regions that wait for one. */
 import { h } from "../dom.js";
+import { withStoreNames } from "../names.js";
 import { hrefOf, type View } from "../page.js";
-import { badge, type Column, type Tone, table } from "../parts.js";
+import { asking, badge, type Column, type Tone, table } from "../parts.js";
 import { duration, whole } from "../text.js";
 import type { OperatorJson, OperatorsJson } from "../types.js";
 
@@ -13,7 +14,7 @@ const TONES: Readonly<Record<string, Tone>> = { success: "good", timeout: "bad",
 
 const COLUMNS: readonly Column<OperatorJson>[] = [
   { title: "Region", cell: ({ region_id }) => regionLink(region_id) },
-  { title: "Plan", cell: ({ brief, desc }) => [h("strong", {}, desc), " ", brief] },
+  { title: "Plan", cell: ({ brief, desc }) => [h("strong", {}, desc), " ", withStoreNames(brief)] },
   { title: "State", cell: ({ status }) => badge(TONES[status.toLowerCase()] ?? "plain", status) },
   {
     title: "Steps",
@@ -21,16 +22,16 @@ const COLUMNS: readonly Column<OperatorJson>[] = [
       h(
         "ol",
         { class: "steps" },
-        steps.map((step, at) => h("li", { class: at < current_step ? "done" : undefined }, step)),
+        steps.map((step, at) => h("li", { class: at < current_step ? "done" : undefined }, withStoreNames(step))),
       ),
   },
-  { title: "Reason", cell: ({ reason }) => reason },
+  { title: "Reason", cell: ({ reason }) => withStoreNames(reason) },
   { title: "Time", isNumber: true, cell: ({ seconds }) => duration(seconds * 1000) },
 ];
 
 const WAITING: readonly Column<OperatorsJson["waiting"][number]>[] = [
   { title: "Region", cell: ({ region_id }) => regionLink(region_id) },
-  { title: "Why it has no plan", cell: ({ reason }) => reason },
+  { title: "Why it has no plan", cell: ({ reason }) => withStoreNames(reason) },
 ];
 
 export const OPERATORS: View = {
@@ -40,7 +41,7 @@ export const OPERATORS: View = {
     all = await page.get<OperatorsJson>("operators");
   },
   draw() {
-    if (all === undefined) return h("p", { class: "empty" }, "Asking PD …");
+    if (all === undefined) return asking("PD");
     const { finished, running, running_total, waiting, waiting_total } = all;
     const keyOf = ({ desc, region_id }: OperatorJson): string => `${region_id} ${desc}`;
     return [

@@ -2,15 +2,21 @@
 import type { Child } from "../dom.js";
 import { h } from "../dom.js";
 import { storeName } from "../names.js";
+import { howToStart } from "../outage.js";
 import { hrefOf, type Page, type View } from "../page.js";
-import { badge, type Column, type Tone, table, tile, usage, withAddresses } from "../parts.js";
+import { asking, badge, type Column, type Tone, table, tile, usage, withAddresses, withoutScheme } from "../parts.js";
 import { ratesOf } from "../rates.js";
 import { count, dateTime, duration, short, size, timeOfTs, whole } from "../text.js";
-import type { OverviewJson, StoreJson } from "../types.js";
+import type { KeysJson, OverviewJson, StoreJson } from "../types.js";
+import { welcome } from "../welcome.js";
 
 /** PD hears from a store every 10 s. */
 const LATE_HEARTBEAT_MS = 25_000;
 const YEAR_MS = 365 * 86_400_000;
+const FIRST_KEY_POLL_MS = 5000;
+
+/** The first key of the cluster, or none; undefined where that is not known. */
+let first: KeysJson | undefined;
 
 /** Words for the names of problems. */
 export const PROBLEMS: Readonly<Record<string, string>> = {
@@ -24,8 +30,8 @@ export const PROBLEMS: Readonly<Record<string, string>> = {
 };
 
 /** Returns milliseconds since a moment by a clock that may be ahead. */
-function age(ms: number): number {
-  return Math.max(0, Math.floor((Date.now() - ms) / 1000) * 1000);
+function age({ atMs }: OverviewJson, ms: number): number {
+  return Math.max(0, Math.floor((atMs - ms) / 1000) * 1000);
 }
 
 /** Returns how a store is, as it says itself and as PD sees it. */
@@ -38,7 +44,7 @@ function storeState({ disk, health, isBusy, state }: StoreJson): [tone: Tone, te
   return isBusy ? ["warn", "Busy"] : ["good", "Up"];
 }
 
-const STORE_COLUMNS: readonly Column<StoreJson>[] = [
+const storeColumns = (overview: OverviewJson): readonly Column<StoreJson>[] => [
   {
     title: "Store",
     cell: ({ id }) => h("a", { class: "whole", href: hrefOf("regions", { store: id }) }, storeName(id)),
@@ -47,7 +53,7 @@ const STORE_COLUMNS: readonly Column<StoreJson>[] = [
     title: "State",
     cell: (store) => [
       badge(...storeState(store)),
-      !store.isLost && h("small", { class: "label" }, `began ${duration(age(store.startedMs))} ago`),
+      !store.isLost && h("small", { class: "label" }, `began ${duration(age(overview, store.startedMs))} ago`),
     ],
   },
   {
@@ -80,9 +86,13 @@ const STORE_COLUMNS: readonly Column<StoreJson>[] = [
 function problemsOf({ regions, stores }: OverviewJson): Child {
   const silent = stores
     .filter(({ health }) => health === "silent")
-    .map(({ address, id, leaders, regions: held }) => {
-      const role = `It holds ${count(held, "Region")} and led ${whole(leaders)} of them.`;
-      return h("p", { class: "notice bad" }, withAddresses(`${storeName(id)} at ${address} does not answer. ${role}`));
+    .map((store) => {
+      const { address, id, isLost } = store;
+      const role = `It has replicas of ${count(store.regions, "Region")}.`;
+      const text = `${storeName(id)} at ${address} does not answer. ${role} `;
+      // The notice of an outage has said how.
+      const isExplained = regions.unavailable?.stores.includes(id) === true;
+      return h("p", { class: "notice bad" }, withAddresses(text), isLost && !isExplained && howToStart([store]));
     });
   const wrong = Object.entries(regions.problems).map(([name, number]) =>
     h(
@@ -132,7 +142,7 @@ function figures(page: Page, overview: OverviewJson): Child {
   // Commands that wait for a Region are in no figure, and those that are refused look quick.
   const isOut = regions.unavailable !== undefined;
   const latency = isOut || rates === undefined || Number.isNaN(rates.p99) ? undefined : rates.p99;
-  const noLatency = isOut ? "keys cannot be read" : "no commands now";
+  const noLatency = isOut ? "keys cannot be read" : rates === undefined ? "not measured" : "no commands now";
   const used = present.reduce((sum, store) => sum + store.used, 0);
   return h(
     "dl",
@@ -146,11 +156,7 @@ function figures(page: Page, overview: OverviewJson): Child {
       latency === undefined ? "–" : duration(latency * 1000),
       latency === undefined ? noLatency : "p99 of all commands",
     ),
-    tile(
-      "PD",
-      `up ${duration(age(pd.startedMs))}`,
-      withAddresses(pd.urls.map((url) => url.replace(/^https?:\/\//, "")).join(", ")),
-    ),
+    tile("PD", `up ${duration(age(overview, pd.startedMs))}`, withAddresses(pd.urls.map(withoutScheme).join(", "))),
   );
 }
 
@@ -167,15 +173,24 @@ function notes({ clusterId, gcSafePoint, pd, version }: OverviewJson): string {
 export const OVERVIEW: View = {
   title: "Overview",
   everyMs: 60_000,
+  async load(page) {
+    if (page.overview?.keyBrowser === false || first?.pairs.length === 1) return;
+    const { count: regions = 0, unavailable } = page.overview?.regions ?? {};
+    const isReadable = regions > 0 && unavailable === undefined;
+    // The figures do not depend on this answer, and the notices say why keys cannot be read.
+    first = isReadable ? await page.get<KeysJson>("keys", { count: 1 }).catch(() => undefined) : undefined;
+    page.reloadIn(FIRST_KEY_POLL_MS);
+  },
   draw(page) {
     const { overview } = page;
-    if (overview === undefined) return h("p", { class: "empty" }, "Asking PD …");
+    if (overview === undefined) return asking("PD");
     return [
       problemsOf(overview),
       holdsOf(overview),
+      first?.pairs.length === 0 && welcome(overview, first),
       figures(page, overview),
       h("h2", {}, "Stores"),
-      table("Stores", STORE_COLUMNS, overview.stores, ({ id }) => id, "No store has joined yet."),
+      table("Stores", storeColumns(overview), overview.stores, ({ id }) => id, "No store has joined yet."),
       h("p", { class: "muted small" }, notes(overview)),
     ];
   },

@@ -1,8 +1,9 @@
 /** The queues of programs, and the jobs and schedules of one. It only reads. */
-import { type Answered, answerTo, ask, keyspaceChoice, keyspaceIn, keyspaceNames, withheld } from "../answers.js";
+import { type Answered, answered, ask, keyspaceChoice, keyspaceIn, keyspaceNames, withheld } from "../answers.js";
 import { type Child, h } from "../dom.js";
+import { filterForm } from "../form.js";
 import { hrefOf, type Page, type Query, type View } from "../page.js";
-import { bytes, type Column, choice, table, textLines } from "../parts.js";
+import { asking, bytes, type Column, choice, pager, table, textLines } from "../parts.js";
 import { dateTime, whole } from "../text.js";
 import type { JobJson, JobStateJson, JobsJson, QueuesJson, ScheduleJson, ShownValue } from "../types.js";
 
@@ -16,6 +17,7 @@ const STATES: Readonly<Record<JobStateJson, string>> = {
 };
 const STATE_NAMES = Object.keys(STATES) as JobStateJson[];
 const VALUE_BYTES = 2000;
+const FIELDS = [{ name: "queue", label: "Queue", placeholder: 'mails or ["mails","eu"]' }];
 
 let found: Answered<QueuesJson> | undefined;
 let chosen: Answered<JobsJson> | undefined;
@@ -74,25 +76,6 @@ const SCHEDULE_COLUMNS: readonly Column<ScheduleJson>[] = [
   { title: "Value", cell: valueCell },
 ];
 
-function form(page: Page): Child {
-  const onsubmit = (event: SubmitEvent): void => {
-    event.preventDefault();
-    const data = new FormData(event.currentTarget as HTMLFormElement);
-    location.hash = hrefTo(page, { queue: String(data.get("queue") ?? "") });
-  };
-  const input = h("input", {
-    name: "queue",
-    placeholder: 'mails or ["mails","eu"]',
-    autocomplete: "off",
-  });
-  return h(
-    "form",
-    { class: "controls", onsubmit, role: "search" },
-    h("label", {}, "Queue", input),
-    h("button", {}, "Show"),
-  );
-}
-
 function drawQueues(page: Page, { countedMax, isComplete, queues }: QueuesJson): Child {
   const columns: Column<QueueJson>[] = [
     {
@@ -118,7 +101,7 @@ function drawQueues(page: Page, { countedMax, isComplete, queues }: QueuesJson):
         h("code", {}, "rutile ctl queue"),
         ".",
       ),
-    form(page),
+    filterForm(page, FIELDS, "Show", (filters) => hrefTo(page, filters)),
   ];
 }
 
@@ -133,12 +116,10 @@ function drawJobs(page: Page, { countedMax, counts, jobs, next, schedules }: Job
     h("h2", {}, text(`${queue}`), " ", h("small", {}, h("a", { href: hrefTo(page, {}) }, "All queues"))),
     h("div", { class: "controls" }, choice("State", states)),
     table("Jobs", JOB_COLUMNS, jobs, ({ id }) => id, "No job is in this state."),
-    h(
-      "nav",
-      { class: "pager", "aria-label": "Pages" },
-      after !== undefined && h("a", { href: hrefTo(page, { queue, state }) }, "First jobs"),
-      next !== undefined && h("a", { href: hrefTo(page, { queue, state, after: next }) }, "Next"),
-    ),
+    pager(false, {
+      First: after !== undefined && hrefTo(page, { queue, state }),
+      Next: next !== undefined && hrefTo(page, { queue, state, after: next }),
+    }),
     h("p", { class: "muted small" }, h("code", {}, "rutile ctl queue"), " retries and discards jobs."),
     schedules.length > 0 && [
       h("h2", {}, "Schedules"),
@@ -161,8 +142,8 @@ export const QUEUES: View = {
   },
   draw(page) {
     const isOne = Boolean(page.query.get("queue"));
-    const [jobs, queues] = [answerTo(jobsQuery(page), chosen), answerTo(keyspaceIn(page), found)];
-    const shown = isOne ? jobs && drawJobs(page, jobs) : queues && drawQueues(page, queues);
-    return withheld(page, "Queues") ?? shown ?? h("p", { class: "empty" }, "Asking the stores …");
+    const [jobs, queues] = [answered(jobsQuery(page), chosen), answered(keyspaceIn(page), found)];
+    const shown = isOne ? jobs && drawJobs(page, jobs.answer) : queues && drawQueues(page, queues.answer);
+    return withheld(page, "Queues") ?? shown ?? asking("the stores");
   },
 };

@@ -1,9 +1,22 @@
 /** Regions with their replicas: found, filtered and paged by the server. One shows its Raft state. */
 
+import { type Answered, answered, ask } from "../answers.js";
 import { type Child, h } from "../dom.js";
+import { type Field, filterForm } from "../form.js";
 import { storeName } from "../names.js";
-import { hrefOf, type Page, type Query, type View } from "../page.js";
-import { badge, boundary, type Column, choice, table, withAddresses } from "../parts.js";
+import { hrefOf, type Page, type Query, queryWith, type View } from "../page.js";
+import {
+  asking,
+  badge,
+  boundary,
+  type Column,
+  choice,
+  type Inset,
+  pager,
+  panel,
+  table,
+  withAddresses,
+} from "../parts.js";
 import { count, size, whole } from "../text.js";
 import type { FromStores, PeerJson, RaftJson, RegionJson, RegionsJson } from "../types.js";
 import { PROBLEMS } from "./overview.js";
@@ -17,14 +30,22 @@ const ORDERS = [
   { order: "read", text: "Most read" },
 ] as const;
 
-let found: RegionsJson | undefined;
-let chosen: RegionJson | undefined;
-let raft: FromStores<RaftJson> | undefined;
+const NOTE =
+  "Regions report once a minute: their size, and what was written and read since the last report. Versions is an " +
+  "estimate that counts every write of a key until old versions are removed; Usage counts keys.";
 
-/** Returns the filters in the address, with changes. */
-function filters({ query }: Page, changes: Query = {}): Query {
-  return { ...Object.fromEntries(query), ...changes };
+let found: Answered<RegionsJson> | undefined;
+/** The Region that was last asked for; without `region` if there is none with that id. */
+let chosen:
+  | { readonly id: string; readonly region: RegionJson | undefined; readonly raft: FromStores<RaftJson> }
+  | undefined;
+
+function listQuery(page: Page): Query {
+  const { region: _, ...filters } = Object.fromEntries(page.query);
+  return { ...filters, count: PAGE_SIZE };
 }
+
+const hrefWith = (page: Page, changes: Query): string => hrefOf("regions", queryWith(page, changes));
 
 function peerText(peer: PeerJson): Child {
   const tone = peer.isDown ? "bad" : peer.isPending ? "warn" : peer.isLeader ? "good" : "plain";
@@ -41,13 +62,13 @@ function columns(page: Page): readonly Column<RegionJson>[] {
   return [
     {
       title: "Region",
-      cell: ({ id }) => h("a", { href: hrefOf("regions", filters(page, { region: id })) }, String(id)),
+      cell: ({ id }) => h("a", { id: `region-${id}`, href: hrefWith(page, { region: id }) }, String(id)),
     },
     { title: "From", cell: ({ start }) => boundary(start, "first key") },
     { title: "To", cell: ({ end }) => boundary(end, "last key") },
     { title: "Replicas", cell: ({ peers }) => peers.map(peerText) },
     { title: "Size", isNumber: true, cell: ({ sizeMiB }) => size(sizeMiB * MIB) },
-    { title: "Keys", isNumber: true, cell: ({ keys }) => whole(keys) },
+    { title: "Versions", isNumber: true, cell: ({ keys }) => `~${whole(keys)}` },
     { title: "Written", isNumber: true, cell: ({ writtenBytes }) => size(writtenBytes) },
     { title: "Read", isNumber: true, cell: ({ readBytes }) => size(readBytes) },
   ];
@@ -85,117 +106,79 @@ const PEER_COLUMNS: readonly Column<PeerRow>[] = [
   { title: "Problem", cell: ({ problem }) => withAddresses(problem ?? "") },
 ];
 
-function details(page: Page): Child {
-  if (!page.query.has("region")) return undefined;
-  const id = page.query.get("region");
-  const close = h("a", { href: hrefOf("regions", filters(page, { region: undefined })) }, "Close");
-  const head = h("h2", {}, `Region ${id} `, h("small", {}, close));
-  if (chosen === undefined || String(chosen.id) !== id) {
-    return h("section", { class: "panel" }, head, h("p", {}, "There is no such Region, or not yet."));
-  }
-  const rows = chosen.peers.map((peer): PeerRow => {
-    const answer = raft?.stores.find((store) => store.id === peer.store);
+function details(id: string): Child {
+  if (chosen?.id !== id) return h("p", {}, "Asking the stores …");
+  const { raft, region } = chosen;
+  if (region === undefined) return h("p", {}, "There is no such Region.");
+  const rows = region.peers.map((peer): PeerRow => {
+    const answer = raft.stores.find((store) => store.id === peer.store);
     return { ...peer, state: answer?.value, problem: answer?.problem };
   });
-  return h(
-    "section",
-    { class: "panel" },
-    head,
-    h("p", {}, boundary(chosen.start, "first key"), " to ", boundary(chosen.end, "last key")),
-    h("p", { class: "muted" }, `Epoch: version ${chosen.version}, conf_ver ${chosen.confVer}`),
-    chosen.problems.map((name) => h("p", { class: "notice warn" }, `It has ${PROBLEMS[name] ?? name}.`)),
+  return [
+    h("p", {}, boundary(region.start, "first key"), " to ", boundary(region.end, "last key")),
+    h("p", { class: "muted" }, `Epoch: version ${region.version}, conf_ver ${region.confVer}`),
+    region.problems.map((name) => h("p", { class: "notice warn" }, `It has ${PROBLEMS[name] ?? name}.`)),
     table(`Replicas of Region ${id}`, PEER_COLUMNS, rows, (peer) => peer.id),
-  );
+  ];
+}
+
+function inset(page: Page, { regions }: RegionsJson): Inset | undefined {
+  const id = page.query.get("region");
+  if (id === null) return undefined;
+  const close = { href: hrefWith(page, { region: undefined }), opener: `region-${id}` };
+  const afterRows = regions.findIndex((region) => String(region.id) === id) + 1;
+  return { afterRows, panel: panel(`Region ${id}`, close, details(id)) };
 }
 
 function form(page: Page): Child {
-  const onsubmit = (event: SubmitEvent): void => {
-    event.preventDefault();
-    const data = new FormData(event.currentTarget as HTMLFormElement);
-    const given = { find: String(data.get("find")), problem: String(data.get("problem")) };
-    const store = String(data.get("store"));
-    location.hash = hrefOf("regions", filters(page, { ...given, store, from: undefined }));
-  };
-  const select = (name: string, label: string, options: readonly (readonly [string, string])[]) =>
-    h(
-      "label",
-      {},
-      label,
-      h(
-        "select",
-        { name },
-        options.map(([value, text]) => h("option", { value, selected: (page.query.get(name) ?? "") === value }, text)),
-      ),
-    );
   const stores = page.overview?.stores.map(({ id }) => [String(id), storeName(id)] as const) ?? [];
-  const problems = Object.entries(PROBLEMS).map(([name, text]) => [name, text] as const);
-  return h(
-    "form",
-    { class: "controls", onsubmit, role: "search" },
-    h(
-      "label",
-      {},
-      "Id or key",
-      h("input", {
-        name: "find",
-        value: page.query.get("find") ?? "",
-        placeholder: "12, user/7 or 0x…",
-        autocomplete: "off",
-        spellcheck: "false",
-      }),
-    ),
-    select("store", "On", [["", "any store"], ...stores]),
-    select("problem", "With", [["", "or without problems"], ["any", "any problem"], ...problems]),
-    h("button", {}, "Find"),
-  );
+  const problems = [["", "or without problems"], ["any", "any problem"], ...Object.entries(PROBLEMS)] as const;
+  const fields: Field[] = [
+    { name: "find", label: "Id or key", placeholder: "12, user/7 or 0x…" },
+    { name: "store", label: "On", options: [["", "any store"], ...stores] },
+    { name: "problem", label: "With", options: problems },
+  ];
+  return filterForm(page, fields, "Find", (filters) => hrefWith(page, { ...filters, from: undefined }));
 }
 
-function pager(page: Page, { regions, total }: RegionsJson): Child {
+function pages(page: Page, { regions, total }: RegionsJson): Child {
   const from = Number(page.query.get("from") ?? 0);
-  const link = (text: string, to: number, isPossible: boolean): Child =>
-    isPossible && h("a", { href: hrefOf("regions", filters(page, { from: to || undefined })) }, text);
+  const href = (to: number): string => hrefWith(page, { from: to > 0 ? to : undefined, region: undefined });
   const range = regions.length === 0 ? "" : `, ${whole(from + 1)} to ${whole(from + regions.length)} shown`;
-  return h(
-    "nav",
-    { class: "pager", "aria-label": "Pages" },
-    h("span", {}, `${count(total, "Region")}${range}`),
-    link("Previous", Math.max(0, from - PAGE_SIZE), from > 0),
-    link("Next", from + PAGE_SIZE, from + regions.length < total),
-  );
+  return pager(`${count(total, "Region")}${range}`, {
+    Previous: from > 0 && href(from - PAGE_SIZE),
+    Next: from + regions.length < total && href(from + PAGE_SIZE),
+  });
 }
 
 export const REGIONS: View = {
   title: "Regions",
   everyMs: 5000,
   async load(page) {
-    const { region, ...query } = Object.fromEntries(page.query);
-    found = await page.get<RegionsJson>("regions", { ...query, count: PAGE_SIZE });
-    if (region === undefined) return;
-    const [one, states] = await Promise.all([
-      page.get<RegionsJson>("regions", { find: region }),
-      page.get<FromStores<RaftJson>>("raft", { region }),
+    found = await ask<RegionsJson>(page, "regions", listQuery(page));
+    const id = page.query.get("region");
+    if (id === null) return;
+    const [{ regions }, raft] = await Promise.all([
+      page.get<RegionsJson>("regions", { find: id }),
+      page.get<FromStores<RaftJson>>("raft", { region: id }),
     ]);
-    [chosen, raft] = [one.regions.find(({ id }) => String(id) === region), states];
+    chosen = { id, region: regions.find((region) => String(region.id) === id), raft };
   },
   draw(page) {
     const order = page.query.get("order") ?? "key";
     const orders = ORDERS.map((each) => ({
       text: each.text,
-      href: hrefOf("regions", filters(page, { order: each.order, from: undefined })),
+      href: hrefWith(page, { order: each.order, from: undefined }),
       isChosen: each.order === order,
     }));
     const controls = [form(page), h("div", { class: "controls" }, choice("Order", orders))];
-    if (found === undefined) return [controls, h("p", { class: "empty" }, "Asking PD …")];
+    const shown = answered(listQuery(page), found)?.answer;
+    if (shown === undefined) return [controls, asking("PD")];
     return [
       controls,
-      details(page),
-      pager(page, found),
-      table("Regions", columns(page), found.regions, ({ id }) => id, "No Region fits."),
-      h(
-        "p",
-        { class: "muted small" },
-        "Regions report once a minute: their size, and what was written and read since the last report.",
-      ),
+      pages(page, shown),
+      table("Regions", columns(page), shown.regions, ({ id }) => id, "No Region fits.", inset(page, shown)),
+      h("p", { class: "muted small" }, NOTE),
     ];
   },
 };

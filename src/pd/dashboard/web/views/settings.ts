@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { storeName } from "../names.js";
 import { hrefOf, type View } from "../page.js";
-import { type Column, choice, storeProblems, table, withAddresses } from "../parts.js";
+import { asking, type Column, choice, storeProblems, table, withAddresses } from "../parts.js";
 import type { ConfigJson, Settings } from "../types.js";
 
 type Setting = readonly [name: string, value: string];
@@ -34,7 +34,7 @@ export const SETTINGS: View = {
     config = await page.get<ConfigJson>("config");
   },
   draw(page) {
-    if (config === undefined) return h("p", { class: "empty" }, "Asking PD and the stores …");
+    if (config === undefined) return asking("PD and the stores");
     const chosen = page.query.get("of") ?? "pd";
     const typed = page.query.get("find") ?? "";
     const members = [["pd", "PD"], ...config.stores.map(({ id }) => [String(id), storeName(id)])] as const;
@@ -63,10 +63,5 @@ export const SETTINGS: View = {
       store !== undefined && storeProblems([store]),
       table("Settings", COLUMNS, fitting, ([name]) => name, "No setting contains this."),
     ];
-  },
-  paint(content) {
-    // `update` keeps what was typed, but a link or the back button may name another filter.
-    const input = content.querySelector("input");
-    if (input !== null && input.value !== input.defaultValue) input.value = input.defaultValue;
   },
 };

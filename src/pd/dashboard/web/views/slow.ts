@@ -3,7 +3,7 @@
 import { type Child, h } from "../dom.js";
 import { storeName } from "../names.js";
 import type { View } from "../page.js";
-import { type Column, storeProblems, table } from "../parts.js";
+import { asking, type Column, storeProblems, table } from "../parts.js";
 import { clock, duration, whole } from "../text.js";
 import type { FromStores, SlowJson } from "../types.js";
 import { logKey } from "./transactions.js";
@@ -58,7 +58,7 @@ export const SLOW: View = {
     answers = await page.get<FromStores<SlowJson>>("slow");
   },
   draw() {
-    if (answers === undefined) return h("p", { class: "empty" }, "Asking the stores …");
+    if (answers === undefined) return asking("the stores");
     const rows = answers.stores.flatMap(({ id, value }) =>
       (value?.commands ?? []).map((command): Row => ({ ...command, store: id })),
     );

@@ -67,7 +67,7 @@ export const TRAFFIC: View = {
     }));
     const problems = storeProblems(page.loads.at(-1)?.stores ?? []);
     const controls = h("div", { class: "controls" }, choice("Stores", links));
-    if (times.length === 0) return [controls, h("p", { class: "empty" }, "Looking for a few seconds …")];
+    if (times.length === 0) return [controls, h("p", { class: "empty asking" }, "Looking for a few seconds …")];
     const at = pointed === undefined ? undefined : Math.min(pointed, times.length - 1);
     const onPoint = (index: number | undefined): void => {
       pointed = index;

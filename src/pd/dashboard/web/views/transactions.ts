@@ -3,7 +3,7 @@
 import { type Child, h } from "../dom.js";
 import { storeName } from "../names.js";
 import type { View } from "../page.js";
-import { badge, type Column, namedKey, storeProblems, table } from "../parts.js";
+import { asking, badge, type Column, namedKey, storeProblems, table } from "../parts.js";
 import { clock, duration, timeOfTs, whole } from "../text.js";
 import type { ContendedJson, FromStores, TxnJson } from "../types.js";
 import { type Wait, type WaitTree, waitTrees } from "../waits.js";
@@ -11,16 +11,18 @@ import { type Wait, type WaitTree, waitTrees } from "../waits.js";
 type Command = TxnJson["commands"]["oldest"][number] & { readonly store: number };
 type Known = { readonly id: number; readonly value: TxnJson };
 
-let answers: FromStores<TxnJson> | undefined;
+type Answers = FromStores<TxnJson> & { readonly atMs: number };
+
+let answers: Answers | undefined;
 
 /** Stores of 0.7.0 hide keys where `security.redact-info-log` is on. */
 export function logKey(key: string | null): Child {
   return key === "?" ? h("span", { class: "muted" }, "hidden") : namedKey(key ?? "");
 }
 
-function since(ts: string | null): string {
+function since(ts: string | null, atMs: number): string {
   const ms = timeOfTs(ts);
-  return ms === undefined ? "–" : `${duration(Math.max(0, Date.now() - ms))} ago`;
+  return ms === undefined ? "–" : `${duration(Math.max(0, atMs - ms))} ago`;
 }
 
 const COMMANDS: readonly Column<Command>[] = [
@@ -39,13 +41,13 @@ const CONTENDED: readonly Column<ContendedJson>[] = [
   { title: "Last", isNumber: true, cell: ({ quiet_ms }) => `${duration(quiet_ms)} ago` },
 ];
 
-const STORES: readonly Column<Known>[] = [
+const storeColumns = (atMs: number): readonly Column<Known>[] => [
   { title: "Store", cell: ({ id }) => storeName(id) },
   { title: "Commands running", isNumber: true, cell: ({ value }) => whole(value.commands.running) },
   { title: "Waits for latches", isNumber: true, cell: ({ value }) => whole(value.latches.waiting) },
   { title: "Waits for locks", isNumber: true, cell: ({ value }) => whole(value.lock_waits_total) },
   { title: "Deadlocks found", isNumber: true, cell: ({ value }) => whole(value.deadlocks.found) },
-  { title: "Resolved until", isNumber: true, cell: ({ value }) => since(value.resolved_ts.min) },
+  { title: "Resolved until", isNumber: true, cell: ({ value }) => since(value.resolved_ts.min, atMs) },
 ];
 
 function tree({ txn, wait, waiting }: WaitTree): Child {
@@ -70,10 +72,10 @@ export const TRANSACTIONS: View = {
   title: "Transactions",
   everyMs: 2000,
   async load(page) {
-    answers = await page.get<FromStores<TxnJson>>("txn");
+    answers = await page.get<Answers>("txn");
   },
   draw() {
-    if (answers === undefined) return h("p", { class: "empty" }, "Asking the stores …");
+    if (answers === undefined) return asking("the stores");
     const known = answers.stores.flatMap(({ id, value }) => (value === undefined ? [] : [{ id, value }]));
     const waits = known.flatMap(({ value }) =>
       value.lock_waits.map(
@@ -107,7 +109,7 @@ export const TRANSACTIONS: View = {
         "None at this moment.",
       ),
       h("h2", {}, "Stores"),
-      table("Transactions by store", STORES, known, ({ id }) => id),
+      table("Transactions by store", storeColumns(answers.atMs), known, ({ id }) => id),
     ];
   },
 };
