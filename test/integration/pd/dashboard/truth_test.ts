@@ -1,8 +1,9 @@
 /**
- * What `up`, the page's server and `ctl` say about one cluster on disk, from its start to the loss of its
+ * What `up`, the dashboard and `ctl` say about one cluster on disk, from its start to the loss of its
  * majority. The cases build on each other. @timeout 600
  * @full
  */
+import type { Browser, Page } from "playwright-core";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, toHex, utf8 } from "../../../../src/base/index.js";
@@ -16,6 +17,16 @@ import type {
   ValueJson,
 } from "../../../../src/pd/dashboard/web/types.js";
 import { eventually } from "../../../support/eventually.js";
+import {
+  browserPresent,
+  cellsOf,
+  DESKTOP,
+  follow,
+  launchBrowser,
+  newPage,
+  search,
+  shows,
+} from "../../../support/page/browser.js";
 import { Rutile, runRutile } from "../../../support/process/rutile.js";
 import { tmpDir } from "../../../support/tmp.js";
 
@@ -45,7 +56,22 @@ async function hottest(kind: string): Promise<string> {
 
 const keysOf = ({ pairs }: KeysJson) => pairs.map(({ key }) => `${Buffer.from(key, "hex")}`);
 
-test.after(async () => void (await up.stop()));
+const browser = browserPresent() ? await launchBrowser() : undefined;
+
+/** Adds a case that begins with a view of the cluster in a browser. */
+function inBrowser(title: string, view: string, work: (page: Page) => Promise<void>): void {
+  (browser === undefined ? test.skip : test)(title, async () => {
+    const page = await newPage(browser as Browser, [], { viewport: DESKTOP });
+    await page.clock.install();
+    await page.goto(`http://${pd}/dashboard/#/${view}`);
+    await work(page).finally(() => page.close());
+  });
+}
+
+test.after(async () => {
+  await browser?.close();
+  await up.stop();
+});
 
 test("when up is ready, every Region has three voters", async () => {
   const { regions } = await api<RegionsJson>("regions");
@@ -92,6 +118,19 @@ test("keys are listed by keyspace, prefix and content, with their expiry", async
   assert.is(bill.versions[0]?.value, hex("12"));
 });
 
+inBrowser("a keyspace is chosen in Keys, and Usage leads to its keys", "keys", async (page) => {
+  await shows(page, "The default keyspace has no keys yet");
+  await page.getByLabel("Keyspace").selectOption("shop");
+  await shows(page, "bill/1");
+  await follow(page, "Raw");
+  await search(page, "Key begins with", " cart");
+  await eventually("the carts", async () => `${await cellsOf(page, "Key")}` === "cart/1,cart/2");
+  await follow(page, "Usage");
+  for (const link of ["shop", "bill/ …", "bill/1"]) await follow(page, link);
+  await page.locator(".panel .value", { hasText: "12" }).waitFor();
+  assert.is(await page.getByLabel("Keyspace").inputValue(), "shop");
+});
+
 test("data that is in no table file yet counts, and the heat map shows where it went", async () => {
   const client = await connect(pd, PATIENT);
   const value = new Uint8Array(20_000);
@@ -112,6 +151,11 @@ test("the heat map shows where transactions read", async () => {
   assert.is(await hottest("readKeys"), `78000000${hex("hot")}`);
 });
 
+inBrowser("the hottest key is named with its keyspace", "heat?of=readKeys", async (page) => {
+  await shows(page, "The hottest keys");
+  assert.is((await cellsOf(page, "Key"))[0], "txn/0 hot");
+});
+
 test("without a majority, the page and ctl say which keys cannot be read", async () => {
   const victims = info.stores.slice(1);
   for (const { pid } of victims) process.kill(pid, "SIGKILL");
@@ -127,6 +171,29 @@ test("without a majority, the page and ctl say which keys cannot be read", async
   const { stderr, stdout } = await runRutile(["ctl", "--pd", pd, "--timeout", "60", "--json", "regions"]);
   assert.match(stderr, "keys cannot be read or written from the first key to the last key");
   assert.not.match(stdout, /"leader_store": ?\d/);
+});
+
+inBrowser("the notices have one name for a store, and say how to start it", "overview", async (page) => {
+  await page.locator("#outage", { hasText: "stop rutile up and run it again with the same --data-dir" }).waitFor();
+  for (const { id, name } of info.stores.slice(1))
+    for (const notice of ["#outage", "#tolerance"])
+      await page.locator(notice, { hasText: `${name} (id ${id})` }).waitFor();
+  await shows(page, "do not answer. Start them again");
+  assert.not.match(await page.locator("body").innerText(), /store \d|led \d/i);
+});
+
+inBrowser("when the cluster stops, the figures stand still and are marked as old", "overview", async (page) => {
+  await page.locator(".badge.good", { hasText: "Up" }).waitFor();
+  await up.stop();
+  await page.locator("#silence", { hasText: "Start the server" }).waitFor();
+  assert.match(await page.locator("#old").innerText(), /is old: it has not been updated since \d{4}-/);
+  assert.is(await page.locator("#state").innerText(), "PD does not answer");
+  assert.is(await page.evaluate("getComputedStyle(document.querySelector('.old:has(.tiles)')).filter"), "grayscale(1)");
+  const ages = async () => [await page.locator(".tile").last().innerText(), await cellsOf(page, "State")];
+  const before = await ages();
+  await page.clock.fastForward(30_000);
+  await page.waitForEvent("requestfailed");
+  assert.equal(await ages(), before);
 });
 
 test("up with too few of the directory's stores does not call itself ready", async () => {

@@ -1,0 +1,181 @@
+/**
+ * The dashboard in a browser over clusters of other shapes: with many Regions and stores that die, with a full disk
+ * and no browser of keys, and on three hosts with a secret.
+ * @full
+ * @cluster
+ * @timeout 600
+ */
+import { randomBytes } from "node:crypto";
+import type { Browser, Page } from "playwright-core";
+import { suite } from "uvu";
+import * as assert from "uvu/assert";
+import { PATIENT } from "../../../support/client/cluster.js";
+import { runCtl } from "../../../support/client/ctl.js";
+import { eventually } from "../../../support/eventually.js";
+import { etcdPresent, Machines, sameLine } from "../../../support/hosts/machines.js";
+import {
+  assertInSight,
+  browserPresent,
+  cellsOf,
+  DESKTOP,
+  follow,
+  launchBrowser,
+  listsFirst,
+  newPage,
+  shows,
+} from "../../../support/page/browser.js";
+import { setUp } from "../../../support/set_up.js";
+import { startTxnCluster } from "../../../support/txn/cluster.js";
+import { upTo } from "../../queue/support.js";
+
+const inBrowser = suite("clusters");
+const test = browserPresent() ? inBrowser : inBrowser.skip;
+const DATA_VIEWS = ["Keys", "Queues", "Locks", "Usage"];
+
+let browser: Browser;
+
+async function withCluster(
+  options: Parameters<typeof startTxnCluster>[0],
+  work: (
+    cluster: Awaited<ReturnType<typeof startTxnCluster>>["cluster"],
+    open: (view: string) => Promise<Page>,
+    problems: string[],
+  ) => Promise<void>,
+): Promise<void> {
+  const { cluster, stop } = await startTxnCluster(options);
+  const [pages, problems]: [Page[], string[]] = [[], []];
+  try {
+    const open = async (view: string): Promise<Page> => {
+      const page = await newPage(browser, problems, { viewport: DESKTOP });
+      pages.push(page);
+      await page.goto(`http://${cluster.pdEndpoints[0]}/dashboard/#/${view}`);
+      return page;
+    };
+    await work(cluster, open, problems);
+  } finally {
+    await Promise.all(pages.map((page) => page.close()));
+    await stop();
+  }
+}
+
+test("with many Regions, the hot key is named, and Regions and keys are paged", () =>
+  withCluster({}, async (cluster, open, problems) => {
+    const db = await cluster.client(PATIENT);
+    await db.json.batchPut(upTo(120).map((id) => ({ key: ["user", id], value: id })));
+    for (const id of upTo(55)) await cluster.splitAt(["user", 2 * id]);
+    await eventually("all Regions", async () => (await cluster.regions()).length === 56);
+    await Promise.all(upTo(100).map(() => db.get(["user", 77])));
+    const page = await open("heat?of=readKeys");
+    await shows(page, "rows is a Region");
+    assert.is((await cellsOf(page, "Key"))[0], '["user",77]');
+    await follow(page, "Regions");
+    await page.locator("tbody tr:nth-child(48) a").click();
+    await assertInSight(page.locator(".panel", { hasText: "Epoch" }));
+    await page.getByRole("link", { name: "Next" }).press("Enter");
+    await shows(page, "56 Regions, 51 to 56 shown");
+    await page.locator("a:focus", { hasText: "Previous" }).waitFor();
+    await follow(page, "Keys");
+    for (const [link, first] of [
+      ["Next", 50],
+      ["Next", 100],
+      ["Previous", 50],
+    ] as const) {
+      await follow(page, link);
+      await listsFirst(page, `["user",${first}]`);
+    }
+    assert.equal(problems, []);
+  }));
+
+test("Usage counts the keys that are in no file yet, beside some that are", () =>
+  withCluster({ memory: false }, async (cluster, open) => {
+    const db = await cluster.client(PATIENT);
+    const write = (from: number, count: number) =>
+      db.batchPut(upTo(count).map((at) => ({ key: ["event", from + at], value: randomBytes(100) })));
+    const ctl = (...args: string[]) => runCtl("--pd", cluster.pdEndpoints.join(), "--timeout", "60", ...args);
+    await write(0, 2000);
+    assert.is((await ctl("compact")).code, 0);
+    await write(2000, 6000);
+    assert.match((await ctl("usage", "--txn")).out, / 8000 +\["event"\]/);
+    const page = await open("usage");
+    await shows(page, '["event"]');
+    assert.equal(await cellsOf(page, "Keys"), ["8,000"]);
+  }));
+
+test("without a majority, the views of data say one sentence, and come back with the stores", () =>
+  withCluster({ stores: 3, memory: false, shortTicks: true }, async (cluster, open) => {
+    await (await cluster.client(PATIENT)).put("kept", "value");
+    for (const store of [1, 2]) await cluster.kill(store);
+    const pages = await Promise.all(DATA_VIEWS.map((view) => open(view.toLowerCase())));
+    const problemOf = (page: Page) => page.locator("p[role=alert]");
+    for (const page of pages) {
+      assert.is(
+        await problemOf(page).innerText(),
+        "The keys cannot be read at the moment; the dashboard keeps trying.",
+      );
+      await shows(page, "To start them, run rutile start or rutile store on each host as before");
+      assert.not.ok(await page.locator("#old").isVisible(), "nothing is shown that could be old");
+    }
+    const usage = pages.at(-1) as Page;
+    // Without a failure, Usage asks once a minute.
+    await usage.waitForRequest(/api\/usage/, { timeout: 40_000 });
+    await cluster.restart(1);
+    for (const page of pages) await problemOf(page).waitFor({ state: "detached" });
+    await shows(usage, "kept");
+  }));
+
+test("a full disk is named above every view, and without the browser of keys no view asks for keys", () => {
+  const config = { "storage.reserve-space": "1000000GiB", "dashboard.enable-key-browser": false };
+  return withCluster({ memory: false, config }, async (_, open, problems) => {
+    const page = await open("usage");
+    await page.locator("#state", { hasText: "A disk is full" }).waitFor();
+    for (const view of DATA_VIEWS.toReversed()) {
+      await follow(page, view);
+      await shows(page, `${view === "Usage" ? "Prefixes" : view} are not shown: dashboard.enable-key-browser`);
+      await shows(page, "is full. Free space on it");
+    }
+    await follow(page, "Heat map");
+    await shows(page, "rows is a Region");
+    assert.not.match(await page.locator("main").innerText(), "hottest");
+    await follow(page, "Overview");
+    await page.locator("td .badge.bad", { hasText: "Disk full" }).waitFor();
+    assert.is(await page.locator("#welcome, [role=alert]").count(), 0);
+    assert.equal(problems, []);
+  });
+});
+
+(etcdPresent() ? test : inBrowser.skip)("three hosts with a secret, of which one and then all are lost", () =>
+  Machines.during(async (machines) => {
+    await machines.shareSecret(1, 2, 3);
+    for (const number of [1, 2, 3]) machines.at(number).launch(`${sameLine(number)} --secret-file secret`);
+    await Promise.all([1, 2, 3].map((number) => machines.at(number).process.ready()));
+    const served = machines.launch(
+      "rutile ctl --pd 10.0.0.1,10.0.0.2,10.0.0.3 --timeout 60 --secret-file secret dashboard",
+    );
+    const page = await newPage(browser, [], { viewport: DESKTOP });
+    try {
+      const [url] = await eventually("the address", () => /^http:\S+(?=\n)/.exec(served.stdout));
+      await page.goto(url);
+      await page.locator("#state", { hasText: "All 3 stores answerAny one host may fail" }).waitFor();
+      const command = await page.locator("#welcome pre").first().innerText();
+      await machines.must(command.replace("FILE", "secret --timeout 60"));
+      await follow(page, "Keys");
+      await shows(page, "world");
+      await machines.at(3).kill();
+      await shows(page, `Host ${machines.at(3).address} does not answer`);
+      await page.locator("main > div:not(.old)", { hasText: "world" }).waitFor();
+      await machines.close();
+      await page.locator("#silence", { hasText: "Start the server" }).waitFor();
+      await page.locator(".old", { hasText: "world" }).waitFor();
+    } finally {
+      await Promise.all([page.close(), served.kill()]);
+    }
+  }),
+);
+
+if (browserPresent())
+  setUp(inBrowser, async () => {
+    browser = await launchBrowser();
+  });
+inBrowser.after(() => browser?.close());
+
+inBrowser.run();
