@@ -2,8 +2,8 @@
 import { compareBytes, EMPTY_BYTES, fromHex, MIB, nextKey, toHex, utf8Decode } from "../../base/index.js";
 import type { KeyRange, KvPair, ScanOptions } from "../../client/index.js";
 import { arrayKeyText } from "../../format/codec/index.js";
-import { type PrefixReading, readingsOf, spellingsOf, typedArray } from "./typed_keys.js";
 import { collectionFacts } from "./records.js";
+import { type PrefixReading, readingsOf, spellingsOf, typedArray } from "./typed_keys.js";
 import { ValueTexts } from "./values.js";
 import type { KeysJson, PairJson } from "./web/types.js";
 

@@ -89,7 +89,10 @@ export async function queueMetricsOf(client: Client, named: KeyPart[][], keyspac
   return text + sample("rutile_queue_search_complete", Number(found.isComplete));
 }
 
-function jobJson({ attempts, bytes, dueAt, error, id, key, priority, schedule, stack }: ListedJob, texts: ValueTexts): JobJson {
+function jobJson(
+  { attempts, bytes, dueAt, error, id, key, priority, schedule, stack }: ListedJob,
+  texts: ValueTexts,
+): JobJson {
   const facts = {
     id,
     attempts,

@@ -219,7 +219,7 @@ test("a forced restore leaves the keys of newer jobs alone, so that they are ret
 
 test("a job that is imported while its original runs is retried after the original has ended", () =>
   withStore(async (db) => {
-    const [queue, writer] = [db.json.queue<string>("mail"), liveTxnWriter(db, () => {})];
+    const [queue, writer] = [db.json.queue<string>("mail"), liveTxnWriter(db, new BulkWrites(), () => {})];
     await queue.add("twice", { key: "k" });
     const file = [await mailPairs(db, "job-key"), await mailPairs(db, "waiting")];
     // A job that still waits is overwritten, and keeps its key.

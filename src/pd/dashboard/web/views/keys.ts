@@ -3,7 +3,7 @@ import { type Answered, answered, ask, DEFAULT_KEYSPACE, withheld } from "../ans
 import { type Child, h } from "../dom.js";
 import { type Field, filterForm } from "../form.js";
 import { hrefOf, type Page, type Query, queryWith, type View } from "../page.js";
-import { asking, bytes, type Column, choice, pager, table, textLines } from "../parts.js";
+import { asking, type Column, choice, pager, table } from "../parts.js";
 import { count, size, typedToHex } from "../text.js";
 import type { ChangedJson, KeysJson, KeyspacesJson, PairJson, ValueJson } from "../types.js";
 import { welcome } from "../welcome.js";
