@@ -26,6 +26,7 @@ import type { TxnClientContext } from "./context.js";
 import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError, WriteConflictError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
 import type { Guard } from "./isolation/guard.js";
+import { Horizon } from "./isolation/horizon.js";
 import { ReadSet, type UnlockedReads } from "./isolation/read_set.js";
 import { SerialCheck } from "./isolation/serial_check.js";
 import type { LockResolver } from "./lock/resolver.js";
@@ -60,6 +61,8 @@ export interface Opening {
   readonly mayRetry?: boolean;
   /** Only for a retry: the locks that it took in advance. The transaction reads at their for_update_ts. */
   readonly start?: LockedStart | undefined;
+  /** Only for a retry: how far its horizon (isolation/horizon.ts) lies ahead of its snapshot. */
+  readonly horizonMs?: number | undefined;
 }
 
 export class OpenTransaction {
@@ -78,6 +81,7 @@ export class OpenTransaction {
   readonly #options: BeginOptions;
   readonly #isolation: IsolationName;
   readonly #guard: Guard | undefined;
+  readonly #horizon: Horizon | undefined;
   readonly #own = new UnionStore();
   readonly #adds = new PendingAdds();
   readonly #snapshot: SnapshotReader;
@@ -116,7 +120,7 @@ export class OpenTransaction {
     options: BeginOptions,
     context: TxnClientContext,
     resolver: LockResolver,
-    { admission = ADMISSION, guard, isManual = false, mayRetry = false, start }: Opening = {},
+    { admission = ADMISSION, guard, horizonMs, isManual = false, mayRetry = false, start }: Opening = {},
   ) {
     assert(start === undefined || start.locks.forUpdateTs === startTs, "a retry reads after its locks");
     this.startTs = startTs;
@@ -132,6 +136,7 @@ export class OpenTransaction {
     this.isManual = isManual;
     this.admission = admission;
     this.#guard = guard;
+    this.#horizon = horizonMs === undefined ? undefined : new Horizon(startTs, horizonMs);
     // A copy: the caller may change its object for the next transaction.
     this.#options = { ...options };
     this.#context = context;
@@ -194,6 +199,11 @@ export class OpenTransaction {
   /** Set once endLease() has released the locks of a pessimistic retry. Its lock calls and its commit throw this. */
   get leaseError(): WriteConflictError | undefined {
     return this.#leaseError;
+  }
+
+  /** Set if the function has missed a key that has not expired yet. Unless it commits, its outcome does not count. */
+  get horizonError(): WriteConflictError | undefined {
+    return this.#horizon?.conflict(this.#context.parts.mode);
   }
 
   /**
@@ -431,6 +441,7 @@ export class OpenTransaction {
       const absent = [...inserted, ...this.#own.keepLocksOfUndoneInserts()];
       if (absent.length > 0) await this.#checkAbsent(absent, op);
       const input = this.#commitInput(options, isSingleCall);
+      if (this.#horizon?.hasHidden && !input?.mutations.some(leavesLock)) throw this.horizonError;
       if (input === undefined) {
         this.#guard?.check();
         this.#state = "committed";
@@ -525,7 +536,8 @@ export class OpenTransaction {
     }
     const primary = primaryOf(mutations, locks?.primary);
     if (primary === undefined) return undefined;
-    const serialCheck = this.#serialCheck(mutations);
+    const horizon = this.#horizon?.hasHidden ? this.#horizon : undefined;
+    const serialCheck = this.#serialCheck(mutations, horizon);
     return {
       serialCheck,
       onCommitTs: locks?.endHold,
@@ -539,22 +551,23 @@ export class OpenTransaction {
       forUpdateTs: this.#locked?.locks.forUpdateTs ?? (locks ? this.startTs : 0n),
       expectedLocks: locks?.expected,
       maxCommitTs: serialCheck?.maxCommitTs,
+      horizonTs: horizon?.ts,
       sizeBytes: this.#own.sizeBytes + this.#adds.sizeBytes,
       elapsedMs: this.#elapsedMs,
       assertions,
       modes: {
-        onePc: onePc && mutations.some(leavesLock),
-        async: serialCheck?.hasReads !== true && asyncCommit && fitsAsyncCommit(mutations),
+        onePc: onePc && !horizon && mutations.some(leavesLock),
+        async: serialCheck?.hasReads !== true && asyncCommit && !horizon && fitsAsyncCommit(mutations),
       },
     };
   }
 
-  #serialCheck(mutations: readonly CommitMutation[]): SerialCheck | undefined {
+  #serialCheck(mutations: readonly CommitMutation[], horizon: Horizon | undefined): SerialCheck | undefined {
     const reads = this.#isolation === "serializable" ? this.#reads : (this.#checked ?? (this.#guard && new ReadSet()));
     if (reads === undefined) return undefined;
     // An optimistic prewrite checks each key that it locks.
     const open = reads.without(this.#locked?.unchanged ?? mutations.filter(leavesLock).map(({ key }) => key));
-    return new SerialCheck(open, this.startTs, this.#context, this.#resolver, this.#guard);
+    return new SerialCheck(open, this.startTs, this.#context, this.#resolver, { guard: this.#guard, horizon });
   }
 
   /** Performs a write under the latch of its key. A pessimistic transaction locks the key first. */
@@ -588,7 +601,7 @@ export class OpenTransaction {
 
   #readerAt(ts: bigint, known?: KnownValues): SnapshotReader {
     const onExpiry = this.#isolation === "serializable" ? this.#reads?.onExpiry : undefined;
-    return new SnapshotReader(ts, this.#context, this.#resolver, { onExpiry, known });
+    return new SnapshotReader(ts, this.#context, this.#resolver, { onExpiry, known, horizon: this.#horizon });
   }
 
   /** Runs `work` under the latches of `keys`, after all earlier lock calls have ended. */

@@ -15,6 +15,7 @@ import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
+import { withoutHidden } from "../region/hidden_keys.js";
 import { type Attempts, RELOAD } from "../region/request.js";
 import {
   encodedPage,
@@ -29,6 +30,7 @@ import { freshAttempts, type TxnClientContext } from "./context.js";
 import { readDirect } from "./direct/calls.js";
 import { WriteConflictError } from "./errors.js";
 import { type Entry, type Expiry, expiryAt, secondsLeft } from "./expiry.js";
+import type { Horizon } from "./isolation/horizon.js";
 import type { OnExpiry } from "./isolation/read_set.js";
 import { locksOf } from "./key_error.js";
 import type { LockResolver } from "./lock/resolver.js";
@@ -64,6 +66,8 @@ export interface ReaderOptions {
   readonly known?: KnownValues | undefined;
   /** Called with the expiry of each value that a get finds. */
   readonly onExpiry?: OnExpiry | undefined;
+  /** Hides the values that expire until then. */
+  readonly horizon?: Horizon | undefined;
   /**
    * The start_ts of a transaction that may hold locks while it reads. The reader ignores those locks. The lock of a
    * younger transaction is a conflict, as in a prewrite, because the younger one may be waiting for this one.
@@ -167,16 +171,23 @@ export class SnapshotReader {
    * expire have `expiresTs`.
    */
   scanDeps(keyOnly: boolean, reverse: boolean, newOp: () => Backoffer, needs: ScanNeeds = {}): ScanDeps {
-    return {
+    const { horizon } = this.#options;
+    const how = { reverse, ...needs, ...(horizon && { needExpiry: true, needSum: false }) };
+    const depsOf = (only: boolean): ScanDeps => ({
       locator: this.#context.parts.locator,
       newOp,
-      readPage: (region, range, limit, op) => this.#readPage(region, range, { limit, keyOnly, reverse, ...needs }, op),
-    };
+      readPage: (region, range, limit, op) => this.#readPage(region, range, { limit, keyOnly: only, ...how }, op),
+    });
+    return withoutHidden(
+      depsOf,
+      keyOnly,
+      horizon && ((key, _, expiresTs) => horizon.hides(key, toBigInt(expiresTs ?? 0))),
+    );
   }
 
   #readDirect(keys: readonly Uint8Array[], op: Backoffer): Promise<ReadResponse | undefined> | undefined {
     // A direct read cannot carry a list of locks to ignore or read through.
-    if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
+    if (keys.length === 0 || this.#options.horizon || this.#nextAttempts() !== undefined) return undefined;
     if (this.firstReads.length + keys.length <= PREFETCHED_KEYS_MAX) this.firstReads.push(...keys);
     return (this.#takeKnown(keys) ?? readDirect(this.#context, keys, op, this.ts))?.then((response) => {
       const { onExpiry } = this.#options;
@@ -204,15 +215,10 @@ export class SnapshotReader {
     op: Backoffer,
   ): Promise<kvrpcpb.GetResponse | undefined> {
     const { sender } = this.#context.parts;
-    const { onExpiry } = this.#options;
-    const body = { key, version: fromBigInt(this.ts), ...needs };
-    if (onExpiry !== undefined) body.needExpiry = true;
+    const body = { key, version: fromBigInt(this.ts), ...needs, ...this.#ownNeeds };
     for (;;) {
       const response = await sender.sendTo(key, "Get", body, op, this.#nextAttempts());
-      if (response.error === null) {
-        onExpiry?.(key, toBigInt(response.expiresTs));
-        return response.notFound ? undefined : response;
-      }
+      if (response.error === null) return !response.notFound && this.#sees(key, response) ? response : undefined;
       await this.#resolveLocks([response.error], op);
     }
   }
@@ -224,25 +230,18 @@ export class SnapshotReader {
     op: Backoffer,
   ): Promise<object | typeof RELOAD> {
     const { sender, sizes } = this.#context.parts;
-    const { onExpiry } = this.#options;
     let left = [...keys];
     for (;;) {
-      const body = {
-        keys: left,
-        ...needs,
-        version: fromBigInt(this.ts),
-        ...(onExpiry && { needExpiry: true }),
-      };
+      const body = { keys: left, version: fromBigInt(this.ts), ...needs, ...this.#ownNeeds };
       const response = await sender.send(region, "BatchGet", body, op, this.#nextAttempts());
       if (response === RELOAD) return RELOAD;
       const errors: kvrpcpb.KeyError[] = response.error === null ? [] : [response.error];
       const locked: Uint8Array[] = [];
       let bytes = 0;
       for (const pair of response.pairs) {
-        const { error, expiresTs, key, value } = pair;
+        const { error, key, value } = pair;
         if (error === null) {
-          onExpiry?.(key, toBigInt(expiresTs));
-          take(pair);
+          if (this.#sees(key, pair)) take(pair);
           bytes += key.length + value.length;
           continue;
         }
@@ -254,6 +253,18 @@ export class SnapshotReader {
       await this.#resolveLocks(errors, op);
       if (response.error === null) left = locked;
     }
+  }
+
+  get #ownNeeds(): { readonly needExpiry: true } | undefined {
+    return (this.#options.onExpiry ?? this.#options.horizon) && { needExpiry: true };
+  }
+
+  /** Returns whether a get may return a value that it has found, and then reports its expiry. */
+  #sees(key: Uint8Array, found: Pick<kvrpcpb.KvPair, "expiresTs">): boolean {
+    const { horizon, onExpiry } = this.#options;
+    if (horizon?.hides(key, toBigInt(found.expiresTs))) return false;
+    onExpiry?.(key, toBigInt(found.expiresTs));
+    return true;
   }
 
   async #readPage(

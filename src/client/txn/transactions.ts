@@ -150,14 +150,16 @@ export class Transactions {
     try {
       for (;;) {
         const mayRetry = retriesLeft > 0 && retries.takesLocks;
-        open = await this.#open(options, { admission, guard, mayRetry, start });
+        open = await this.#open(options, { admission, guard, mayRetry, start, horizonMs: retries.horizonMs });
         const txn = new Transaction(open, this.#context.parts, coding);
         try {
           const result = await retries.follow(open, () => work(txn));
           await (txn.state === "active" ? txn.commit() : open.awaitCommit());
+          if (txn.state === "rolledBack" && open.horizonError) throw open.horizonError;
           return result;
-        } catch (error) {
+        } catch (thrown) {
           await txn.rollback();
+          const error = (txn.state === "rolledBack" && !isRetryable(thrown) && open.horizonError) || thrown;
           explainFailure(error, open.lockTs, retries.hasLeaseExpired);
           retries.onFailure(error);
           if (txn.state !== "rolledBack" || !isRetryable(error)) throw error;

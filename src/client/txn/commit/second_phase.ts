@@ -101,6 +101,12 @@ export class Committer {
       await op.wait("maxTsNotSynced", `PD has not reached the timestamp ${this.#leastTs} of a locked key`);
       commitTs = await this.#context.timestamp(op);
     }
+    const { horizonTs = 0n } = this.#input;
+    // All keys were locked before PD reached the horizon, so it is as good as a timestamp that PD issues now.
+    if (commitTs < horizonTs) {
+      await this.#context.reach(horizonTs, op);
+      commitTs = horizonTs;
+    }
     await this.#locks.checkReads(commitTs, op);
     return commitTs;
   }

@@ -17,7 +17,15 @@ import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { checkKeys, checkRange, ExpiredRead } from "./changes.js";
 import type { Guard } from "./guard.js";
+import type { Horizon } from "./horizon.js";
 import type { UnlockedReads } from "./read_set.js";
+
+/** What only some transactions have. */
+interface Conditions {
+  readonly guard?: Guard | undefined;
+  /** Set if the reads have left out keys that expire until then. */
+  readonly horizon?: Horizon | undefined;
+}
 
 export class SerialCheck {
   readonly #reads: UnlockedReads;
@@ -25,13 +33,21 @@ export class SerialCheck {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #guard: Guard | undefined;
+  readonly #horizon: Horizon | undefined;
 
-  constructor(reads: UnlockedReads, readTs: bigint, context: TxnClientContext, resolver: LockResolver, guard?: Guard) {
+  constructor(
+    reads: UnlockedReads,
+    readTs: bigint,
+    context: TxnClientContext,
+    resolver: LockResolver,
+    { guard, horizon }: Conditions = {},
+  ) {
     this.#reads = reads;
     this.#readTs = readTs;
     this.#context = context;
     this.#resolver = resolver;
     this.#guard = guard;
+    this.#horizon = horizon;
   }
 
   /** Whether anything must be read again. If so, the only prewrite that may commit by itself is a CheckedWrite. */
@@ -60,8 +76,8 @@ export class SerialCheck {
     const { firstExpiry, keys, ranges, seesJobs } = this.#reads;
     const { mode } = this.#context.parts;
     if (firstExpiry !== undefined && firstExpiry.expiresTs <= commitTs) throw new ExpiredRead(firstExpiry.key, mode);
-    const readerAt = (ts: bigint): SnapshotReader =>
-      new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: lockTs });
+    const readerAt = (ts: bigint, horizon?: Horizon): SnapshotReader =>
+      new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: lockTs, horizon });
     let compared = 0;
     let failure: { readonly error: unknown } | undefined;
     const onProgress = (count: number): void => {
@@ -70,7 +86,7 @@ export class SerialCheck {
       compared += count;
       op.restart();
     };
-    const times = { earlier: readerAt(this.#readTs), later: readerAt(commitTs), mode, onProgress };
+    const times = { earlier: readerAt(this.#readTs, this.#horizon), later: readerAt(commitTs), mode, onProgress };
     this.#guard?.check();
     this.#guard?.confirm(await times.later.get(this.#guard.key, op));
     const checks = [

@@ -55,6 +55,12 @@ const CONFLICT_MEMORY_MS = 30_000;
 const LEASE = { leastMs: 1000, attempts: 4, expiriesMax: 3 };
 
 /**
+ * After `expiries` attempts have failed because keys expired, the next reads up to a horizon. That allows for the last
+ * function and for `commitMs`, and grows with each further expiry. The wait for it is at most `share` of `timeoutMs`.
+ */
+const HORIZON = { expiries: 2, commitMs: 100, growth: 1.5, share: 1 / 4 };
+
+/**
  * The keys that one attempt locks, within the limits on their number and size. Keys that are added first have priority.
  */
 class KeyChoice {
@@ -85,6 +91,8 @@ export class Retries {
   runs = 0;
   /** The time spent waiting for locks, and in the pauses between attempts. */
   waitedMs = 0;
+  /** Set if the next attempt reads up to a horizon (../isolation/horizon.ts). */
+  horizonMs: number | undefined;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #beganMs: number;
@@ -108,6 +116,8 @@ export class Retries {
   /** For how long attempts have done so. */
   #delayedMs = 0;
   #doublings = 0;
+  #expiredReads = 0;
+  #isLastExpired = false;
 
   constructor(context: TxnClientContext, resolver: LockResolver) {
     this.#context = context;
@@ -146,14 +156,16 @@ export class Retries {
     } finally {
       stopLease?.();
       this.#workMs = this.#nowMs() - this.#attemptBeganMs;
-      if (this.#protectsReads) this.#delayedMs += this.#workMs;
+      if (this.#protectsReads) this.#delayedMs += Math.max(this.#workMs, this.horizonMs ?? 0);
     }
   }
 
   /** Records the error that has ended an attempt. */
   onFailure(error: unknown): void {
+    this.#isLastExpired = error instanceof ExpiredRead;
+    if (this.#isLastExpired) this.#expiredReads++;
     if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
-    if (this.#protectsReads && !(error instanceof ExpiredRead)) this.#doublings++;
+    if (this.#protectsReads && !this.#isLastExpired) this.#doublings++;
     const key = this.#context.parts.mode.toWire(error.key);
     if (this.#conflictKeys.unshift(key) > 1) this.#context.retryConflictsMs.set(mapKey(key), this.#nowMs());
   }
@@ -170,8 +182,9 @@ export class Retries {
     try {
       const drainMs = this.#drainMs;
       const delayMs = DELAY_SHARE * Math.max(context.options.timeoutMs, options.timeoutMs ?? 0) - this.#delayedMs;
+      this.horizonMs = last.isSerializable ? this.#nextHorizonMs(op.leftMs()) : undefined;
       // An attempt that would outlast its protection would delay others in vain.
-      const mayProtect = last.isSerializable && drainMs + this.#workMs < delayMs;
+      const mayProtect = last.isSerializable && drainMs + (this.horizonMs ?? this.#workMs) < delayMs;
       const { exclusive, ranges, shared } = this.takesLocks
         ? await this.#choose(last, mayProtect, op)
         : new KeyChoice();
@@ -230,6 +243,13 @@ export class Retries {
       // A function that blocks the event loop can end before the timer fires.
       if (hasFired || this.#nowMs() - this.#attemptBeganMs >= leaseMs) this.#expiries++;
     };
+  }
+
+  #nextHorizonMs(timeoutMs: number): number | undefined {
+    const misses = this.#expiredReads - HORIZON.expiries;
+    if (!this.#isLastExpired || misses < 0) return undefined;
+    const ms = (this.#workMs + HORIZON.commitMs) * HORIZON.growth ** (misses + 1);
+    return Math.min(ms, this.#workMs + HORIZON.share * timeoutMs);
   }
 
   async #choose(last: OpenTransaction, protectsReads: boolean, op: Backoffer): Promise<KeyChoice> {

@@ -9,6 +9,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { latin1 } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
+import { scanWithExpiry } from "../../../../src/client/txn/expiry_scan.js";
 import { type Client, LockLostError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DIRECT, RANGE_HOLD_MS_MAX, rangeHoldOf } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
@@ -39,9 +40,11 @@ async function underTraffic<T>(callers: number, write: (n: number) => Promise<un
 const { each, name, options, target } = usePlace();
 /** For tests that wait for seconds, and whose subject is the client. */
 const onServer = name === "server" ? each : test.skip;
+let client: Client;
 let db: Db;
 test.before.each(async () => {
-  db = (await open(target(), options())).json;
+  client = await open(target(), options());
+  db = client.json;
 });
 test.after.each(async () => {
   mock.restoreAll();
@@ -172,6 +175,56 @@ each("a report on a table under traffic writes its total, and no writer fails", 
     (await db.scan({ prefix: "total/" }).toArray()).map(({ value }) => value),
     [0, 0],
   );
+});
+
+/** Writes "session/" keys of which one expires every 10 ms, and returns their expiries. */
+async function expiringSessions(): Promise<bigint[]> {
+  await db.transaction((txn) =>
+    Promise.all(times(3000, (i) => txn.put(named("session/", i), 0, { ttlSeconds: (i + 1) / 100 }))),
+  );
+  const snapshot = await client.snapshot();
+  const expiries: bigint[] = [];
+  const range = { start: Buffer.from("session/"), end: Buffer.from("session0") };
+  for await (const { expiresTs } of scanWithExpiry(snapshot, range, 1000)) expiries.push(expiresTs);
+  snapshot.close();
+  return expiries;
+}
+
+each("a report on keys that keep expiring commits the total that is true at its commit", async () => {
+  const expiries = await expiringSessions();
+  const reads = [
+    (txn: Txn) => txn.count({ prefix: "session/" }),
+    async (txn: Txn) => (await txn.reverseScan({ prefix: "session/" }).toArray()).length,
+    async (txn: Txn) => (await txn.batchGet(times(3000, (i) => named("session/", i)))).filter((it) => it === 0).length,
+  ];
+  for (const [i, read] of reads.entries()) {
+    const report = async (txn: Txn) => {
+      const total = await read(txn);
+      await sleep(120);
+      await (i === 0 ? txn.add(`online/${i}`, total) : txn.put(`online/${i}`, total, { ttlSeconds: 600 }));
+      return { total, commitTs: (await txn.commit()) as bigint };
+    };
+    const { commitTs, total } = await db.transaction(report, { pessimistic: i === 1 });
+    assert.ok(total > 0, `read ${i} has committed only after the last expiry`);
+    assert.is(total, expiries.filter((ts) => ts > commitTs).length);
+    assert.is(await db.get(`online/${i}`), total);
+  }
+});
+
+onServer("an attempt that has left out living keys counts only if it commits", async () => {
+  const expiries = await expiringSessions();
+  const endings = [(_: Txn) => {}, (txn: Txn) => txn.rollback(), () => Promise.reject(new Error("too few"))];
+  for (const end of endings) {
+    const wasExact: boolean[] = [];
+    const report = async (txn: Txn): Promise<void> => {
+      const total = await txn.count({ prefix: "session/" });
+      wasExact.push(total === expiries.filter((ts) => ts > txn.startTs).length);
+      await sleep(120);
+      await (wasExact.includes(false) ? end(txn) : txn.put("online", total));
+    };
+    await db.transaction(report).catch((error) => assert.is(error.message, "too few"));
+    assert.equal(wasExact, [true, true, false, true]);
+  }
 });
 
 /** Returns a function that lists the ranges of each request for a hold. */
