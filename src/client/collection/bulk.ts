@@ -192,7 +192,6 @@ export class BulkWrites {
     );
     const changes = (): RecordChange[] => [...pending.values()].map(({ change }) => change);
     await CollectionWriter.run(store, innerOf(txn), {}, async (writer) => {
-      await writer.loadFor(changes());
       // A record that waits keeps its old values, which may in turn block others.
       for (let found = await writer.tryWrite(changes()); found.length > 0; found = await writer.tryWrite(changes())) {
         for (const clash of found) {
@@ -223,10 +222,7 @@ export async function writeIfRecord(
   if (definition === undefined) return false;
   const store = new CollectionStore(host, place.name, definition);
   const changes = [recordChange(store, key, value, expiryAfter(ttlSeconds))];
-  await CollectionWriter.run(store, innerOf(txn), {}, async (writer) => {
-    await writer.loadFor(changes);
-    await writer.write(changes);
-  });
+  await CollectionWriter.run(store, innerOf(txn), {}, (writer) => writer.write(changes));
   return true;
 }
 

@@ -126,6 +126,10 @@ type Soon<T> = T | Promise<T>;
 
 const isPending = <T>(value: Soon<T>): value is Promise<T> => typeof Object(value).then === "function";
 
+/** A waiting call holds each record twice: encoded, and decoded. */
+const bytesOf = (changes: readonly RecordChange[]): number =>
+  changes.reduce((sum, { next }) => sum + 2 * (next?.bytes.length ?? 0), 0);
+
 export class OpenCollection extends OrderedRecords {
   readonly name: string;
   readonly #store: CollectionStore;
@@ -151,9 +155,8 @@ export class OpenCollection extends OrderedRecords {
 
   async get(key: unknown, options: RecordOptions = {}): Promise<unknown> {
     const { host, layout } = this.#store;
-    const limits = limitsOf("call", options);
-    if (isGiven(options.txn)) return (await this.#getAll([this.#place("the key", key).key], options))[0];
-    const wire = this.#place("the key", key).key;
+    const [limits, wire] = [limitsOf("call", options), this.#place("the key", key).key];
+    if (isGiven(options.txn)) return (await this.#getAll([wire], options))[0];
     const value = await ADMISSION.run("read", () => host.pairs.get(wire, limits));
     return value && layout.decode(wire, value);
   }
@@ -244,6 +247,7 @@ export class OpenCollection extends OrderedRecords {
   index(name: string): OpenIndex {
     const index = this.#indexes.get(name);
     if (index !== undefined) return index;
+    checkName("the name of the index", name);
     const declared = JSON.stringify([...this.#indexes.keys()]);
     throw invalidArgument(`${subjectOf(this.name)} declares no index ${JSON.stringify(name)}, only ${declared}`);
   }
@@ -336,7 +340,8 @@ export class OpenCollection extends OrderedRecords {
         const prepared = prepare();
         // The call may wait for its turn before it awaits the schema.
         if (isPending(prepared)) prepared.catch(reportedElsewhere);
-        return given.admission.run("step", () => runIn(given, prepared));
+        const known = isPending(prepared) ? [] : prepared;
+        return given.admission.run("step", () => runIn(given, prepared), known.length, bytesOf(known));
       });
     }
     const prepared = prepare();
@@ -344,10 +349,7 @@ export class OpenCollection extends OrderedRecords {
     const attempt = (open: OpenTransaction): Promise<T> => open.change(() => runIn(open, changes));
     const keys = changes.map(({ key }) => key);
     const wait = (ready: Promise<unknown>): Promise<unknown> => store.context.newOp(limits).join(ready);
-    return ADMISSION.run(
-      "transaction",
-      () => this.#latches.run(keys, () => store.run(limits, attempt), wait),
-      keys.length,
-    );
+    const run = (): Promise<T> => this.#latches.run(keys, () => store.run(limits, attempt), wait);
+    return ADMISSION.run("transaction", run, keys.length, bytesOf(changes));
   }
 }

@@ -96,22 +96,16 @@ async function missingEntries(
   return { writes: [...writes.values()], errors };
 }
 
-/** Deletes the next keys of an index that is being dropped, and returns the last one. Without keys, the index ends. */
-async function clearPage({ page, writer }: PassStep, definition: Definition, index: IndexShape): Promise<void> {
-  const found = await page(writer.layout.rangeOf([SECTION.index, index.name]), undefined, PAGE);
-  await (found.length === 0
-    ? setState(writer, definition, index)
-    : writer.writeKeys(found.map(({ key }) => ({ key }))));
-}
-
 /** Completes the drop of an index, if one has begun. */
 export async function finishDrop(store: CollectionStore, name: string, options: OperationOptions): Promise<void> {
-  const step = async (pass: PassStep): Promise<boolean> => {
-    const definition = await pass.writer.load([]);
+  const step = async ({ page, writer }: PassStep): Promise<boolean> => {
+    const definition = await writer.load([]);
     const index = indexIn(definition, name);
     if (index?.state !== "dropping") return false;
-    await clearPage(pass, definition, index);
-    return true;
+    const found = await page(writer.layout.rangeOf([SECTION.index, name]), undefined, PAGE);
+    if (found.length === 0) await setState(writer, definition, index);
+    else await writer.writeKeys(found.map(({ key }) => ({ key })));
+    return found.length > 0;
   };
   while (await runStep(store, options, step));
 }
@@ -130,26 +124,22 @@ export async function dropIndex(store: CollectionStore, name: string, options: O
 }
 
 /** What a step of a build has come to. A number counts the records that are done. */
-type BuildOutcome = "ready" | "changed" | number | ClientError;
+type BuildOutcome = StoredIndex["state"] | number | ClientError;
 
-async function buildStep(pass: PassStep, wanted: IndexShape): Promise<BuildOutcome> {
-  const { page, writer } = pass;
+async function buildStep({ page, writer }: PassStep, wanted: IndexShape): Promise<BuildOutcome> {
   const { layout } = writer;
   const key = layout.buildKey(wanted.name);
   const definition = await writer.load([key]);
   checkUnchanged(layout.name, definition, wanted);
   const index = indexIn(definition, wanted.name);
-  if (index?.state === "ready") return "ready";
   if (index === undefined) {
     // Keys that were copied here without a definition would pass for entries.
     const leftovers = await page(layout.rangeOf([SECTION.index, wanted.name]), undefined, 1);
-    await setState(writer, definition, wanted, leftovers.length === 0 ? "building" : "dropping");
-    return "changed";
+    const state = leftovers.length === 0 ? "building" : "dropping";
+    await setState(writer, definition, wanted, state);
+    return state;
   }
-  if (index.state === "dropping") {
-    await clearPage(pass, definition, index);
-    return "changed";
-  }
+  if (index.state !== "building") return index.state;
   const position = positionIn(layout, key, writer.get(key)?.value);
   const records = await page(layout.records, position.after, PAGE);
   const { errors, writes } = await missingEntries(writer, index, records);
@@ -172,7 +162,8 @@ export async function buildIndex(store: CollectionStore, wanted: IndexShape, opt
     const outcome = await runStep(store, options, (pass) => buildStep(pass, wanted));
     if (outcome === "ready") return;
     if (typeof outcome === "number") await report(outcome);
-    else if (outcome !== "changed") {
+    else if (outcome === "dropping") await finishDrop(store, wanted.name, options);
+    else if (outcome !== "building") {
       await finishDrop(store, wanted.name, options);
       const failure = `The index ${JSON.stringify(wanted.name)} was not created.`;
       replaceRemedy(outcome, `${failure} Open the collection without it, correct the records, and try again.`);
@@ -229,7 +220,8 @@ export async function checkIndex(store: CollectionStore, index: StoredIndex, rep
           kind === "stale"
             ? { writes: await staleEntries(writer, index, found), errors: [] }
             : await missingEntries(writer, index, found);
-        await store.definitionIn(writer.get(layout.definitionKey)?.value, {}, index);
+        const problem = store.unready(await writer.load([]), index);
+        if (problem !== undefined) throw problem;
         if (repairs) await writer.writeKeys(writes);
         return { errors, found, writes };
       });

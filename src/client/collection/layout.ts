@@ -89,6 +89,13 @@ export function rangeOf(mode: KeyMode, parts: readonly KeyPart[]): WireRange {
   return mode.range(start, end);
 }
 
+/** Names a record, and the key or index that needs its fields. Only an error calls it. */
+type Place = () => readonly [what: string, user: string];
+
+function placeIn({ name }: IndexShape, { parts }: RecordVersion): Place {
+  return () => [`the record ${partsText(parts)}`, `the index ${JSON.stringify(name)}`];
+}
+
 export class CollectionLayout {
   readonly coding: Coding<JsonForm> | Coding<ValuesForm>;
   readonly definitionKey: Uint8Array;
@@ -148,8 +155,9 @@ export class CollectionLayout {
   versionOf(what: string, { expiry, value: bytes }: Entry, foundAt = this.records.start): RecordVersion {
     const record = this.decode(foundAt, bytes);
     this.#checkObject(what, record);
-    const parts = this.shape.key.map((field) => this.#partAt(what, field, fieldOf(record, field), "the key"));
-    return { key: this.#bounded(what, this.recordKey(parts), this.shape.key, "the key"), parts, bytes, record, expiry };
+    const place: Place = () => [what, "the key"];
+    const parts = this.shape.key.map((field) => this.#partAt(field, fieldOf(record, field), place));
+    return { key: this.#bounded(this.recordKey(parts), this.shape.key, place), parts, bytes, record, expiry };
   }
 
   /** Returns the version that was read under a key. Throws Undecodable, InvalidRecord. */
@@ -164,28 +172,17 @@ export class CollectionLayout {
   }
 
   /** Returns the values that a record has in an index; undefined if it has no entry. Throws InvalidRecord. */
-  valuesIn({ name, on }: IndexShape, { parts, record }: RecordVersion): KeyPart[] | undefined {
-    const values = on.map((field) => fieldOf(record, field));
+  valuesIn(index: IndexShape, version: RecordVersion): KeyPart[] | undefined {
+    const values = index.on.map((field) => fieldOf(version.record, field));
     if (values.some((value) => value === undefined || value === null)) return undefined;
-    return values.map(
-      (value, i) =>
-        partOf(value) ??
-        this.#partAt(`the record ${partsText(parts)}`, on[i] as string, value, `the index ${JSON.stringify(name)}`),
-    );
+    return index.on.map((field, i) => this.#partAt(field, values[i], placeIn(index, version)));
   }
 
   /** Returns the key of a record's entry in an index; undefined if it has none. Throws InvalidRecord. */
   entryKey(index: IndexShape, version: RecordVersion): Uint8Array | undefined {
     const values = this.valuesIn(index, version);
-    if (values === undefined) return undefined;
-    const key = this.keyOf([SECTION.index, index.name, ...values, ...(index.unique ? [] : version.parts)]);
-    if (key.length <= KEY_BYTES_MAX) return key;
-    return this.#bounded(
-      `the record ${partsText(version.parts)}`,
-      key,
-      index.on,
-      `the index ${JSON.stringify(index.name)}`,
-    );
+    const key = values && this.keyOf([SECTION.index, index.name, ...values, ...(index.unique ? [] : version.parts)]);
+    return key && this.#bounded(key, index.on, placeIn(index, version));
   }
 
   entryValue({ parts }: RecordVersion): Uint8Array {
@@ -200,28 +197,25 @@ export class CollectionLayout {
 
   #checkObject(what: string, given: unknown): asserts given is object {
     if (isJsonObject(given) && !(Symbol.iterator in given) && !isDate(given)) return;
-    throw this.#invalid(what, undefined, `it is ${describeGiven(given)}, expected an object`);
+    const message = `it is ${describeGiven(given)}, expected an object`;
+    throw new InvalidRecordError(this.name, what, [{ field: undefined, message }]);
   }
 
-  #partAt(what: string, field: string, value: unknown, user: string): KeyPart {
+  #partAt(field: string, value: unknown, place: Place): KeyPart {
     const part = partOf(value);
     if (part !== undefined) return part;
+    const [what, user] = place();
     const expected = typeof value === "string" ? "a string without a lone surrogate" : FIELD_EXPECTED;
-    throw this.#invalid(what, field, `it is ${describeGiven(value)}, but ${user} needs ${expected}`);
+    const message = `it is ${describeGiven(value)}, but ${user} needs ${expected}`;
+    throw new InvalidRecordError(this.name, what, [{ field, message }]);
   }
 
-  #bounded(what: string, key: Uint8Array, fields: readonly string[], user: string): Uint8Array {
+  #bounded(key: Uint8Array, fields: readonly string[], place: Place): Uint8Array {
     if (key.length <= KEY_BYTES_MAX) return key;
-    const problem = `${user} would take ${key.length} bytes, but the limit is ${KEY_BYTES_MAX}`;
-    throw new InvalidRecordError(
-      this.name,
-      what,
-      fields.map((field) => ({ field, message: problem })),
-    );
-  }
-
-  #invalid(what: string, field: string | undefined, message: string): InvalidRecordError {
-    return new InvalidRecordError(this.name, what, [{ field, message }]);
+    const [what, user] = place();
+    const message = `${user} would take ${key.length} bytes, but the limit is ${KEY_BYTES_MAX}`;
+    const issues = fields.map((field) => ({ field, message }));
+    throw new InvalidRecordError(this.name, what, issues);
   }
 }
 

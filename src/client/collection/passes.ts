@@ -14,10 +14,12 @@ import type { OperationOptions } from "../types.js";
 import { type CollectionLayout, type RecordVersion, SECTION } from "./layout.js";
 import type { CollectionStore } from "./store.js";
 import type { PassOptions } from "./types.js";
-import { CollectionWriter, changeTo } from "./writer.js";
+import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 /** Each conflict with the application repeats a page, and the retry keeps writers of these records waiting. */
 const MIGRATION_PAGE = 128;
+/** For the same reason, a page ends early if the function is slow. */
+const MIGRATION_PAGE_MS = 250;
 
 /**
  * A process can lose many pages in a row to others that run the same pass. But a migration whose function writes its
@@ -103,7 +105,7 @@ export async function migrate(
   change: (old: RecordVersion) => Promise<RecordVersion>,
   options: PassOptions,
 ): Promise<void> {
-  const { layout } = store;
+  const [{ layout }, { time }] = [store, store.context.parts];
   const key = layout.keyOf([SECTION.migration, name]);
   const report = reporter(store, name, options);
   const step = async ({ page, writer }: PassStep): Promise<PassPosition> => {
@@ -112,14 +114,16 @@ export async function migrate(
     if (position.isDone) return position;
     store.host.transactions.checkWritable();
     const olds = await page(layout.records, position.after, MIGRATION_PAGE);
-    const changes = [];
+    const [changes, passed]: [RecordChange[], PageEntry[]] = [[], []];
+    const untilMs = time.nowMs() + MIGRATION_PAGE_MS;
     for (const old of olds) {
       const next = await change(layout.stored(old.key, old));
       if (!equalBytes(next.bytes, old.value)) changes.push(changeTo(next));
+      passed.push(old);
+      if (time.nowMs() >= untilMs) break;
     }
-    await writer.loadFor(changes);
     await writer.write(changes);
-    const next = positionAfter(position, olds);
+    const next = positionAfter(position, passed);
     await writer.writeKeys([positionWrite(layout, key, next)]);
     return next;
   };

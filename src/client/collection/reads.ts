@@ -1,6 +1,6 @@
 /** Reads the records of a range. A read of an index takes two round trips: one for entries, and one for records. */
-import { compareBytes, equalBytes, lowerBound } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
+import { mapKey } from "../arguments.js";
 import { BYTES, type BytesForm, type Coding } from "../coding.js";
 import type { WireRange } from "../key_mode.js";
 import { RESPONSE_BYTES, SCAN_PAGE_DEFAULT } from "../options/client.js";
@@ -12,10 +12,10 @@ import { NOTHING_WRITTEN, type ReadView, readMany, readRange } from "../txn/own_
 import { countKeys } from "../txn/range_keys.js";
 import type { SnapshotReader } from "../txn/snapshot_reader.js";
 import { sumRange } from "../txn/sums/range_sum.js";
-import type { OwnPair } from "../txn/union_store.js";
 import type { OperationOptions } from "../types.js";
 import type { RecordOrder } from "./arguments.js";
 import type { CollectionStore } from "./store.js";
+import { PAST_WRITES, type PastWrites } from "./writer.js";
 
 /** One state of a collection. A call reads one range of it, and then any records. */
 interface Source {
@@ -77,13 +77,15 @@ const AS_STORED: Coding<BytesForm> = {
 function transactionState({ layout }: CollectionStore, open: OpenTransaction, { order, options }: RangeRead): Source {
   const outer = open.readView(options);
   let reader: Promise<SnapshotReader> | undefined;
-  let written: readonly OwnPair[] = [];
+  // The definition is always that of the snapshot.
+  const past: PastWrites = new Map([[mapKey(layout.definitionKey), undefined]]);
   const view: ReadView = {
     ...outer,
     reader: (op) => (reader ??= outer.reader(op)),
     own: (_span, op, look) =>
       outer.own(layout.all, op, (own) => {
-        if (order.index !== undefined) written = own.range(layout.records, false);
+        if (order.index !== undefined)
+          PAST_WRITES.set(open, (PAST_WRITES.get(open) ?? new Set<PastWrites>()).add(past));
         return look(own);
       }),
   };
@@ -105,16 +107,13 @@ function transactionState({ layout }: CollectionStore, open: OpenTransaction, { 
     },
     count: (range, limit) => countKeys(view, range, limit, withJobs({})),
     async values(keys) {
-      const own = keys.map((key) => {
-        const next = written[lowerBound(written, (pair) => compareBytes(pair.key, key) < 0)];
-        return next && equalBytes(next.key, key) ? next : undefined;
-      });
+      const own = keys.map((key) => (past.has(mapKey(key)) ? past.get(mapKey(key)) : open.own.get(key)));
       const unwritten = keys.filter((_, i) => own[i] === undefined);
       const stored = await readMany({ ...view, own: (_span, _op, look) => look(NOTHING_WRITTEN) }, unwritten);
       let at = 0;
       return own.map((pair) => (pair ? pair.value : stored[at++]));
     },
-    close() {},
+    close: () => PAST_WRITES.get(open)?.delete(past),
   };
 }
 

@@ -65,14 +65,17 @@ export class CollectionStore {
       this.#last = { bytes: new Uint8Array(bytes), definition };
     }
     const { definition } = this.#last;
-    if (needed === undefined) return definition;
+    return (needed && this.unready(definition, needed)) ?? definition;
+  }
+
+  /** Returns an error unless an index is ready, and has these fields. */
+  unready(definition: Definition, needed: IndexShape): ClientError | undefined {
     const index = indexIn(definition, needed.name);
-    const unready = index?.state === "building" ? "is still being built" : "has been dropped";
+    const state = index?.state === "building" ? "is still being built" : "has been dropped";
     const problem =
-      index?.state === "ready" ? indexProblem(index, needed) : `its index ${JSON.stringify(needed.name)} ${unready}`;
-    return problem === undefined
-      ? definition
-      : mismatch(name, problem, "Call collection() with the index to build it.");
+      index?.state === "ready" ? indexProblem(index, needed) : `its index ${JSON.stringify(needed.name)} ${state}`;
+    if (problem === undefined) return undefined;
+    return mismatch(this.layout.name, problem, "Call collection() with the index to build it.");
   }
 
   /**

@@ -19,6 +19,7 @@ import { type KeyWrite, type LatchedCall, writeAll } from "../txn/compound_write
 import { type Entry, isSameExpiry } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { readEntries } from "../txn/own_reads.js";
+import type { OwnPair } from "../txn/union_store.js";
 import type { OperationOptions } from "../types.js";
 import type { Definition, StoredIndex } from "./definition.js";
 import { UniqueIndexError } from "./errors.js";
@@ -64,6 +65,12 @@ function isDoubtful({ index, version }: EntryUse): boolean {
   return index.unique && (index.state !== "ready" || version.expiry !== undefined);
 }
 
+/** By map key: what a transaction had written to a record when a read began, if it has changed the record since. */
+export type PastWrites = Map<string, OwnPair | undefined>;
+
+/** For the index reads in progress. A copy of all writes for each read would take quadratic time in a long loop. */
+export const PAST_WRITES = new WeakMap<OpenTransaction, Set<PastWrites>>();
+
 /** One call on a collection within a transaction. It holds the latches of the whole collection. */
 export class CollectionWriter {
   readonly layout: CollectionLayout;
@@ -72,6 +79,7 @@ export class CollectionWriter {
   readonly #call: LatchedCall;
   /** What the call has read, by map key. */
   readonly #known = new Map<string, Entry | undefined>();
+  #definition: Definition | undefined;
 
   private constructor(store: CollectionStore, open: OpenTransaction, call: LatchedCall) {
     this.layout = store.layout;
@@ -93,15 +101,15 @@ export class CollectionWriter {
   /** Reads some keys and the definition in one request, unless the call has read them before. */
   async load(keys: readonly Uint8Array[]): Promise<Definition> {
     const { locked, options, view } = this.#call;
-    const { definitionKey } = this.layout;
-    const isNew = (key: Uint8Array): boolean => !this.#known.has(mapKey(key));
-    const wanted = keys.filter(isNew);
-    // With readCommitted, only a lock keeps a value from changing between its read and its write.
+    const wanted = keys.filter((key) => !this.#known.has(mapKey(key)));
+    if (wanted.length === 0 && this.#definition !== undefined) return this.#definition;
+    // With readCommitted, only a lock keeps a value from changing between its read and its write. The other levels read
+    // from the snapshot even so, because their scans would still find the entries of that version.
     if (locked !== undefined) await locked.lock(wanted.toSorted(compareBytes), options, view.newOp());
-    if (isNew(definitionKey)) wanted.push(definitionKey);
-    const entries = wanted.length === 0 ? [] : await readEntries(view, wanted);
+    const entries = await readEntries(view, this.#definition ? wanted : [...wanted, this.layout.definitionKey]);
     for (const [i, key] of wanted.entries()) this.#known.set(mapKey(key), entries[i]);
-    return this.#store.definitionIn(this.get(definitionKey)?.value, options);
+    this.#definition ??= await this.#store.definitionIn(entries.at(-1)?.value, options);
+    return this.#definition;
   }
 
   /** Loads all that these changes are likely to need. */
@@ -130,13 +138,15 @@ export class CollectionWriter {
 
   /**
    * Like write(), but returns the clashes if there are any. Values must be unique only after all changes, so records
-   * can swap them. The records must be loaded.
+   * can swap them.
    */
   async tryWrite(changes: readonly RecordChange[]): Promise<Clash[]> {
     const { layout } = this;
-    const { released, taken } = this.#entriesOf(changes, await this.load([]));
+    const isLoaded = ({ key }: { readonly key: Uint8Array }): boolean => this.#known.has(mapKey(key));
+    const definition = (changes.every(isLoaded) && this.#definition) || (await this.loadFor(changes));
+    const { released, taken } = this.#entriesOf(changes, definition);
     const unsure = [...released.filter(isDoubtful), ...taken.filter(({ index }) => index.unique)];
-    if (unsure.length > 0) await this.load(unsure.map(({ key }) => key));
+    if (!unsure.every(isLoaded)) await this.load(unsure.map(({ key }) => key));
     const writes = new Map<string, KeyWrite>();
     const rivalOf = ({ key, version }: EntryUse): KeyPart[] | undefined => {
       const { value } = writes.get(mapKey(key)) ?? this.get(key) ?? {};
@@ -153,6 +163,9 @@ export class CollectionWriter {
     }
     if (clashes.length > 0) return clashes;
     const records = changes.map(({ key, next }) => (next ? { key, value: next.bytes, expiry: next.expiry } : { key }));
+    for (const past of PAST_WRITES.get(this.#open) ?? []) {
+      for (const { key } of changes) if (!past.has(mapKey(key))) past.set(mapKey(key), this.#call.own.get(key));
+    }
     await this.writeKeys([...records, ...writes.values()]);
     return [];
   }

@@ -2,6 +2,7 @@
  * Builds and drops of indexes, and migrations: beside the previous deploy, in forced interleavings, and after kills.
  * @full
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, connect, open, type PassProgress, type UniqueIndexError } from "../../../src/open/index.js";
@@ -190,14 +191,26 @@ test("a migration stops at a bad result, and continues when it is corrected", ()
   inMemory(async (db) => {
     const all = await customersOf(db);
     await all.batchPut(customers(300));
+    let passed = 0;
+    const onProgress = ({ done }: PassProgress) => (passed = done);
     await failure(
-      all.migrate("m", (old) => ({ ...old, email: old.id === 200 ? "no" : `m${old.email}` })),
+      all.migrate("m", (old) => ({ ...old, email: old.id === 200 ? "no" : `m${old.email}` }), { onProgress }),
       "InvalidRecord",
       "record 200",
     );
     let calls = 0;
     await all.migrate("m", (old) => ({ ...old, email: `m${old.email}`, unit: `${calls++}` }));
-    assert.equal([calls, await all.index("email").count({ start: "m0", end: "m:" })], [300 - 128, 300]);
+    assert.equal([calls, await all.index("email").count({ start: "m0", end: "m:" })], [300 - passed, 300]);
+    assert.ok(passed > 0);
+  }));
+
+test("a slow migration commits short pages, so that it does not keep writers waiting", () =>
+  inMemory(async (db) => {
+    const all = await customersOf(db);
+    await all.batchPut(customers(3));
+    const seen: number[] = [];
+    await all.migrate("m", (old) => sleep(old.id === 0 ? 300 : 0, old), { onProgress: ({ done }) => seen.push(done) });
+    assert.equal([seen[0], seen.at(-1)], [1, 3]);
   }));
 
 test("a build and a migration resume after kill -9, and a read-only client opens the result", async () => {
@@ -223,10 +236,11 @@ test("a build and a migration resume after kill -9, and a read-only client opens
     { key: "id", indexes: { email: { on: "email", unique: true } }, onProgress });`;
   const migration = `await (await db.collection("customer", { key: "id" }))
     .migrate("m", (old) => ({ ...old, email: "m" + old.email }), { onProgress });`;
-  assert.equal(
-    [await run(build), await run(migration), await run(build), await run(migration)],
-    ["1024", "128", "2048", "256"],
-  );
+  assert.is(await run(build), "1024");
+  const first = Number(await run(migration));
+  assert.is(await run(build), "2048");
+  const second = Number(await run(migration));
+  assert.ok(0 < first && first < second && second <= 256, `${first}, ${second}`);
   {
     await using reader = await openDir({ readOnly: true });
     await failure(customersOf(reader), "ReadOnly");

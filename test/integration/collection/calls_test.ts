@@ -1,9 +1,12 @@
 /** The calls of a collection and of its indexes, their types, and their stored format. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, toHex } from "../../../src/base/index.js";
+import { ADMISSION } from "../../../src/client/admission.js";
+import { UnionStore } from "../../../src/client/txn/union_store.js";
 import {
   type Client,
   type Collection,
@@ -216,6 +219,7 @@ withCustomers("a transaction sees its own writes, and a scan the state at its be
     const status = all.index("status");
     void all.update(0, (old) => ({ ...old, status: "active" }), { txn });
     void all.update(1, (old) => ({ ...old, unit: "own" }), { txn });
+    void all.update(297, (old) => ({ ...old, unit: "own" }), { txn });
     void all.delete(2, { txn });
     assert.equal(
       [await status.count({ equal: ["trial"], txn }), await all.count({ txn }), await all.count()],
@@ -229,14 +233,39 @@ withCustomers("a transaction sees its own writes, and a scan the state at its be
     const seen: Customer[] = [];
     for await (const record of status.scan({ equal: ["trial"], txn })) {
       if (seen.push(record) > 1) continue;
-      await all.put(customer(299, { status: "gone" }), { txn });
+      for (const id of [297, 299, 297]) await all.put(customer(id, { status: "gone" }), { txn });
       await all.put(customer(298, { unit: "later" }));
     }
     assert.equal([seen.length, seen[0]?.unit, ...seen.slice(-2)], [298, "own", customer(298), customer(299)]);
+    assert.equal(seen.at(-3), customer(297, { unit: "own" }));
     await txn.rollback();
     await all.put(customer(298));
   }
   assert.equal(await all.scan().toArray(), customers(300));
+});
+
+withCustomers("a read of an index does not pass over all writes of its transaction", (all, db) =>
+  db.transaction(async (txn) => {
+    await all.batchPut(customers(50), { txn });
+    const spy = mock.method(UnionStore.prototype, "range");
+    const found = await all
+      .index("email")
+      .get("7@x", { txn })
+      .finally(() => spy.mock.restore());
+    assert.equal([found, spy.mock.calls.flatMap(({ result }) => result).length], [customer(7), 1]);
+  }),
+);
+
+withCustomers("the records of a waiting write count against the bound on memory", async (all, db) => {
+  const large = customer(1, { unit: "x".repeat(10_000) });
+  const spy = mock.method(ADMISSION, "enter");
+  await all.put(large);
+  await db.transaction((txn) => all.put(large, { txn })).finally(() => spy.mock.restore());
+  const counted = spy.mock.calls.flatMap(({ arguments: [kind, , bytes = 0] }) => (bytes > 10_000 ? kind : []));
+  assert.equal(
+    counted.filter((kind) => kind !== "commit"),
+    ["transaction", "step"],
+  );
 });
 
 withCustomers("a TTL covers the entries, and an update keeps it", async (all, db) => {
