@@ -90,7 +90,7 @@ async function heat({ http, keys, view }: ApiDeps, query: URLSearchParams): Prom
   // Many Regions mean many stores, and an hour of their samples would hold up PD's event loop.
   const path = `/key-load?of=${kind.startsWith("read") ? "read" : "written"}${isDivided ? "" : `&last_ms=${HOT_MS}`}`;
   const loads = (await http.all<KeyLoadJson>(view.stores(), path)).stores.map(({ value }) => value);
-  return { ...(isDivided ? dividedHeat(whole, kind, loads) : whole), hottest: hottestOf(kind, loads) };
+  return { ...(isDivided ? dividedHeat(whole, kind, loads) : whole), ...hottestOf(kind, loads) };
 }
 
 async function regions({ view }: ApiDeps, query: URLSearchParams): Promise<RegionsJson> {

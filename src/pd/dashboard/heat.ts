@@ -37,11 +37,11 @@ function amountOf([, , keys, bytes]: Sample, kind: FlowKind): number {
   return kind.endsWith("Bytes") ? bytes : keys;
 }
 
-/** Returns the hot keys, the hottest first. */
+/** Returns the hot keys, the hottest first. A scan says nothing about the key at which it begins. */
 function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amount: number; share: number }[] {
   const sums = new Map<string, { amount: number; drawn: number }>();
   let total = 0;
-  for (const sample of samples) {
+  for (const sample of samples.filter(([, , , , isScan]) => !isScan)) {
     const { amount = 0, drawn = 0 } = sums.get(sample[1]) ?? {};
     sums.set(sample[1], { amount: amount + amountOf(sample, kind), drawn: drawn + 1 });
     total += amountOf(sample, kind);
@@ -49,21 +49,23 @@ function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amo
   return (
     [...sums]
       .filter(([, { amount, drawn }]) => drawn >= HOT_SAMPLES_MIN && amount / total >= HOT_SHARE)
-      // Scans from the beginning, such as the dashboard's own, name the empty key.
+      // Stores of 0.7.0 do not mark scans. Those from the beginning, such as the dashboard's own, name the empty key.
       .filter(([key]) => userKeyOf(key).length > 0)
       .map(([key, { amount }]) => ({ key, amount, share: amount / total }))
       .sort((a, b) => b.amount - a.amount)
   );
 }
 
-/** Returns the hottest keys of the last minutes. `loads` is as in `dividedHeat`. */
-export function hottestOf(kind: FlowKind, loads: Loads): NonNullable<HeatJson["hottest"]> {
+/** Returns the hottest keys of the last minutes. `loads` is as in `dividedHeat`; without an answer, nothing is known. */
+export function hottestOf(kind: FlowKind, loads: Loads): Pick<HeatJson, "hottest"> {
+  if (loads.every((load) => load === undefined)) return {};
   const hot = hotKeys(samplesOf(loads, HOT_MS), kind).slice(0, HOT_KEYS_MAX);
   const print = rowPrinter(hot.map(({ key }) => key));
-  return hot.map(({ key, ...load }) => {
+  const hottest = hot.map(({ key, ...load }) => {
     const more = key.length < 2 * SAMPLED_BYTES_MAX ? "" : " …";
     return { name: printWireKey(fromHex(key), print) + more, ...load };
   });
+  return { hottest };
 }
 
 const rounded = (value: number): number => Number(value.toPrecision(4));

@@ -479,7 +479,7 @@ export class RaftStorage implements Storage, BatchPath {
     // TiKV's name for gets that were batched across requests.
     this.onCommand("raw_batch_get_command", result.done);
     this.metrics.onBatch("raw_batch_get_command", result.done, clock.monotonicMs() - started);
-    this.deps.keyLoad?.onRead(result.done, result.outUsedEnd - request.out, (index) =>
+    this.deps.keyLoad?.onRead("raw_get", result.done, result.outUsedEnd - request.out, (index) =>
       isVersioned ? keyToRawVersioned(arenaKey(request, index)) : arenaKey(request, index),
     );
     return result;

@@ -118,7 +118,7 @@ export interface HeatJson extends KeyNames {
 /** GET /key-load of a store. */
 export interface KeyLoadJson {
   readonly uptime_ms: number;
-  readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number])[];
+  readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isScan?: true])[];
 }
 
 export interface CommandLoad {

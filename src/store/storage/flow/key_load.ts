@@ -27,6 +27,8 @@ interface Sample {
   /** Hex. */
   readonly key: string;
   readonly bytes: number;
+  /** The key is where a scan began. It may have been read once, or not exist. */
+  readonly isScan: boolean;
 }
 
 /** The samples of one minute. */
@@ -43,7 +45,7 @@ export interface KeyLoadReport {
   /** For how long the store has been drawing samples. */
   readonly uptime_ms: number;
   /** Each stands for so many keys and bytes. Ages need no agreement between clocks. */
-  readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number])[];
+  readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isScan?: true])[];
 }
 
 export interface KeyLoadDeps {
@@ -93,12 +95,15 @@ export class KeyLoad {
     this.cancel();
   }
 
-  /** Notes a read of `count` keys with `bytes` in all. A scan names its start for each of its keys. */
-  onRead(count: number, bytes: number, keyAt: (index: number) => Uint8Array | undefined): void {
+  /**
+   * Notes a read of `count` keys with `bytes` in all. `command` is TiKV's name of it. Any command but a get is a scan,
+   * and names its start for each of its keys.
+   */
+  onRead(command: string, count: number, bytes: number, keyAt: (index: number) => Uint8Array | undefined): void {
     const window = this.windows.read.at(-1) as Window;
     if (window.skip >= count) window.skip -= count;
     else {
-      this.draw(window, count, (index) => {
+      this.draw(window, count, !command.includes("get"), (index) => {
         const key = keyAt(index);
         return key && [key, bytes / count];
       });
@@ -112,7 +117,7 @@ export class KeyLoad {
     if (window.skip >= count) window.skip -= count;
     else {
       const places = placesOf(representation, batchIndex);
-      this.draw(window, places.length / 3, (index) => {
+      this.draw(window, places.length / 3, false, (index) => {
         const [at, end, valueBytes] = places.slice(3 * index, 3 * index + 3);
         return accessOf(representation.subarray(at, end), valueBytes);
       });
@@ -123,12 +128,15 @@ export class KeyLoad {
   report(direction: LoadDirection, lastMs = Number.POSITIVE_INFINITY): KeyLoadReport {
     const nowMs = this.deps.clock.monotonicMs();
     const samples = this.windows[direction].flatMap(({ samples: drawn, weight }) =>
-      drawn.map(({ atMs, bytes, key }) => [Math.round(nowMs - atMs), key, weight, Math.round(bytes * weight)] as const),
+      drawn.map(({ atMs, bytes, isScan, key }) => {
+        const sample = [Math.round(nowMs - atMs), key, weight, Math.round(bytes * weight)] as const;
+        return isScan ? ([...sample, true] as const) : sample;
+      }),
     );
     return { uptime_ms: Math.round(nowMs - this.startedMs), samples: samples.filter(([ageMs]) => ageMs < lastMs) };
   }
 
-  private draw(window: Window, count: number, at: (index: number) => Access | undefined): void {
+  private draw(window: Window, count: number, isScan: boolean, at: (index: number) => Access | undefined): void {
     const { clock, prng } = this.deps;
     const atMs = clock.monotonicMs();
     let index = window.skip;
@@ -136,7 +144,7 @@ export class KeyLoad {
     for (; index < count; index += 1 + prng.below(2 * window.weight - 1)) {
       const [key, bytes = 0] = at(index) ?? [];
       if (key === undefined) break;
-      window.samples.push({ atMs, key: toHex(key.subarray(0, KEY_BYTES_MAX)), bytes });
+      window.samples.push({ atMs, key: toHex(key.subarray(0, KEY_BYTES_MAX)), bytes, isScan });
       if (window.samples.length === SAMPLES_MAX) this.thin(window);
     }
     window.skip = Math.max(0, index - count);

@@ -349,7 +349,7 @@ export class RawReads {
     named: readonly Uint8Array[],
   ): void {
     peer.onRead(keys, bytes);
-    this.deps.metrics.keyLoad?.onRead(keys, bytes, (index) => named[index % named.length]);
+    this.deps.metrics.keyLoad?.onRead(command, keys, bytes, (index) => named[index % named.length]);
     this.deps.metrics.onKeysRead(command, keys);
   }
 

@@ -101,7 +101,7 @@ export class ReadRun {
 
   /** Tells the heat map where `count` keys were read. */
   sample(count: number, bytes: number, keyAt?: (index: number) => Uint8Array): void {
-    this.deps.metrics.keyLoad?.onRead(count, bytes, keyAt ?? ((index) => this.userKeyAt(index)));
+    this.deps.metrics.keyLoad?.onRead(this.tag, count, bytes, keyAt ?? ((index) => this.userKeyAt(index)));
   }
 
   /** Only the coprocessor names its keys without their encoding. */

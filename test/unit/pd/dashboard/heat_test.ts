@@ -36,7 +36,7 @@ function loadBelow({ columns, keys }: HeatJson, column: number, prefix: string):
 test("a million reads leave a bounded sample with the right shares, also of a periodic load", () => {
   const { load } = sampler();
   const [hot, cold] = [utf8("hot"), utf8("cold")];
-  for (let i = 0; i < 62_500; i++) load.onRead(16, 1600, (at) => (at % 4 === 0 ? cold : hot));
+  for (let i = 0; i < 62_500; i++) load.onRead("get", 16, 1600, (at) => (at % 4 === 0 ? cold : hot));
   const { samples } = load.report("read");
   assert.ok(samples.length < SAMPLES_MAX && samples.length >= SAMPLES_MAX / 2);
   const keysOf = (key: string) => sum(samples.map((each) => (each[1] === hex(key) ? each[2] : 0)));
@@ -47,9 +47,9 @@ test("a million reads leave a bounded sample with the right shares, also of a pe
 
 test("a quiet minute after a busy one is sampled in full, and an hour later both are gone", () => {
   const { load, timers } = sampler();
-  load.onRead(1_000_000, 0, () => utf8("busy"));
+  load.onRead("get", 1_000_000, 0, () => utf8("busy"));
   timers.advance(MINUTE_MS);
-  load.onRead(1, 7, () => utf8("quiet"));
+  load.onRead("get", 1, 7, () => utf8("quiet"));
   assert.equal(load.report("read").samples.at(-1), [0, hex("quiet"), 1, 7]);
   for (let i = 0; i < 62; i++) timers.advance(MINUTE_MS);
   assert.equal(load.report("read").samples, []);
@@ -68,7 +68,7 @@ test("written keys are named as clients know them, raw or encoded", () => {
 test("one Region shows where its load is, and how that moves", () => {
   const { load, timers } = sampler();
   const read = (count: number, prefix: string): void =>
-    load.onRead(count, count, (at) => utf8(`${prefix}${(at * 7919) % 1000}`));
+    load.onRead("get", count, count, (at) => utf8(`${prefix}${(at * 7919) % 1000}`));
   timers.advance(1000);
   read(54_000, "user/");
   read(6000, "order/");
@@ -97,15 +97,18 @@ test("where the samples went with a store, the load of the Region is spread over
 test("a hot key has a row and a name, for five minutes in the list, and no label is a number cut short", () => {
   const { load, timers } = sampler();
   const ids = Array.from({ length: 2000 }, (_, at) => 1_700_000_000_001 + at * 0.5 - (at % 2) * 2e12);
-  load.onRead(2000, 0, (at) => encodeArrayKey(["user", ids[at] as number]));
-  load.onRead(500, 0, () => encodeArrayKey(["user", ids[777] as number, "visits"]));
+  load.onRead("get", 2000, 0, (at) => encodeArrayKey(["user", ids[at] as number]));
+  load.onRead("get", 500, 0, () => encodeArrayKey(["user", ids[777] as number, "visits"]));
   const hot = `["user",${ids[777]},"visits"]`;
   const { columns, keyNames = {}, keys } = dividedHeat(oneRegion(0), "readKeys", [load.report("read")]);
   const values = columns[0]?.values ?? [];
   assert.is(keyNames[keys[values.indexOf(Math.max(...values))] as string], hot);
   for (const name of Object.values(keyNames)) assert.ok(ids.includes(JSON.parse(name)[1]), name);
-  const listed = () => hottestOf("readKeys", [load.report("read")]).map(({ name }) => name);
+  const listed = () => hottestOf("readKeys", [load.report("read")]).hottest?.map(({ name }) => name);
   assert.equal(listed(), [hot]);
+  for (const command of ["scan", "raw_scan"]) load.onRead(command, 1000, 0, () => utf8("idle"));
+  assert.equal(listed(), [hot]);
+  assert.equal(hottestOf("readKeys", [undefined]), {}, "without an answer, it does not say that no key is hot");
   timers.advance(5 * MINUTE_MS);
   assert.equal([listed(), load.report("read", MINUTE_MS).samples], [[], []]);
 });

@@ -226,6 +226,7 @@ function hottestKeys({ hottest }: HeatJson, { of, text }: (typeof KINDS)[number]
   return [
     h("h2", {}, "The hottest keys of the last five minutes"),
     table("The hottest keys", columns, hottest, ({ name }) => name, "No key stands out."),
+    of.startsWith("read") && h("p", { class: "muted small" }, "Scans do not count in this list."),
   ];
 }
 
