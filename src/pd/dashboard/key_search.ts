@@ -37,14 +37,15 @@ export function arrayOf(key: Uint8Array): { array?: string } {
   return array === undefined ? {} : { array };
 }
 
-/** Returns the first reading of a filter that some key fits. If none does, that of an array which it spells. */
+/** Returns the first reading of a filter that some key fits. If none does, that of the key which it spells. */
 async function readingIn(scanner: Scanner, typed: Uint8Array): Promise<PrefixReading> {
   const readings = readingsOf(typed);
   for (const reading of readings.length > 1 ? readings : []) {
     const { omits: _, ...range } = reading;
     for await (const _pair of scanner.scan({ ...range, limit: 1, keyOnly: true })) return reading;
   }
-  return readings.at(typedArray(utf8Decode(typed)) === undefined ? 0 : -1) as PrefixReading;
+  const isLast = readings.length === 1 || typedArray(utf8Decode(typed)) !== undefined;
+  return readings.at(isLast ? -1 : -2) as PrefixReading;
 }
 
 /** Returns where the page begins; undefined if it is the first one of `range`. */

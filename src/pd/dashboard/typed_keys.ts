@@ -2,7 +2,7 @@
  * What somebody may mean by the text in a search field. People copy keys from the dashboard, which shows hidden
  * characters as escapes, and from Node's output, and they stop typing in the middle. PURE.
  */
-import { concatBytes, equalBytes, fromHex, utf8, utf8Decode } from "../../base/index.js";
+import { concatBytes, equalBytes, fromHex, toHex, utf8, utf8Decode } from "../../base/index.js";
 import {
   arrayPrefixRange,
   arrayStemRange,
@@ -27,6 +27,16 @@ const STRING_ESCAPE = new RegExp(`${SHOWN_ESCAPE.source}|\\\\u[\\da-f]{4}|\\\\.`
 const LETTER_ESCAPES: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t", v: "\v" };
 /** A string in any quotes. The last one of a text may lack its closing quote. */
 const STRING = /(["'`])((?:\\.|(?!\1)[^\\])*)(\1|$)/gs;
+/** Bytes as Node prints them. A string is matched too, so that its content stays as it is. */
+const NODE_BYTES = /"(?:\\.|[^"\\])*"|<Buffer ([\da-f ]*)>|Uint8Array\(\d+\) \[([\d,\s]*)\]/g;
+
+/** Returns JSON in which bytes are written as an array key has them. */
+function withHexBytes(json: string): string {
+  return json.replace(NODE_BYTES, (string, hex?: string, numbers?: string) => {
+    if (hex !== undefined) return `0x${hex.replaceAll(" ", "")}`;
+    return numbers === undefined ? string : `0x${toHex(Uint8Array.from(numbers.match(/\d+/g) ?? [], Number))}`;
+  });
+}
 
 function charOf(escaped: string): string {
   if (escaped.length === 2) return LETTER_ESCAPES[escaped.charAt(1)] ?? escaped.charAt(1);
@@ -52,7 +62,9 @@ function begunArray(text: string): { readonly parts: KeyPart[]; readonly stem: s
     stem = string;
     return "";
   });
-  const inner = json.slice(1).replace(/[\s,…\]]+$/, "");
+  const inner = withHexBytes(json)
+    .slice(1)
+    .replace(/[\s,…\]]+$/, "");
   const parts = inner === "" && stem !== undefined ? [] : parseArrayKey(`[${inner}]`);
   return parts && { parts, stem };
 }

@@ -11,6 +11,8 @@ import type { UsageJson } from "./web/types.js";
 const GROUPS_MAX = 100;
 /** Each halves a range, so these single out one large group among millions. */
 const DIVISIONS_MAX = 24;
+/** Each step of the way up repeats those before it, and a key may have thousands of levels. */
+const PATH_MAX = 16;
 
 /** One group, or a "rest": the keys of several groups, from `name` to `last`. */
 type Row = Usage & { readonly last?: Uint8Array };
@@ -99,5 +101,5 @@ export async function usageRows(
     ...named(row.name),
     ...(last && { last: { name: printKey(groupOf(last, prefix).name), end: toHex(nextKey(last)) } }),
   }));
-  return { groups, path: pathTo(prefix).map(named) };
+  return { groups, path: pathTo(prefix).slice(-PATH_MAX).map(named) };
 }

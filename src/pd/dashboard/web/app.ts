@@ -228,6 +228,8 @@ export class App implements Page {
     if (failure === undefined) each.answeredMs = Date.now();
     this.draw();
     if (each === this.viewTask) this.isOpening = false;
+    // The view may have waited for this answer.
+    if (each === this.overviewTask) this.tick();
   }
 }
 

@@ -20,6 +20,7 @@ const ARRAYS: readonly KeyPart[][] = [
   ["user", 10],
   ["it's", 'a "b"', "'\"`", -1.5, 7n, true],
   ["👩‍👧", "\\u{41}", "a\n\u0000\u202e\u007f", "],"],
+  [Uint8Array.of(1, 255), new Uint8Array(0), new Uint8Array(32), "<Buffer 01>"],
 ];
 
 test("an array is read as Node prints it, and as the list shows it", () => {
@@ -27,6 +28,7 @@ test("an array is read as Node prints it, and as the list shows it", () => {
     const listed = shown(utf8(arrayKeyText(encodeArrayKey(parts)) ?? ""));
     for (const text of [inspect(parts), listed, ` ${listed} `]) assert.equal(typedArray(text), parts, text);
   }
+  assert.equal(typedArray(inspect(["id", Buffer.of(1, 255)])), ["id", Uint8Array.of(1, 255)]);
 });
 
 test("a beginning finds the keys that it begins, and no others", () => {

@@ -20,7 +20,8 @@ export function valueColumns(page: Page, pairs: readonly PairJson[]): Column<Pai
   const ofFields = columns.map(
     (title): Column<PairJson> => ({
       title,
-      cell: ({ fields }) => textLines([fields?.find(([name]) => name === title)?.[1] ?? ""]),
+      cell: ({ fields }) =>
+        h("span", { class: "field" }, textLines([fields?.find(([name]) => name === title)?.[1] ?? ""])),
     }),
   );
   const isPlain = ({ fields }: PairJson): boolean => fields === undefined || columns.length === 0;
