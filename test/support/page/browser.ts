@@ -44,6 +44,17 @@ export async function newPage(browser: Browser, problems: string[], device: Brow
   return page;
 }
 
+/**
+ * Stops the time of a page. It then asks only when it gets a new address, or when the test lets time pass: a slow
+ * machine is not slowed further by its polls.
+ */
+export async function stopClock(page: Page): Promise<void> {
+  const nowMs = Date.now();
+  // The clock runs between these calls, and cannot be set back.
+  await page.clock.install({ time: nowMs - 3_600_000 });
+  await page.clock.pauseAt(nowMs);
+}
+
 /** Waits until the page shows a text. */
 export async function shows(page: Page, text: string): Promise<void> {
   await page.locator("main", { hasText: text }).waitFor();

@@ -6,10 +6,16 @@
  * @timeout 600
  */
 import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Browser, Page } from "playwright-core";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { PATIENT } from "../../../support/client/cluster.js";
+import { toHex } from "../../../../src/base/index.js";
+import { encodeArrayKey, keyFromRaw } from "../../../../src/format/codec/index.js";
+import type { OverviewJson } from "../../../../src/pd/dashboard/web/types.js";
+import type { Cluster } from "../../../../src/testing/index.js";
+import { NO_DEADLINES, PATIENT } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
 import { etcdPresent, Machines, sameLine } from "../../../support/hosts/machines.js";
@@ -23,6 +29,7 @@ import {
   listsFirst,
   newPage,
   shows,
+  stopClock,
 } from "../../../support/page/browser.js";
 import { setUp } from "../../../support/set_up.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
@@ -34,13 +41,15 @@ const DATA_VIEWS = ["Keys", "Queues", "Locks", "Usage"];
 
 let browser: Browser;
 
+async function overviewIs(cluster: Cluster, what: string, fits: (overview: OverviewJson) => boolean): Promise<void> {
+  const url = `http://${cluster.pdEndpoints[0]}/dashboard/api/overview`;
+  await eventually(what, async () => fits((await (await fetch(url)).json()) as OverviewJson) || sleep(200, false));
+}
+
+/** The clocks of its pages stand still. */
 async function withCluster(
   options: Parameters<typeof startTxnCluster>[0],
-  work: (
-    cluster: Awaited<ReturnType<typeof startTxnCluster>>["cluster"],
-    open: (view: string) => Promise<Page>,
-    problems: string[],
-  ) => Promise<void>,
+  work: (cluster: Cluster, open: (view: string) => Promise<Page>, problems: string[]) => Promise<void>,
 ): Promise<void> {
   const { cluster, stop } = await startTxnCluster(options);
   const [pages, problems]: [Page[], string[]] = [[], []];
@@ -48,6 +57,7 @@ async function withCluster(
     const open = async (view: string): Promise<Page> => {
       const page = await newPage(browser, problems, { viewport: DESKTOP });
       pages.push(page);
+      await stopClock(page);
       await page.goto(`http://${cluster.pdEndpoints[0]}/dashboard/#/${view}`);
       return page;
     };
@@ -62,12 +72,17 @@ test("with many Regions, the hot key is named, and Regions and keys are paged", 
   withCluster({}, async (cluster, open, problems) => {
     const db = await cluster.client(PATIENT);
     await db.json.batchPut(upTo(120).map((id) => ({ key: ["user", id], value: id })));
-    for (const id of upTo(55)) await cluster.splitAt(["user", 2 * id]);
-    await eventually("all Regions", async () => (await cluster.regions()).length === 56);
+    const [region] = await cluster.regions();
+    const keys = upTo(55).map((id) => toHex(keyFromRaw(encodeArrayKey(["user", 2 * id]))));
+    const body = JSON.stringify({ name: "split-region", region_id: region?.id, policy: "usekey", keys });
+    assert.ok((await fetch(`http://${cluster.pdEndpoints[0]}/pd/api/v1/operators`, { method: "POST", body })).ok);
+    await overviewIs(cluster, "all Regions", ({ regions }) => regions.count === 56 && regions.leaderless === 0);
+    // The key at which scans begin is not hot.
+    for (const _ of upTo(10)) await db.count({ start: ["user", 10], end: ["user", 12] });
     await Promise.all(upTo(100).map(() => db.get(["user", 77])));
     const page = await open("heat?of=readKeys");
     await shows(page, "rows is a Region");
-    assert.is((await cellsOf(page, "Key"))[0], '["user",77]');
+    assert.equal(await cellsOf(page, "Key"), ['["user",77]']);
     await follow(page, "Regions");
     await page.locator("tbody tr:nth-child(48) a").click();
     await assertInSight(page.locator(".panel", { hasText: "Epoch" }));
@@ -94,17 +109,19 @@ test("Usage counts the keys that are in no file yet, beside some that are", () =
     const ctl = (...args: string[]) => runCtl("--pd", cluster.pdEndpoints.join(), "--timeout", "60", ...args);
     await write(0, 2000);
     assert.is((await ctl("compact")).code, 0);
-    await write(2000, 6000);
-    assert.match((await ctl("usage", "--txn")).out, / 8000 +\["event"\]/);
+    await write(2000, 2000);
+    assert.match((await ctl("usage", "--txn")).out, / 4000 +\["event"\]/);
     const page = await open("usage");
     await shows(page, '["event"]');
-    assert.equal(await cellsOf(page, "Keys"), ["8,000"]);
+    assert.equal(await cellsOf(page, "Keys"), ["4,000"]);
   }));
 
 test("without a majority, the views of data say one sentence, and come back with the stores", () =>
   withCluster({ stores: 3, memory: false, shortTicks: true }, async (cluster, open) => {
-    await (await cluster.client(PATIENT)).put("kept", "value");
+    const db = await cluster.client({ ...PATIENT, ...NO_DEADLINES });
+    await db.put("kept", "value");
     for (const store of [1, 2]) await cluster.kill(store);
+    await overviewIs(cluster, "the outage", ({ regions }) => regions.unavailable?.stores.length === 2);
     const pages = await Promise.all(DATA_VIEWS.map((view) => open(view.toLowerCase())));
     const problemOf = (page: Page) => page.locator("p[role=alert]");
     for (const page of pages) {
@@ -115,17 +132,23 @@ test("without a majority, the views of data say one sentence, and come back with
       await shows(page, "To start them, run rutile start or rutile store on each host as before");
       assert.not.ok(await page.locator("#old").isVisible(), "nothing is shown that could be old");
     }
-    const usage = pages.at(-1) as Page;
-    // Without a failure, Usage asks once a minute.
-    await usage.waitForRequest(/api\/usage/, { timeout: 40_000 });
     await cluster.restart(1);
-    for (const page of pages) await problemOf(page).waitFor({ state: "detached" });
-    await shows(usage, "kept");
+    await eventually("a majority", () => db.get("kept").catch(() => undefined));
+    for (const [at, page] of pages.entries()) {
+      // Without a failure, Usage asks once a minute.
+      const again = page.waitForRequest(new RegExp(`api/${DATA_VIEWS[at]}\\?`, "i"));
+      await Promise.all([again, page.clock.fastForward(2000)]);
+      await page.clock.resume();
+      await problemOf(page).waitFor({ state: "detached" });
+      if (at === pages.length - 1) await shows(page, "kept");
+      await page.close();
+    }
   }));
 
 test("a full disk is named above every view, and without the browser of keys no view asks for keys", () => {
   const config = { "storage.reserve-space": "1000000GiB", "dashboard.enable-key-browser": false };
-  return withCluster({ memory: false, config }, async (_, open, problems) => {
+  return withCluster({ memory: false, config }, async (cluster, open, problems) => {
+    await overviewIs(cluster, "the full disk", ({ stores }) => stores[0]?.disk === "full");
     const page = await open("usage");
     await page.locator("#state", { hasText: "A disk is full" }).waitFor();
     for (const view of DATA_VIEWS.toReversed()) {
@@ -157,7 +180,8 @@ test("a full disk is named above every view, and without the browser of keys no 
       await page.goto(url);
       await page.locator("#state", { hasText: "All 3 stores answerAny one host may fail" }).waitFor();
       const command = await page.locator("#welcome pre").first().innerText();
-      await machines.must(command.replace("FILE", "secret --timeout 60"));
+      const words = command.replace("FILE", join(machines.dir, "secret")).split(" ");
+      assert.is((await runCtl("--timeout", "60", ...words.slice(2))).code, 0, command);
       await follow(page, "Keys");
       await shows(page, "world");
       await machines.at(3).kill();

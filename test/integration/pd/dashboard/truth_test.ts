@@ -3,7 +3,7 @@
  * majority. The cases build on each other. @timeout 600
  * @full
  */
-import type { Browser, Page } from "playwright-core";
+import type { Page } from "playwright-core";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, toHex, utf8 } from "../../../../src/base/index.js";
@@ -26,6 +26,7 @@ import {
   newPage,
   search,
   shows,
+  stopClock,
 } from "../../../support/page/browser.js";
 import { Rutile, runRutile } from "../../../support/process/rutile.js";
 import { tmpDir } from "../../../support/tmp.js";
@@ -57,14 +58,15 @@ async function hottest(kind: string): Promise<string> {
 const keysOf = ({ pairs }: KeysJson) => pairs.map(({ key }) => `${Buffer.from(key, "hex")}`);
 
 const browser = browserPresent() ? await launchBrowser() : undefined;
+const tab = browser && (await newPage(browser, [], { viewport: DESKTOP }));
+if (tab) await stopClock(tab);
 
-/** Adds a case that begins with a view of the cluster in a browser. */
+/** Adds a case that begins with a view of the cluster in a browser, whose clock stands still until a case resumes it. */
 function inBrowser(title: string, view: string, work: (page: Page) => Promise<void>): void {
-  (browser === undefined ? test.skip : test)(title, async () => {
-    const page = await newPage(browser as Browser, [], { viewport: DESKTOP });
-    await page.clock.install();
+  (tab === undefined ? test.skip : test)(title, async () => {
+    const page = tab as Page;
     await page.goto(`http://${pd}/dashboard/#/${view}`);
-    await work(page).finally(() => page.close());
+    await work(page).finally(() => page.goto("about:blank"));
   });
 }
 
@@ -174,6 +176,8 @@ test("without a majority, the page and ctl say which keys cannot be read", async
 });
 
 inBrowser("the notices have one name for a store, and say how to start it", "overview", async (page) => {
+  // PD's verdict may follow its overview a little later.
+  await page.clock.resume();
   await page.locator("#outage", { hasText: "stop rutile up and run it again with the same --data-dir" }).waitFor();
   for (const { id, name } of info.stores.slice(1))
     for (const notice of ["#outage", "#tolerance"])
@@ -191,8 +195,7 @@ inBrowser("when the cluster stops, the figures stand still and are marked as old
   assert.is(await page.evaluate("getComputedStyle(document.querySelector('.old:has(.tiles)')).filter"), "grayscale(1)");
   const ages = async () => [await page.locator(".tile").last().innerText(), await cellsOf(page, "State")];
   const before = await ages();
-  await page.clock.fastForward(30_000);
-  await page.waitForEvent("requestfailed");
+  await Promise.all([page.waitForEvent("requestfailed"), page.clock.fastForward(30_000)]);
   assert.equal(await ages(), before);
 });
 

@@ -23,6 +23,7 @@ import {
   newPage,
   search,
   shows,
+  stopClock,
 } from "../../../support/page/browser.js";
 import { Subprocess } from "../../../support/process/subprocess.js";
 import { setUp } from "../../../support/set_up.js";
@@ -35,7 +36,7 @@ const inBrowser = suite("visit");
 const test = browserPresent() ? inBrowser : inBrowser.skip;
 const clock = new HeldClock();
 const problems: string[] = [];
-const USERS = `prefix=${encodeURIComponent('["user"]')}`;
+const USERS = `kind=txn&prefix=${encodeURIComponent('["user"]')}`;
 const HOT = '["user",777,"visits"]';
 
 let cluster: Cluster;
@@ -45,8 +46,8 @@ let desktop: Page;
 let phone: Page;
 
 async function open(page: Page, view: string): Promise<Page> {
-  // A page in the background would take the processor from the other one.
-  await (page === desktop ? phone : desktop).goto("about:blank");
+  // The phone's clock runs, so it would keep asking.
+  if (page === desktop && phone.url() !== "about:blank") await phone.goto("about:blank");
   await page.goto(`http://${cluster.pdEndpoints[0]}/dashboard/#/${view}`);
   return page;
 }
@@ -58,12 +59,11 @@ async function hasFocus(page: Page, text: string): Promise<void> {
 }
 
 test("an empty server says how to write the first key, and warns of nothing", async () => {
-  const page = await open(desktop, "operators");
   await eventually("PD has checked the Region", async () => {
     const answer = await fetch(`http://${cluster.pdEndpoints[0]}/pd/api/v1/operators/reasons`);
     return (await answer.text()).includes("no other store");
   });
-  await page.reload();
+  const page = await open(desktop, "operators");
   await shows(page, "PD changes nothing now");
   assert.not.match(await page.locator("main").innerText(), "need one");
   await follow(page, "Keys");
@@ -76,6 +76,7 @@ test("an empty server says how to write the first key, and warns of nothing", as
   assert.is(await page.locator(".warn, .bad").count(), 0);
   const command = await page.locator("#welcome pre").first().innerText();
   assert.is((await runCtl("--timeout", "60", ...command.split(" ").slice(2))).code, 0, command);
+  await page.clock.fastForward(5000);
   await page.locator("#welcome").waitFor({ state: "detached" });
 });
 
@@ -119,7 +120,7 @@ test("a key far down the list opens where it was tapped or clicked", async () =>
 
 test("the form shows the filters of the list, after the back button and after a reload", async () => {
   await db.json.put(["order", 1], {});
-  const page = await open(desktop, "keys");
+  const page = await open(desktop, "keys?kind=txn");
   await search(page, "Key begins with", '["user"]');
   await listsFirst(page, '["user",0]');
   await search(page, "Key begins with", '["order"]');
@@ -161,6 +162,9 @@ test("the keyboard keeps its place through pages, keys and the link that skips t
     await page.locator(".panel h2", { hasText: key }).waitFor();
     await hasFocus(page, key);
   }
+  // The focus also outlasts the next poll.
+  await page.locator(".panel .value").waitFor();
+  await Promise.all([page.waitForResponse(/api\/keys\?/), page.clock.fastForward(10_000)]);
   await page.keyboard.press("Tab");
   await hasFocus(page, "Close");
   await page.keyboard.press("Enter");
@@ -194,7 +198,7 @@ test("a key is found as Node prints it, as the list shows it, and half typed", a
     await search(page, "Key or value contains", key);
     await eventually(key, async () => `${await cellsOf(page, "Key")}` === key);
   }
-  await open(desktop, "keys");
+  await open(desktop, "keys?kind=txn");
   // Each finds another key than the one before it.
   for (const [typed, first] of [
     ["[ 'user', 10 ]", '["user",10]'],
@@ -210,6 +214,19 @@ test("a key is found as Node prints it, as the list shows it, and half typed", a
   }
   await search(page, "Key begins with", "[user, 10]");
   await shows(page, 'No key fits. Write a text as user/7, an array as ["user",7]');
+  // No key begins with it.
+  await open(desktop, `keys?kind=txn&start=${encodeURIComponent(" moo\\x00")}`);
+  await listsFirst(page, text);
+});
+
+test("among many fields of records, an id is not broken, and the panel is as wide as the view", async () => {
+  const people = await db.values.collection("people", { key: "id" });
+  await people.put({ id: 1234, ...Object.fromEntries(upTo(18).map((at) => [`field_number_${at}`, "some text"])) });
+  const page = await open(desktop, `keys?kind=txn&prefix=${encodeURIComponent('["people","#record"]')}`);
+  await follow(page, '["people","#record",1234]');
+  await assertInSight(page.locator(".panel th", { hasText: "Began" }));
+  const box = await page.locator('td[data-label="id"] > div').boundingBox();
+  assert.ok(Number(box?.height) < 30, "the id has one line");
 });
 
 test("the newest of 210 versions is decoded", async () => {
@@ -240,6 +257,9 @@ test("Usage leads to the one large key among thousands, and up again", async () 
   await page.goBack();
   await follow(page, "All keys");
   await keyLink(page, "hello").waitFor();
+  await open(desktop, `usage?prefix=${"2f".repeat(1000)}`);
+  await shows(page, "No transactional keys");
+  assert.is(await page.locator(".levels a").count(), 16, "the way up has a bound");
 });
 
 test("Regions calls its count what it is: an estimate of versions", async () => {
@@ -267,13 +287,12 @@ test("a lease is shown to the second, and as overdue once its dead holder has mi
     console.log("held");
     setInterval(() => {}, 1000);`;
   const holder = new Subprocess([process.execPath, "--input-type=module", "-e", program]);
+  await eventually("the lock", () => holder.stdout.includes("held")).finally(() => holder.kill());
   const page = await open(desktop, "locks");
-  await page
-    .locator(".badge.good", { hasText: "holds" })
-    .waitFor()
-    .finally(() => holder.kill());
+  await page.locator(".badge.good", { hasText: "holds" }).waitFor();
   assert.equal(await cellsOf(page, "Lease"), ["1 min 30 s"]);
   await passSeconds(clock, db, 100);
+  await page.clock.fastForward(2000);
   await page.locator(".badge.warn", { hasText: "overdue" }).waitFor();
   assert.match((await cellsOf(page, "Role")).join(), /the lease ended .* ago/);
 });
@@ -288,7 +307,7 @@ if (browserPresent())
     db = await cluster.client(PATIENT);
     desktop = await newPage(browser, problems, { viewport: DESKTOP });
     phone = await newPage(browser, problems, { hasTouch: true, isMobile: true });
-    await desktop.clock.install();
+    await stopClock(desktop);
   });
 inBrowser.after(async () => {
   await browser?.close();
