@@ -49,7 +49,7 @@ function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amo
   return (
     [...sums]
       .filter(([, { amount, drawn }]) => drawn >= HOT_SAMPLES_MIN && amount / total >= HOT_SHARE)
-      // Stores of 0.7.0 do not mark scans. Those from the beginning, such as the dashboard's own, name the empty key.
+      // Stores of 0.7.0 do not mark scans. A scan from the beginning names the empty key.
       .filter(([key]) => userKeyOf(key).length > 0)
       .map(([key, { amount }]) => ({ key, amount, share: amount / total }))
       .sort((a, b) => b.amount - a.amount)

@@ -61,7 +61,7 @@ const browser = browserPresent() ? await launchBrowser() : undefined;
 const tab = browser && (await newPage(browser, [], { viewport: DESKTOP }));
 if (tab) await stopClock(tab);
 
-/** Adds a case that begins with a view of the cluster in a browser, whose clock stands still until a case resumes it. */
+/** Adds a case that begins with a view of the cluster in a browser, whose clock stands until a case resumes it. */
 function inBrowser(title: string, view: string, work: (page: Page) => Promise<void>): void {
   (tab === undefined ? test.skip : test)(title, async () => {
     const page = tab as Page;
