@@ -77,6 +77,8 @@ export interface SimOptions {
   readonly requestTimeoutUs: number;
   readonly safetyUs: number;
   readonly livenessMaxUs: number;
+  /** Whether the run is one of a few seconds; see `shortRun`. */
+  readonly isShort?: boolean;
   readonly network: NetworkWeights;
   readonly disk: DiskWeights;
   /** Of the stores' engines; absent: they have none. Without `cold` it changes no event of a run. */
@@ -174,6 +176,8 @@ export const SUSPENDS_FROM = 3000;
 /** From this seed on, stores fall sick: in every other seed at random, and in each at the end of the run. */
 export const SICKENS_FROM = 4000;
 const SICK_WEIGHTS = { lowDisk: 2, cutFromPd: 3 } as const;
+const SHORT_SAFETY_US = 3_000_000;
+const SHORT_SCALE = 4;
 /** The first number of a Prng depends only on the high half of its seed, so seeds are spread. */
 const SEED_SPREAD = 0xbf58_476d_1ce4_e5b9n;
 const STREAM_STEP = 0x9e37_79b9_7f4a_7c15n;
@@ -202,9 +206,34 @@ export function exponential(prng: Prng, mean: number): number {
   return Math.floor(-Math.log((prng.nextU32() + 1) / 0x1_0000_0001) * mean);
 }
 
+/** Returns a time that must fit several times into a run. */
+export function scaled({ isShort }: SimOptions, time: number): number {
+  return isShort ? Math.ceil(time / SHORT_SCALE) : time;
+}
+
+/**
+ * Returns the options for a run of a few seconds. Heartbeats cost by the second, so calls and faults come closer together.
+ * Disks keep their pace: commits meet while they wait for a sync.
+ */
+export function shortRun(long: SimOptions): SimOptions {
+  const options = { ...long, isShort: true };
+  const { network } = options;
+  return {
+    ...options,
+    safetyUs: SHORT_SAFETY_US,
+    faultMeanUs: options.faultMeanUs / 2,
+    thinkMeanUs: scaled(options, options.thinkMeanUs),
+    network: {
+      ...network,
+      delayMinUs: scaled(options, network.delayMinUs),
+      delayMeanUs: scaled(options, network.delayMeanUs),
+    },
+  };
+}
+
 /** Returns how long the current lull goes on; 0 outside of one. */
 export function lullUs(options: SimOptions, who: keyof typeof LULL_US, nowUs: number): number {
-  return options.hibernates ? Math.max(0, LULL_US[who] - (nowUs % LULL_EVERY_US)) : 0;
+  return options.hibernates && !options.isShort ? Math.max(0, LULL_US[who] - (nowUs % LULL_EVERY_US)) : 0;
 }
 
 /** Returns how long a client waits before its next operation. */

@@ -58,8 +58,8 @@ export async function runSeed(seed: bigint, flags: Flags): Promise<SeedResult> {
       const hashes = `${report.traceHash} and ${again.traceHash}`;
       return new SimFailure(seed, { checker: "determinism", lines: [] }, `two runs: ${hashes}`);
     }
-    // A disaster ends the faults early, and the runs of --waits are small on purpose.
-    const mayBePoor = options.disaster !== undefined || options.waits !== undefined;
+    // A disaster ends the faults early, and short runs and those of --waits are small on purpose.
+    const mayBePoor = options.disaster !== undefined || options.isShort || options.waits !== undefined;
     return { ...report, poor: mayBePoor ? [] : poorness(report) };
   } catch (error) {
     if (error instanceof SimFailure) return error;

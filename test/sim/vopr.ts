@@ -167,6 +167,7 @@ export class Vopr {
     this.nemesis.start();
     await this.runUntil(this.options.safetyUs, () => false);
     if (this.options.disaster !== undefined) return this.disaster();
+    if (this.options.isShort) return;
     // Many faults may leave too few operations for a verdict: then the phase is extended.
     const isRich = (): boolean => poorness(this.report(0)).length === 0;
     let enough = await this.runUntil(RICH_MAX_US / 2, isRich);
@@ -206,6 +207,12 @@ export class Vopr {
     if (!isIdle) throw new CheckFailed("liveness", "operations do not finish");
     await this.workload.readEverything(this.runUntil);
     await this.rest();
+    if (!this.options.isShort) await this.failLeaders();
+    for (const checker of this.checkers) checker.atRest?.(this.cluster.view());
+  }
+
+  /** The faults that hit a cluster at rest, without clients. */
+  private async failLeaders(): Promise<void> {
     if (this.options.hibernates) await this.fallAsleep();
     else await this.runUntil(MEET_US, () => false);
     const leader = this.sleepingLeaders()[0] ?? allPeers(this.cluster.view()).find((peer) => peer.isLeader);
@@ -215,7 +222,6 @@ export class Vopr {
       await checkSickness(this.cluster, this.runUntil);
       await this.rest();
     }
-    for (const checker of this.checkers) checker.atRest?.(this.cluster.view());
   }
 
   /** Lets all regions hibernate. */

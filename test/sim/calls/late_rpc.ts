@@ -7,7 +7,10 @@ import type { StoreRpc } from "../../../src/client/ports.js";
 import { type CommandName, unaryMethod } from "../../../src/client/rpc/commands.js";
 import type { DirectPort } from "../../../src/client/rpc/direct_port.js";
 import { DIRECT, isDirectWrite } from "../../../src/rpc/link/index.js";
+import { type SimOptions, scaled } from "../options.js";
 import type { PortsDeps } from "../txn/ports.js";
+
+type LateDeps = PortsDeps & { readonly options: SimOptions };
 
 /** A late read changes nothing that a later one would not. */
 const READS = /Get|Scan|Checksum/;
@@ -22,6 +25,10 @@ const LOST_ANSWER_US = 500_000;
 export const IMPATIENT_MS = 50;
 export const BROKEN = err({ kind: "unreachable", message: "the connection broke", sent: true } as const);
 
+function someDelayUs({ options, prng }: LateDeps): number {
+  return prng.below(scaled(options, prng.pick(DELAYS_US)));
+}
+
 /** Returns what a request has in common with its repeats, whose context and lock TTL may differ. */
 function subjectOf(command: CommandName, request: object): string {
   const { key, startVersion } = request as { key?: Uint8Array; startVersion?: unknown };
@@ -29,7 +36,7 @@ function subjectOf(command: CommandName, request: object): string {
 }
 
 /** Returns `rpc` with late requests. Calls `onLate` when a store answers one after its repeat. */
-export function lateRpc(rpc: StoreRpc, deps: PortsDeps, onLate: () => void): StoreRpc {
+export function lateRpc(rpc: StoreRpc, deps: LateDeps, onLate: () => void): StoreRpc {
   const { host, prng } = deps;
   const processAt = (address: string): number | undefined => deps.storeById(Number(address))?.host.incarnation;
   /** By subject: what lets the request go on. */
@@ -56,7 +63,7 @@ export function lateRpc(rpc: StoreRpc, deps: PortsDeps, onLate: () => void): Sto
     const release = (isRepeated: boolean): void => {
       if (held.get(subject) !== release) return;
       held.delete(subject);
-      host.afterUs(prng.below(prng.pick(DELAYS_US)), async () => {
+      host.afterUs(someDelayUs(deps), async () => {
         // Closed attempts are kept in memory, because no connection outlives its store's process.
         if (isNamed && processAt(address) !== process) return;
         const reply = await rpc.send(address, command, copy, timeoutMs);
@@ -64,14 +71,15 @@ export function lateRpc(rpc: StoreRpc, deps: PortsDeps, onLate: () => void): Sto
       });
     };
     held.set(subject, release);
-    host.afterUs(UNREPEATED_US, () => release(false));
+    host.afterUs(scaled(deps.options, UNREPEATED_US), () => release(false));
     return BROKEN;
   };
   return { send, close: () => rpc.close() };
 }
 
 /** Returns `port` with writes and holds that arrive late, and with others whose answers are lost. */
-export function latePort(port: DirectPort, { host, prng }: PortsDeps, onLate: () => void): DirectPort {
+export function latePort(port: DirectPort, deps: LateDeps, onLate: () => void): DirectPort {
+  const { host, prng } = deps;
   const call: DirectPort["call"] = async (path, request, patience, address) => {
     const isOvertaken = patience.mostMs <= IMPATIENT_MS;
     const changesStore = isDirectWrite(path) || path === DIRECT.hold;
@@ -80,7 +88,7 @@ export function latePort(port: DirectPort, { host, prng }: PortsDeps, onLate: ()
     const arrive = () => port.call(path, request, { ...patience, signal: undefined }, address);
     if (isOvertaken) await new Promise<void>((resolve) => host.after(IMPATIENT_MS + 1, resolve));
     if (!isOvertaken && prng.ratio(1, 2)) await arrive();
-    else host.afterUs(prng.below(prng.pick(DELAYS_US)), () => void arrive().then(({ ok }) => ok && onLate()));
+    else host.afterUs(someDelayUs(deps), () => void arrive().then(({ ok }) => ok && onLate()));
     return BROKEN;
   };
   return { ...port, call };

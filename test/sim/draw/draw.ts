@@ -7,7 +7,7 @@ import type { ApiVersionName } from "../../../src/client/options/client.js";
 import { withFeed } from "../feed/options.js";
 import { withDisaster } from "../nemesis/disaster.js";
 import { forResizing } from "../nemesis/resize.js";
-import { DRAWN_FROM, MERGE_WEIGHT, optionsOf, PROCEDURES, type SimOptions, streamsOf } from "../options.js";
+import { DRAWN_FROM, MERGE_WEIGHT, optionsOf, PROCEDURES, type SimOptions, shortRun, streamsOf } from "../options.js";
 import { TraceHash } from "../trace.js";
 import { describePlan, waitsOptions } from "../waits/draw.js";
 import { retriesOptions } from "../waits/moves.js";
@@ -84,6 +84,8 @@ const TTL_SKEW_MAX_MS = 500;
 const LIVENESS_MAX_US = 150_000_000;
 /** One seed in so many loses stores for good without being asked to. */
 const LOSES_EVERY = 10;
+/** One seed of sums in so many has the full length. It is prime, so that those seeds vary in all other ways. */
+const LONG_SUMS_EVERY = 101n;
 
 /** Returns the options of a run. */
 export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
@@ -112,9 +114,10 @@ export function runOptions(seed: bigint, kind: RunKind = {}): SimOptions {
       hasGc,
       ...(kind.sums ? { hasSums: true } : { isSerializable: true }),
     };
-    return drawCluster({ ...optionsOf(seed), ...own }, kind.lose === true, streamsOf(seed).cluster, [
+    const options = drawCluster({ ...optionsOf(seed), ...own }, kind.lose === true, streamsOf(seed).cluster, [
       seed % 3n === 1n ? "V2" : "V1",
     ]);
+    return kind.sums && seed % LONG_SUMS_EVERY !== 0n ? shortRun(options) : options;
   }
   if (kind.queues === true) {
     const own = { isTxn: true, hasQueues: true, deliversLate: true, hasGc: seed % 4n >= 2n };

@@ -15,6 +15,7 @@ import type { LeaderStop } from "../../../src/pd/schedule/leader_stops.js";
 import type { TermParts } from "../../../src/pd/server/term.js";
 import type { SimCluster, SimStore } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
+import { scaled } from "../options.js";
 import { kvOver, type PdRecords } from "../pd/data.js";
 import type { Begun } from "./faults.js";
 import { Resizer } from "./resize.js";
@@ -39,7 +40,7 @@ export class Operator {
   constructor(private readonly cluster: SimCluster) {}
 
   start(): void {
-    this.every(COPY_EVERY_US, () => this.copies.push(this.cluster.pdData.copy()));
+    this.every(scaled(this.cluster.deps.options, COPY_EVERY_US), () => this.copies.push(this.cluster.pdData.copy()));
     this.every(LOOK_US, () => this.cluster.pd.act((parts) => this.look(parts)));
     if (this.cluster.deps.options.resizes !== true) return;
     const resizer = new Resizer(this.cluster);

@@ -21,7 +21,7 @@ import { clientPorts } from "../txn/ports.js";
 import { Meeting } from "../workload/meeting.js";
 import type { StepWorker } from "../workload/steps.js";
 import { type Add, type Call, numberIn } from "./history.js";
-import { EVENTS, EXPIRING, HOT, MIXED, SUMS } from "./keys.js";
+import { EVENTS, EXPIRING, hotKey, MIXED, SUMS } from "./keys.js";
 
 export interface SumsShared {
   readonly calls: Call[];
@@ -257,7 +257,9 @@ export class SumsWorker implements StepWorker {
     const likely = (shared.seen.get(key) ?? 0n) + by;
     const wide = by < 0n ? { min: 0n } : { max: 2n * ADDEND_LIMIT };
     const tight = prng.pick([{ min: likely }, { max: likely }, { min: likely + 1n }, { max: likely - 1n }]);
-    const ttl = key === EXPIRING ? prng.pick([{}, { ttlSeconds: 1 }, { initialTtlSeconds: 2 }]) : {};
+    // Adds renew a hot key so often that it expires only with a short TTL.
+    const ttlSeconds = key === hotKey(this.cluster.deps.options.seed) ? 0.125 : 1;
+    const ttl = key === EXPIRING ? prng.pick([{}, { ttlSeconds }, { initialTtlSeconds: 2 * ttlSeconds }]) : {};
     const add: Add = { kind: "add", by, ...prng.pick([{}, {}, {}, {}, wide, wide, wide, tight]), ...ttl };
     call.writes.set(key, add);
     return add;
@@ -270,7 +272,8 @@ export class SumsWorker implements StepWorker {
   }
 
   private someKey(): (typeof SUMS)[number] {
-    return this.prng.ratio(this.cluster.deps.options.hotPercent, 100) ? HOT : this.prng.pick(SUMS);
+    const { hotPercent, seed } = this.cluster.deps.options;
+    return this.prng.ratio(hotPercent, 100) ? hotKey(seed) : this.prng.pick(SUMS);
   }
 
   private someAmount(): bigint {

@@ -4,11 +4,12 @@ import type { KeyMode } from "../../../src/client/key_mode.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { CommitLog } from "../feed/model.js";
 import type { SimHost } from "../machine/host.js";
+import { readAhead } from "../txn/ahead.js";
 import { keyModeFor } from "../txn/ports.js";
 import { StepWorkload } from "../workload/steps.js";
 import type { WorkloadCounts } from "../workload/workload.js";
 import type { Call, Version } from "./history.js";
-import { HOT } from "./keys.js";
+import { hotKey, SUMS } from "./keys.js";
 import { checkSums } from "./laws.js";
 import { Ledger } from "./ledger.js";
 import { type SumsShared, SumsWorker } from "./worker.js";
@@ -29,6 +30,12 @@ export class SumsWorkload extends StepWorkload {
     this.workers = hosts.map((host, i) => new SumsWorker(cluster, i, host, prng, this.shared));
   }
 
+  override start(): void {
+    super.start();
+    const [host] = this.hosts as [SimHost];
+    host.afterUs(0, () => void readAhead(this.cluster, host, SUMS, () => this.isStopping));
+  }
+
   protected override checkSoFar(): void {
     new Ledger(this.shared.calls, this.versions());
   }
@@ -42,7 +49,7 @@ export class SumsWorkload extends StepWorkload {
     const isAnswered = ({ outcome, refusal }: Call): boolean => outcome === "committed" || refusal !== undefined;
     return {
       acknowledged: count(isAnswered),
-      acknowledgedHottest: count((call) => isAnswered(call) && call.writes.has(HOT)),
+      acknowledgedHottest: count((call) => isAnswered(call) && call.writes.has(hotKey(this.cluster.deps.options.seed))),
       open: count(({ outcome }) => outcome === "unknown"),
       staleReads: 0,
       feed: {

@@ -7,9 +7,8 @@ import { composeTs, tsPhysical } from "../../../src/format/codec/index.js";
 import { fromBigInt } from "../../../src/format/pb/index.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
-import { exponential, stream } from "../options.js";
+import { exponential, scaled, stream } from "../options.js";
 import { pause } from "./frail_steps.js";
-import { TXN_NAMES } from "./keys.js";
 import { askReplica, clientPorts } from "./ports.js";
 
 /** The last digits of the seeds that have this program. */
@@ -20,7 +19,12 @@ const THINK_US = 300_000;
 const AHEAD_MAX_MS = [100, 100, 2_000, 30_000, 120_000];
 const CONTEXTS = [{}, { staleRead: true }, { replicaRead: true }];
 
-export async function readAhead(cluster: SimCluster, host: SimHost, isStopping: () => boolean): Promise<void> {
+export async function readAhead(
+  cluster: SimCluster,
+  host: SimHost,
+  keys: readonly string[],
+  isStopping: () => boolean,
+): Promise<void> {
   const { options } = cluster.deps;
   if (!SEED_DIGITS.includes(options.seed % 10n)) return;
   const prng = stream(options.seed, STREAM);
@@ -31,11 +35,11 @@ export async function readAhead(cluster: SimCluster, host: SimHost, isStopping: 
       const aheadMs = BigInt(prng.range(1, prng.pick(AHEAD_MAX_MS)));
       await askReplica(ports, prng, options, {
         command: "Get",
-        key: utf8(prng.pick(TXN_NAMES)),
+        key: utf8(prng.pick(keys)),
         context: prng.pick(CONTEXTS),
         fields: { version: fromBigInt(composeTs(tsPhysical(now.value) + aheadMs, 0n)) },
       });
     }
-    await pause(host, exponential(prng, THINK_US));
+    await pause(host, exponential(prng, scaled(options, THINK_US)));
   }
 }

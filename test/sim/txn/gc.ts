@@ -10,7 +10,7 @@ import type { PdGc } from "../../../src/pd/index.js";
 import { txnAdminOver } from "../../support/client/ports.js";
 import type { SimCluster } from "../cluster/cluster.js";
 import type { SimHost } from "../machine/host.js";
-import { exponential, type SimOptions } from "../options.js";
+import { exponential, type SimOptions, scaled } from "../options.js";
 import { PdLine } from "../pd/line.js";
 import type { SimTxn, TxnAccess, TxnChoice } from "./access.js";
 import { clientPorts } from "./ports.js";
@@ -112,7 +112,7 @@ export class SimGc {
       requestTimeoutMs: options.requestTimeoutUs / 1000,
     };
     this.leader = new GcLeader(
-      { runIntervalMs: 0, lifeTimeMs: LIFE_TIME_MS, maxWaitMs: 0 },
+      { runIntervalMs: 0, lifeTimeMs: scaled(options, LIFE_TIME_MS), maxWaitMs: 0 },
       {
         pd: this.pdGc(ports, snapshots),
         resolveLocks: (safePoint) => txnAdminOver(ports, config).resolve(safePoint),
@@ -123,7 +123,7 @@ export class SimGc {
 
   start(): void {
     if (this.isStopping) return;
-    this.host.afterUs(exponential(this.prng, INTERVAL_MEAN_US), () => {
+    this.host.afterUs(exponential(this.prng, scaled(this.cluster.deps.options, INTERVAL_MEAN_US)), () => {
       if (this.isStopping) return;
       void this.leader.round().then(({ kind }) => {
         if (kind === "published") this.published++;

@@ -156,6 +156,7 @@ export function clientPorts(cluster: SimCluster, host: SimHost, prng: Prng, kind
     pds,
     timestamps,
     prng,
+    options,
     storeById: (id: number) => cluster.rpcTarget(id),
   };
   const unary = simStoreRpc(deps);

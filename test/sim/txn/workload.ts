@@ -11,6 +11,7 @@ import type { RunUntil, Workload, WorkloadCounts } from "../workload/workload.js
 import { readAhead } from "./ahead.js";
 import { clientConfig, newAccess } from "./client.js";
 import { OpenSnapshots, SimGc } from "./gc.js";
+import { TXN_NAMES } from "./keys.js";
 import { clientPorts } from "./ports.js";
 import { Rivals } from "./rivals.js";
 import { Tokens } from "./tokens.js";
@@ -80,7 +81,7 @@ export class TxnWorkload implements Workload {
         if (isOpen === true) {
           for (const worker of this.workers) worker.start();
           for (const number of this.movers.keys()) this.moveTokens(number);
-          void readAhead(this.cluster, host, () => this.isStopping);
+          void readAhead(this.cluster, host, TXN_NAMES, () => this.isStopping);
           this.gc?.start();
           this.rivals?.start((task) => first.once(task));
         } else host.afterUs(RETRY_US, () => this.start());

@@ -22,11 +22,11 @@ export abstract class StepWorkload implements Workload {
   private readonly options: SimOptions;
   private readonly gc: SimGc | undefined;
   private running = 0;
-  private isStopping = false;
+  protected isStopping = false;
 
   constructor(
     protected readonly cluster: SimCluster,
-    private readonly hosts: readonly SimHost[],
+    protected readonly hosts: readonly SimHost[],
     private readonly prng: Prng,
   ) {
     this.options = cluster.deps.options;
