@@ -246,7 +246,7 @@ async function tellingState<T>(
 
 /**
  * Awaits `begin` between the checks and the first key. Returns a function that prints the report. That function
- * also throws if a pause has expired, because such a restore is complete and must not be called unfinished.
+ * also throws if the restore has had problems, because it has ended and must not be called unfinished.
  */
 function write(
   { context, request: { selection } }: Run,
@@ -257,7 +257,7 @@ function write(
   return withSession(context, async (session) => {
     const note = noteBeside(context, session);
     const beforeWrite = () => begin(session);
-    const { changes, files, lapse } = await restore(point, session, {
+    const { changes, files, problems } = await restore(point, session, {
       force,
       note,
       selection,
@@ -269,7 +269,8 @@ function write(
       for (const text of point.notes) note(text);
       const time = pointInTimeText(BigInt(point.manifest.timestamp));
       if (point.log !== undefined) context.printBelow(`Restored to ${time}. Changes after this base: ${changes}.`);
-      if (lapse !== undefined) throw lapse;
+      for (const { message } of problems.slice(0, -1)) note(message);
+      if (problems.length > 0) throw problems.at(-1);
     };
   });
 }

@@ -137,7 +137,7 @@ export class ImportSide {
           rawWriter(raw),
           liveTxnWriter(txn, bulk, () => this.lockKeys++),
         );
-        const finish = async (): Promise<void> => (bulk.isIdle ? undefined : bulk.finish(collectionsOf(txn)));
+        const finish = async (): Promise<Error[]> => (bulk.isIdle ? [] : bulk.finish(collectionsOf(txn)));
         const plan = { command, advice, writer: txnChangeWriter(txn, bulk), timestamp: () => txn.timestamp() };
         return QueuePauses.during(plan, (pauses) => work({ writer, pauses, collections: { bulk, finish } }));
       }),

@@ -5,20 +5,22 @@
  * - Under a stored definition, records go through the writer, and copied entries are left out.
  * - Without one, there is no index that could be wrong, and records are plain pairs.
  * - A copied definition waits until the end. It then adds its indexes as collection() does, and never removes one.
+ * - A record that cannot be written waits too. If it cannot be written at the end either, it is left out and reported.
+ *   No record stops the command, because a restore that does not end leaves a database that does not open.
  */
-import { MIB } from "../../base/index.js";
+import { MIB, rethrowAssertion } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
-import { BYTES } from "../coding.js";
-import { replaceRemedy } from "../errors.js";
+import { BYTES, UndecodableError } from "../coding.js";
+import { ClientError, replaceRemedy } from "../errors.js";
 import { type Expiry, expiryAfter, expiryAt } from "../txn/expiry.js";
 import { adoptWrite, innerOf, type Transaction } from "../txn/transaction.js";
-import { definitionKeyOf, findDefinition } from "./catalog.js";
+import { definitionKeyOf } from "./catalog.js";
 import { type Definition, decodeDefinition, encodeDefinition, indexIn, shapeProblem } from "./definition.js";
-import { InvalidRecordError, mismatch, partsText } from "./errors.js";
+import { InvalidRecordError, mismatch, partsText, UniqueIndexError } from "./errors.js";
 import { buildIndex } from "./indexes.js";
 import { nameOfDefinition, SECTION, sectionOf } from "./layout.js";
 import { type CollectionHost, CollectionStore } from "./store.js";
-import { type Clash, CollectionWriter, type RecordChange } from "./writer.js";
+import { CollectionWriter, type RecordChange } from "./writer.js";
 
 /** A pair or a deletion, with its key in the user's form. */
 export interface BulkChange {
@@ -28,14 +30,33 @@ export interface BulkChange {
   readonly expiresTs: bigint;
 }
 
-/** The records that wait for a unique value are written in one transaction, which bounds them. */
+/** The records that wait are written in one transaction, which bounds them. */
 const WAITING = { recordsMax: 10_000, bytesMax: 32 * MIB };
 
-function clashError({ error }: Clash): Error {
-  const failure = error();
-  const fix = "Change one of them, or drop the index, and run the command again.";
-  replaceRemedy(failure, `Other keys may have been written. ${fix}`);
-  return failure;
+/** Why changes were not written. Few of the errors are ever needed. */
+type Refusals = Map<BulkChange, () => ClientError>;
+
+/** Returns an error if it is about what a collection holds, and throws any other. */
+function unfitness(error: unknown): ClientError {
+  const codes = ["RUTILE:Client:InvalidRecord", "RUTILE:Client:UniqueIndex", "RUTILE:Client:CollectionMismatch"];
+  if (error instanceof UndecodableError || (error instanceof ClientError && codes.includes(error.code))) return error;
+  throw error;
+}
+
+function overflowError(name: string): ClientError {
+  const problem = "some records were left out, because too many did not fit it at the same time";
+  return mismatch(name, problem, "Run the command again. If many records swap unique values, drop that index first.");
+}
+
+function leftOutError(error: ClientError): ClientError {
+  if (error.code === "RUTILE:Client:CollectionMismatch") return error;
+  const fix =
+    error instanceof UniqueIndexError ? "Change one of them, or drop the index" : "Correct or delete the record";
+  replaceRemedy(
+    error,
+    `Such records were left out, and other keys may have been written. ${fix}, and run the command again.`,
+  );
+  return error;
 }
 
 /** Returns whether a definition has a ready index that another lacks. */
@@ -52,13 +73,20 @@ function definitionBytes(host: CollectionHost, txn: Transaction, name: string): 
 export class BulkWrites {
   /** The last definition of each collection among the changes; undefined if it is deleted. */
   readonly #definitions = new Map<string, Definition | undefined>();
-  /** By map key: the records whose unique value was taken. Its holder may give it up later in the command. */
+  /** By map key: the records that could not be written. A later change may replace one, or free its unique value. */
   readonly #waiting = new Map<string, BulkChange>();
+  readonly #waitingMax: number;
   #waitingBytes = 0;
+  /** The collections that had more such records than could wait. */
+  readonly #overflowed = new Set<string>();
 
-  /** Whether some changes that write() has taken are only in memory. */
+  constructor(waitingMax = WAITING.recordsMax) {
+    this.#waitingMax = waitingMax;
+  }
+
+  /** Whether some changes that write() has taken are not stored. */
   get isBehind(): boolean {
-    return this.#waiting.size > 0;
+    return this.#waiting.size + this.#overflowed.size > 0;
   }
 
   /** Whether finish() has nothing to do. */
@@ -104,24 +132,25 @@ export class BulkWrites {
       else byName.set(place.name, [change]);
     }
     for (const [name, own] of byName) {
-      const clashes = await this.#writeCollection(host, txn, name, own);
-      for (const change of own) this.#setWaiting(change, clashes.has(change));
-      const [first] = clashes.values();
-      if (first && (this.#waiting.size > WAITING.recordsMax || this.#waitingBytes > WAITING.bytesMax))
-        throw clashError(first);
+      const refusals = await this.#writeCollection(host, txn, name, own);
+      for (const change of own) this.#setWaiting(name, change, refusals.has(change));
     }
   }
 
-  /** Writes what has waited, and builds the indexes of the definitions. Call it when all other writes have ended. */
-  async finish(host: CollectionHost): Promise<void> {
+  /**
+   * Writes what has waited, and builds the indexes of the definitions. Call it when all other writes have ended.
+   * Returns an error for each collection with records that are left out, and for each index that could not be built.
+   */
+  async finish(host: CollectionHost): Promise<ClientError[]> {
+    const problems: ClientError[] = [];
     const run = <T>(work: (txn: Transaction) => Promise<T>): Promise<T> =>
       host.transactions.run(BYTES, work, { isolation: "serializable" });
     const waiting = [...this.#waiting.values()];
-    let firstClash: Clash | undefined;
-    for (const name of new Set(waiting.flatMap(({ key }) => sectionOf(key)?.name ?? []))) {
+    for (const name of new Set([...waiting.flatMap(({ key }) => sectionOf(key)?.name ?? []), ...this.#overflowed])) {
       const own = waiting.filter(({ key }) => sectionOf(key)?.name === name);
-      const [clash] = (await run((txn) => this.#writeCollection(host, txn, name, own))).values();
-      firstClash ??= clash;
+      const [first] = (await run((txn) => this.#writeCollection(host, txn, name, own))).values();
+      if (this.#overflowed.has(name)) problems.push(overflowError(name));
+      if (first !== undefined) problems.push(leftOutError(first()));
     }
     for (const [name, wanted] of this.#definitions) {
       if (wanted === undefined) {
@@ -135,34 +164,49 @@ export class BulkWrites {
         });
         continue;
       }
-      await run(async (txn) => {
-        if (!this.#stored(name, await txn.get([name])))
-          await txn.put([name], encodeDefinition({ ...wanted, indexes: [] }));
+      const stored = await run(async (txn) => {
+        const found = decodeDefinition(name, await txn.get([name]));
+        if (found === undefined) await txn.put([name], encodeDefinition({ ...wanted, indexes: [] }));
+        return found;
       });
-      const [store, stored] = [new CollectionStore(host, name, wanted), await findDefinition(host, name)];
+      const misfit = stored && this.#misfit(name, stored);
+      if (misfit !== undefined) {
+        problems.push(misfit);
+        continue;
+      }
+      const store = new CollectionStore(host, name, wanted);
       for (const index of wanted.indexes.filter(({ state }) => state === "ready")) {
         const present = stored && indexIn(stored, index.name);
-        await buildIndex(store, present === undefined || present.state === "dropping" ? index : present, {});
+        const shape = present === undefined || present.state === "dropping" ? index : present;
+        await buildIndex(store, shape, {}).catch((error: unknown) => {
+          rethrowAssertion(error);
+          problems.push(unfitness(error));
+        });
       }
     }
-    if (firstClash !== undefined) throw clashError(firstClash);
-    this.#waiting.clear();
-    this.#definitions.clear();
+    if (problems.length === 0) this.#waiting.clear();
+    // Records that wait under another definition report the same problem as their definition.
+    return [...new Map(problems.map((problem) => [problem.message, problem])).values()];
   }
 
-  /** Decodes a stored definition. Throws CollectionMismatch if the records of the command cannot fit it. */
-  #stored(name: string, bytes: Uint8Array | undefined): Definition | undefined {
-    const [stored, wanted] = [decodeDefinition(name, bytes), this.#definitions.get(name)];
-    const problem = stored && wanted && shapeProblem(stored, wanted);
-    if (!problem) return stored;
-    throw mismatch(name, problem, `To replace it, first delete all keys with the prefix ${JSON.stringify([name])}.`);
+  /** Returns an error if the records of the command cannot fit a stored definition. */
+  #misfit(name: string, stored: Definition): ClientError | undefined {
+    const wanted = this.#definitions.get(name);
+    const problem = wanted && shapeProblem(stored, wanted);
+    if (problem === undefined) return undefined;
+    const fix = `To replace it, delete all keys with the prefix ${JSON.stringify([name])}, and run the command again.`;
+    return mismatch(name, problem, `Its records were left out, and other keys may have been written. ${fix}`);
   }
 
-  #setWaiting({ expiresTs, key, value }: BulkChange, waits: boolean): void {
+  #setWaiting(collection: string, { expiresTs, key, value }: BulkChange, waits: boolean): void {
     const name = mapKey(key);
     this.#waitingBytes -= this.#waiting.get(name)?.value?.length ?? 0;
     this.#waiting.delete(name);
     if (!waits || value === undefined) return;
+    if (this.#waiting.size >= this.#waitingMax || this.#waitingBytes >= WAITING.bytesMax) {
+      this.#overflowed.add(collection);
+      return;
+    }
     // Copies, because a view would keep a whole block of the file.
     this.#waiting.set(name, { key: new Uint8Array(key), value: new Uint8Array(value), expiresTs });
     this.#waitingBytes += value.length;
@@ -174,34 +218,43 @@ export class BulkWrites {
     txn: Transaction,
     name: string,
     all: readonly BulkChange[],
-  ): Promise<Map<BulkChange, Clash>> {
-    const isRecord = ({ key }: BulkChange): boolean => sectionOf(key)?.section === SECTION.record;
-    const clashes = new Map<BulkChange, Clash>();
-    const definition = this.#stored(name, await definitionBytes(host, txn, name));
+  ): Promise<Refusals> {
+    const records = all.filter(({ key }) => sectionOf(key)?.section === SECTION.record);
+    const refusals: Refusals = new Map();
+    const definition = decodeDefinition(name, await definitionBytes(host, txn, name));
     if (definition === undefined) {
-      const kept = this.#definitions.has(name) ? all.filter(isRecord) : all;
-      for (const { expiresTs, key, value } of kept) adoptWrite(txn, key, value, expiresTs);
-      return clashes;
+      for (const { expiresTs, key, value } of this.#definitions.has(name) ? records : all)
+        adoptWrite(txn, key, value, expiresTs);
+      return refusals;
     }
+    const misfit = this.#misfit(name, definition);
+    if (misfit !== undefined) return new Map(records.map((record) => [record, () => misfit]));
     const store = new CollectionStore(host, name, definition);
-    const pending = new Map(
-      all.filter(isRecord).map((source) => {
+    const pending = new Map<string, { readonly change: RecordChange; readonly source: BulkChange }>();
+    for (const source of records) {
+      try {
         const change = recordChange(store, source.key, source.value, expiryAt(source.expiresTs));
-        return [mapKey(change.key), { change, source }];
-      }),
-    );
+        for (const index of definition.indexes)
+          if (change.next && index.state !== "dropping") store.layout.entryKey(index, change.next);
+        pending.set(mapKey(change.key), { change, source });
+      } catch (error) {
+        rethrowAssertion(error);
+        const refusal = unfitness(error);
+        refusals.set(source, () => refusal);
+      }
+    }
     const changes = (): RecordChange[] => [...pending.values()].map(({ change }) => change);
     await CollectionWriter.run(store, innerOf(txn), {}, async (writer) => {
       // A record that waits keeps its old values, which may in turn block others.
       for (let found = await writer.tryWrite(changes()); found.length > 0; found = await writer.tryWrite(changes())) {
-        for (const clash of found) {
-          const source = pending.get(mapKey(clash.key))?.source;
-          if (source !== undefined) clashes.set(source, clash);
-          pending.delete(mapKey(clash.key));
+        for (const { error, key } of found) {
+          const source = pending.get(mapKey(key))?.source;
+          if (source !== undefined) refusals.set(source, error);
+          pending.delete(mapKey(key));
         }
       }
     });
-    return clashes;
+    return refusals;
   }
 }
 

@@ -38,7 +38,7 @@ export interface ImportPlan {
   /** With it, the queues of the file's jobs and schedules are paused before those are written. */
   readonly pauses?: QueuePauses;
   /** With it, the import ends the writes to collections before it writes jobs. Otherwise its caller must. */
-  readonly collections?: { readonly bulk: BulkWrites; finish(): Promise<void> };
+  readonly collections?: { readonly bulk: BulkWrites; finish(): Promise<readonly Error[]> };
   /** Returns the pairs as they are written. Throws DataError if the cluster cannot hold them. */
   readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[] | Promise<readonly DataPair[]>;
   /** Reads as much of a file as it needs before any pair is written. A pipe cannot be read twice, so it is left out. */
@@ -200,7 +200,8 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
     }
     if (queue !== undefined) {
       await queue.end();
-      await collections?.finish();
+      const [problem] = (await collections?.finish()) ?? [];
+      if (problem !== undefined) throw problem;
       await put(queue, jobs.release());
       await queue.end();
     }
@@ -210,7 +211,8 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
       throw error;
     }
     await queue?.end();
-    const written = queue?.written ? ` (${queue.written} pairs before it were written)` : "";
+    const except = collections?.bulk.isBehind ? ", except for records that do not fit their collection" : "";
+    const written = queue?.written ? ` (${queue.written} pairs before it were written${except})` : "";
     throw new DataError(`${path === "-" ? "standard input" : path}: ${error.message}${written}`);
   }
   await journal.end();

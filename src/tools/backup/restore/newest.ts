@@ -83,5 +83,6 @@ export async function restoreAt(address: string, point: RestorePoint, note: (tex
   const config = { pdEndpoints: [address], apiVersion: "auto", cf: "", ...patience } as const;
   const pd = new PdClient({ endpoints: [address] });
   const session = { config, pd, progress: new ProgressLine() };
-  await restore(point, session, { force: false, note }).finally(() => pd.close());
+  const { problems } = await restore(point, session, { force: false, note }).finally(() => pd.close());
+  for (const { message } of problems) note(message);
 }

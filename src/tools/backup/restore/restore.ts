@@ -50,8 +50,8 @@ export interface Restored {
   readonly files: readonly BackupFile[];
   /** Of the log. */
   readonly changes: number;
-  /** Set if the pause of the queues had expired. The restore is complete all the same. */
-  readonly lapse?: ToolError | undefined;
+  /** Records that do not fit their collections, and an expired pause of queues. The restore has ended all the same. */
+  readonly problems: readonly Error[];
 }
 
 /** Throws ToolError unless the stores keep keys as those of the backup did. */
@@ -87,15 +87,15 @@ export async function restore(point: RestorePoint, session: Session, options: Re
     await restoreKeyspaces(pd, manifest.pd);
   }
   const files: BackupFile[] = [];
-  const { lapse, result: changes } = await withQueuesLast(access, point, options, async (filter) => {
+  const { lapse, result } = await withQueuesLast(access, point, options, async (filter) => {
     for (const file of manifest.files.filter((it) => selectsPart(point, selection, it)))
       files.push(await restoreFile(access, point, file, session, options, filter));
-    const replayed = await replay(access, point, selection, progress, filter);
-    await finishCollections(access);
-    return replayed;
+    const changes = await replay(access, point, selection, progress, filter);
+    return { changes, unfit: await finishCollections(access) };
   });
+  const restored = { files, changes: result.changes, problems: lapse ? [...result.unfit, lapse] : result.unfit };
   if (beginsHistory) await noteRestore(pd);
-  if (selection !== undefined) return { files, changes, lapse };
+  if (selection !== undefined) return restored;
   for (const problem of await restorePdState(pd, manifest.pd)) note(`not restored: ${problem}`);
   if (point.source !== undefined)
     await saveOrigin(pd, {
@@ -108,7 +108,7 @@ export async function restore(point: RestorePoint, session: Session, options: Re
   if (!isOfFamily(clusterId, BigInt(manifest.clusterId))) {
     note(`the cluster has the id ${clusterId}, not ${manifest.clusterId}: restart its clients`);
   }
-  return { files, changes, lapse };
+  return restored;
 }
 
 /** A client may have written since the cluster was found empty, so it is checked again once no client can. */

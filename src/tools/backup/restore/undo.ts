@@ -101,7 +101,7 @@ interface Sides {
   readonly present: PairSource;
   /** Reads the current state again, at a newer timestamp. */
   readonly readAnew: () => Promise<PairSource>;
-  readonly collections: { readonly bulk: BulkWrites; finish(): Promise<void> };
+  readonly collections: { readonly bulk: BulkWrites; finish(): Promise<readonly Error[]> };
 }
 
 export function pairSourceOf(snapshot: Snapshot): PairSource {
@@ -200,7 +200,8 @@ async function writeDifferences(
   };
   const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, onChange, (job) => pauses.add(job));
   await queue.end();
-  await sides.collections.finish();
+  const [problem] = await sides.collections.finish();
+  if (problem !== undefined) throw problem;
   for (const schedule of schedules) pauses.add(schedule);
   await pauses.begin();
   await putQueuesBack(schedules, jobSpan && sides.past(jobSpan), writer);

@@ -150,11 +150,14 @@ export function bulkOf({ written }: Access, part: Part): BulkWrites {
   return found.bulk;
 }
 
-/** Completes the collections that the writers of parts have written, and builds their indexes. */
-export async function finishCollections(access: Access): Promise<void> {
+/** Completes the collections that the writers of parts have written, and returns what BulkWrites.finish() reports. */
+export async function finishCollections(access: Access): Promise<Error[]> {
+  const problems: Error[] = [];
   for (const { bulk, part } of access.written.values()) {
-    if (!bulk.isIdle) await withClient(configOf(access, part), (client) => bulk.finish(collectionsOf(client)));
+    if (bulk.isIdle) continue;
+    problems.push(...(await withClient(configOf(access, part), (client) => bulk.finish(collectionsOf(client)))));
   }
+  return problems;
 }
 
 /** Runs `work` with a writer of a part. */
