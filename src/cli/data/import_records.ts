@@ -12,26 +12,42 @@ import {
   keyModeOf,
   openCollection,
   type RecordShape,
+  SECTION,
   shapeProblem,
+  unlessInvalid,
 } from "../../client/internal.js";
-import { type ColumnChoice, DataError, quoted, withClient } from "../../tools/import_export/index.js";
+import { type ColumnChoice, DataError, quoted, TYPE_FLAGS, withClient } from "../../tools/import_export/index.js";
 
 export interface RecordFlags {
   readonly collection?: string;
   readonly keyColumn?: string | undefined;
   readonly view?: CollectionView;
-  readonly dates?: readonly string[];
+  readonly numbers?: readonly string[] | undefined;
+  readonly booleans?: readonly string[] | undefined;
+  readonly dates?: readonly string[] | undefined;
 }
 
 /** A date, or a time with its zone. Without a zone, the result would depend on the machine. */
 const ISO_DATE = /^(\d{4}-\d\d-(\d\d))([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:\d\d)?))?$/;
 
+/** A string, or an integer that a number may not keep. */
+const STRING_OR_LONG_INTEGER = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[]\s*)(-?\d{16,})(?![\d.eE])/g;
+
+const TYPE_NAMES = { strings: "a string", numbers: "a number", booleans: "a boolean", dates: "a Date" };
+
+const own = (holder: unknown, name: string): unknown =>
+  isJsonObject(holder) && Object.hasOwn(holder, name) ? holder[name] : undefined;
+
+/** Returns undefined for a type that no column has. */
+function typeOf(value: unknown): keyof typeof TYPE_NAMES | undefined {
+  if (value instanceof Date) return "dates";
+  return (["strings", "numbers", "booleans"] as const).find((type) => type === `${typeof value}s`);
+}
+
 /** Replaces the string at a path with its Date. */
 function reviveDate(record: unknown, path: string): void {
   const names = path.split(".");
   const last = names.pop() as string;
-  const own = (holder: unknown, name: string): unknown =>
-    isJsonObject(holder) && Object.hasOwn(holder, name) ? holder[name] : undefined;
   const holder = names.reduce(own, record);
   const text = own(holder, last);
   if (text === undefined || text === null) return;
@@ -54,7 +70,8 @@ export class RecordImport {
     name: string,
     shape: RecordShape,
     private readonly stored: Awaited<ReturnType<typeof findDefinition>>,
-    private readonly dates: readonly string[],
+    private readonly flags: RecordFlags,
+    private readonly first: Uint8Array | undefined,
   ) {
     // The keys of an import have no keyspace.
     this.layout = new CollectionLayout(name, shape, keyModeOf("V1", "txn", 0));
@@ -62,7 +79,11 @@ export class RecordImport {
 
   /** Reads the collection's definition. The flags must agree with it, or else give that of a new collection. */
   static async open(config: ClientConfig, name: string, flags: RecordFlags): Promise<RecordImport> {
-    const stored = await withClient(config, (client) => findDefinition(collectionsOf(client), name));
+    const [stored, [first]] = await withClient(config, async (client) => {
+      const definition = await findDefinition(collectionsOf(client), name);
+      const head = { prefix: [name, SECTION.record], limit: 1 };
+      return [definition, definition ? await client.transaction((txn) => txn.scan(head).toArray()) : []] as const;
+    });
     const key = flags.keyColumn?.split(",") ?? stored?.key;
     if (key === undefined) {
       throw new ToolError(
@@ -75,11 +96,15 @@ export class RecordImport {
     if (flags.dates !== undefined && shape.view === "json") {
       throw new InvalidArgumentError("--dates needs a collection of the values view; JSON keeps dates as strings");
     }
-    return new RecordImport(name, shape, stored, flags.dates ?? []);
+    return new RecordImport(name, shape, stored, flags, first?.value);
   }
 
   get choice(): ColumnChoice {
-    const records = { key: this.layout.shape.key, pairOf: (json: string) => this.pairOf(json) };
+    const records = {
+      key: this.layout.shape.key,
+      checkColumns: (names: readonly string[]) => this.checkColumns(names),
+      pairOf: (json: string) => this.pairOf(json),
+    };
     return { records, rowAsJson: true, keyColumn: undefined };
   }
 
@@ -91,6 +116,25 @@ export class RecordImport {
       openCollection(collectionsOf(client), CODINGS[shape.view], name, { key: shape.key }),
     );
     await this.creation;
+  }
+
+  /**
+   * A table has no types, and the schema is not stored, so the first record stands in for it. Otherwise a forgotten
+   * flag would write the record "7" beside the record 7.
+   */
+  private checkColumns(names: readonly string[]): void {
+    const { first, flags, layout } = this;
+    const record = first && unlessInvalid(() => layout.decode(layout.records.start, first));
+    for (const name of names) {
+      const stored = typeOf(name.split(".").reduce(own, record));
+      const given = TYPE_FLAGS.find((flag) => flags[flag]?.includes(name)) ?? "strings";
+      if (stored === undefined || stored === given) continue;
+      const fix = stored === "strings" ? `omit it from --${given}` : `add it to --${stored}`;
+      throw new DataError(
+        `${quoted(name)} is ${TYPE_NAMES[stored]} in the collection's first record, but would be ` +
+          `${TYPE_NAMES[given]} here; ${fix}, or import JSON to store another type`,
+      );
+    }
   }
 
   /** Throws DataError if the record fits neither the key nor an index. */
@@ -110,8 +154,12 @@ export class RecordImport {
 
   private bytesOf(json: string): Uint8Array {
     if (this.layout.shape.view === "json") return utf8(json);
+    for (const [, digits] of json.matchAll(STRING_OR_LONG_INTEGER)) {
+      if (digits !== undefined && `${Number(digits)}` !== digits)
+        throw new DataError(`${digits} has more digits than a number keeps; write it as a string`);
+    }
     const record: unknown = JSON.parse(json);
-    for (const path of this.dates) reviveDate(record, path);
+    for (const path of this.flags.dates ?? []) reviveDate(record, path);
     return this.layout.coding.bytes("the record", record);
   }
 }

@@ -11,7 +11,7 @@ export {
   quoted,
   type Totals,
 } from "./format/index.js";
-export { templateColumns } from "./format/row.js";
+export { TYPE_FLAGS, templateColumns } from "./format/row.js";
 export {
   checkInHistory,
   historyOf,

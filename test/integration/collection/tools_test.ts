@@ -7,8 +7,9 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { utf8 } from "../../../src/base/index.js";
 import { BulkWrites, collectionsOf } from "../../../src/client/internal.js";
-import { decodeArrayKey } from "../../../src/format/codec/index.js";
+import { decodeArrayKey, encodeArrayKey } from "../../../src/format/codec/index.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
 import { importPairs, ProgressLine, txnWriter, type Writer } from "../../../src/tools/import_export/index.js";
 import { backedUp, done, reaches, refused, withRestored } from "../../support/backup/moments.js";
@@ -71,12 +72,12 @@ async function underTraffic(db: Client, work: () => Promise<unknown>): Promise<v
 onDirectory("rows of CSV, JSON and JSON Lines become records with entries", async ({ ctl, db, flags }) => {
   const all = await customersOf(db);
   await all.batchPut([customer(1), customer(2)]);
-  const head = "A title\nid;email;status;since;address.city;vip;key_kind\n";
-  const csv = `${head}1;2@x;active;2026;Oslo;yes;a\n2;1@x;gone;007;;0;\n3;;gone;x;;;\n`;
+  const head = "A title\nid;email;status;since;address.city;vip;key_kind;No.\n";
+  const csv = `${head}1;2@x;active;2026;Oslo;yes;a;\n2;1@x;gone;007;;0;;5\n3;;gone;x;;;;\n`;
   await ctl("import", file("a.csv", csv), "--collection", "customer", "--numbers", "id", "--booleans", "vip");
   assert.equal(await all.scan().toArray(), [
     { id: 1, email: "2@x", status: "active", since: "2026", address: { city: "Oslo" }, vip: true, key_kind: "a" },
-    { id: 2, email: "1@x", status: "gone", since: "007", vip: false },
+    { id: 2, email: "1@x", status: "gone", since: "007", vip: false, "No.": "5" },
     { id: 3, status: "gone", since: "x" },
   ]);
   await ctl("import", file("a.json", JSON.stringify([customer(4), customer(5)])), "--collection", "customer");
@@ -92,8 +93,13 @@ onDirectory("rows of CSV, JSON and JSON Lines become records with entries", asyn
   assert.match(await refusal(jsonl([{ di: 1 }])), /no member "id"/);
   assert.match(await refusal(file("a.jsonl", '{"id":12345678901234567890}')), /more digits/);
   assert.match(await refusal(file("a.csv", "id\n4.50x\n"), "--numbers", "id"), /line 2: .* is not a number/);
+  assert.match(await refusal(file("a.csv", "id;n\n1;1.200\n"), "--numbers", "id,n"), /line 2: .* write 1200 or 1.2000/);
   assert.match(await refusal(file("a.csv", "id\n1\n"), "--numbers", "di"), /no column "di"/);
   assert.match(await refusal(jsonl([customer(8)]), "--key-column", "email"), /stored with the key/);
+  // The record "1" would be written beside the record 1.
+  assert.match(await refusal(file("a.csv", "id,status\n1,gone\n")), /"id" is a number .* add it to --numbers/);
+  assert.match(await refusal(file("a.csv", "id,vip\n1,no\n"), "--numbers", "id"), /"vip" .* add it to --booleans/);
+  assert.match(await refusal(file("a.csv", "id,since\n1,2\n"), "--numbers", "id,since"), /omit it from --numbers/);
   assert.equal([await all.count(), await audit(db)], [6, ALL_READY]);
 });
 
@@ -138,6 +144,10 @@ test("an import creates a missing directory, and a missing collection unless its
     /is not a date/,
   );
   await done(...flags, path, "--key-column", "sensor,at", "--view", "values", "--dates", "at", "--numbers", "n");
+  assert.match(await refused(...flags, path, "--numbers", "n"), /"at" is a Date .* add it to --dates/);
+  assert.match(await refused(...flags, path, "--numbers", "n", "--dates", "at,ta"), /no column "ta"/);
+  const long = file("a.jsonl", '{"sensor":"b","at":"","text":"12345678901234567891","n":-9007199254740993}');
+  assert.match(await refused(...flags, long), /line 1: -9007199254740993 has more digits/);
   await using db = await open(dir, { config: SMALL });
   const events = await db.values.collection("event", { key: ["sensor", "at"], indexes: { n: { on: "n" } } });
   assert.equal(await events.index("n").scan().toArray(), [{ sensor: "a", at: new Date("2026-03-01T14:05:00Z"), n: 1 }]);
@@ -305,6 +315,55 @@ onDirectory(
     }
   },
 );
+
+test("a restore ends, and the directory opens, if records do not fit their indexes", async () => {
+  const [dir, copy, backup] = [tmpDirInMemory(), tmpDirInMemory(), join(tmpDirInMemory(), "backup")];
+  const using = async (path: string, work: (db: Client) => Promise<void>): Promise<void> => {
+    await using db = await open(path, { ...PATIENT, config: SMALL });
+    await work(db);
+  };
+  const restoring = (path: string) => ["--data-dir", path, "--timeout", "60", "restore", backup];
+  const account = { key: "id", indexes: { email: { on: "email", unique: true } } } as const;
+  await using(dir, async (db) => {
+    await (await db.json.collection("account", account)).put({ id: 1, email: "a" });
+    await db.put(["account", "#record", 0], "no record");
+    await (await customersOf(db)).batchPut(customers(3));
+    await db.queue("mails").add("job");
+    await done("--data-dir", dir, "--timeout", "60", "backup", backup);
+    await db.queue("mails").clear();
+    await (await customersOf(db)).batchPut([customer(1, { email: "new@x" }), customer(9, { email: "1@x" })]);
+  });
+  assert.match(await refused(...restoring(copy)), /index "email" was not created/);
+  const forced = await refused(...restoring(dir), "--force");
+  for (const problem of [/"account"/, /the records 9 and 1/]) assert.match(forced, problem);
+  for (const path of [copy, dir]) {
+    await using(path, async (db) => {
+      assert.equal([await audit(db), (await db.queue("mails").counts()).waiting], [ALL_READY, 1]);
+      assert.is(await db.text.get(["account", "#record", 0]), "no record");
+    });
+  }
+});
+
+onDirectory("more records than can wait for their values are written by a second command", async ({ db }) => {
+  const all = await db.json.collection("c", { key: "id", indexes: { n: { on: "n", unique: true } } });
+  const records = (from: number) => [0, 1, 2].map((n) => ({ id: from + n, n }));
+  await all.batchPut(records(100));
+  const host = collectionsOf(db);
+  const changeOf = (id: number, record?: object) => ({
+    key: encodeArrayKey(["c", "#record", id]),
+    value: record && utf8(JSON.stringify(record)),
+    expiresTs: 0n,
+  });
+  const run = async (): Promise<string> => {
+    const bulk = new BulkWrites(1);
+    for (const changes of [records(0).map((it) => changeOf(it.id, it)), records(100).map(({ id }) => changeOf(id))])
+      await db.transaction((txn) => bulk.write(host, txn, changes));
+    return (await bulk.finish(host)).join();
+  };
+  assert.match(await run(), /collection "c": some records were left out.* Run the command again/);
+  assert.is(await run(), "");
+  assert.equal(idsOf(await all.index("n").scan().toArray()), [0, 1, 2]);
+});
 
 const target = tmpDirInMemory();
 

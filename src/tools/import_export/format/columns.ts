@@ -2,7 +2,7 @@
 import { FIELDS, type Field } from "./fields.js";
 import type { Notes } from "./notes.js";
 import { DataError, quoted } from "./pair.js";
-import { type RowChoice, templateColumns } from "./row.js";
+import { type RowChoice, TYPE_FLAGS, templateColumns } from "./row.js";
 
 /** What the flags of an import say about columns. */
 export interface ColumnChoice extends RowChoice {
@@ -124,12 +124,14 @@ export function missingText(
   return `no ${part} ${name}; ${found}. Choose one with --${field}-column${whole}`;
 }
 
-/** Throws DataError if a flag gives a type to a column that a table lacks. */
-export function checkTyped(names: readonly string[], { booleans = [], numbers = [] }: ColumnChoice): void {
-  const lacked = [...numbers, ...booleans].find((name) => !names.includes(name));
-  if (lacked === undefined) return;
-  const flag = numbers.includes(lacked) ? "--numbers" : "--booleans";
-  throw new DataError(`no column ${quoted(lacked)}, which ${flag} names; the columns are ${listed(names)}`);
+/** Throws DataError if a flag gives a type to a column that a table lacks, or the types do not fit a collection. */
+export function checkTyped(names: readonly string[], choice: ColumnChoice): void {
+  for (const flag of TYPE_FLAGS) {
+    const lacked = choice[flag]?.find((name) => !names.includes(name));
+    if (lacked !== undefined)
+      throw new DataError(`no column ${quoted(lacked)}, which --${flag} names; the columns are ${listed(names)}`);
+  }
+  choice.records?.checkColumns(names);
 }
 
 /** Names the columns that are not read, each once in a file. */

@@ -173,7 +173,7 @@ class Rows {
     }
     const { keyTemplate, records, rowAsJson } = this.options;
     if (rowAsJson === true || keyTemplate !== undefined) {
-      const row = typedRow(names, cells.map(textOf), this.options);
+      const row = typedRow(names, cells.map(textOf), this.separator, this.options);
       Object.assign(fields, rowFields(records === undefined ? row : recordRow(row), this.options));
     }
     if (layout.has("value") && fields.value64 === undefined) fields.value ??= "";

@@ -13,17 +13,36 @@ export interface RowChoice {
   /** Builds an array key from columns, as in ["customer",{id}]. */
   readonly keyTemplate?: string | undefined;
   /** With it and `rowAsJson`, rows are the records of a collection whose key has these fields. */
-  readonly records?: { readonly key: readonly string[]; pairOf(json: string): Pick<DataPair, "key" | "value"> };
+  readonly records?: {
+    readonly key: readonly string[];
+    /** Throws DataError if the columns of a table would give fields the wrong types. */
+    checkColumns(names: readonly string[]): void;
+    pairOf(json: string): Pick<DataPair, "key" | "value">;
+  };
   /** The columns of a table whose cells are not strings. */
   readonly numbers?: readonly string[] | undefined;
   readonly booleans?: readonly string[] | undefined;
+  /** The fields of records that become Dates. */
+  readonly dates?: readonly string[] | undefined;
 }
+
+/** The flags that give the columns of a table a type. */
+export const TYPE_FLAGS = ["numbers", "booleans", "dates"] as const;
 
 const NULL: Member = { kind: "literal", text: "null" };
 const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
 const BOOLEANS = { true: /^(true|t|yes|y|1)$/i, false: /^(false|f|no|n|0)$/i };
 
-function numberText(name: string, cell: string): string {
+const LIKE_THOUSANDS = /^[+-]?[1-9]\d{0,2}\.\d{3}$/;
+/** A column such as "No." or "Price incl. VAT" is one field. */
+const PATH = /^[^.]+(\.[^.\s][^.]*)+$/;
+
+function numberText(name: string, cell: string, separator: string): string {
+  // Spreadsheets separate cells with semicolons where the comma is the decimal mark.
+  if (separator === ";" && LIKE_THOUSANDS.test(cell)) {
+    const fix = `write ${cell.replace(".", "")} or ${cell}0, or separate the cells with commas`;
+    throw new DataError(`the point of ${quoted(cell)} in the column ${quoted(name)} may separate thousands; ${fix}`);
+  }
   const number = NUMBER.test(cell) ? Number(cell) : Number.NaN;
   const isRounded = /^[+-]?\d+$/.test(cell) && !Number.isSafeInteger(number);
   if (Number.isFinite(number) && !isRounded) return `${number}`;
@@ -40,7 +59,12 @@ function booleanText(name: string, cell: string): string {
 }
 
 /** Cells stay text unless a flag names their column: 007 and 4,50 cannot be told from numbers. Throws DataError. */
-export function typedRow(names: readonly string[], cells: readonly string[], choice: RowChoice): WholeRow {
+export function typedRow(
+  names: readonly string[],
+  cells: readonly string[],
+  separator: string,
+  choice: RowChoice,
+): WholeRow {
   const members = names.map((name, i): Member => {
     const text = cells[i] ?? "";
     const read = choice.numbers?.includes(name)
@@ -49,7 +73,7 @@ export function typedRow(names: readonly string[], cells: readonly string[], cho
         ? booleanText
         : undefined;
     if (read === undefined) return { kind: "string", text };
-    return text.trim() === "" ? NULL : { kind: "literal", text: read(name, text.trim()) };
+    return text.trim() === "" ? NULL : { kind: "literal", text: read(name, text.trim(), separator) };
   });
   return { names: [...names], members };
 }
@@ -60,7 +84,7 @@ export function recordRow({ members, names }: WholeRow): WholeRow {
   for (const [i, name] of names.entries()) {
     const member = members[i] as Member;
     if (member === NULL || member.text === "") continue;
-    const [first = "", ...rest] = name.split(".");
+    const [first = "", ...rest] = PATH.test(name) ? name.split(".") : [name];
     const group = groups.get(first);
     if (group !== undefined && (rest.length === 0 || "kind" in group)) {
       throw new DataError(`the field ${quoted(first)} has both a value and nested fields; rename one of its columns`);
