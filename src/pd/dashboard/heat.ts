@@ -56,7 +56,7 @@ function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amo
   );
 }
 
-/** Returns the hottest keys of the last minutes. `loads` is as in `dividedHeat`; without an answer, nothing is known. */
+/** Returns the hottest keys of the last minutes, if a store has answered. `loads` is as in `dividedHeat`. */
 export function hottestOf(kind: FlowKind, loads: Loads): Pick<HeatJson, "hottest"> {
   if (loads.every((load) => load === undefined)) return {};
   const hot = hotKeys(samplesOf(loads, HOT_MS), kind).slice(0, HOT_KEYS_MAX);

@@ -33,7 +33,10 @@ export class FocusKeeper {
     }
     if (document.activeElement !== this.content) this.heirs = [];
     const [heir] = this.heirs.flatMap((selector) => this.content.querySelector<HTMLElement>(selector) ?? []);
+    if (heir === undefined) return;
+    // Or it would take the focus again from a reader who skips to the content.
+    this.heirs = [];
     // Who has tapped Next wants to see the top of the new page.
-    heir?.focus({ preventScroll: !this.isByKeyboard });
+    heir.focus({ preventScroll: !this.isByKeyboard });
   }
 }
