@@ -2,7 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import { isDate } from "node:util/types";
-import { FUNCTION, invalidValueText, problemOf } from "../../base/index.js";
+import { FUNCTION, invalidValueText, problemOf, rethrowAssertion } from "../../base/index.js";
 import { composeTsUnchecked, TS_MAX } from "../../format/codec/index.js";
 import { type Admission, EXEMPT } from "../admission.js";
 import type { Coding, Form } from "../coding.js";
@@ -159,6 +159,7 @@ export class Transactions {
           return result;
         } catch (thrown) {
           await txn.rollback();
+          rethrowAssertion(thrown);
           const error = (txn.state === "rolledBack" && !isRetryable(thrown) && open.horizonError) || thrown;
           explainFailure(error, open.lockTs, retries.hasLeaseExpired);
           retries.onFailure(error);
