@@ -46,26 +46,24 @@ function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amo
     sums.set(sample[1], { amount: amount + amountOf(sample, kind), drawn: drawn + 1 });
     total += amountOf(sample, kind);
   }
-  return (
-    [...sums]
-      .filter(([, { amount, drawn }]) => drawn >= HOT_SAMPLES_MIN && amount / total >= HOT_SHARE)
-      // Stores of 0.7.0 do not mark scans. A scan from the beginning names the empty key.
-      .filter(([key]) => userKeyOf(key).length > 0)
-      .map(([key, { amount }]) => ({ key, amount, share: amount / total }))
-      .sort((a, b) => b.amount - a.amount)
-  );
+  return [...sums]
+    .filter(([, { amount, drawn }]) => drawn >= HOT_SAMPLES_MIN && amount / total >= HOT_SHARE)
+    .map(([key, { amount }]) => ({ key, amount, share: amount / total }))
+    .sort((a, b) => b.amount - a.amount);
 }
 
-/** Returns the hottest keys of the last minutes, if a store has answered. `loads` is as in `dividedHeat`. */
-export function hottestOf(kind: FlowKind, loads: Loads): Pick<HeatJson, "hottest"> {
-  if (loads.every((load) => load === undefined)) return {};
-  const hot = hotKeys(samplesOf(loads, HOT_MS), kind).slice(0, HOT_KEYS_MAX);
+/** Returns the hottest keys of the last minutes, if a store can tell them. `loads` is as in `dividedHeat`. */
+export function hottestOf(kind: FlowKind, loads: Loads): Pick<HeatJson, "hottest" | "lacksStores"> {
+  // Among the reads of a store of 0.7.0, an idle key at which scans begin looks hot.
+  const counted = loads.filter((load) => load !== undefined && (load.marks_scans || !kind.startsWith("read")));
+  if (counted.length === 0) return {};
+  const hot = hotKeys(samplesOf(counted, HOT_MS), kind).slice(0, HOT_KEYS_MAX);
   const print = rowPrinter(hot.map(({ key }) => key));
   const hottest = hot.map(({ key, ...load }) => {
     const more = key.length < 2 * SAMPLED_BYTES_MAX ? "" : " …";
     return { name: printWireKey(fromHex(key), print) + more, ...load };
   });
-  return { hottest };
+  return { hottest, ...(counted.length < loads.length && { lacksStores: true }) };
 }
 
 const rounded = (value: number): number => Number(value.toPrecision(4));

@@ -113,11 +113,14 @@ export interface HeatJson extends KeyNames {
   readonly isSampled?: true;
   /** Of the last five minutes, with their keys or bytes and their share of all. Missing where keys are not shown. */
   readonly hottest?: readonly { readonly name: string; readonly amount: number; readonly share: number }[];
+  /** Present if `hottest` lacks the load of some stores. */
+  readonly lacksStores?: true;
 }
 
 /** GET /key-load of a store. */
 export interface KeyLoadJson {
   readonly uptime_ms: number;
+  readonly marks_scans?: true;
   readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isScan?: true])[];
 }
 

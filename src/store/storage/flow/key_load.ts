@@ -44,6 +44,8 @@ class Window {
 export interface KeyLoadReport {
   /** For how long the store has been drawing samples. */
   readonly uptime_ms: number;
+  /** Stores of 0.7.0 lack this, and their samples of scans look like those of gets. */
+  readonly marks_scans: true;
   /** Each stands for so many keys and bytes. Ages need no agreement between clocks. */
   readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isScan?: true])[];
 }
@@ -80,6 +82,11 @@ function accessOf(stored: Uint8Array, valueBytes = 0): Access {
   }
 }
 
+/** Returns whether a read with this name of TiKV's asks for single keys. Any other read is a scan. */
+export function isGet(command: string): boolean {
+  return command.includes("get");
+}
+
 export class KeyLoad {
   /** Invariant: neither list is empty; its last window is the present one. */
   private readonly windows = { read: [new Window()], written: [new Window()] };
@@ -95,15 +102,12 @@ export class KeyLoad {
     this.cancel();
   }
 
-  /**
-   * Notes a read of `count` keys with `bytes` in all. `command` is TiKV's name of it. Any command but a get is a scan,
-   * and names its start for each of its keys.
-   */
+  /** Notes a read of `count` keys with `bytes` in all. A scan names its start for each of its keys. */
   onRead(command: string, count: number, bytes: number, keyAt: (index: number) => Uint8Array | undefined): void {
     const window = this.windows.read.at(-1) as Window;
     if (window.skip >= count) window.skip -= count;
     else {
-      this.draw(window, count, !command.includes("get"), (index) => {
+      this.draw(window, count, !isGet(command), (index) => {
         const key = keyAt(index);
         return key && [key, bytes / count];
       });
@@ -133,7 +137,8 @@ export class KeyLoad {
         return isScan ? ([...sample, true] as const) : sample;
       }),
     );
-    return { uptime_ms: Math.round(nowMs - this.startedMs), samples: samples.filter(([ageMs]) => ageMs < lastMs) };
+    const young = samples.filter(([ageMs]) => ageMs < lastMs);
+    return { uptime_ms: Math.round(nowMs - this.startedMs), marks_scans: true, samples: young };
   }
 
   private draw(window: Window, count: number, isScan: boolean, at: (index: number) => Access | undefined): void {

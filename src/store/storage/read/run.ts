@@ -4,6 +4,7 @@ import { ok } from "../../../base/index.js";
 import type { Miss } from "../../../engine/index.js";
 import { userKeyFrom } from "../../../format/codec/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";
+import { isGet } from "../flow/key_load.js";
 import type { DiskFailure, DiskWait } from "../region/disk_waits.js";
 import type { RegionSnapshot } from "../region/kv_engine.js";
 import { deadlineOf, type TxnDeps } from "../txn/deps.js";
@@ -83,7 +84,8 @@ export class ReadRun {
     const { statistics } = details;
     const { processedKeys } = statistics.write;
     this.countFlow(processedKeys, statistics.processedSize);
-    this.sample(processedKeys, statistics.processedSize, keyAt);
+    // The keys that a get has found need not be its first ones, so all of them count.
+    this.sample(reply.ok && isGet(tag) ? keys.length : processedKeys, statistics.processedSize, keyAt);
     metrics.onKeysRead(tag, processedKeys);
     txnMetrics.onScanned(tag, statistics);
     metrics.observeDuration(tag, nowMs - this.startedMs);

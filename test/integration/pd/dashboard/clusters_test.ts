@@ -80,9 +80,15 @@ test("with many Regions, the hot key is named, and Regions and keys are paged", 
     // The key at which scans begin is not hot.
     for (const _ of upTo(10)) await db.count({ start: ["user", 10], end: ["user", 12] });
     await Promise.all(upTo(100).map(() => db.get(["user", 77])));
+    // A key that is missing does not take the place of the one after it.
+    const [missing, found] = [
+      ["user", 78, "missing"],
+      ["user", 79],
+    ];
+    for (const _ of upTo(15)) await db.batchGet([missing, found]);
     const page = await open("heat?of=readKeys");
     await shows(page, "rows is a Region");
-    assert.equal(await cellsOf(page, "Key"), ['["user",77]']);
+    assert.equal((await cellsOf(page, "Key")).sort(), ['["user",77]', '["user",78,"missing"]', '["user",79]']);
     await follow(page, "Regions");
     await page.locator("tbody tr:nth-child(48) a").click();
     await assertInSight(page.locator(".panel", { hasText: "Epoch" }));

@@ -216,7 +216,7 @@ function map(page: Page, all: HeatJson): Child {
   ];
 }
 
-function hottestKeys({ hottest }: HeatJson, { of, text }: (typeof KINDS)[number]): Child {
+function hottestKeys({ hottest, lacksStores }: HeatJson, { of, text }: (typeof KINDS)[number]): Child {
   if (hottest === undefined) return undefined;
   const columns: Column<(typeof hottest)[number]>[] = [
     { title: "Key", cell: ({ name }) => textLines([name]) },
@@ -226,7 +226,14 @@ function hottestKeys({ hottest }: HeatJson, { of, text }: (typeof KINDS)[number]
   return [
     h("h2", {}, "The hottest keys of the last five minutes"),
     table("The hottest keys", columns, hottest, ({ name }) => name, "No key stands out."),
-    of.startsWith("read") && h("p", { class: "muted small" }, "Scans do not count in this list."),
+    h(
+      "p",
+      { class: "muted small" },
+      lacksStores && "This list lacks the load of stores that do not answer or that run an older version. ",
+      of.startsWith("read")
+        ? "Scans do not count in this list, and the bytes of a batch are divided equally among its keys."
+        : "A write may count more than once, because its lock, its version and a long value are separate records.",
+    ),
   ];
 }
 
