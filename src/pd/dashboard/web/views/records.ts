@@ -20,11 +20,13 @@ export function valueColumns(page: Page, pairs: readonly PairJson[]): Column<Pai
   const ofFields = columns.map(
     (title): Column<PairJson> => ({
       title,
-      cell: ({ fields }) =>
-        h("span", { class: "field" }, textLines([fields?.find(([name]) => name === title)?.[1] ?? ""])),
+      cell: ({ fields }) => {
+        const text = fields?.find(([name]) => name === title)?.[1];
+        return text !== undefined && h("span", { class: "field" }, textLines([text]));
+      },
     }),
   );
   const isPlain = ({ fields }: PairJson): boolean => fields === undefined || columns.length === 0;
   if (columns.length > 0 && !pairs.some(isPlain)) return ofFields;
-  return [{ title: "Value", cell: (pair) => (isPlain(pair) ? valueCell(page, pair) : "") }, ...ofFields];
+  return [{ title: "Value", cell: (pair) => isPlain(pair) && valueCell(page, pair) }, ...ofFields];
 }
