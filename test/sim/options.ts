@@ -212,7 +212,7 @@ export function scaled({ isShort }: SimOptions, time: number): number {
 }
 
 /**
- * Returns the options for a run of a few seconds. Heartbeats cost by the second, so calls and faults come closer together.
+ * Returns the options for a run of a few seconds. Heartbeats cost by the second, so calls and faults come faster.
  * Disks keep their pace: commits meet while they wait for a sync.
  */
 export function shortRun(long: SimOptions): SimOptions {
