@@ -3,7 +3,7 @@ export { ADMISSION } from "./admission.js";
 export { toKeyBytes } from "./arguments.js";
 export { type LogFeed, type LoggedChange, type LogWatch, logFeedOf } from "./change_feed.js";
 export { collectionsOf } from "./client.js";
-export { VALUES } from "./coding.js";
+export { BYTES, VALUES } from "./coding.js";
 export { BulkWrites, writeIfRecord } from "./collection/bulk.js";
 export {
   collectionNames,
@@ -22,6 +22,7 @@ export {
 } from "./collection/definition.js";
 export { checkIndex } from "./collection/indexes.js";
 export { CollectionLayout, nameOfDefinition, SECTION, sectionOf, unlessInvalid } from "./collection/layout.js";
+export type { CollectionHost } from "./collection/store.js";
 export { closedError, invalidArgument, WARNING_NAME } from "./errors.js";
 export {
   type ExportScanner,
@@ -67,6 +68,7 @@ export {
   pagesWithExpiry,
   scanWithExpiry,
 } from "./txn/expiry_scan.js";
+export { withJobs } from "./txn/internal_keys.js";
 export type { GcLocksResult } from "./txn/lock/gc_locks.js";
 export type { LockView } from "./txn/lock/view.js";
 export { KeyLatches, type KeySpan } from "./txn/order/latches.js";
@@ -78,5 +80,6 @@ export {
   type UsageSource,
   usageBelow,
 } from "./txn/sums/usage.js";
+export { adoptWrite } from "./txn/transaction.js";
 export { markedValue } from "./values/read.js";
 export { valueText } from "./values/text.js";

@@ -25,7 +25,7 @@ import {
   restorePoint,
   type Session,
 } from "../../tools/backup/index.js";
-import { markRestoring, pointInTimeText, timeOf } from "../../tools/import_export/index.js";
+import { markRestoring, pointInTimeText, reportProblems, timeOf } from "../../tools/import_export/index.js";
 import { POINT_IN_TIME_HELP, type PointInTime, parsePointInTime, timestampAt } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { dataDirOf } from "../flags.js";
@@ -269,8 +269,7 @@ function write(
       for (const text of point.notes) note(text);
       const time = pointInTimeText(BigInt(point.manifest.timestamp));
       if (point.log !== undefined) context.printBelow(`Restored to ${time}. Changes after this base: ${changes}.`);
-      for (const { message } of problems.slice(0, -1)) note(message);
-      if (problems.length > 0) throw problems.at(-1);
+      reportProblems(problems, note);
     };
   });
 }

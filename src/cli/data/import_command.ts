@@ -15,6 +15,7 @@ import {
   ProgressLine,
   patiently,
   RepeatedKeys,
+  reportProblems,
   savedTotals,
   type Totals,
   templateColumns,
@@ -230,6 +231,7 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     };
     const totals = await side.writing(config, path, (parts) => importPairs({ ...plan, prepare, identity, ...parts }));
     if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are skipped`);
+    reportProblems(side.problems, note);
     return totals;
   };
   const rows = await context.usePd(isDry ? dryRun : write).finally(() => {

@@ -1,6 +1,6 @@
 /** `rutile ctl import --collection`: turns rows into the pairs of a collection's records. */
 import { InvalidArgumentError } from "commander";
-import { isJsonObject, ToolError, utf8 } from "../../base/index.js";
+import { ToolError, utf8 } from "../../base/index.js";
 import { ClientError } from "../../client/index.js";
 import {
   type ClientConfig,
@@ -15,8 +15,11 @@ import {
   SECTION,
   shapeProblem,
   unlessInvalid,
+  withJobs,
 } from "../../client/internal.js";
+import { arrayPrefixRange, quoteKey } from "../../format/codec/index.js";
 import { type ColumnChoice, DataError, quoted, TYPE_FLAGS, withClient } from "../../tools/import_export/index.js";
+import { DATE_EXPECTED, fieldAt, parseDate } from "../work/fields.js";
 
 export interface RecordFlags {
   readonly collection?: string;
@@ -27,16 +30,10 @@ export interface RecordFlags {
   readonly dates?: readonly string[] | undefined;
 }
 
-/** A date, or a time with its zone. Without a zone, the result would depend on the machine. */
-const ISO_DATE = /^(\d{4}-\d\d-(\d\d))([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:\d\d)?))?$/;
-
 /** A string, or an integer that a number may not keep. */
 const STRING_OR_LONG_INTEGER = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[]\s*)(-?\d{16,})(?![\d.eE])/g;
 
 const TYPE_NAMES = { strings: "a string", numbers: "a number", booleans: "a boolean", dates: "a Date" };
-
-const own = (holder: unknown, name: string): unknown =>
-  isJsonObject(holder) && Object.hasOwn(holder, name) ? holder[name] : undefined;
 
 /** Returns undefined for a type that no column has. */
 function typeOf(value: unknown): keyof typeof TYPE_NAMES | undefined {
@@ -47,19 +44,11 @@ function typeOf(value: unknown): keyof typeof TYPE_NAMES | undefined {
 /** Replaces the string at a path with its Date. */
 function reviveDate(record: unknown, path: string): void {
   const names = path.split(".");
-  const last = names.pop() as string;
-  const holder = names.reduce(own, record);
-  const text = own(holder, last);
+  const text = fieldAt(record, names);
   if (text === undefined || text === null) return;
-  const [, date = "", day] = ISO_DATE.exec(`${text}`) ?? [];
-  const time = new Date(`${text}`);
-  // Date takes February 30 for a day in March.
-  if (new Date(date).getUTCDate() !== Number(day) || Number.isNaN(time.getTime())) {
-    throw new DataError(
-      `${quoted(`${text}`)} in ${quoted(path)} is not a date such as 2026-03-01 or 2026-03-01T14:05:00Z`,
-    );
-  }
-  Object.assign(holder as object, { [last]: time });
+  const time = parseDate(`${text}`);
+  if (time === undefined) throw new DataError(`${quoted(`${text}`)} in ${quoted(path)} is not ${DATE_EXPECTED}`);
+  Object.assign(fieldAt(record, names.slice(0, -1)) as object, { [names.at(-1) as string]: time });
 }
 
 export class RecordImport {
@@ -80,10 +69,17 @@ export class RecordImport {
   /** Reads the collection's definition. The flags must agree with it, or else give that of a new collection. */
   static async open(config: ClientConfig, name: string, flags: RecordFlags): Promise<RecordImport> {
     const [stored, [first]] = await withClient(config, async (client) => {
+      const head = (...parts: string[]) =>
+        client.transaction((txn) => txn.scan(withJobs({ ...arrayPrefixRange(parts), limit: 1 })).toArray());
+      // In this order, the keys of a collection that another import creates meanwhile do not count as other keys.
+      const others = await head(name);
       const definition = await findDefinition(collectionsOf(client), name);
-      const head = { prefix: [name, SECTION.record], limit: 1 };
-      return [definition, definition ? await client.transaction((txn) => txn.scan(head).toArray()) : []] as const;
+      return [definition, definition ? await head(name, SECTION.record) : others] as const;
     });
+    if (stored === undefined && first !== undefined) {
+      const problem = `its prefix holds other keys, such as ${quoteKey(first.key)}`;
+      throw new ToolError(`cannot create the collection ${quoted(name)}: ${problem}; choose another name`);
+    }
     const key = flags.keyColumn?.split(",") ?? stored?.key;
     if (key === undefined) {
       throw new ToolError(
@@ -126,7 +122,7 @@ export class RecordImport {
     const { first, flags, layout } = this;
     const record = first && unlessInvalid(() => layout.decode(layout.records.start, first));
     for (const name of names) {
-      const stored = typeOf(name.split(".").reduce(own, record));
+      const stored = typeOf(fieldAt(record, name.split(".")));
       const given = TYPE_FLAGS.find((flag) => flags[flag]?.includes(name)) ?? "strings";
       if (stored === undefined || stored === given) continue;
       const fix = stored === "strings" ? `omit it from --${given}` : `add it to --${stored}`;

@@ -66,6 +66,8 @@ export const withoutTtl = (pairs: readonly DataPair[]): DataPair[] => pairs.map(
 export class ImportSide {
   /** The keys of locks that the writer has left out. */
   lockKeys = 0;
+  /** Records that do not fit their collections, and an expired pause of queues. */
+  readonly problems: Error[] = [];
   private isUsuallyTxn: Promise<boolean> | undefined;
   private isPreviewed = false;
   /** Set by `writing`. A dry run without a cluster has none. */
@@ -130,16 +132,23 @@ export class ImportSide {
     const command = (await isOrdinary(path)) ? `import ${hostname()} ${resolve(path)}` : randomUUID();
     const advice = "the import is complete, so check the results of its jobs";
     return withClient(config, (raw) =>
-      withClient({ ...config, cf: "" }, (txn) => {
+      withClient({ ...config, cf: "" }, async (txn) => {
         this.client = txn;
         const bulk = new BulkWrites();
         const writer = either(
           rawWriter(raw),
           liveTxnWriter(txn, bulk, () => this.lockKeys++),
         );
-        const finish = async (): Promise<Error[]> => (bulk.isIdle ? [] : bulk.finish(collectionsOf(txn)));
+        const finish = async (): Promise<Error[]> => {
+          if (!bulk.isIdle) this.problems.push(...(await bulk.finish(collectionsOf(txn))));
+          return this.problems;
+        };
         const plan = { command, advice, writer: txnChangeWriter(txn, bulk), timestamp: () => txn.timestamp() };
-        return QueuePauses.during(plan, (pauses) => work({ writer, pauses, collections: { bulk, finish } }));
+        const { lapse, result } = await QueuePauses.outcomeOf(plan, (pauses) =>
+          work({ writer, pauses, collections: { bulk, finish } }),
+        );
+        if (lapse !== undefined) this.problems.push(lapse);
+        return result;
       }),
     );
   }

@@ -1,5 +1,5 @@
 /** `rutile ctl collection`: the collections of `db.json.collection()`, their records and their indexes. */
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
 import { ToolError } from "../../base/index.js";
 import type { Client, KeyPart } from "../../client/index.js";
 import {
@@ -15,10 +15,11 @@ import { countFrom } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import { listOption } from "../repeats.js";
+import { DATE_EXPECTED, fieldAt, parseDate } from "./fields.js";
 import { jsonLine } from "./json_lines.js";
 
 const HELP = `
-A value such as 7, 7n, true or 0x00ff has that type, and any other value is a string. To pass the string 7, write '"7"'.
+A value has the type of its field. If the field has several types, write 7, 7n, true, 0x00ff, or '"7"' for a string.
 In the output, a Date is its ISO string, a Set an array, a Map an object, and bytes are base64.
 
 Examples:
@@ -29,16 +30,37 @@ Examples:
 
 interface ScanFlags {
   readonly index?: string;
-  readonly equal?: readonly KeyPart[];
-  readonly start?: KeyPart;
-  readonly end?: KeyPart;
+  readonly equal?: readonly string[];
+  readonly start?: string;
+  readonly end?: string;
   readonly limit?: number;
   readonly reverse?: boolean;
 }
 
-function fieldValueOf(text: string): KeyPart {
+type FieldValue = KeyPart | Date;
+
+/** A year or a month stands for its first day. */
+const PERIOD = /^\d{4}(-\d\d)?$/;
+
+function typeName(value: unknown): string {
+  if (value instanceof Date) return DATE_EXPECTED;
+  return value instanceof Uint8Array ? "bytes such as 0x00ff" : `a ${typeof value}`;
+}
+
+/**
+ * `ends` holds the first and the last value of a field. Values sort by type, so if these two have one type, a value of
+ * another type would silently select all records or none.
+ */
+function fieldValueOf(text: string, field: string | undefined, ends: readonly unknown[]): FieldValue {
   const [part, another] = parseArrayKey(`[${text}]`) ?? [];
-  return part === undefined || another !== undefined ? text : part;
+  const spelled = part === undefined || another !== undefined ? text : part;
+  const [type, lastType] = ends.map(typeName);
+  if (type === undefined || type !== lastType) return spelled;
+  const date = parseDate(PERIOD.test(text) ? `${text}-01-01`.slice(0, 10) : text);
+  const integer = /^-?\d+$/.test(text) ? BigInt(text) : undefined;
+  const value = [spelled, text, date, integer].find((it) => it !== undefined && typeName(it) === type);
+  if (value !== undefined) return value;
+  throw new InvalidArgumentError(`the field ${JSON.stringify(field)} needs ${type}, not ${JSON.stringify(text)}`);
 }
 
 /** Adds the commands to `ctl`. */
@@ -65,9 +87,9 @@ export function addCollectionCommands(ctl: Command, context: CtlContext): void {
     );
   named("scan", "prints records as JSON Lines, in the order of their keys or of an index")
     .option("--index <name>", "go by this index")
-    .addOption(listOption("--equal <value>", "the value of the next field of the key or index", fieldValueOf))
-    .option("--start <value>", "the first value of the field after those of --equal", fieldValueOf)
-    .option("--end <value>", "the end of that field's range, exclusive", fieldValueOf)
+    .addOption(listOption("--equal <value>", "the value of the next field of the key or index", (text) => text))
+    .option("--start <value>", "the first value of the field after those of --equal")
+    .option("--end <value>", "the end of that field's range, exclusive")
     .option("--limit <count>", "most records (default: all)", countFrom(0))
     .option("--reverse", "from the last record to the first")
     .action((name: string, flags: ScanFlags) => on(name, (found) => printRecords(context, found, flags)));
@@ -102,11 +124,24 @@ async function* collectionRows(client: Client): AsyncGenerator<Row> {
 
 async function printRecords(
   context: CtlContext,
-  { collection }: StoredCollection,
-  { index, ...range }: ScanFlags,
+  { collection, definition }: StoredCollection,
+  { end, equal: texts = [], index, start, ...rest }: ScanFlags,
 ): Promise<void> {
-  const records = (index === undefined ? collection : collection.index(index)).scan(range);
-  await context.printLines(records, jsonLine);
+  const order = index === undefined ? collection : collection.index(index);
+  const fields = definition.indexes.find(({ name }) => name === index)?.on ?? definition.key;
+  const equal: FieldValue[] = [];
+  const nextValue = async (text: string): Promise<FieldValue> => {
+    const field = fields[equal.length];
+    const ends: unknown[] = [];
+    for (const reverse of field === undefined ? [] : [false, true]) {
+      for await (const record of order.scan({ equal, limit: 1, reverse }))
+        ends.push(fieldAt(record, `${field}`.split(".")));
+    }
+    return fieldValueOf(text, field, ends);
+  };
+  for (const text of texts) equal.push(await nextValue(text));
+  const [from, to] = await Promise.all([start, end].map((text) => (text === undefined ? text : nextValue(text))));
+  await context.printLines(order.scan({ ...rest, equal, start: from, end: to }), jsonLine);
 }
 
 async function checkIndexes(

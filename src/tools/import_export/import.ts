@@ -23,6 +23,7 @@ import type { Writer } from "./sides.js";
 import { NO_TOTALS, withPairs } from "./totals.js";
 
 const READ = { highWaterMark: 256 * 1024 };
+const JOBS_WRITTEN = "the jobs of the file were written, and a second import of it would run them again";
 
 export interface ImportPlan {
   readonly path: string;
@@ -37,7 +38,10 @@ export interface ImportPlan {
   readonly writer: Writer | undefined;
   /** With it, the queues of the file's jobs and schedules are paused before those are written. */
   readonly pauses?: QueuePauses;
-  /** With it, the import ends the writes to collections before it writes jobs. Otherwise its caller must. */
+  /**
+   * With it, the import ends the writes to collections before it writes jobs. Otherwise its caller must. The caller
+   * reports what finish() returns.
+   */
   readonly collections?: { readonly bulk: BulkWrites; finish(): Promise<readonly Error[]> };
   /** Returns the pairs as they are written. Throws DataError if the cluster cannot hold them. */
   readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[] | Promise<readonly DataPair[]>;
@@ -200,10 +204,11 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
     }
     if (queue !== undefined) {
       await queue.end();
-      const [problem] = (await collections?.finish()) ?? [];
-      if (problem !== undefined) throw problem;
-      await put(queue, jobs.release());
+      const unfit = (await collections?.finish()) ?? [];
+      const held = jobs.release();
+      await put(queue, held);
       await queue.end();
+      if (unfit.length > 0 && held.length > 0) note(JOBS_WRITTEN);
     }
   } catch (error) {
     if (!(error instanceof DataError)) {

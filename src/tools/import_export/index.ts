@@ -27,6 +27,7 @@ export { liveTxnWriter } from "./live_writer.js";
 export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";
 export { askPd, checkOwnPd, isOwnPd, leaderUrl, type Method, needsOwnPd, PdRefusal, unlessMissing } from "./pd_http.js";
 export { mustPd, PATIENCE_MS, patiently } from "./pd_retry.js";
+export { reportProblems } from "./problems.js";
 export { ProgressLine } from "./progress.js";
 export { type PausedOutcome, QueueList, QueuePauses } from "./queue_pauses.js";
 export { confinedReader, type RangeBounds, RangeSet } from "./range_set.js";

@@ -75,14 +75,7 @@ export class QueuePauses {
     this.names = this.queues.names;
   }
 
-  /** Runs `work`, and ends its pauses if it succeeds. Then throws ToolError if one of them had expired meanwhile. */
-  static async during<T>(plan: PausePlan, work: (pauses: QueuePauses) => Promise<T>): Promise<T> {
-    const { lapse, result } = await QueuePauses.outcomeOf(plan, work);
-    if (lapse !== undefined) throw lapse;
-    return result;
-  }
-
-  /** As during(), for a command that has steps left before it reports an expired pause. */
+  /** Runs `work`, and ends its pauses if it succeeds. The command reports a pause that had expired meanwhile. */
   static async outcomeOf<T>(plan: PausePlan, work: (pauses: QueuePauses) => Promise<T>): Promise<PausedOutcome<T>> {
     const pauses = new QueuePauses(plan);
     try {

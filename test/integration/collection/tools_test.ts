@@ -8,10 +8,18 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
-import { BulkWrites, collectionsOf } from "../../../src/client/internal.js";
-import { decodeArrayKey, encodeArrayKey } from "../../../src/format/codec/index.js";
+import { BulkWrites, collectionsOf, scanWithExpiry } from "../../../src/client/internal.js";
+import { arrayPrefixRange, decodeArrayKey, encodeArrayKey } from "../../../src/format/codec/index.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
-import { importPairs, ProgressLine, txnWriter, type Writer } from "../../../src/tools/import_export/index.js";
+import { ExactWrites } from "../../../src/tools/backup/restore/exact_writes.js";
+import {
+  importPairs,
+  ProgressLine,
+  secondsOfTs,
+  tsOfSeconds,
+  txnWriter,
+  type Writer,
+} from "../../../src/tools/import_export/index.js";
 import { backedUp, done, reaches, refused, withRestored } from "../../support/backup/moments.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
@@ -183,6 +191,14 @@ onDirectory("collections are listed, and records and pairs are printed as JSON L
   assert.is((await scan()).length, 200);
   assert.equal(await scan("--start", "9", "--end", "12", "--reverse", "--limit", "2"), [11, 10]);
   assert.equal(await scan("--index", "status", "--equal", "active", "--equal", '"2026"'), [7]);
+  assert.equal(await scan("--index", "status", "--equal", "active", "--start", "2026", "--limit", "1"), [7]);
+  assert.match((await runCtl(...flags, "collection", "scan", "customer", "--end", "x")).error, /"id" needs a number/);
+  await db.values.collection("event", { key: "id", indexes: { at: { on: "at" } } });
+  for (const range of [
+    ["--equal", "1"],
+    ["--index", "at", "--start", "1970-01-01T01:00+01:00", "--end", "1971"],
+  ])
+    assert.match(await ctl("collection", "scan", "event", ...range), '"id":1');
   const shown = { id: 1, at: "1970-01-01T00:00:00.000Z", set: [`${2n ** 70n}`], map: { a: "AQ==" }, text: odd.text };
   assert.equal(linesOf(await ctl("collection", "scan", "event")), [shown]);
   assert.equal(linesOf(await ctl("scan", "--jsonl", "--prefix", '["event","#record"]')), [
@@ -316,7 +332,7 @@ onDirectory(
   },
 );
 
-test("a restore ends, and the directory opens, if records do not fit their indexes", async () => {
+test("a restore copies a wrong index, and a forced one ends if records do not fit their indexes", async () => {
   const [dir, copy, backup] = [tmpDirInMemory(), tmpDirInMemory(), join(tmpDirInMemory(), "backup")];
   const using = async (path: string, work: (db: Client) => Promise<void>): Promise<void> => {
     await using db = await open(path, { ...PATIENT, config: SMALL });
@@ -324,16 +340,21 @@ test("a restore ends, and the directory opens, if records do not fit their index
   };
   const restoring = (path: string) => ["--data-dir", path, "--timeout", "60", "restore", backup];
   const account = { key: "id", indexes: { email: { on: "email", unique: true } } } as const;
+  const pairsOf = (db: Client) => db.scan({ prefix: ["account"] }).toArray();
+  let stored: unknown;
   await using(dir, async (db) => {
     await (await db.json.collection("account", account)).put({ id: 1, email: "a" });
     await db.put(["account", "#record", 0], "no record");
+    await db.json.put(["account", "#index", "email", "stale"], [2]);
+    stored = await pairsOf(db);
     await (await customersOf(db)).batchPut(customers(3));
     await db.queue("mails").add("job");
     await done("--data-dir", dir, "--timeout", "60", "backup", backup);
     await db.queue("mails").clear();
     await (await customersOf(db)).batchPut([customer(1, { email: "new@x" }), customer(9, { email: "1@x" })]);
   });
-  assert.match(await refused(...restoring(copy)), /index "email" was not created/);
+  await done(...restoring(copy));
+  await using(copy, async (db) => assert.equal(await pairsOf(db), stored));
   const forced = await refused(...restoring(dir), "--force");
   for (const problem of [/"account"/, /the records 9 and 1/]) assert.match(forced, problem);
   for (const path of [copy, dir]) {
@@ -342,6 +363,40 @@ test("a restore ends, and the directory opens, if records do not fit their index
       assert.is(await db.text.get(["account", "#record", 0]), "no record");
     });
   }
+});
+
+onDirectory("a copy gets its definition last, and a record of the log expires with its entries", async ({ db }) => {
+  await (await customersOf(db)).put(customer(1), { ttlSeconds: 3600.5 });
+  using snapshot = await db.snapshot();
+  const [exact, host] = [new ExactWrites(), collectionsOf(db)];
+  await db.deleteRange({ prefix: ["customer"] });
+  for await (const { expiresTs, key, value } of scanWithExpiry(snapshot, arrayPrefixRange(["customer"]), 9)) {
+    const inBase = expiresTs && decodeArrayKey(key)?.[1] === "#index" && tsOfSeconds(secondsOfTs(expiresTs));
+    await db.transaction((txn) => exact.write(host, txn, [{ key, value, expiresTs: inBase || expiresTs }]));
+  }
+  assert.is(await db.get(["customer"]), undefined);
+  await exact.finish(host);
+  assert.equal(await audit(db), ALL_READY);
+});
+
+onDirectory("an undo and an import write their jobs although a record is left out", async ({ ctl, db, flags }) => {
+  const [all, mails, path] = [await customersOf(db), db.queue("mails"), join(tmpDirInMemory(), "pairs.jsonl")];
+  await all.put(customer(1));
+  await mails.add("job");
+  const range = ["--prefix", '["customer","#record",1]', "--prefix", '["mails"]'];
+  const at = `${await db.timestamp()}`;
+  await ctl("export", path, ...range);
+  await all.batchPut([customer(1, { email: "new@x" }), customer(2, { email: "1@x" })]);
+  for (const command of [
+    ["undo", ...range, "--at", at, "--yes"],
+    ["import", path],
+  ]) {
+    await mails.clear();
+    assert.match(await refused(...flags, ...command), /records 2 and 1/);
+    assert.is((await mails.counts()).waiting, 1);
+  }
+  const records = [jsonl([{ id: 1 }]), "--collection", "mails", "--key-column", "id"];
+  assert.match(await refused(...flags, "import", ...records, "--dry-run"), /its prefix holds other keys/);
 });
 
 onDirectory("more records than can wait for their values are written by a second command", async ({ db }) => {

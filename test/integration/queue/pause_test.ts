@@ -393,7 +393,7 @@ test("a pause, as the fixture has it, stops jobs and schedules, but not adds", (
     await db.delete(pairs[0]?.[0] ?? []);
     await eventually("the schedule resumes", () => runs > 0);
 
-    await QueuePauses.during(planOf(db), async (pauses) => {
+    await QueuePauses.outcomeOf(planOf(db), async (pauses) => {
       pauses.add(jobOf("fresh"));
       await pauses.begin();
       const [stored] = await db.text.scan({ prefix: ["fresh"] }).toArray();
@@ -410,7 +410,7 @@ async function checkChosenJobWaits(db: Client, beforeWork = async (): Promise<vo
     await beforeWork();
     queue.work(() => ++runs > 1 || new Promise<void>((resolve) => (finish = resolve)));
     await eventually("the first job runs", () => runs === 1);
-    await QueuePauses.during(planOf(db), async (pauses) => {
+    await QueuePauses.outcomeOf(planOf(db), async (pauses) => {
       pauses.add(jobOf("a"));
       await pauses.begin();
       finish();
@@ -441,14 +441,14 @@ for (const isBusy of [false, true]) {
       queue.work(() => ++runs > 1 || !isBusy || new Promise<void>((resolve) => (finish = resolve)));
       await queue.add(1);
       await eventually("the first job runs", () => runs === 1);
-      const failed = QueuePauses.during(plan, async (pauses) => {
+      const failed = QueuePauses.outcomeOf(plan, async (pauses) => {
         pauses.add(jobOf("a"));
         await pauses.begin();
         await sleep(QUIET_MS);
         await plan.writer.write([jobOf("a")]);
         throw new Error("bad pair");
       });
-      assert.match(await failed.catch(String), "bad pair");
+      assert.match(await failed.then(String, String), "bad pair");
       // Such a worker sends no notification.
       for await (const { key, value } of db.text.scan({ prefix: ["a", "lease"] }))
         if (value.includes("pause")) await db.delete(key);
@@ -466,13 +466,13 @@ test("the pause of a command that has failed expires, and an idle worker finds i
     queue.work(() => runs++);
     await queue.add(1);
     await eventually("the worker is idle", async () => runs === 1 && (await leasesOf(db, "a")) === 0);
-    const failed = QueuePauses.during(plan, async (pauses) => {
+    const failed = QueuePauses.outcomeOf(plan, async (pauses) => {
       pauses.add(jobOf("a"));
       await pauses.begin();
       await plan.writer.write([jobOf("a")]);
       throw new Error("bad pair");
     });
-    assert.match(await failed.catch(String), "bad pair");
+    assert.match(await failed.then(String, String), "bad pair");
     await eventually("the job has run", async () => runs === 2 && (await db.count({ prefix: ["a"] })) === 0);
   }));
 
@@ -486,7 +486,7 @@ test("a command renews its pauses, and fails if one has expired", async () => {
     const writer = { most: { pairs: 9, bytes: 999, writes: 1 }, expired: 0, write };
     const timestamp = async (): Promise<bigint> => BigInt(nowMs++) << 18n;
     const plan = { command: "test", advice: "advice", writer, timestamp, lifeMs: 3000 };
-    return QueuePauses.during(plan, async (pauses) => {
+    return QueuePauses.outcomeOf(plan, async (pauses) => {
       nowMs = 1998;
       pauses.add(jobOf("a"));
       await pauses.begin();
@@ -495,10 +495,7 @@ test("a command renews its pauses, and fails if one has expired", async () => {
         nowMs += stepMs;
         await eventually("a renewal", () => writes > before && untilMs > nowMs + 2000);
       }
-    }).then(
-      () => `ended ${untilMs}`,
-      (error) => `${error.message} ${untilMs}`,
-    );
+    }).then(({ lapse }) => `${lapse?.message ?? "ended"} ${untilMs}`);
   };
   const [steady, stalled] = await Promise.all([run(2000), run(4000)]);
   assert.is(steady, "ended 0");

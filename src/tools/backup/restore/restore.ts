@@ -21,6 +21,7 @@ import { isPdsOwn } from "../snapshot/etcd.js";
 import type { BackupFile, Manifest } from "../snapshot/manifest.js";
 import { type Access, accessTo, finishCollections, partsOf, readingPart, writingPart } from "../snapshot/parts.js";
 import { checkKeyspaces, keyspacesOf, restoreKeyspaces, restorePdState } from "../snapshot/pd_state.js";
+import { ExactWrites } from "./exact_writes.js";
 import { saveOrigin } from "./origin.js";
 import type { RestorePoint } from "./point.js";
 import { type QueueFilter, withQueuesLast } from "./range_queues.js";
@@ -66,7 +67,7 @@ export async function restore(point: RestorePoint, session: Session, options: Re
   const { manifest } = point;
   const { force, note, selection } = options;
   const { config, pd, progress } = session;
-  const access = await accessTo(pd, config);
+  const access = await accessTo(pd, config, selection === undefined && !force ? () => new ExactWrites() : undefined);
   checkMode(access, manifest);
   const now = await patiently(() => pd.getTimestamps(1));
   if (now <= BigInt(manifest.timestamp)) {

@@ -25,10 +25,12 @@ import {
   deletionOf,
   ImportQueue,
   type KeyChange,
+  type PausedOutcome,
   patiently,
   pointInTimeText,
   QueuePauses,
   type RangeSet,
+  reportProblems,
   secondsOfTs,
   snapshotAt,
   type Writer,
@@ -94,6 +96,7 @@ export interface Undone {
 }
 
 type Differences = Pick<Undone, "counts" | "examples" | "jobs">;
+type Written = Differences & { readonly unfit: readonly Error[] };
 
 /** The two states that an undo compares. */
 interface Sides {
@@ -183,7 +186,7 @@ async function writeDifferences(
   writer: Writer<KeyChange>,
   pauses: QueuePauses,
   progress: Session["progress"],
-): Promise<Differences> {
+): Promise<Written> {
   const { count, isQuiet, present } = order.isTxn
     ? await takeJobsAway(order.keys, nowTs, sides.present, sides.readAnew, writer)
     : { count: 0, isQuiet: true, present: sides.present };
@@ -200,12 +203,11 @@ async function writeDifferences(
   };
   const { jobSpan, ...found } = await compare(order, { ...sides, present }, nowTs, onChange, (job) => pauses.add(job));
   await queue.end();
-  const [problem] = await sides.collections.finish();
-  if (problem !== undefined) throw problem;
+  const unfit = await sides.collections.finish();
   for (const schedule of schedules) pauses.add(schedule);
   await pauses.begin();
   await putQueuesBack(schedules, jobSpan && sides.past(jobSpan), writer);
-  return { ...found, jobs: { ...found.jobs, present: count } };
+  return { ...found, jobs: { ...found.jobs, present: count }, unfit };
 }
 
 /** Returns how the ids of this command's barriers begin. The two points in time follow. */
@@ -297,13 +299,16 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     await patiently(() => pd.setGcBarrier(barrier, point === undefined ? at : before, RESUME_SECONDS));
     if (!isTxn && isLogged) await renewStamps(configOf(access, part), order.keys);
     order.onBegin(at, isTxn || isLogged ? before : undefined);
-    const write = (bulk: Writer<KeyChange>): Promise<Differences> => {
+    const write = (bulk: Writer<KeyChange>): Promise<PausedOutcome<Written>> => {
       const writer = { ...bulk, most: { ...bulk.most, pairs: KEYS_AT_ONCE } };
       const timestamp = (): Promise<bigint> => patiently(() => pd.getTimestamps(1));
       const plan = { command: barrier, writer, timestamp, advice: "run the same command again" };
-      return QueuePauses.during(plan, (pauses) => writeDifferences(order, sides, nowTs, writer, pauses, progress));
+      return QueuePauses.outcomeOf(plan, (pauses) => writeDifferences(order, sides, nowTs, writer, pauses, progress));
     };
-    const found = await changingPart(access, part, write, async (_, changes) => withTimers(changes));
+    const { lapse, result } = await changingPart(access, part, write, async (_, changes) => withTimers(changes));
+    const { unfit, ...found } = result;
+    // The barrier stays, so that the same command goes back to the same point in time.
+    reportProblems(lapse ? [...unfit, lapse] : unfit, order.note);
     const isReversible = await keepsBefore(found);
     await patiently(() => pd.deleteGcBarrier(barrier));
     return { at, before, isReversible, ...found };

@@ -47,14 +47,15 @@ export interface Access {
   readonly hasTransactions: boolean;
   /** By the name of a part: what the command has written to its collections. See finishCollections(). */
   readonly written: Map<string, { readonly part: Part; readonly bulk: BulkWrites }>;
+  readonly newBulk: () => BulkWrites;
 }
 
 /** Finds out what the cluster holds. */
-export async function accessTo(pd: PdClient, given: ClientConfig): Promise<Access> {
+export async function accessTo(pd: PdClient, given: ClientConfig, newBulk = () => new BulkWrites()): Promise<Access> {
   const config = { ...given, [FOR_BACKUPS]: true };
   const mode = await storeMode(config);
   const hasTransactions = mode === "V2" || (mode === "V1" && (await hasRecords(config)));
-  return { pd, config, mode, hasTransactions, written: new Map() };
+  return { pd, config, mode, hasTransactions, written: new Map(), newBulk };
 }
 
 /** Returns the parts of a cluster. They stay the same when a keyspace is disabled or enabled. */
@@ -144,8 +145,8 @@ function tidbReader<B extends Batch>(reader: Reader<B>): Reader<B> {
 }
 
 /** Returns the state that all writers of a transactional part share. */
-export function bulkOf({ written }: Access, part: Part): BulkWrites {
-  const found = written.get(partName(part)) ?? { part, bulk: new BulkWrites() };
+export function bulkOf({ newBulk, written }: Access, part: Part): BulkWrites {
+  const found = written.get(partName(part)) ?? { part, bulk: newBulk() };
   written.set(partName(part), found);
   return found.bulk;
 }
