@@ -1,16 +1,16 @@
 /** The objects that programs get. types.ts describes their methods, and gives them the types of a schema. */
-import { equalBytes, FUNCTION, reportedElsewhere } from "../../base/index.js";
+import { equalBytes, FUNCTION, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
 import { limitOf, mapKey, readList } from "../arguments.js";
 import type { Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import { isGiven } from "../options/rules.js";
+import type { IsolationName } from "../options/txn.js";
 import { itemsOfPages } from "../pairs/page_items.js";
 import type { PagePair } from "../region/scan.js";
 import { KeyExistsError } from "../txn/errors.js";
 import { type Expiry, expiryAfter } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
-import { KeyLatches } from "../txn/order/latches.js";
 import { readMany } from "../txn/own_reads.js";
 import { bytesViewOf, innerOf } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
@@ -33,6 +33,7 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
+import { restoreFields, type StrippedField, strippedFields } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
@@ -137,11 +138,9 @@ export class OpenCollection extends OrderedRecords {
   readonly #schema: RecordSchema | undefined;
   readonly #indexes: ReadonlyMap<string, OpenIndex>;
   readonly #hasArrayKey: boolean;
-  /** Writes of one record outside transactions run in the order of their calls, and so do not conflict. */
-  readonly #latches: KeyLatches;
 
   constructor(store: CollectionStore, indexes: readonly IndexShape[], hasArrayKey: boolean, schema?: RecordSchema) {
-    const { context, layout } = store;
+    const { layout } = store;
     const order = new RecordOrder(layout);
     super(store, order);
     this.name = layout.name;
@@ -149,7 +148,6 @@ export class OpenCollection extends OrderedRecords {
     this.#order = order;
     this.#schema = schema;
     this.#hasArrayKey = hasArrayKey;
-    this.#latches = new KeyLatches(context.options.pendingMax);
     this.#indexes = new Map(indexes.map((index) => [index.name, new OpenIndex(store, index)]));
   }
 
@@ -200,7 +198,7 @@ export class OpenCollection extends OrderedRecords {
       ({ ttlSeconds } = options);
       return [this.#place("the key", key)];
     };
-    return this.#change("put", options, prepare, async (writer, [place]) => {
+    const write = async (writer: CollectionWriter, [place]: readonly RecordChange[]): Promise<unknown> => {
       const entry = place && writer.get(place.key);
       if (place === undefined || entry === undefined) return undefined;
       const old = writer.layout.stored(place.key, entry, place.parts);
@@ -213,7 +211,9 @@ export class OpenCollection extends OrderedRecords {
       const next = await this.#successor(old, given, isGiven(ttlSeconds) ? expiryAfter(ttlSeconds) : old.expiry);
       await writer.write([changeTo(next)]);
       return next.record;
-    });
+    };
+    // Otherwise a new TTL could bring back a record that has expired since it was read.
+    return this.#change("put", options, prepare, write, "serializable");
   }
 
   delete(key: unknown, options: RecordOptions = {}): Promise<boolean> {
@@ -298,26 +298,54 @@ export class OpenCollection extends OrderedRecords {
 
   /** Throws InvalidRecord. */
   #validated(what: string, given: unknown, expiry: Expiry): Soon<RecordVersion> {
-    const encode = (result: SchemaResult<unknown>): RecordVersion => {
-      if (!result.issues) return this.#store.layout.encode(what, result.value, expiry);
-      const issues = Array.from(result.issues, ({ message, path }) => {
-        const names = Array.from(path ?? [], (step) => String(typeof step === "object" ? step.key : step));
-        return { field: names.join(".") || undefined, message };
-      });
-      throw new InvalidRecordError(this.name, what, issues);
-    };
-    const result = this.#schema?.["~standard"].validate(given) ?? { value: given };
+    const encode = (result: SchemaResult<unknown>): RecordVersion =>
+      this.#store.layout.encode(what, this.#outputOf(what, result), expiry);
+    const result = this.#applySchema(given);
     return isPending(result) ? result.then(encode) : encode(result);
+  }
+
+  #applySchema(given: unknown): Soon<SchemaResult<unknown>> {
+    return this.#schema?.["~standard"].validate(given) ?? { value: given };
+  }
+
+  /** Throws InvalidRecord. */
+  #outputOf(what: string, result: SchemaResult<unknown>): unknown {
+    if (!result.issues) return result.value;
+    const issues = Array.from(result.issues, ({ message, path }) => {
+      const names = Array.from(path ?? [], (step) => String(typeof step === "object" ? step.key : step));
+      return { field: names.join(".") || undefined, message };
+    });
+    throw new InvalidRecordError(this.name, what, issues);
+  }
+
+  /** Returns the fields of a stored record that the schema does not know; all fields if it refuses the record. */
+  async #unknownFields({ bytes, key }: RecordVersion): Promise<StrippedField[]> {
+    // The program may have changed the decoded record in place.
+    const record = this.#store.layout.decode(key, bytes);
+    let known: unknown;
+    try {
+      known = this.#outputOf("the record", await this.#applySchema(record));
+    } catch (error) {
+      // A schema's own code may throw for the older form of a record, too.
+      rethrowAssertion(error);
+    }
+    return strippedFields(record, known);
   }
 
   /** Returns the version that replaces `old`. Throws InvalidRecord. */
   async #successor(old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
-    const next = await this.#validated(what, given, expiry);
+    const { layout } = this.#store;
+    const output = this.#outputOf(what, await this.#applySchema(given));
+    let next = layout.encode(what, output, expiry);
+    const stripped = strippedFields(given, output);
+    if (stripped.length > 0 && restoreFields(next.record, stripped, await this.#unknownFields(old))) {
+      next = layout.encode(what, next.record, expiry);
+    }
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
     const message = "a key cannot change; delete the record and insert another, in one transaction";
-    throw new InvalidRecordError(this.name, what, [{ field: this.#store.layout.shape.key.at(at), message }]);
+    throw new InvalidRecordError(this.name, what, [{ field: layout.shape.key.at(at), message }]);
   }
 
   /** Runs a write in the transaction of `options`, or in its own. `write` finds the records of its changes loaded. */
@@ -326,6 +354,7 @@ export class OpenCollection extends OrderedRecords {
     options: RecordOptions,
     prepare: () => Soon<RecordChange[]>,
     write: (writer: CollectionWriter, changes: readonly RecordChange[]) => Promise<T>,
+    isolation: IsolationName = "snapshot",
   ): Promise<T> {
     const store = this.#store;
     const [limits, given] = [limitsOf(call, options), joined(store, options)];
@@ -348,8 +377,8 @@ export class OpenCollection extends OrderedRecords {
     const changes = isPending(prepared) ? await prepared : prepared;
     const attempt = (open: OpenTransaction): Promise<T> => open.change(() => runIn(open, changes));
     const keys = changes.map(({ key }) => key);
-    const wait = (ready: Promise<unknown>): Promise<unknown> => store.context.newOp(limits).join(ready);
-    const run = (): Promise<T> => this.#latches.run(keys, () => store.run(limits, attempt), wait);
+    const transact = (): Promise<T> => store.run({ isolation, ...limits }, attempt);
+    const run = (): Promise<T> => store.host.pairs.inTurn(keys, limits, transact);
     return ADMISSION.run("transaction", run, keys.length, bytesOf(changes));
   }
 }

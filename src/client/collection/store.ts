@@ -26,7 +26,7 @@ import { CollectionLayout } from "./layout.js";
 /** The parts of a client that collections use. All work on transactional keys, even after connect(). */
 export interface CollectionHost {
   readonly transactions: Transactions;
-  readonly pairs: Pick<TxnPairs, "get" | "batchGet" | "count" | "scan">;
+  readonly pairs: Pick<TxnPairs, "get" | "batchGet" | "count" | "scan" | "inTurn">;
   readonly watches: Watches;
 }
 

@@ -6,7 +6,9 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, toHex } from "../../../src/base/index.js";
 import { ADMISSION } from "../../../src/client/admission.js";
+import { sharedOf } from "../../../src/client/client.js";
 import { UnionStore } from "../../../src/client/txn/union_store.js";
+import { encodeArrayKey } from "../../../src/format/codec/index.js";
 import {
   type Client,
   type Collection,
@@ -74,6 +76,66 @@ withCustomers("writes of a record take effect in the order of their calls", asyn
     all.update(1, count),
   ]);
   assert.is((await all.get(1))?.unit, "++");
+});
+
+withCustomers("the writes of a client keep their order across handles and plain calls", async (all, db) => {
+  const other = await customersOf(db);
+  await Promise.all([all.put(customer(1)), all.delete(1), other.insert(customer(1, { unit: "last" }))]);
+  assert.is((await all.get(1))?.unit, "last");
+  await Promise.all([all.put(customer(2)), db.deleteRange({ prefix: ["customer"] })]);
+  assert.is(await (await customersOf(db)).count(), 0);
+});
+
+withCustomers("a write fences an undetermined commit of its record, even if it finds nothing", async (all, db) => {
+  const { parts, undetermined } = sharedOf(db).transactions.machinery.context;
+  undetermined.add(await db.timestamp(), [parts.mode.toWire(encodeArrayKey(["customer", "#record", 1]))], false);
+  assert.equal([await all.delete(1), undetermined.isEmpty], [false, true]);
+});
+
+test("close() waits for the writes that were called before it", async () => {
+  const db = await open(":memory:");
+  const all = await customersOf(db);
+  const calls = Promise.all([all.put(customer(1)), all.delete(1)]);
+  const closed = db.close();
+  await failure(all.put(customer(2)), "Closed");
+  assert.equal(await calls.finally(() => closed), [customer(1), true]);
+});
+
+withCustomers("an update does not bring back a record that has expired meanwhile", async (all) => {
+  await all.put(customer(1), { ttlSeconds: 1 });
+  const slowly = (old: Customer): Customer => {
+    nowMs += 2000;
+    return old;
+  };
+  assert.equal([await all.update(1, slowly, { ttlSeconds: 60 }), await all.get(1)], [undefined, undefined]);
+});
+
+withCustomers("update and migrate keep the stored fields that the schema does not know", async (_, db) => {
+  type Item = { sku: number; tax?: number };
+  type Order = { id: number; isOpen: boolean; due?: number; to: object; items: Item[]; byName: Map<string, Item> };
+  const validate = (given: unknown) => {
+    const { byName, due, id, isOpen, items, to } = given as Order;
+    if (isOpen === undefined) return { issues: [{ message: "isOpen is missing" }] };
+    const known = { items: items.map(({ sku }) => ({ sku })), to: { city: Object(to).city } };
+    const names = new Map([...byName].map(([name, { sku }]) => [name, { sku }]));
+    return { value: Object.freeze({ id, isOpen, ...(isOpen && { due }), ...known, byName: names }) as Order };
+  };
+  const newer = await db.values.collection("order", { key: "id", indexes: { plan: { on: "plan" } } });
+  const older = await db.values.collection<Order>("order", { key: "id", schema: { "~standard": { validate } } });
+  const [first, second] = [1, 2].map((sku) => ({ sku, tax: 10 * sku })) as [Item, Item];
+  const kept = { id: 1, plan: "pro", to: { city: "Oslo", zip: 7 }, byName: new Map([["a", first]]) };
+  await newer.put({ ...kept, due: 5, gone: 1, items: [first, second] });
+  // The stored record is not valid yet.
+  await older.migrate<Order>("open", (old) => ({ ...old, isOpen: true }));
+  assert.equal(await newer.get(1), { ...kept, isOpen: true, due: 5, gone: 1, items: [first, second] });
+  const updated = await older.update(1, (old) => {
+    Reflect.deleteProperty(old, "gone");
+    const items = [{ sku: 3, tax: 99 }, ...old.items.slice(1)].reverse();
+    return Object.assign(old, { isOpen: false, items, plan: "from a browser", isAdmin: true });
+  });
+  const expected = { ...kept, isOpen: false, items: [second, { sku: 3 }] };
+  assert.equal([updated, await newer.index("plan").scan().toArray()], [expected, [expected]]);
+  await db.deleteRange({ prefix: ["order"] });
 });
 
 withCustomers("equal fixes the first fields, and start and end bound the next", async (all) => {

@@ -21,6 +21,7 @@ import { hasDirectCalls } from "../direct/routes.js";
 import { ttlDirect } from "../direct/updates.js";
 import { hiddenIn, locksIn } from "../internal_keys.js";
 import type { LockResolver } from "../lock/resolver.js";
+import type { KeySpan } from "../order/latches.js";
 import { byMapKey, type SnapshotReader } from "../snapshot_reader.js";
 import { sumRange } from "../sums/range_sum.js";
 import { TxnCounters } from "./counters.js";
@@ -125,15 +126,20 @@ export class TxnPairs implements PairAccess {
   /** Deletes the keys that it finds, in one transaction for each KEYS_AT_ONCE of them. */
   deleteRange(range: WireRange, limit: number, options: OperationOptions): Promise<void> {
     this.#counters.endRounds();
-    return this.#traced("DeleteRange", async () => {
-      const call = this.#writer.latch(range, options);
-      try {
-        if (call.ready) await call.ready;
-        await this.#deleteAll(range, limit, call, hiddenIn(range, this.mode, options));
-      } finally {
-        call.release();
-      }
-    });
+    return this.#traced("DeleteRange", () =>
+      this.inTurn(range, options, (call) => this.#deleteAll(range, limit, call, hiddenIn(range, this.mode, options))),
+    );
+  }
+
+  /** Runs `work` as a single write of `span`: after the earlier ones, before the later ones, and before close(). */
+  async inTurn<T>(span: KeySpan, options: OperationOptions, work: (call: LatchedCall) => Promise<T>): Promise<T> {
+    const call = this.#writer.latch(span, options);
+    try {
+      if (call.ready) await call.ready;
+      return await work(call);
+    } finally {
+      call.release();
+    }
   }
 
   async count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
