@@ -356,10 +356,11 @@ export class OpenCollection extends OrderedRecords {
     write: (writer: CollectionWriter, changes: readonly RecordChange[]) => Promise<T>,
     isolation: IsolationName = "snapshot",
   ): Promise<T> {
-    const store = this.#store;
+    const [store, { mode }] = [this.#store, this.#store.layout];
     const [limits, given] = [limitsOf(call, options), joined(store, options)];
-    const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>): Promise<T> =>
+    const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>, presumesFree = false): Promise<T> =>
       CollectionWriter.run(store, open, limits, async (writer) => {
+        writer.presumesFree = presumesFree;
         const changes = await prepared;
         await writer.loadFor(changes);
         return write(writer, changes);
@@ -375,10 +376,18 @@ export class OpenCollection extends OrderedRecords {
     }
     const prepared = prepare();
     const changes = isPending(prepared) ? await prepared : prepared;
-    const attempt = (open: OpenTransaction): Promise<T> => open.change(() => runIn(open, changes));
     const keys = changes.map(({ key }) => key);
-    const transact = (): Promise<T> => store.run({ isolation, ...limits }, attempt);
-    const run = (): Promise<T> => store.host.pairs.inTurn(keys, limits, transact);
+    const transact = (presumesFree: boolean): Promise<T> =>
+      store.run({ isolation, ...limits }, (open) => open.change(() => runIn(open, changes, presumesFree)));
+    const unlessPresumed = (error: unknown): Promise<T> => {
+      const isEntry = error instanceof KeyExistsError && !keys.some((it) => equalBytes(mode.fromWire(it), error.key));
+      if (isEntry) return transact(false);
+      throw error;
+    };
+    // A record that expires must read the entries that it gives up, which are usually the ones that it takes.
+    const mayPresume = changes.every(({ next }) => next !== undefined && next.expiry === undefined);
+    const work = (): Promise<T> => (mayPresume ? transact(true).catch(unlessPresumed) : transact(false));
+    const run = (): Promise<T> => store.host.pairs.inTurn(keys, limits, work);
     return ADMISSION.run("transaction", run, keys.length, bytesOf(changes));
   }
 }

@@ -8,7 +8,7 @@
  *
  * This holds at every isolation level, because each value on which a write relies is protected until the commit:
  * - The definition is checked at the commit. A writer that has missed a new index fails, and runs again.
- * - The old record is overwritten, and so is the entry of each unique value that was found free.
+ * - The old record is overwritten, and so is the entry of each unique value that was found or presumed free.
  * - The build of an index writes the entry of the version that it has read. A write that makes this entry wrong
  *   overwrites or deletes it, even if it does not exist yet. So one of the two fails with a conflict.
  */
@@ -80,6 +80,11 @@ export class CollectionWriter {
   /** What the call has read, by map key. */
   readonly #known = new Map<string, Entry | undefined>();
   #definition: Definition | undefined;
+  /**
+   * Saves the reads of the unique values that records take. The commit then throws KeyExists if a value is not free,
+   * so this is only for a call that has its own transaction.
+   */
+  presumesFree = false;
 
   private constructor(store: CollectionStore, open: OpenTransaction, call: LatchedCall) {
     this.layout = store.layout;
@@ -115,7 +120,7 @@ export class CollectionWriter {
   /** Loads all that these changes are likely to need. */
   loadFor(changes: readonly RecordChange[]): Promise<Definition> {
     const keys = changes.map(({ key }) => key);
-    for (const index of this.#store.likelyIndexes) {
+    for (const index of this.presumesFree ? [] : this.#store.likelyIndexes) {
       if (!index.unique || index.state === "dropping") continue;
       for (const { next } of changes) {
         const key = next && unlessInvalid(() => this.layout.entryKey(index, next));
@@ -145,7 +150,7 @@ export class CollectionWriter {
     const isLoaded = ({ key }: { readonly key: Uint8Array }): boolean => this.#known.has(mapKey(key));
     const definition = (changes.every(isLoaded) && this.#definition) || (await this.loadFor(changes));
     const { released, taken } = this.#entriesOf(changes, definition);
-    const unsure = [...released.filter(isDoubtful), ...taken.filter(({ index }) => index.unique)];
+    const unsure = [...released.filter(isDoubtful), ...taken.filter(({ index }) => index.unique && !this.presumesFree)];
     if (!unsure.every(isLoaded)) await this.load(unsure.map(({ key }) => key));
     const writes = new Map<string, KeyWrite>();
     const rivalOf = ({ key, version }: EntryUse): KeyPart[] | undefined => {
@@ -155,8 +160,10 @@ export class CollectionWriter {
     };
     for (const use of released) if (!isDoubtful(use) || !rivalOf(use)) writes.set(mapKey(use.key), { key: use.key });
     const clashes: Clash[] = [];
+    const presumed = new Set<string>();
     for (const use of taken) {
       const { index, key, version } = use;
+      if (index.unique && !isLoaded(use) && !writes.has(mapKey(key))) presumed.add(mapKey(key));
       const rival = index.unique ? rivalOf(use) : undefined;
       if (rival !== undefined) clashes.push({ key: version.key, error: () => uniqueError(layout, use, rival) });
       else writes.set(mapKey(key), { key, value: layout.entryValue(version), expiry: version.expiry });
@@ -165,6 +172,12 @@ export class CollectionWriter {
     const records = changes.map(({ key, next }) => (next ? { key, value: next.bytes, expiry: next.expiry } : { key }));
     for (const past of PAST_WRITES.get(this.#open) ?? []) {
       for (const { key } of changes) if (!past.has(mapKey(key))) past.set(mapKey(key), this.#call.own.get(key));
+    }
+    for (const name of presumed) {
+      const { expiry, key, value } = writes.get(name) as Required<KeyWrite>;
+      writes.delete(name);
+      this.#call.checkSize(key, value.length);
+      this.#call.own.insert(key, value, false, expiry);
     }
     await this.writeKeys([...records, ...writes.values()]);
     return [];

@@ -7,6 +7,7 @@ import * as assert from "uvu/assert";
 import { fromHex, toHex } from "../../../src/base/index.js";
 import { ADMISSION } from "../../../src/client/admission.js";
 import { sharedOf } from "../../../src/client/client.js";
+import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import { UnionStore } from "../../../src/client/txn/union_store.js";
 import { encodeArrayKey } from "../../../src/format/codec/index.js";
 import {
@@ -317,6 +318,16 @@ withCustomers("a read of an index does not pass over all writes of its transacti
     assert.equal([found, spy.mock.calls.flatMap(({ result }) => result).length], [customer(7), 1]);
   }),
 );
+
+withCustomers("a put reads a unique entry only after its commit has found one", async (all) => {
+  const spy = mock.method(SnapshotReader.prototype, "getEntries");
+  await all.put(customer(1));
+  await failure(all.put(customer(2, { email: "1@x" })), "UniqueIndex").finally(() => spy.mock.restore());
+  assert.equal(
+    spy.mock.calls.map(({ arguments: [keys] }) => keys.length),
+    [2, 2, 3],
+  );
+});
 
 withCustomers("the records of a waiting write count against the bound on memory", async (all, db) => {
   const large = customer(1, { unit: "x".repeat(10_000) });
