@@ -30,15 +30,42 @@ function kindOf(value: unknown): "array" | "map" | "object" | undefined {
   return Symbol.iterator in value ? undefined : "object";
 }
 
+/**
+ * Returns the elements of an array under their positions in the schema's output, because a transform may sort or filter
+ * them. They are recognized by the primitive fields that all have, or else by their position.
+ */
+function placed(input: readonly unknown[], output: readonly unknown[]): [number, unknown][] {
+  const all = [...input, ...output].filter((it) => kindOf(it) === "object") as Record<string, unknown>[];
+  const isPrimitive = (value: unknown): boolean => value !== undefined && typeof value !== "object";
+  const names = Object.keys(all[0] ?? {}).filter((name) => all.every((it) => isPrimitive(it[name])));
+  const markOf = (element: unknown): string => names.map((name) => String(childOf(element, name))).join("\0");
+  const free = new Map<string, number[]>();
+  for (let at = output.length - 1; at >= 0; at--) {
+    const mark = markOf(output[at]);
+    if (free.get(mark)?.push(at) === undefined) free.set(mark, [at]);
+  }
+  const places = input.map((element) => free.get(markOf(element))?.pop());
+  const taken = new Set(places);
+  return input.flatMap((element, i): [number, unknown][] => {
+    const at = places[i] ?? (input.length === output.length && !taken.has(i) ? i : undefined);
+    return at === undefined ? [] : [[at, element]];
+  });
+}
+
+function entriesOf(input: object, output: unknown): Iterable<[Step, unknown]> {
+  if (!Array.isArray(input)) return Object.entries(input);
+  if (!input.some((element) => kindOf(element) !== undefined)) return [];
+  return Array.isArray(output) ? placed(input, output) : input.entries();
+}
+
 /** Returns the fields of a schema's input, at any depth, that its output lacks. Without an output, that is all. */
 export function strippedFields(record: unknown, validated: unknown): StrippedField[] {
   const found: StrippedField[] = [];
   const visit = (input: unknown, output: unknown, path: readonly Step[], isInArray: boolean): void => {
     const kind = kindOf(input);
     if (kind === undefined || input === output) return;
-    const isReplaced = kind !== kindOf(output) || (kind === "array" && Object(input).length !== Object(output).length);
-    if (isReplaced && validated !== undefined) return;
-    const entries = isMap(input) || Array.isArray(input) ? input.entries() : Object.entries(input as object);
+    if (validated !== undefined && kind !== kindOf(output)) return;
+    const entries = isMap(input) ? input : entriesOf(input as object, output);
     for (const [step, value] of entries) {
       if (kind === "object" && !Object.hasOwn(Object(output), step as string)) {
         const place = [...path.map((it) => (isInArray && typeof it === "number" ? 0 : it)), step];

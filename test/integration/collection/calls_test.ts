@@ -117,7 +117,10 @@ withCustomers("update and migrate keep the stored fields that the schema does no
   const validate = (given: unknown) => {
     const { byName, due, id, isOpen, items, to } = given as Order;
     if (isOpen === undefined) return { issues: [{ message: "isOpen is missing" }] };
-    const known = { items: items.map(({ sku }) => ({ sku })), to: { city: Object(to).city } };
+    const known = {
+      items: items.map(({ sku }) => ({ sku })).sort((a, b) => a.sku - b.sku),
+      to: { city: Object(to).city },
+    };
     const names = new Map([...byName].map(([name, { sku }]) => [name, { sku }]));
     return { value: Object.freeze({ id, isOpen, ...(isOpen && { due }), ...known, byName: names }) as Order };
   };
@@ -131,7 +134,7 @@ withCustomers("update and migrate keep the stored fields that the schema does no
   assert.equal(await newer.get(1), { ...kept, isOpen: true, due: 5, gone: 1, items: [first, second] });
   const updated = await older.update(1, (old) => {
     Reflect.deleteProperty(old, "gone");
-    const items = [{ sku: 3, tax: 99 }, ...old.items.slice(1)].reverse();
+    const items = [{ sku: 3, tax: 99 }, ...old.items.slice(1)];
     return Object.assign(old, { isOpen: false, items, plan: "from a browser", isAdmin: true });
   });
   const expected = { ...kept, isOpen: false, items: [second, { sku: 3 }] };
