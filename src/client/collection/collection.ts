@@ -379,15 +379,16 @@ export class OpenCollection extends OrderedRecords {
     const keys = changes.map(({ key }) => key);
     const transact = (presumesFree: boolean): Promise<T> =>
       store.run({ isolation, ...limits }, (open) => open.change(() => runIn(open, changes, presumesFree)));
-    const retryWithReads = (error: unknown): Promise<T> => {
-      rethrowAssertion(error);
-      const isEntry = error instanceof KeyExistsError && !keys.some((it) => equalBytes(mode.fromWire(it), error.key));
-      if (!isEntry) throw error;
-      return transact(false);
-    };
+    const presuming = (): Promise<T> =>
+      transact(true).catch((error: unknown) => {
+        rethrowAssertion(error);
+        const isEntry = error instanceof KeyExistsError && !keys.some((it) => equalBytes(mode.fromWire(it), error.key));
+        if (!isEntry) throw error;
+        return transact(false);
+      });
     // A record that expires must read the entries that it gives up, which are usually the ones that it takes.
     const mayPresume = changes.every(({ next }) => next !== undefined && next.expiry === undefined);
-    const work = (): Promise<T> => (mayPresume ? transact(true).catch(retryWithReads) : transact(false));
+    const work = (): Promise<T> => (mayPresume ? presuming() : transact(false));
     const run = (): Promise<T> => store.host.pairs.inTurn(keys, limits, work);
     return ADMISSION.run("transaction", run, keys.length, bytesOf(changes));
   }
