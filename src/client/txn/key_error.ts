@@ -45,6 +45,11 @@ export function isInUse({ conflict }: kvrpcpb.KeyError): boolean {
   return conflict?.reason === PessimisticRetry && toBigInt(conflict.conflictCommitTs) === 0n;
 }
 
+/** Returns the key at which a held range or a shared lock has stopped a write, if that is the error. */
+export function keyOfReaders(error: kvrpcpb.KeyError): Uint8Array | undefined {
+  return (isInUse(error) ? error.conflict?.key : error.locked?.sharedLockInfos?.[0]?.key) ?? undefined;
+}
+
 /** Returns what to throw for a key error, with user keys. */
 export function errorOf(error: kvrpcpb.KeyError, startTs: bigint, mode: KeyMode): ClientError {
   const { alreadyExist, assertionFailed, conflict, deadlock } = error;

@@ -161,7 +161,7 @@ export class OpenTransaction {
       startTs,
       readerAt: (ts) => this.#readerAt(ts),
       isSerializable,
-      lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
+      lockWaitMs: options.lockWaitMs,
     });
   }
 
@@ -551,7 +551,7 @@ export class OpenTransaction {
       forUpdateTs: this.#locked?.locks.forUpdateTs ?? (locks ? this.startTs : 0n),
       expectedLocks: locks?.expected,
       maxCommitTs: serialCheck?.maxCommitTs,
-      horizonTs: horizon?.ts,
+      hiddenExpireTs: horizon?.leastCommitTs,
       sizeBytes: this.#own.sizeBytes + this.#adds.sizeBytes,
       elapsedMs: this.#elapsedMs,
       assertions,

@@ -12,7 +12,7 @@
  * waiters, so this is only done for waits that cannot be part of a cycle.
  */
 
-import { assert, type KeyRange, keyInRange } from "../../base/index.js";
+import { assert, keyInRange } from "../../base/index.js";
 import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import { DIRECT, LOCKED_KEYS_MAX, lockResponseOf, type Part, packLockRead } from "../../rpc/link/index.js";
@@ -28,12 +28,12 @@ import { withContext } from "./direct/prewrite_bytes.js";
 import { hasDirectCalls, leadingPart } from "./direct/routes.js";
 import { LockTimeoutError, TxnAbortedError, WriteConflictError } from "./errors.js";
 import type { OnExpiry } from "./isolation/read_set.js";
-import { errorOf, isInUse, locksOf } from "./key_error.js";
+import { errorOf, isInUse, keyOfReaders, locksOf } from "./key_error.js";
 import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
 import type { Place } from "./order/places.js";
-import { holdRanges } from "./retry/range_holds.js";
+import { AttemptHold, type HeldRanges } from "./retry/range_holds.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -46,6 +46,8 @@ export interface LockRequest {
   /** A primary other than the first key. While it has no lock, no heartbeat can prolong the others. */
   readonly primary?: Uint8Array | undefined;
   readonly waitMs: number;
+  /** Whether `waitMs` begins anew after a wait for retries that have only read a key. */
+  readonly outwaitsReaders?: boolean | undefined;
   /**
    * How long the transaction keeps its locks while one holder blocks a later key. Then it releases them and takes them
    * again. If it has locks from an earlier call, it cannot do that, and the call throws LockTimeout.
@@ -68,8 +70,8 @@ interface Call {
   readonly request: LockRequest;
   readonly primary: Uint8Array;
   readonly values: LockedValues;
-  /** When the call began, measured by `elapsedMs`. */
-  readonly beganMs: number;
+  /** When `request.waitMs` began, measured by `elapsedMs`. */
+  beganMs: number;
   /** How long the next request may wait in a store: no longer than the remaining TTL of the lock that blocks it. */
   storeWaitMs: number;
   /** The holders of that lock that were alive at the last check. */
@@ -129,7 +131,7 @@ export class PessimisticLocks {
   #expected: Map<string, bigint> | undefined;
   /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
-  #endHold: (() => Promise<void>) | undefined;
+  #hold: AttemptHold | undefined;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -286,19 +288,17 @@ export class PessimisticLocks {
     await this.renew(op);
   }
 
-  /**
-   * Keeps writers out of `ranges` until the locks are released, for at most `holdMs`. Call it after the locks. Returns
-   * whether any store does so.
-   */
-  async hold(ranges: readonly KeyRange[], holdMs: number, op: Backoffer): Promise<boolean> {
-    const hold = { startTs: this.startTs, sinceTs: this.#forUpdateTs, holdMs, ranges };
-    this.#endHold = await holdRanges(hold, this.#context, op);
-    return this.#endHold !== undefined;
+  /** Keeps writers out of ranges until the locks are released. Call it after them, and `release` if it throws. */
+  async hold(held: HeldRanges, op: Backoffer): Promise<void> {
+    this.#hold = new AttemptHold(this.startTs, held, this.#context);
+    await this.#hold.begin(op);
+    await this.renew(op);
   }
 
   readonly endHold = (): void => {
-    if (this.#endHold !== undefined) void this.#context.background.run("end a hold", this.#endHold);
-    this.#endHold = undefined;
+    const hold = this.#hold;
+    if (hold !== undefined) void this.#context.background.run("end a hold", () => hold.end());
+    this.#hold = undefined;
   };
 
   /** Releases the shared locks among `keys`. A store does not let the holder of a shared lock upgrade it. */
@@ -432,6 +432,7 @@ export class PessimisticLocks {
       call.liveTxns = [];
       // An error on a key that was only locked ahead is ignored here. That key's own call will get it.
       if (response.errors.length > 0 && left.length > ahead.length) {
+        if (request.outwaitsReaders && response.errors.every(keyOfReaders)) call.beganMs = this.elapsedMs();
         await this.#onErrors(
           response.errors,
           call,

@@ -34,10 +34,10 @@ export interface RangeHold {
   /** The kvrpcpb.Context of any Region of the store. */
   readonly context: Uint8Array;
   readonly startTs: bigint;
-  /** A timestamp that the transaction took after its locks. */
-  readonly sinceTs: bigint;
+  /** The start_ts of the other transactions that may write. */
+  readonly passing: readonly bigint[];
   readonly holdMs: number;
-  /** An empty end is no bound. */
+  /** Sorted and disjoint. An empty end is no bound. */
   readonly ranges: readonly KeyRange[];
 }
 
@@ -72,6 +72,8 @@ export const LOCKED_KEYS_MAX = 4096;
 export const CHECKED_READS_MAX = 1024;
 /** How long a hold outlives its client. A longer one must be requested again. */
 export const RANGE_HOLD_MS_MAX = 20_000;
+/** The response to a hold while it is the turn of the writers. Any other response is empty. */
+export const HOLD_LATER = Uint8Array.of(1);
 /** The maximum number of keys that one LockRead reads. */
 export const PREFETCHED_KEYS_MAX = 64;
 
@@ -86,22 +88,22 @@ function rangesOf(starts: Part, ends: Part): KeyRange[] {
   return listOf(starts).map((start, i) => ({ start, end: required(endKeys[i]) }));
 }
 
-export function packRangeHold({ context, holdMs, ranges, sinceTs, startTs }: RangeHold): Uint8Array {
+export function packRangeHold({ context, holdMs, passing, ranges, startTs }: RangeHold): Uint8Array {
   return packParts([
     context,
     partOf(startTs),
-    partOf(sinceTs),
+    packParts(passing.map(partOf)),
     partOf(BigInt(Math.ceil(holdMs))),
     ...packRanges(ranges),
   ]);
 }
 
 export function rangeHoldOf(bytes: Uint8Array): RangeHold {
-  const [context, start, since, ms, starts, ends] = required(partsOf(bytes));
+  const [context, start, passing, ms, starts, ends] = required(partsOf(bytes));
   return {
     context: required(context),
     startTs: required(numberOf(start)),
-    sinceTs: required(numberOf(since)),
+    passing: listOf(passing).map((ts) => required(numberOf(ts))),
     holdMs: Number(required(numberOf(ms))),
     ranges: rangesOf(starts, ends),
   };

@@ -201,7 +201,7 @@ export class RaftTxnStorage implements TxnStorage {
     const manager = new LockManager({ waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX }, this.deadlocks);
     this.manager = manager;
     this.holds = new KeyHolds(options.txn, deps);
-    this.rangeHolds = new RangeHolds(deps.timers);
+    this.rangeHolds = new RangeHolds(deps);
     this.waits = new LockWaitDriver({
       ...deps,
       metrics: lockMetrics,
@@ -327,13 +327,13 @@ export class RaftTxnStorage implements TxnStorage {
     return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
   }
 
-  hold(ctx: TxnContext, request: RangeHoldRequest): void {
+  hold(ctx: TxnContext, request: RangeHoldRequest): boolean {
     // The bounds stay in memory, so they may be no longer than keys.
     const isRefused = ({ end, start }: KeyRange): boolean =>
       (refuseRange(this.readDeps, "hold", ctx, start, end) ??
         checkTxnKeySize([start, end], this.options.maxKeySizeBytes)) !== undefined;
     // The context of another cluster names no Region.
-    if (ctx.regionId !== 0 && !request.ranges.some(isRefused)) this.rangeHolds.set(request);
+    return ctx.regionId === 0 || request.ranges.some(isRefused) || this.rangeHolds.set(request);
   }
 
   readRanges<T>(

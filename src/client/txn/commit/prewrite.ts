@@ -44,7 +44,7 @@ export interface CommitInput {
   /** The first expiry of a counter from which a sum was computed. commit_ts must be below it. */
   readonly sumsExpireTs?: bigint | undefined;
   /** The least commit_ts of a transaction that has read up to a horizon. It may lie in the future. */
-  readonly horizonTs?: bigint | undefined;
+  readonly hiddenExpireTs?: bigint | undefined;
   /** Bytes of keys and values. */
   readonly sizeBytes: number;
   /** Returns the time since the transaction began. */
@@ -91,7 +91,7 @@ export class PrewritePhase {
     this.#context = context;
     this.#resolver = resolver;
     this.#locksPrimary = input.mutations.some(({ key }) => key === input.primary);
-    this.#origin = new ExpiryOrigin(input.mutations, input.sizeBytes, input.elapsedMs, input.horizonTs);
+    this.#origin = new ExpiryOrigin(input.mutations, input.sizeBytes, input.elapsedMs, input.hiddenExpireTs);
   }
 
   /** The mutations that are locked, or that a request without a response may lock, now or later. */

@@ -101,11 +101,11 @@ export class Committer {
       await op.wait("maxTsNotSynced", `PD has not reached the timestamp ${this.#leastTs} of a locked key`);
       commitTs = await this.#context.timestamp(op);
     }
-    const { horizonTs = 0n } = this.#input;
-    // All keys were locked before PD reached the horizon, so it is as good as a timestamp that PD issues now.
-    if (commitTs < horizonTs) {
-      await this.#context.reach(horizonTs, op);
-      commitTs = horizonTs;
+    const { hiddenExpireTs = 0n } = this.#input;
+    // All keys were locked before PD reached that timestamp, so it is as good as a timestamp that PD issues now.
+    if (commitTs < hiddenExpireTs) {
+      await this.#context.reach(hiddenExpireTs, op);
+      commitTs = hiddenExpireTs;
     }
     await this.#locks.checkReads(commitTs, op);
     return commitTs;

@@ -10,7 +10,7 @@ import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
 import { CommitUndeterminedError, DeadlockError, WriteConflictError } from "../errors.js";
-import { errorOf, isInUse } from "../key_error.js";
+import { errorOf, keyOfReaders } from "../key_error.js";
 import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { PessimisticLocks } from "../pessimistic.js";
@@ -64,7 +64,7 @@ async function commit(
   if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input.mutations), "blind", op);
   const sent = await prewriteByStore(input, context, op);
   const mayQueue = !input.mayRetry && input.forUpdateTs === 0n && input.mutations.every(leavesLock);
-  const awaited = mayQueue ? keyOfReaders(sent) : undefined;
+  const awaited = mayQueue ? awaitedKey(sent) : undefined;
   if (awaited !== undefined) return commitAfterReaders(input, awaited, context, resolver, op);
   const [first] = sent;
   if (first?.isOnePc && first.outcome.kind === "written") return first.outcome.commitTs;
@@ -93,19 +93,17 @@ export function endLater(input: CommitInput, hasSentDirect: boolean, context: Tx
  * If only the shared locks and held ranges of retries have kept the direct calls from locking any key, returns a key
  * at which they have done so.
  */
-function keyOfReaders(sent: readonly DirectPrewrite[]): Uint8Array | undefined {
-  const keys = sent.map(({ outcome }) => {
-    if (!("error" in outcome)) return undefined;
-    const error = kvrpcpb.KeyError.decode(outcome.error);
-    return isInUse(error) ? error.conflict?.key : error.locked?.sharedLockInfos?.[0]?.key;
-  });
-  return keys.every(Boolean) ? (keys[0] ?? undefined) : undefined;
+function awaitedKey(sent: readonly DirectPrewrite[]): Uint8Array | undefined {
+  const keys = sent.map(({ outcome }) =>
+    "error" in outcome ? keyOfReaders(kvrpcpb.KeyError.decode(outcome.error)) : undefined,
+  );
+  return keys.every(Boolean) ? keys[0] : undefined;
 }
 
 /**
  * Another transaction's read is no conflict. If no next attempt would queue for the keys, the commit does so itself.
  * Its mutations do not name these locks, so the stores still check each key for versions above start_ts.
- * It takes no other lock before `awaited`, because an older transaction with a lock passes a held range.
+ * It takes no other lock before `awaited`, because others would have to wait for that lock meanwhile.
  */
 async function commitAfterReaders(
   input: CommitInput,

@@ -6,7 +6,7 @@
  * also determines its position in the lock queues. It reads at for_update_ts.
  */
 
-import { compareBytes, type KeyRange } from "../../../base/index.js";
+import { compareBytes } from "../../../base/index.js";
 import { quoteKey } from "../../../format/codec/index.js";
 import { readResponseOf } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
@@ -20,6 +20,7 @@ import type { LockResolver } from "../lock/resolver.js";
 import { PessimisticLocks } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
 import type { UnionStore } from "../union_store.js";
+import type { HeldRanges } from "./range_holds.js";
 
 export interface WantedLocks {
   /** Not empty. No key is in both lists, or twice in one. */
@@ -33,20 +34,14 @@ export interface WantedLocks {
   readonly isPessimistic: boolean;
   /** The longest wait for each lock. `op` bounds the total. */
   readonly waitMs: number;
+  /** See LockRequest. */
+  readonly outwaitsReaders?: boolean;
   /** How long it keeps its first locks while one holder blocks a later key. The default is no limit. */
   readonly leaseMs?: number;
   /** How long the locks must live without a heartbeat, if that is longer than usual. At most managedTtlMs counts. */
   readonly ttlMinMs?: number;
   /** Whether the attempt first queues in the client, behind other retries with the same primary key. */
   readonly queuesHere?: boolean;
-}
-
-export interface HeldRanges {
-  readonly ranges: readonly KeyRange[];
-  /** The time for the writers that already have their locks. A commit after the snapshot would be a conflict. */
-  readonly drainMs: number;
-  /** Includes `drainMs`. */
-  readonly holdMs: number;
 }
 
 export interface LockedStart {
@@ -101,6 +96,7 @@ async function attempt(
     held,
     isPessimistic,
     leaseMs = Infinity,
+    outwaitsReaders,
     queuesHere,
     reads: likelyReads,
     shared,
@@ -116,13 +112,11 @@ async function attempt(
   const keys = [primary, ...all.filter((key) => key !== primary)];
   try {
     if (queuesHere) await locks.queueAsRetry(primary, op);
-    const reads = readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
+    const reads = held ? [] : readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
-    const read = await locks.lockBeforeReading({ keys, leaseMs, waitMs }, sharedKeys, reads, op);
-    if (held === undefined || !(await locks.hold(held.ranges, held.holdMs, op)))
-      return { locks, known: read && knownValues(reads, read) };
-    await context.sleep(Math.min(held.drainMs, op.leftMs() / 2), op);
-    await locks.renew(op);
+    const read = await locks.lockBeforeReading({ keys, leaseMs, waitMs, outwaitsReaders }, sharedKeys, reads, op);
+    if (held === undefined) return { locks, known: read && knownValues(reads, read) };
+    await locks.hold(held, op);
     return { locks, known: undefined };
   } catch (error) {
     await locks.release();

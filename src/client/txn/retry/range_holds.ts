@@ -1,74 +1,170 @@
-/** Asks the stores to keep writers out of the ranges that a retry reads (store/storage/lock/range_holds.ts). */
-import { compareBytes, hullOf, type KeyRange } from "../../../base/index.js";
-import { DIRECT, packRangeHold, RANGE_HOLD_MS_MAX, type RangeHold } from "../../../rpc/link/index.js";
-import type { Backoffer } from "../../region/backoff.js";
+/** Asks the stores to keep writers out of what a retry reads (store/storage/lock/range_holds.ts). */
+import {
+  compareBytes,
+  equalBytes,
+  hullOf,
+  type KeyRange,
+  keyInRange,
+  MIB,
+  rethrowAssertion,
+} from "../../../base/index.js";
+import { DIRECT, HOLD_LATER, packRangeHold, RANGE_HOLD_MS_MAX } from "../../../rpc/link/index.js";
+import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
 import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
+import { lockPages } from "../lock/scan.js";
 
-const HELD_RANGES_MAX = 16;
+const HELD_RANGES_MAX = 1024;
+const HELD_BYTES_MAX = MIB;
+/** Locks are few, so a search for them may cover the gaps between ranges. */
+const SEARCHED_RANGES_MAX = 4;
+const PASSING_MAX = 1024;
+
+export interface HeldRanges {
+  /** As `heldRanges` returns them. */
+  readonly ranges: readonly KeyRange[];
+  /** The longest wait for the writers that already have locks there. A commit after the snapshot is a conflict. */
+  readonly drainMs: number;
+  /** Includes `drainMs`. */
+  readonly holdMs: number;
+}
+
+/** Returns sorted, disjoint ranges that cover `all`, and no more unless they are too many for one request. */
+export function heldRanges(all: readonly KeyRange[]): KeyRange[] {
+  const disjoint: KeyRange[] = [];
+  let longest = 1;
+  for (const range of all.toSorted((a, b) => compareBytes(a.start, b.start))) {
+    const last = disjoint.at(-1);
+    if (last && keyInRange(range.start, last.start, last.end)) disjoint[disjoint.length - 1] = hullOf(last, range);
+    else disjoint.push(range);
+    longest = Math.max(longest, range.start.length, range.end.length);
+  }
+  return fewRanges(disjoint, Math.min(HELD_RANGES_MAX, Math.ceil(HELD_BYTES_MAX / (2 * longest))));
+}
 
 /**
- * Returns few enough ranges that cover `all`. It closes the gaps between the neighbours with the longest common prefix,
- * so that it rarely holds a table that lies between two others.
+ * Returns at most `most` ranges that cover the sorted ones. It closes the gaps between the neighbours with the longest
+ * common prefix, so that it rarely covers a table that lies between two others.
  */
-export function fewRanges(all: readonly KeyRange[]): KeyRange[] {
-  const sorted = all.toSorted((a, b) => compareBytes(a.start, b.start));
+function fewRanges(sorted: KeyRange[], most: number): KeyRange[] {
+  if (sorted.length <= most) return sorted;
   const gaps = sorted.slice(1).map(({ start }, i) => {
     const before = (sorted[i] as KeyRange).start;
     return { at: i + 1, common: start.findIndex((byte, j) => byte !== before[j]) };
   });
-  const widest = gaps.sort((a, b) => a.common - b.common).slice(0, HELD_RANGES_MAX - 1);
+  const widest = gaps.sort((a, b) => a.common - b.common).slice(0, most - 1);
   const cuts = [0, ...widest.map(({ at }) => at).sort((a, b) => a - b)];
-  return all.length === 0 ? [] : cuts.map((from, i) => sorted.slice(from, cuts[i + 1]).reduce(hullOf));
+  return cuts.map((from, i) => sorted.slice(from, cuts[i + 1]).reduce(hullOf));
 }
 
-/**
- * Holds ranges on the stores that lead them. Returns the function that ends the hold, or undefined if no store has
- * taken it. Failures are ignored: a store that holds nothing only lets a conflict happen.
- */
-export async function holdRanges(
-  hold: Omit<RangeHold, "context">,
-  context: TxnClientContext,
-  op: Backoffer,
-): Promise<(() => Promise<void>) | undefined> {
-  const { background, parts } = context;
-  const routes = await leadersOf(hold.ranges, context, op);
-  const untilMs = parts.time.nowMs() + hold.holdMs;
-  const send = async (ranges: readonly KeyRange[]): Promise<boolean> => {
-    const holdMs = Math.max(0, untilMs - parts.time.nowMs());
-    const replies = routes.map((route) => {
-      const request = packRangeHold({ ...hold, context: route.context, ranges, holdMs });
-      return parts.sender.sendDirectNow(route, DIRECT.hold, request, route.region.startKey, context.backgroundOp());
-    });
-    return (await Promise.all(replies)).some((reply) => reply.ok || reply.error.sent);
-  };
-  let sent = send(hold.ranges);
-  // One request at a time, so that none overtakes the end.
-  const sendNext = async (ranges: readonly KeyRange[]): Promise<void> => {
-    sent = sent.then(() => send(ranges));
-    await sent;
-  };
-  let cancel: (() => void) | undefined;
-  const renewLater = (): void => {
-    if (untilMs - parts.time.nowMs() <= RANGE_HOLD_MS_MAX) return;
-    const renew = (): void => {
-      renewLater();
-      void background.run("renew a hold", () => sendNext(hold.ranges));
-    };
-    cancel = parts.time.after(RANGE_HOLD_MS_MAX / 4, renew, true);
-  };
-  const end = (): Promise<void> => {
-    cancel?.();
-    return sendNext([]);
-  };
-  try {
-    if (!(await op.join(sent))) return undefined;
-  } catch (error) {
-    await background.run("end a hold", end);
-    throw error;
+/** The hold of one attempt. Failures are ignored: a store that holds nothing only lets a conflict happen. */
+export class AttemptHold {
+  readonly #startTs: bigint;
+  readonly #held: HeldRanges;
+  readonly #context: TxnClientContext;
+  readonly #passing = new Set<bigint>();
+  #routes: readonly DirectRoute[] = [];
+  #untilMs = 0;
+  /** The last request. Each waits for the one before, so that none overtakes the end. */
+  #sent: Promise<unknown> = Promise.resolve();
+  #cancelRenewal: (() => void) | undefined;
+
+  constructor(startTs: bigint, held: HeldRanges, context: TxnClientContext) {
+    this.#startTs = startTs;
+    this.#held = held;
+    this.#context = context;
   }
-  renewLater();
-  return end;
+
+  /** Holds the ranges on the stores that lead them, and waits for the writers within. Call `end` also if it throws. */
+  async begin(op: Backoffer): Promise<void> {
+    const { drainMs, holdMs, ranges } = this.#held;
+    this.#routes = await leadersOf(ranges, this.#context, op);
+    let isHeld = false;
+    await this.#repeat(Infinity, op, async () => {
+      this.#untilMs = this.#nowMs() + holdMs;
+      const outcomes = await op.join(this.#send(ranges));
+      const mustWait = outcomes.includes("later");
+      // The other stores must not wait with it: two holders could each keep the other out of one store.
+      if (mustWait && outcomes.includes("held")) await op.join(this.#send([]));
+      isHeld = !mustWait && outcomes.includes("held");
+      return !mustWait;
+    });
+    if (!isHeld) return;
+    this.#renewLater();
+    const maxTs = await this.#context.timestamp(op);
+    await this.#repeat(drainMs, op, () => op.join(this.#passWriters(maxTs)));
+  }
+
+  async end(): Promise<void> {
+    this.#cancelRenewal?.();
+    this.#untilMs = 0;
+    await this.#send([]);
+  }
+
+  /** Repeats `step` until it returns true, for at most `mostMs`. It leaves half of the time of `op` for the rest. */
+  async #repeat(mostMs: number, op: Backoffer, step: () => Promise<boolean>): Promise<void> {
+    const untilMs = this.#nowMs() + Math.min(mostMs, op.leftMs() / 2);
+    for (let tries = 0; !(await step()) && this.#nowMs() < untilMs; tries++) {
+      const pauseMs = backoffMs(BACKOFFS.txnLockFast, tries, this.#context.parts.time.random());
+      await this.#context.sleep(Math.min(pauseMs, untilMs - this.#nowMs()), op);
+    }
+  }
+
+  /** Lets the transactions pass that have locks in the ranges. Returns whether there are none. */
+  async #passWriters(maxTs: bigint): Promise<boolean> {
+    const writers = await this.#writersWithin(maxTs).catch((error: unknown): bigint[] => {
+      rethrowAssertion(error);
+      return [];
+    });
+    const { size } = this.#passing;
+    for (const startTs of writers) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
+    if (this.#passing.size > size && this.#untilMs > 0) await this.#send(this.#held.ranges);
+    return writers.length === 0;
+  }
+
+  async #writersWithin(maxTs: bigint): Promise<bigint[]> {
+    const { ranges } = this.#held;
+    const writers = new Set<bigint>();
+    for (const searched of fewRanges([...ranges], SEARCHED_RANGES_MAX)) {
+      for await (const { locks } of lockPages(this.#context, searched, maxTs)) {
+        for (const { key, startTs } of locks)
+          if (startTs !== this.#startTs && !writers.has(startTs) && isInRanges(key, ranges)) writers.add(startTs);
+      }
+    }
+    return [...writers];
+  }
+
+  #renewLater(): void {
+    if (this.#untilMs - this.#nowMs() <= RANGE_HOLD_MS_MAX) return;
+    const renew = (): void => {
+      this.#renewLater();
+      void this.#context.background.run("renew a hold", async () => void (await this.#send(this.#held.ranges)));
+    };
+    this.#cancelRenewal = this.#context.parts.time.after(RANGE_HOLD_MS_MAX / 4, renew, true);
+  }
+
+  #send(ranges: readonly KeyRange[]): Promise<("held" | "later" | "unsent")[]> {
+    const context = this.#context;
+    const sendTo = async (route: DirectRoute) => {
+      const holdMs = Math.max(0, this.#untilMs - this.#nowMs());
+      const hold = { context: route.context, startTs: this.#startTs, passing: [...this.#passing], holdMs, ranges };
+      const [key, op] = [route.region.startKey, context.backgroundOp()];
+      const reply = await context.parts.sender.sendDirectNow(route, DIRECT.hold, packRangeHold(hold), key, op);
+      if (reply.ok) return equalBytes(reply.value, HOLD_LATER) ? "later" : "held";
+      return reply.error.sent ? "held" : "unsent";
+    };
+    const sent = this.#sent.then(() => Promise.all(this.#routes.map(sendTo)));
+    this.#sent = sent;
+    return sent;
+  }
+
+  #nowMs(): number {
+    return this.#context.parts.time.nowMs();
+  }
+}
+
+export function isInRanges(key: Uint8Array, ranges: readonly KeyRange[]): boolean {
+  return ranges.some(({ end, start }) => keyInRange(key, start, end));
 }
 
 async function leadersOf(

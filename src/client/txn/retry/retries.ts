@@ -3,23 +3,25 @@
  *
  *     first attempt    none
  *     second attempt   the key on which the first attempt conflicted, if the transaction writes it
- *     later attempts   all keys that the last attempt wrote; with shared locks, all that it read and must not change;
- *                      and it holds the ranges that it read (range_holds.ts)
+ *     later attempts   all keys that the last attempt wrote; and it holds all that it read (range_holds.ts)
  *
- * So a transaction whose keys stay the same commits by its third attempt. A key that is only read is not locked
- * earlier, because most such keys rarely change, and a shared lock blocks their writers for as long as the function
- * runs. If retries of this client have recently conflicted on a key, second attempts lock it too, because they would
- * conflict again. That only takes one of the third attempt's locks earlier. Isolation depends on none of these locks.
+ * So a transaction whose keys stay the same commits by its third attempt. If its reads move, it also holds each table
+ * in which it has had a conflict outside its hold. What is only read is not held earlier, because most of it rarely
+ * changes, and a hold blocks its writers for as long as the function runs.
+ *
+ * If retries of this client have recently conflicted on a key, second attempts lock it too, because they would conflict
+ * again. If they only read it, that is a shared lock, which queues fairly with the key's writers. An attempt takes at
+ * most one: with two, it would deadlock writers that lock them in the other order. Isolation depends on none of this.
  *
  * The program has not asked for these locks, and its function may wait for something that waits for them: a write on
  * the client, an application lock, a mutex, a pool. No detector sees such a cycle, so the locks have a lease.
  */
 
-import { keyInRange, MIB, nextKey } from "../../../base/index.js";
+import { keyInRange, latin1, MIB, nextKey, prefixNext } from "../../../base/index.js";
 import { quoteKey } from "../../../format/codec/index.js";
 import { LOCKED_KEYS_MAX } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
-import type { WireRange } from "../../key_mode.js";
+import type { KeyMode, WireRange } from "../../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../../options/client.js";
 import type { TransactionOptions } from "../../options/txn.js";
 import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
@@ -32,11 +34,11 @@ import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
-import { fewRanges } from "./range_holds.js";
+import { heldRanges, isInRanges } from "./range_holds.js";
 
 const LOCKED_BYTES_MAX = MIB;
-/** The wait for the writers that pass a hold: half an attempt, at most `mostMs`. It doubles after each conflict. */
-const DRAIN = { mostMs: 50, doublingsMax: 4 };
+/** The wait for the writers within a hold: half an attempt, at most `mostMs`. It grows after each conflict. */
+const DRAIN = { mostMs: 50, growth: 4, stepsMax: 4 };
 /**
  * The share of `timeoutMs` for which all attempts together may delay the writers of what they only read. Beyond that,
  * it is the transaction that fails, and not those writers.
@@ -75,6 +77,10 @@ class KeyChoice {
     return this.#bytes > LOCKED_BYTES_MAX ? 0 : LOCKED_KEYS_MAX - this.#names.size;
   }
 
+  has(key: Uint8Array): boolean {
+    return this.#names.has(mapKey(key));
+  }
+
   add(keys: Iterable<Uint8Array>, how: "exclusive" | "shared"): void {
     for (const key of keys) {
       if (this.room === 0) return;
@@ -85,6 +91,12 @@ class KeyChoice {
       this.#bytes += key.length;
     }
   }
+}
+
+/** Returns the keys that begin with the same word as a user's key: "order" for "order:57" and for ["order", 57]. */
+function tableOf(key: Uint8Array, mode: KeyMode): WireRange {
+  const start = mode.toWire(key.subarray(0, /^.[a-z_]*/is.exec(latin1(key))?.[0].length));
+  return { start, end: prefixNext(start) };
 }
 
 export class Retries {
@@ -111,11 +123,14 @@ export class Retries {
   #isComplete = false;
   /** The duration of the latest attempt's function. */
   #workMs = 0;
-  /** Whether the latest attempt has shared locks or holds ranges. */
-  #protectsReads = false;
-  /** For how long attempts have done so. */
+  /** What the latest attempt has locked and held. */
+  #choice = new KeyChoice();
+  /** The tables in which its reads have moved. */
+  readonly #tables: WireRange[] = [];
+  /** For how long attempts have protected their reads. */
   #delayedMs = 0;
-  #doublings = 0;
+  /** The conflicts within held ranges. */
+  #missedWriters = 0;
   #expiredReads = 0;
   #isLastExpired = false;
 
@@ -134,13 +149,19 @@ export class Retries {
     return this.#expiries < LEASE.expiriesMax;
   }
 
+  get #protectsReads(): boolean {
+    return this.#choice.shared.length > 0 || this.#choice.ranges.length > 0;
+  }
+
   get #leaseMs(): number {
     return Math.max(LEASE.leastMs, LEASE.attempts * this.#firstAttemptMs) * 2 ** this.#expiries;
   }
 
   /** A long attempt loses more by a conflict than by a wait, and each conflict shows that the wait was too short. */
   get #drainMs(): number {
-    return Math.min(this.#firstAttemptMs / 2, DRAIN.mostMs) * 2 ** Math.min(this.#doublings, DRAIN.doublingsMax);
+    return (
+      Math.min(this.#firstAttemptMs / 2, DRAIN.mostMs) * DRAIN.growth ** Math.min(this.#missedWriters, DRAIN.stepsMax)
+    );
   }
 
   /** Runs the function for one attempt. */
@@ -165,8 +186,12 @@ export class Retries {
     this.#isLastExpired = error instanceof ExpiredRead;
     if (this.#isLastExpired) this.#expiredReads++;
     if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
-    if (this.#protectsReads && !this.#isLastExpired) this.#doublings++;
-    const key = this.#context.parts.mode.toWire(error.key);
+    const { mode } = this.#context.parts;
+    const key = mode.toWire(error.key);
+    if (this.runs > 2 && this.#protectsReads && !this.#isLastExpired && !this.#choice.has(key)) {
+      if (isInRanges(key, this.#choice.ranges)) this.#missedWriters++;
+      else this.#tables.push(tableOf(error.key, mode));
+    }
     if (this.#conflictKeys.unshift(key) > 1) this.#context.retryConflictsMs.set(mapKey(key), this.#nowMs());
   }
 
@@ -185,10 +210,8 @@ export class Retries {
       this.horizonMs = last.isSerializable ? this.#nextHorizonMs(op.leftMs()) : undefined;
       // An attempt that would outlast its protection would delay others in vain.
       const mayProtect = last.isSerializable && drainMs + (this.horizonMs ?? this.#workMs) < delayMs;
-      const { exclusive, ranges, shared } = this.takesLocks
-        ? await this.#choose(last, mayProtect, op)
-        : new KeyChoice();
-      this.#protectsReads = shared.length > 0 || ranges.length > 0;
+      this.#choice = this.takesLocks ? await this.#choose(last, mayProtect, op) : new KeyChoice();
+      const { exclusive, ranges, shared } = this.#choice;
       if (ranges.length > 0) this.#delayedMs += drainMs;
       // Locks do not cover a key that differs in each attempt. A random pause keeps the same transactions from
       // conflicting again.
@@ -204,6 +227,7 @@ export class Retries {
         reads,
         isPessimistic,
         waitMs,
+        outwaitsReaders: options.lockWaitMs === undefined,
         // A function that blocks the event loop sends no heartbeats. But a long TTL also makes others wait for a client
         // that has died, so the second attempt, in which most transactions commit, does without it.
         ttlMinMs: this.runs > 1 ? this.#leaseMs : 0,
@@ -278,28 +302,29 @@ export class Retries {
       isSecond && !last.isPessimistic && latest !== undefined && this.#checksAboveSnapshot(latest);
     if (!locksConflictOnly) choice.add(written, "exclusive");
     if (reads === undefined || !(wasInterrupted || protectsReads)) return choice;
-    const keys = isSecond ? this.#recentlyContended(reads.keys) : reads.keys;
-    // Shared locks and holds need a primary, even if the transaction only adds.
-    const needsPrimary = choice.exclusive.length === 0 && (keys.length > 0 || (!isSecond && ranges.length > 0));
-    if (needsPrimary) choice.add(last.changedKeys().slice(0, 1), "exclusive");
-    if (isSecond) {
-      choice.add(keys, "shared");
-      return choice;
+    if (wasInterrupted && !isSecond) {
+      choice.add([...this.#conflictKeys, ...reads.keys], "exclusive");
+      for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), "exclusive");
     }
-    const how = wasInterrupted ? "exclusive" : "shared";
-    choice.add(this.#conflictKeys, how);
-    choice.add(keys, how);
-    if (wasInterrupted) for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), how);
-    if (!protectsReads) return choice;
-    // What is too much to lock is held too.
-    const unlocked = choice.room > 0 ? [] : keys.map((key) => ({ start: key, end: nextKey(key) }));
-    choice.ranges.push(...fewRanges([...ranges, ...unlocked]));
+    const unlocked = (): Uint8Array[] => reads.keys.filter((key) => !choice.has(key));
+    choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
+    if (protectsReads && !isSecond) {
+      const points = unlocked().map((key) => ({ start: key, end: nextKey(key) }));
+      choice.ranges.push(...heldRanges([...ranges, ...points, ...this.#tables]));
+    }
+    // The commit must not wait for the lock of an add: its holder may be waiting for this attempt's hold. And a shared
+    // lock needs a primary, even if the transaction only adds.
+    if (choice.ranges.length > 0) choice.add(last.changedKeys(), "exclusive");
+    else if (choice.shared.length > 0 && choice.exclusive.length === 0)
+      choice.add(last.changedKeys().slice(0, 1), "exclusive");
     return choice;
   }
 
+  /** Returns those of `keys` on which retries have recently conflicted, the latest first. */
   #recentlyContended(keys: readonly Uint8Array[]): Uint8Array[] {
     const [{ retryConflictsMs }, sinceMs] = [this.#context, this.#nowMs() - CONFLICT_MEMORY_MS];
-    return keys.filter((key) => (retryConflictsMs.get(mapKey(key)) ?? -Infinity) > sinceMs);
+    const conflictMs = (key: Uint8Array): number => retryConflictsMs.get(mapKey(key)) ?? -Infinity;
+    return keys.filter((key) => conflictMs(key) > sinceMs).sort((a, b) => conflictMs(b) - conflictMs(a));
   }
 
   /**

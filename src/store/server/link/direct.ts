@@ -20,6 +20,7 @@ import {
   type CheckedReads,
   checkedWriteOf,
   DECLINED,
+  HOLD_LATER,
   type LinkCaller,
   type LinkResponse,
   lockReadOf,
@@ -200,8 +201,8 @@ export class DirectCalls {
 
   hold(bytes: Uint8Array): LinkResponse {
     const { context, ranges, ...hold } = rangeHoldOf(bytes);
-    this.context.storage.txn.hold(this.commits.contextOf(context).ctx, { ranges: ranges.map(encodedRange), ...hold });
-    return EMPTY_BYTES;
+    const request = { ranges: ranges.map(encodedRange), ...hold };
+    return this.context.storage.txn.hold(this.commits.contextOf(context).ctx, request) ? EMPTY_BYTES : HOLD_LATER;
   }
 
   private locking(

@@ -1,84 +1,147 @@
 /**
- * Keeps writers out of the ranges that a serializable retry reads. No lock on keys can do that, because a write may add
- * a key, and a range may have millions. Without it, a report on a table under traffic would never commit.
+ * Keeps writers out of what a serializable retry reads. No lock on keys can do that, because a write may add a key, and
+ * a range may have millions. Without it, a report on a table under traffic would never commit.
  *
  * - A hold only refuses commands before their snapshot. Isolation does not depend on it, so it lives in memory, and a
  *   new leader does not know it.
  * - To a writer it is like a pessimistic lock: a commit fails with a conflict, and a lock request waits.
- * - A transaction that had locks before the hold began passes. The holder may be one, or may wait for one, and of two
- *   holders only the later one yields.
+ * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
+ * - Holds that follow or overlap each other must give their writers a turn.
  * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
-import { type KeyRange, keyInRange, type Timers } from "../../../base/index.js";
+import {
+  type Clock,
+  compareBytes,
+  type KeyRange,
+  keyInRange,
+  lowerBound,
+  MIB,
+  type Timers,
+} from "../../../base/index.js";
 import { keyToRaw, mayBeInternalKey } from "../../../format/codec/index.js";
-import { RANGE_HOLD_MS_MAX } from "../../../rpc/link/index.js";
+import { RANGE_HOLD_MS_MAX, type RangeHold } from "../../../rpc/link/index.js";
 import type { Command, Obstacle } from "./key_holds.js";
 
-/** Each write is compared with all held ranges. Beyond so many, no further range is held. */
-const RANGES_MAX = 256;
+/** Each write is looked up in every hold. Beyond these bounds, no further hold is taken. */
+const HOLDS_MAX = 256;
+const BYTES_MAX = 16 * MIB;
+/** About the memory of a range without its keys, and of a transaction that passes. */
+const ENTRY_BYTES = 256;
+/** Once holds have delayed writers for `afterMs`, no further one begins there until they have been free for `ms`. */
+const TURN = { afterMs: 1000, ms: 100 };
 
-export interface RangeHoldRequest {
-  readonly startTs: bigint;
-  /** A timestamp that the holder took after its locks. */
-  readonly sinceTs: bigint;
-  readonly holdMs: number;
-  /** Encoded. */
+/** Its ranges are encoded. */
+export type RangeHoldRequest = Omit<RangeHold, "context">;
+
+interface Hold {
   readonly ranges: readonly KeyRange[];
+  readonly passing: ReadonlySet<bigint>;
+  readonly bytes: number;
+  readonly delayed: Set<() => void>;
+  /** When it first refused a writer, or one of the holds that it has followed did. */
+  delayingSinceMs: number;
+  /** An ended hold stays for the writers' turn. */
+  readonly isEnded: boolean;
+  readonly cancelTimer: () => void;
 }
 
-interface RangeHold extends RangeHoldRequest {
-  readonly delayed: Set<() => void>;
-  readonly cancelTimer: () => void;
+/** Returns the first of the sorted `ranges` that ends after `key`. */
+function rangeFrom(ranges: readonly KeyRange[], key: Uint8Array): KeyRange | undefined {
+  return ranges[lowerBound(ranges, ({ end }) => end.length > 0 && compareBytes(end, key) <= 0)];
 }
 
 export class RangeHolds {
   /** By start_ts. */
-  private readonly holds = new Map<bigint, RangeHold>();
-  private rangeCount = 0;
+  private readonly holds = new Map<bigint, Hold>();
 
-  constructor(private readonly timers: Timers) {}
+  constructor(private readonly deps: { readonly clock: Clock; readonly timers: Timers }) {}
 
   get isEmpty(): boolean {
     return this.holds.size === 0;
   }
 
-  /** Replaces the hold of a transaction. Without ranges, it only ends that hold. */
-  set(request: RangeHoldRequest): void {
-    const { holdMs, ranges, startTs } = request;
-    this.end(startTs);
-    if (ranges.length === 0 || this.rangeCount + ranges.length > RANGES_MAX) return;
-    const cancelTimer = this.timers.after(Math.min(holdMs, RANGE_HOLD_MS_MAX), () => this.end(startTs));
-    this.holds.set(startTs, { delayed: new Set(), cancelTimer, ...request });
-    this.rangeCount += ranges.length;
+  /**
+   * Replaces the hold of a transaction. Without ranges, it only ends that hold. Returns false if it is the turn of the
+   * writers, so that the transaction should ask again.
+   */
+  set({ holdMs, passing, ranges, startTs }: RangeHoldRequest): boolean {
+    const old = this.holds.get(startTs);
+    if (ranges.length === 0) {
+      if (old !== undefined) this.end(startTs, old);
+      return true;
+    }
+    const isRenewal = old !== undefined && !old.isEnded;
+    const delayingSinceMs = isRenewal ? old.delayingSinceMs : this.delayedSinceMs(ranges);
+    if (!isRenewal && this.deps.clock.monotonicMs() - delayingSinceMs > TURN.afterMs) return false;
+    this.remove(startTs);
+    const keyBytes = ranges.reduce((sum, { end, start }) => sum + start.length + end.length, 0);
+    const bytes = keyBytes + ENTRY_BYTES * (ranges.length + passing.length);
+    const allBytes = [...this.holds.values()].reduce((sum, other) => sum + other.bytes, bytes);
+    if (this.holds.size >= HOLDS_MAX || allBytes > BYTES_MAX) return true;
+    const cancelTimer = this.deps.timers.after(Math.min(holdMs, RANGE_HOLD_MS_MAX), () => this.end(startTs, hold));
+    const hold: Hold = {
+      ranges,
+      passing: new Set([startTs, ...passing]),
+      bytes,
+      delayed: new Set(),
+      delayingSinceMs,
+      isEnded: false,
+      cancelTimer,
+    };
+    this.holds.set(startTs, hold);
+    return true;
   }
 
   /** Returns the hold to which a command on `keys` must yield. TiKV's clients never do, as on TiKV. */
   obstacle({ ctx, request }: Command, keys: readonly Uint8Array[]): Obstacle | undefined {
     const isPrewrite = request.kind === "prewrite";
     if (!ctx.isOwnClient || !(isPrewrite || request.kind === "acquirePessimisticLock")) return undefined;
-    const hasLocks = isPrewrite ? request.forUpdateTs > 0n : !request.isFirstLock;
-    for (const { delayed, ranges, sinceTs, startTs } of this.holds.values()) {
-      if (hasLocks && request.startTs <= sinceTs) continue;
-      // A lock promises that its key can be committed, and a scan passes over the keys of queues and locks.
-      const isHeld = (key: Uint8Array, i: number): boolean =>
-        ranges.some(({ end, start }) => keyInRange(key, start, end)) &&
-        !(isPrewrite && hasLocks && request.mutations[i]?.pessimisticAction === "doPessimisticCheck") &&
-        !mayBeInternalKey(keyToRaw(key));
-      const key = keys.find(isHeld);
-      if (key !== undefined) return { key, startTs, delayed };
+    // A lock promises that its key can be committed.
+    const isLocked = (i: number): boolean =>
+      isPrewrite && request.forUpdateTs > 0n && request.mutations[i]?.pessimisticAction === "doPessimisticCheck";
+    for (const [startTs, hold] of this.holds) {
+      if (hold.isEnded || hold.passing.has(request.startTs)) continue;
+      const key = keys.find((it, i) => {
+        const range = rangeFrom(hold.ranges, it);
+        // A scan passes over the keys of queues and locks.
+        return range && keyInRange(it, range.start, range.end) && !isLocked(i) && !mayBeInternalKey(keyToRaw(it));
+      });
+      if (key === undefined) continue;
+      hold.delayingSinceMs = Math.min(hold.delayingSinceMs, this.deps.clock.monotonicMs());
+      return { key, startTs, delayed: hold.delayed };
     }
     return undefined;
   }
 
   close(): void {
-    for (const startTs of this.holds.keys()) this.end(startTs);
+    for (const startTs of this.holds.keys()) this.remove(startTs);
   }
 
-  private end(startTs: bigint): void {
+  /** Returns since when the holds that overlap `ranges` have delayed writers; Infinity if they have not. */
+  private delayedSinceMs(ranges: readonly KeyRange[]): number {
+    let sinceMs = Infinity;
+    for (const hold of this.holds.values()) {
+      const overlaps = (range: KeyRange): boolean => {
+        const held = rangeFrom(hold.ranges, range.start);
+        return held !== undefined && (range.end.length === 0 || compareBytes(held.start, range.end) < 0);
+      };
+      if (hold.delayingSinceMs < sinceMs && ranges.some(overlaps)) sinceMs = hold.delayingSinceMs;
+    }
+    return sinceMs;
+  }
+
+  private end(startTs: bigint, hold: Hold): void {
+    if (hold.isEnded) return;
+    this.remove(startTs);
+    if (hold.delayingSinceMs === Infinity) return;
+    const cancelTimer = this.deps.timers.after(TURN.ms, () => this.remove(startTs));
+    this.holds.set(startTs, { ...hold, isEnded: true, cancelTimer });
+  }
+
+  private remove(startTs: bigint): void {
     const hold = this.holds.get(startTs);
     if (hold === undefined) return;
     this.holds.delete(startTs);
-    this.rangeCount -= hold.ranges.length;
     hold.cancelTimer();
     for (const answer of hold.delayed) answer();
   }

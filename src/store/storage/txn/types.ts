@@ -292,7 +292,7 @@ export interface TxnStorage {
   checkOf(ctx: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck>;
   readonly adds: { commit(call: AddCall): Promise<AddReply> };
   /** Keeps writers out of ranges; see lock/range_holds.ts. A request that this store must not serve has no effect. */
-  hold(ctx: TxnContext, request: RangeHoldRequest): void;
+  hold(ctx: TxnContext, request: RangeHoldRequest): boolean;
   readonly commitDelay: Pick<CommitDelay, "run">;
   readonly commitWaits: Pick<CommitWaits, "around">;
   readonly maxTs: { readonly pdClockMs: number; tryRaise(ts: bigint): boolean };

@@ -194,8 +194,9 @@ for (const [waitsFor, pessimistic, isShared] of [
       async (txn) => {
         await txn.put("first", (await txn.get("second")) ?? 0);
         if (!isShared) await txn.put("second", "retry");
-        await txn.get("third");
-        if (runs++ < 2) await other.put("third", runs);
+        const contended = isShared ? "second" : "third";
+        await txn.get(contended);
+        if (runs++ < 2) await other.put(contended, runs);
       },
       { pessimistic, isolation: "serializable", retry: 2 },
     );

@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { latin1 } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { scanWithExpiry } from "../../../../src/client/txn/expiry_scan.js";
-import { type Client, LockLostError, open, WriteConflictError } from "../../../../src/open/index.js";
+import { type Client, LockLostError, LockTimeoutError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DIRECT, RANGE_HOLD_MS_MAX, rangeHoldOf } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { usePlace } from "../../../support/open/places.js";
@@ -252,6 +252,12 @@ each("writers without retries wait for a held range or a shared lock instead of 
     await txn.put("rate", 1);
     await txn.commit();
   };
+  // After two conflicts on the rate, retries share its lock.
+  let runs = 0;
+  await db.transaction(async (txn) => {
+    await txn.put("copy", (await txn.get("rate")) ?? 0);
+    if (++runs < 3) await db.put("rate", runs);
+  });
   const sent = mock.method(RegionSender.prototype, "sendDirectNow");
   const writes = () => sent.mock.calls.filter((it) => it.arguments[1] === DIRECT.write).length;
   let writers: Promise<unknown> | undefined;
@@ -324,7 +330,7 @@ async function letsHolderWrite(method: "add" | "put"): Promise<void> {
     await eventually("the writer has conflicted with the hold", () => runs === 2);
     await sleep(300);
     await db.put("stats", "report");
-    assert.is(holds().at(-1)?.length, 1);
+    assert.is(holds().at(-1)?.length, 2, "the range and the rate are still held");
   };
   assert.is(await reportWith(during), 3);
   await writer;
@@ -377,11 +383,120 @@ onServer("a report that would make writers time out holds nothing, and its error
   assert.equal(holds(), []);
 });
 
-each("a retry with many ranges does not hold the table between them", async () => {
+onServer("the default lockWaitMs does not end a wait for a hold, and one that a program gives does", async () => {
+  const other = (await open(target(), { ...options(), lockWaitMs: 100 })).json;
+  const write = (given = {}) => other.transaction((txn) => txn.put("t/patient", 1), { pessimistic: true, ...given });
+  let writers: Promise<unknown> | undefined;
+  await reportWith(async (run) => {
+    if (run !== 3) return;
+    writers = Promise.all(times(12, () => write()));
+    assert.instance(await write({ lockWaitMs: 200 }).catch((error) => error), LockTimeoutError);
+    await Promise.race([writers, sleep(200)]);
+  });
+  await writers;
+  await other.close();
+});
+
+each("a hold waits for the writers with a lock inside it, and keeps out those with a lock elsewhere", async () => {
+  const [inside, outside] = [await db.begin({ pessimistic: true }), await db.begin({ pessimistic: true })];
+  await Promise.all([inside.put("t/first", 1), outside.put("cart", 1)]);
+  const sent = mock.method(RegionSender.prototype, "sendDirectNow");
+  const isPassing = ({ arguments: it }: (typeof sent.mock.calls)[number]) =>
+    it[1] === DIRECT.hold && rangeHoldOf(it[2]).passing.includes(inside.startTs);
+  let late: Promise<unknown> | undefined;
+  const report = reportWith(async (run) => {
+    if (run !== 3) return;
+    await eventually("the hold names the writer", () => sent.mock.calls.some(isPassing));
+    await inside.put("t/second", 1);
+    await inside.rollback();
+    late = outside.put("t/order", 1).then(() => outside.commit());
+    await Promise.race([late, sleep(300)]);
+  });
+  assert.is(await report, 3);
+  await late;
+});
+
+onServer("writers get a turn between two long holds", async () => {
+  const seen: unknown[] = [];
+  let writer: Promise<unknown> | undefined;
+  const report = () => {
+    let run = 0;
+    return db.transaction(async (txn) => {
+      await txn.count({ prefix: "turn/" });
+      await txn.put("total", 1);
+      if (++run === 1) await sleep(600);
+      if (holds().length === 0 || run < 3) return void (await db.put("turn/early", run));
+      seen.push(await txn.get("turn/late"));
+      writer ??= db.put("turn/late", 1);
+      if (seen.length === 1) await sleep(1300);
+    });
+  };
+  const holds = spyOnHolds();
+  await Promise.all([report(), report()]);
+  await writer;
+  assert.equal([seen[0], seen.at(-1)], [undefined, 1]);
+});
+
+each("a report whose reads move holds their table", async () => {
+  let [run, writer] = [0, Promise.resolve()];
+  await db.transaction(async (txn) => {
+    await txn.put("total", (await txn.get(["moving", ++run])) ?? 0);
+    writer = db.put(["moving", run], 1);
+    await (run < 4 ? writer : Promise.race([writer, sleep(300)]));
+  });
+  await writer;
+  assert.is(run, 4);
+});
+
+each("a report deadlocks no writers that lock its keys in another order", async () => {
+  const write = async (n: number): Promise<void> => {
+    const txn = await db.begin({ pessimistic: true });
+    await txn.lockKeys([["user", n % 4]]);
+    await sleep(10);
+    await txn.put(["account", n % 4], n);
+    await txn.commit();
+  };
+  const report = async (txn: Txn): Promise<void> => {
+    await txn.batchGet(times(8, (i) => [i < 4 ? "user" : "account", i % 4]));
+    await Promise.all([sleep(60), txn.put("total", 1)]);
+  };
+  await underTraffic(4, write, async () => {
+    for (let i = 0; i < 3; i++) await db.transaction(report);
+  });
+});
+
+each("a report locks the counters to which it adds before it holds a range", async () => {
+  const write = (n: number) =>
+    db.transaction(
+      async (txn) => {
+        await txn.increment("changes");
+        await txn.put(["change", n], 1);
+      },
+      { pessimistic: true },
+    );
+  const report = async (txn: Txn): Promise<void> => {
+    await txn.put("total", await txn.count({ prefix: ["change"] }));
+    await Promise.all([sleep(100), txn.add("changes", 1)]);
+  };
+  await underTraffic(1, write, () => db.transaction(report, { retry: 6 }));
+});
+
+each("a retry holds no key between its ranges", async () => {
+  let run = 0;
+  await db.transaction(async (txn) => {
+    await Promise.all(times(40, (i) => txn.count({ prefix: ["tenant", i, "order"] })));
+    if (++run < 3) await db.put(["tenant", 7, "order", run], 1);
+    else await db.transaction((it) => it.put(["tenant", 20, "seen"], 1), { pessimistic: true, lockWaitMs: 0 });
+    await txn.put("total", run);
+  });
+  assert.is(run, 3);
+});
+
+each("a retry with very many ranges does not hold the table between them", async () => {
   const holds = spyOnHolds();
   let run = 0;
   await db.transaction(async (txn) => {
-    await Promise.all(["m", "o"].flatMap((table) => times(20, (i) => txn.count({ prefix: named(`${table}/`, i) }))));
+    await Promise.all(["m", "o"].flatMap((table) => times(600, (i) => txn.get(named(`${table}/`, i)))));
     if (++run < 3) await db.put(named("m/", 7), run);
     await txn.put("total", run);
   });
@@ -424,29 +539,26 @@ each("a paged migration reaches the end of a table that keeps growing", async ()
   assert.ok((await db.scan({ prefix: "log/" }).toArray()).every(({ value }) => value === "new"));
 });
 
-each(
-  "a commit without retries queues for a lock that retries keep sharing, and still finds its conflicts",
-  async () => {
-    const share = (n: number) => {
-      let runs = 0;
-      return db.transaction(async (txn) => {
-        await txn.batchGet(["queued/rate", `queued/x${n}`]);
-        await (++runs < 3 ? db.put(`queued/x${n}`, runs) : sleep(60 + 40 * (n % 3)));
-        await txn.put(`queued/out${n}`, 1);
-      });
-    };
-    await underTraffic(4, share, async () => {
-      await sleep(200);
-      const txns = await Promise.all(times(2, () => db.begin()));
-      for (const [i, txn] of txns.entries()) await txn.put("queued/rate", i);
-      const outcomes = await Promise.all(txns.map((txn) => txn.commit().catch((error) => error)));
-      assert.is(outcomes.filter((it) => it instanceof WriteConflictError).length, 1);
-      assert.is(
-        await db.get("queued/rate"),
-        outcomes.findIndex((it) => typeof it === "bigint"),
-      );
+each("a commit without retries queues for a key that retries keep reading, and still finds its conflicts", async () => {
+  const share = (n: number) => {
+    let runs = 0;
+    return db.transaction(async (txn) => {
+      await txn.batchGet(["queued/rate", `queued/x${n}`]);
+      await (++runs < 3 ? db.put(`queued/x${n}`, runs) : sleep(60 + 40 * (n % 3)));
+      await txn.put(`queued/out${n}`, 1);
     });
-  },
-);
+  };
+  await underTraffic(4, share, async () => {
+    await sleep(200);
+    const txns = await Promise.all(times(2, () => db.begin()));
+    for (const [i, txn] of txns.entries()) await txn.put("queued/rate", i);
+    const outcomes = await Promise.all(txns.map((txn) => txn.commit().catch((error) => error)));
+    assert.is(outcomes.filter((it) => it instanceof WriteConflictError).length, 1);
+    assert.is(
+      await db.get("queued/rate"),
+      outcomes.findIndex((it) => typeof it === "bigint"),
+    );
+  });
+});
 
 test.run();
