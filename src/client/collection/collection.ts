@@ -7,6 +7,7 @@ import { invalidArgument } from "../errors.js";
 import { isGiven } from "../options/rules.js";
 import type { IsolationName } from "../options/txn.js";
 import { itemsOfPages } from "../pairs/page_items.js";
+import { beforeEnd } from "../region/backoff.js";
 import type { PagePair } from "../region/scan.js";
 import { KeyExistsError } from "../txn/errors.js";
 import { type Expiry, expiryAfter } from "../txn/expiry.js";
@@ -33,10 +34,13 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { restoreFields, type StrippedField, strippedFields } from "./unknown_fields.js";
+import { type Field, restoreFields, strippedFields } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
+const CANNOT_KEEP =
+  "this stored field would be lost, because its element is in a Set, or the schema changes or moves it; " +
+  "return the array as the schema would leave it, or omit the field";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -127,6 +131,11 @@ type Soon<T> = T | Promise<T>;
 
 const isPending = <T>(value: Soon<T>): value is Promise<T> => typeof Object(value).then === "function";
 
+/** The changes of a call. While a schema validates its records, only their keys as they were given are known. */
+type Prepared = RecordChange[] | { readonly keys: Uint8Array[]; readonly changes: Promise<RecordChange[]> };
+
+const keysOf = (changes: readonly RecordChange[]): Uint8Array[] => changes.map(({ key }) => key);
+
 /** A waiting call holds each record twice: encoded, and decoded. */
 const bytesOf = (changes: readonly RecordChange[]): number =>
   changes.reduce((sum, { next }) => sum + 2 * (next?.bytes.length ?? 0), 0);
@@ -175,7 +184,7 @@ export class OpenCollection extends OrderedRecords {
   }
 
   async batchPut(records: readonly unknown[], options: RecordPutOptions = {}): Promise<void> {
-    const prepare = (): Soon<RecordChange[]> => {
+    const prepare = (): Prepared => {
       const expiry = expiryAfter(options.ttlSeconds);
       const versions = readList("records", records, (record, i) => {
         const version = this.#validated(`records[${i}]`, record, expiry);
@@ -186,7 +195,8 @@ export class OpenCollection extends OrderedRecords {
       const newest = (all: RecordVersion[]): RecordChange[] => [
         ...new Map(all.map((it) => [mapKey(it.key), changeTo(it)])).values(),
       ];
-      return versions.some(isPending) ? Promise.all(versions).then(newest) : newest(versions as RecordVersion[]);
+      if (!versions.some(isPending)) return newest(versions as RecordVersion[]);
+      return this.#pending(records, Promise.all(versions).then(newest));
     };
     return this.#change("put", options, prepare, (writer, changes) => writer.write(changes));
   }
@@ -284,9 +294,11 @@ export class OpenCollection extends OrderedRecords {
   }
 
   #putOne(record: unknown, options: RecordPutOptions, mustBeNew: boolean): Promise<unknown> {
-    const prepare = (): Soon<RecordChange[]> => {
+    const prepare = (): Prepared => {
       const version = this.#validated("the record", record, expiryAfter(options.ttlSeconds));
-      return isPending(version) ? version.then((it) => [changeTo(it)]) : [changeTo(version)];
+      if (!isPending(version)) return [changeTo(version)];
+      const changes = version.then((it) => [changeTo(it)]);
+      return this.#pending([record], changes);
     };
     return this.#change("put", options, prepare, async (writer, changes) => {
       const [{ key, next }] = changes as [RecordChange];
@@ -294,6 +306,12 @@ export class OpenCollection extends OrderedRecords {
       await writer.write(changes);
       return next?.record;
     });
+  }
+
+  #pending(records: readonly unknown[], changes: Promise<RecordChange[]>): Prepared {
+    // The call may wait for its turn before it awaits the schema.
+    changes.catch(reportedElsewhere);
+    return { keys: records.flatMap((record) => this.#store.layout.keyIn(record) ?? []), changes };
   }
 
   /** Throws InvalidRecord. */
@@ -319,7 +337,7 @@ export class OpenCollection extends OrderedRecords {
   }
 
   /** Returns the fields of a stored record that the schema does not know; all fields if it refuses the record. */
-  async #unknownFields({ bytes, key }: RecordVersion): Promise<StrippedField[]> {
+  async #unknownFields({ bytes, key }: RecordVersion): Promise<Field[]> {
     // The program may have changed the decoded record in place.
     const record = this.#store.layout.decode(key, bytes);
     let known: unknown;
@@ -339,7 +357,10 @@ export class OpenCollection extends OrderedRecords {
     const output = this.#outputOf(what, await this.#applySchema(given));
     let next = layout.encode(what, output, expiry);
     const stripped = strippedFields(given, output);
-    if (stripped.length > 0 && restoreFields(next.record, stripped, await this.#unknownFields(old))) {
+    if (stripped.length > 0) {
+      const asStored = (value: unknown): unknown => layout.decode(old.key, layout.coding.bytes(what, value));
+      const field = restoreFields(next.record, stripped, await this.#unknownFields(old), asStored);
+      if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: CANNOT_KEEP }]);
       next = layout.encode(what, next.record, expiry);
     }
     if (equalBytes(next.key, old.key)) return next;
@@ -352,7 +373,7 @@ export class OpenCollection extends OrderedRecords {
   async #change<T>(
     call: "put" | "call",
     options: RecordOptions,
-    prepare: () => Soon<RecordChange[]>,
+    prepare: () => Prepared,
     write: (writer: CollectionWriter, changes: readonly RecordChange[]) => Promise<T>,
     isolation: IsolationName = "snapshot",
   ): Promise<T> {
@@ -368,28 +389,33 @@ export class OpenCollection extends OrderedRecords {
     if (given !== undefined) {
       return given.change(async () => {
         const prepared = prepare();
-        // The call may wait for its turn before it awaits the schema.
-        if (isPending(prepared)) prepared.catch(reportedElsewhere);
-        const known = isPending(prepared) ? [] : prepared;
-        return given.admission.run("step", () => runIn(given, prepared), known.length, bytesOf(known));
+        const [known, changes] = Array.isArray(prepared) ? [prepared, prepared] : [[], prepared.changes];
+        return given.admission.run("step", () => runIn(given, changes), known.length, bytesOf(known));
       });
     }
-    const prepared = prepare();
-    const changes = isPending(prepared) ? await prepared : prepared;
-    const keys = changes.map(({ key }) => key);
-    const transact = (presumesFree: boolean): Promise<T> =>
-      store.run({ isolation, ...limits }, (open) => open.change(() => runIn(open, changes, presumesFree)));
-    const presuming = (): Promise<T> =>
-      transact(true).catch((error: unknown) => {
+    const commit = (changes: RecordChange[]): Promise<T> => {
+      const transact = (presumesFree: boolean): Promise<T> =>
+        store.run({ isolation, ...limits }, (open) => open.change(() => runIn(open, changes, presumesFree)));
+      // A record that expires must read the entries that it gives up, which are usually the ones that it takes.
+      if (changes.some(({ next }) => next === undefined || next.expiry !== undefined)) return transact(false);
+      return transact(true).catch((error: unknown) => {
         rethrowAssertion(error);
-        const isEntry = error instanceof KeyExistsError && !keys.some((it) => equalBytes(mode.fromWire(it), error.key));
+        const isEntry =
+          error instanceof KeyExistsError && !changes.some(({ key }) => equalBytes(mode.fromWire(key), error.key));
         if (!isEntry) throw error;
         return transact(false);
       });
-    // A record that expires must read the entries that it gives up, which are usually the ones that it takes.
-    const mayPresume = changes.every(({ next }) => next !== undefined && next.expiry === undefined);
-    const work = (): Promise<T> => (mayPresume ? presuming() : transact(false));
-    const run = (): Promise<T> => store.host.pairs.inTurn(keys, limits, work);
-    return ADMISSION.run("transaction", run, keys.length, bytesOf(changes));
+    };
+    const prepared = prepare();
+    const [keys, known] = Array.isArray(prepared) ? [keysOf(prepared), prepared] : [prepared.keys, []];
+    const run = (): Promise<T> =>
+      store.host.pairs.inTurn(keys, limits, async ({ op }) => {
+        if (Array.isArray(prepared)) return commit(prepared);
+        const changes = await beforeEnd(op, store.context.parts.time, prepared.changes);
+        // The schema may have changed the keys. To wait for their latches while holding others could deadlock.
+        await store.context.undetermined.fence(keysOf(changes), "all", op);
+        return commit(changes);
+      });
+    return ADMISSION.run("transaction", run, keys.length, bytesOf(known));
   }
 }

@@ -62,8 +62,8 @@ export function partOf(value: unknown): KeyPart | undefined {
   }
 }
 
-function fieldOf(record: object, path: string): unknown {
-  let value: unknown = record;
+function fieldOf(record: unknown, path: string): unknown {
+  let value = record;
   for (const name of path.split("."))
     value = isJsonObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
   return value;
@@ -123,6 +123,12 @@ export class CollectionLayout {
 
   recordKey(parts: readonly KeyPart[]): Uint8Array {
     return this.keyOf([SECTION.record, ...parts]);
+  }
+
+  /** Returns the key of a record that has not been validated; undefined if its fields give none. */
+  keyIn(given: unknown): Uint8Array | undefined {
+    const parts = this.shape.key.flatMap((field) => partOf(fieldOf(given, field)) ?? []);
+    return parts.length === this.shape.key.length ? this.recordKey(parts) : undefined;
   }
 
   /** The inverse of recordKey(). */

@@ -1,96 +1,97 @@
 /**
  * A schema may strip the fields that it does not know, such as those that a newer deploy has written. An update or a
  * migration must not lose them. Pure.
+ *
+ * Invariant: a field never moves to another element of an array. A schema may sort, filter and rewrite elements, so an
+ * element gets its fields back only if that makes it equal to the schema's input at the same position.
  */
-import { inspect } from "node:util";
-import { isMap } from "node:util/types";
+import { inspect, isDeepStrictEqual } from "node:util";
+import { isMap, isSet } from "node:util/types";
 
-/** A property name, a position in an array, or a key of a Map. */
-type Step = unknown;
+/** Each step is a property name, a position in an array or Set, or a key of a Map. */
+type Path = readonly unknown[];
 
-export interface StrippedField {
+export interface Field {
   /** Leads from the record to the object that has the field. */
-  readonly path: readonly Step[];
+  readonly path: Path;
   readonly name: string;
   readonly value: unknown;
-  /** The same for a field in two versions of a record. Elements of an array move, so their values identify them. */
-  readonly id: string;
+  /** The path and the name, without positions. */
+  readonly place: string;
+  /** The outermost element of an array that contains the field. */
+  readonly element: { readonly path: Path; readonly value: unknown } | undefined;
 }
 
-const textOf = (value: unknown): string =>
-  inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true });
-
-const childOf = (parent: unknown, step: Step): unknown =>
+const childOf = (parent: unknown, step: unknown): unknown =>
   isMap(parent) ? parent.get(step) : Object(parent)[step as string];
 
-function kindOf(value: unknown): "array" | "map" | "object" | undefined {
-  if (typeof value !== "object" || value === null) return undefined;
-  if (Array.isArray(value)) return "array";
-  if (isMap(value)) return "map";
-  return Symbol.iterator in value ? undefined : "object";
-}
-
-/**
- * Returns the elements of an array under their positions in the schema's output, because a transform may sort or filter
- * them. They are recognized by the primitive fields that all have, or else by their position.
- */
-function placed(input: readonly unknown[], output: readonly unknown[]): [number, unknown][] {
-  const all = [...input, ...output].filter((it) => kindOf(it) === "object") as Record<string, unknown>[];
-  const isPrimitive = (value: unknown): boolean => value !== undefined && typeof value !== "object";
-  const names = Object.keys(all[0] ?? {}).filter((name) => all.every((it) => isPrimitive(it[name])));
-  const markOf = (element: unknown): string => names.map((name) => String(childOf(element, name))).join("\0");
-  const free = new Map<string, number[]>();
-  for (let at = output.length - 1; at >= 0; at--) {
-    const mark = markOf(output[at]);
-    if (free.get(mark)?.push(at) === undefined) free.set(mark, [at]);
-  }
-  const places = input.map((element) => free.get(markOf(element))?.pop());
-  const taken = new Set(places);
-  return input.flatMap((element, i): [number, unknown][] => {
-    const at = places[i] ?? (input.length === output.length && !taken.has(i) ? i : undefined);
-    return at === undefined ? [] : [[at, element]];
-  });
-}
-
-function entriesOf(input: object, output: unknown): Iterable<[Step, unknown]> {
-  if (!Array.isArray(input)) return Object.entries(input);
-  if (!input.some((element) => kindOf(element) !== undefined)) return [];
-  return Array.isArray(output) ? placed(input, output) : input.entries();
-}
-
-/** Returns the fields of a schema's input, at any depth, that its output lacks. Without an output, that is all. */
-export function strippedFields(record: unknown, validated: unknown): StrippedField[] {
-  const found: StrippedField[] = [];
-  const visit = (input: unknown, output: unknown, path: readonly Step[], isInArray: boolean): void => {
-    const kind = kindOf(input);
-    if (kind === undefined || input === output) return;
-    if (validated !== undefined && kind !== kindOf(output)) return;
-    const entries = isMap(input) ? input : entriesOf(input as object, output);
-    for (const [step, value] of entries) {
-      if (kind === "object" && !Object.hasOwn(Object(output), step as string)) {
-        const place = [...path.map((it) => (isInArray && typeof it === "number" ? 0 : it)), step];
-        found.push({ path, name: step as string, value, id: textOf(isInArray ? [place, value] : place) });
+function fieldsOf(record: unknown): Field[] {
+  const [found, ancestors]: [Field[], Set<object>] = [[], new Set()];
+  const visit = (parent: unknown, path: Path, prefix: string, element: Field["element"]): void => {
+    if (typeof parent !== "object" || parent === null || ancestors.has(parent)) return;
+    ancestors.add(parent);
+    if (Array.isArray(parent) || isMap(parent) || isSet(parent)) {
+      for (const [step, value] of isSet(parent) ? [...parent].entries() : parent.entries()) {
+        if (typeof value !== "object") continue;
+        const at = [...path, step];
+        if (typeof step === "string") visit(value, at, `${prefix}\0${step}`, element);
+        else visit(value, at, `${prefix}\x01`, element ?? { path: at, value });
       }
-      if (typeof value === "object")
-        visit(value, childOf(output, step), [...path, step], isInArray || kind === "array");
+    } else if (!(Symbol.iterator in parent)) {
+      for (const [name, value] of Object.entries(parent)) {
+        const place = `${prefix}\0${name}`;
+        found.push({ path, name, value, place, element });
+        if (typeof value === "object") visit(value, [...path, name], place, element);
+      }
     }
+    ancestors.delete(parent);
   };
-  visit(record, validated, [], false);
+  visit(record, [], "", undefined);
   return found;
 }
 
-/** Puts each stripped field that is among the `stored` ones back into `record`. Returns whether there was any. */
+/** Returns the fields of a schema's input, at any depth, that its output lacks. Without an output, that is all. */
+export function strippedFields(input: unknown, output: unknown): Field[] {
+  if (isDeepStrictEqual(input, output)) return [];
+  const fields = fieldsOf(input);
+  // A field that has only moved with its element is as frequent as before.
+  const losses = new Map<string, number>();
+  for (const { place } of fields) losses.set(place, (losses.get(place) ?? 0) + 1);
+  for (const { place } of fieldsOf(output)) losses.set(place, (losses.get(place) ?? 0) - 1);
+  return fields.filter(
+    ({ name, path, place }) =>
+      (losses.get(place) ?? 0) > 0 && !Object.hasOwn(Object(path.reduce(childOf, output)), name),
+  );
+}
+
+/** The same for a field in two versions of a record. An update may move elements, so their fields count by value. */
+function idOf({ element, place, value }: Field): string {
+  if (element === undefined) return place;
+  return inspect([place, value], { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true });
+}
+
+/**
+ * Puts each stripped field that is among the `stored` ones back into `record`. Returns the path of a field that cannot
+ * be kept, if there is one. `asStored` returns a value as a read would.
+ */
 export function restoreFields(
   record: unknown,
-  stripped: readonly StrippedField[],
-  stored: readonly StrippedField[],
-): boolean {
-  const values = new Map(stored.map(({ id, value }) => [id, value]));
-  const kept = stripped.filter(({ id }) => values.has(id));
-  for (const { id, name, path } of kept) {
+  stripped: readonly Field[],
+  stored: readonly Field[],
+  asStored: (value: unknown) => unknown,
+): string | undefined {
+  const values = new Map(stored.map((field) => [idOf(field), field.value]));
+  const elements = new Map<NonNullable<Field["element"]>, Field>();
+  for (const field of stripped) {
+    const id = idOf(field);
+    if (!values.has(id)) continue;
     // An assignment would not create a field that is named __proto__.
-    const field = { value: values.get(id), enumerable: true, writable: true, configurable: true };
-    Reflect.defineProperty(Object(path.reduce(childOf, record)), name, field);
+    const property = { value: values.get(id), enumerable: true, writable: true, configurable: true };
+    Reflect.defineProperty(Object(field.path.reduce(childOf, record)), field.name, property);
+    if (field.element && !elements.has(field.element)) elements.set(field.element, field);
   }
-  return kept.length > 0;
+  for (const [{ path, value }, field] of elements) {
+    if (!isDeepStrictEqual(path.reduce(childOf, record), asStored(value))) return [...field.path, field.name].join(".");
+  }
+  return undefined;
 }

@@ -119,7 +119,8 @@ export function buildClient(connection: Connection, options: OptionsByKind, setu
     watches.close();
     txnWatches.close();
     // If nothing is awaited before transactions.close(), new transactions are refused as soon as close() returns.
-    if (!(pairs instanceof RawPairs)) await Promise.all([pairs.close(), backups?.close()]);
+    const written = Promise.all([txnPairs.close(), backups?.close()]);
+    if (kind === "txn" || !txnPairs.isIdle) await written;
     const released = locks.close();
     if (!locks.isIdle) await released;
     await transactions.close();

@@ -281,6 +281,11 @@ test("collections work through connect() in a keyspace, over several Regions and
       [29, 30, 2, 31],
     );
     assert.equal(await audit(db), ALL_READY);
+    assert.equal(await Promise.all([all.put(customer(61)), all.delete(61), db.close()]), [
+      customer(61),
+      true,
+      undefined,
+    ]);
   } finally {
     await started.stop();
   }

@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { mock } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex, toHex } from "../../../src/base/index.js";
@@ -134,12 +135,54 @@ withCustomers("update and migrate keep the stored fields that the schema does no
   assert.equal(await newer.get(1), { ...kept, isOpen: true, due: 5, gone: 1, items: [first, second] });
   const updated = await older.update(1, (old) => {
     Reflect.deleteProperty(old, "gone");
-    const items = [{ sku: 3, tax: 99 }, ...old.items.slice(1)];
+    const items = [...old.items.slice(1), { sku: 3, tax: 99 }];
     return Object.assign(old, { isOpen: false, items, plan: "from a browser", isAdmin: true });
   });
   const expected = { ...kept, isOpen: false, items: [second, { sku: 3 }] };
   assert.equal([updated, await newer.index("plan").scan().toArray()], [expected, [expected]]);
   await db.deleteRange({ prefix: ["order"] });
+});
+
+withCustomers("an update refuses to guess the element to which a stored field belongs", async (_, db) => {
+  type Item = { sku: string; note?: string; tax?: number };
+  type Order = { id: number; items: Item[] };
+  const validate = (given: unknown) => {
+    const items = (given as Order).items.map(({ note, sku }) => ({ sku: sku.toLowerCase(), ...(note && { note }) }));
+    const textOf = ({ note = "", sku }: Item): string => sku + note;
+    items.sort((a, b) => textOf(a).localeCompare(textOf(b)));
+    return { value: { id: 1, items: items.filter(({ sku }) => sku !== "") } };
+  };
+  const newer = await db.json.collection<Order>("order", { key: "id" });
+  const older = await db.json.collection<Order>("order", { key: "id", schema: { "~standard": { validate } } });
+  const update = (items: Item[]) => newer.put({ id: 1, items }).then(() => older.update(1, (old) => old));
+  const noted = { sku: "a", note: "x" };
+  for (const [field, ...items] of [
+    ["items.0.tax", { sku: "B", tax: 1 }, { sku: "A", tax: 2 }],
+    ["items.0.tax", { ...noted, tax: 1 }, { sku: "a" }],
+    ["items.1.sku", { sku: "" }, { sku: "a", tax: 1 }],
+  ] as [string, ...Item[]][]) {
+    assert.is(Object(await failure(update(items), "InvalidRecord")).field, field);
+    assert.equal(await newer.get(1), { id: 1, items });
+  }
+  assert.equal((await update([noted, { sku: "a" }]))?.items, [{ sku: "a" }, noted]);
+  assert.equal((await update([{ sku: "a", tax: 1 }, { sku: "B" }]))?.items, [{ sku: "a", tax: 1 }, { sku: "b" }]);
+  await db.deleteRange({ prefix: ["order"] });
+});
+
+test("a write takes its turn when it is called, though its schema is asynchronous", async () => {
+  await using db = await open(":memory:");
+  type Row = { id?: number; ms: number };
+  const validate = async (given: unknown) => ({ value: await sleep((given as Row).ms, { id: 9, ...(given as Row) }) });
+  const schema = { "~standard": { validate } };
+  const all = await db.json.collection<Row>("row", { key: "id", schema });
+  await Promise.all([
+    all.put({ id: 1, ms: 20 }),
+    all.batchPut([{ id: 2, ms: 10 }]),
+    all.put({ id: 1, ms: 0 }),
+    all.delete(2),
+  ]);
+  assert.equal(await all.scan().toArray(), [{ id: 1, ms: 0 }]);
+  assert.equal((await Promise.all([all.put({ ms: 20 }), db.close()]))[0], { id: 9, ms: 20 });
 });
 
 withCustomers("equal fixes the first fields, and start and end bound the next", async (all) => {

@@ -153,6 +153,11 @@ export class TxnPairs implements PairAccess {
     return { checksum, totalKvs, totalBytes };
   }
 
+  /** Whether no write is in flight or waiting. */
+  get isIdle(): boolean {
+    return this.#writer.isIdle;
+  }
+
   /** See SingleWriter.close(). */
   close(): Promise<void> {
     return this.#writer.close();

@@ -59,6 +59,10 @@ export class SingleWriter {
     this.#latches = new KeyLatches(context.options.pendingMax);
   }
 
+  get isIdle(): boolean {
+    return this.#latches.isIdle;
+  }
+
   /** Takes the latch unless the caller has it as `held`, tries the direct call, and otherwise runs a transaction. */
   async write<T>(write: SingleWrite<T>, options: BeginOptions, held?: LatchedCall): Promise<T> {
     const context = this.#context;
@@ -115,7 +119,7 @@ export class SingleWriter {
   /** Refuses new writes, and waits up to closeTimeoutMs for those in flight. */
   async close(): Promise<void> {
     this.#isClosing = true;
-    if (this.#latches.isIdle) return;
+    if (this.isIdle) return;
     const { options, parts } = this.#context;
     const over = new AbortController();
     await Promise.race([this.#latches.idle(), parts.time.sleep(options.closeTimeoutMs, [over.signal])]);
