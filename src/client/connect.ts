@@ -8,7 +8,13 @@ import type { Link } from "../rpc/link/index.js";
 import { PORT_FULL_TEXT } from "../rpc/tls/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import type { KeyMode } from "./key_mode.js";
-import { type ApiVersionName, CLIENT_DEFAULTS, type ClientOptions, FOR_BACKUPS } from "./options/client.js";
+import {
+  type ApiVersionName,
+  CLIENT_DEFAULTS,
+  type ClientOptions,
+  FOR_BACKUPS,
+  FOR_DASHBOARD,
+} from "./options/client.js";
 import type { ClientTime, PdPort, StoreRpc } from "./ports.js";
 import { awakeTime, REAL_TIME } from "./real_time.js";
 import { Backoffer, beforeEnd } from "./region/backoff.js";
@@ -82,6 +88,7 @@ export function assembleParts(ports: ClientPorts, options: PartsOptions, spans?:
     requestTimeoutMs,
     scansFillCache,
     isForBackups: FOR_BACKUPS in options,
+    isForDashboard: FOR_DASHBOARD in options,
     time,
     log,
   });

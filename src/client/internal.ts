@@ -33,7 +33,7 @@ export { keyModeOf } from "./key_mode.js";
 export { freeLock, type LockUser, lockUsers } from "./locks/catalog.js";
 export { isPassing } from "./locks/errors.js";
 export type { BackupOutcome, BackupSource, Backups, BackupTask } from "./options/backup.js";
-export { CLIENT_DEFAULTS, FOR_BACKUPS } from "./options/client.js";
+export { CLIENT_DEFAULTS, FOR_BACKUPS, FOR_DASHBOARD } from "./options/client.js";
 export { type ClientConfig, connectOptions } from "./options/connect.js";
 export { CALL_KINDS, CONNECT_OPTIONS, checkClientOptions } from "./options/kinds.js";
 export { checkNoColumnFamily } from "./options/rules.js";

@@ -126,6 +126,9 @@ export interface GivenRawOptions extends GivenOptions {
  */
 export const FOR_BACKUPS = Symbol("for backups");
 
+/** Likewise a key in a client's options. The dashboard polls, and its reads must not make idle keys look hot. */
+export const FOR_DASHBOARD = Symbol("for the dashboard");
+
 /** Options in which every omitted option has been set to its default. */
 export type Complete<G extends GivenOptions> = Defined<Omit<G, "log" | "signal" | "pdTimeoutMs" | "tls">> & {
   readonly tls: TlsOptions | undefined;

@@ -20,7 +20,7 @@ import { addressOf } from "../../pd_client/index.js";
 import { invalidArgument } from "../errors.js";
 import { LOGGER, loggerOver } from "../logger.js";
 import type { KeyLike, PutOptions, ScanOptions } from "../types.js";
-import { type ClientOptions, FOR_BACKUPS, type GivenOptions, SCAN_PAGE_MAX } from "./client.js";
+import { type ClientOptions, FOR_BACKUPS, FOR_DASHBOARD, type GivenOptions, SCAN_PAGE_MAX } from "./client.js";
 import type { ConnectOptions } from "./connect.js";
 import { TTL_SECONDS } from "./ttl.js";
 import type { LockKeysOptions, TransactionOptions } from "./txn.js";
@@ -139,7 +139,8 @@ export function clientOptions<D extends ClientDefaults, C extends GivenOptions>(
 ): D & Exact<Omit<C, "log">> {
   checkClientOptions(config, [...new Set(["pdEndpoints", ...Object.keys(defaults), "signal"])]);
   const { log, ...others } = config;
-  const base = FOR_BACKUPS in config ? { [FOR_BACKUPS]: true, ...defaults } : defaults;
+  const purpose = [FOR_BACKUPS, FOR_DASHBOARD].find((key) => key in config);
+  const base = purpose === undefined ? defaults : { [purpose]: true, ...defaults };
   return withDefaults(base, { ...others, log: log ? loggerOver(log) : undefined });
 }
 

@@ -5,7 +5,14 @@
  */
 
 import { type Logger, logAssertion } from "../../base/index.js";
-import { CLIENT_SOURCE, fromBigInt, kvrpcpb, type metapb, toSafeNumber } from "../../format/pb/index.js";
+import {
+  CLIENT_SOURCE,
+  DASHBOARD_SOURCE,
+  fromBigInt,
+  kvrpcpb,
+  type metapb,
+  toSafeNumber,
+} from "../../format/pb/index.js";
 import type { PeerInfo } from "../../format/region/index.js";
 import { ClientError, refusal, withLongKey } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
@@ -43,6 +50,7 @@ export interface SenderDeps {
   readonly scansFillCache?: boolean;
   readonly log?: Logger | undefined;
   readonly isForBackups?: boolean;
+  readonly isForDashboard?: boolean;
 }
 
 /** The state of the attempts at one request. The caller supplies `context`, and reads the other fields afterwards. */
@@ -331,7 +339,7 @@ export class RegionSender {
       clusterId: fromBigInt(clusterId),
       apiVersion: mode.apiVersion,
       keyspaceId: mode.keyspaceId,
-      requestSource: CLIENT_SOURCE,
+      requestSource: this.#deps.isForDashboard ? DASHBOARD_SOURCE : CLIENT_SOURCE,
       ...(this.#deps.isForBackups && { isForBackups: true }),
     };
     const fresh = { peer, context };

@@ -26,7 +26,7 @@ export {
   v3electionpb,
   v3lockpb,
 } from "#pb/wire.js";
-export { CLIENT_SOURCE, KEEP_TTL_SOURCE, WITH_TTL_SOURCE } from "./request_source.js";
+export { CLIENT_SOURCE, DASHBOARD_SOURCE, KEEP_TTL_SOURCE, WITH_TTL_SOURCE } from "./request_source.js";
 export * from "./services.js";
 export { StrictReader } from "./strict_reader.js";
 export * from "./u64.js";

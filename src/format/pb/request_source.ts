@@ -6,6 +6,9 @@
 /** A client that sets GC barriers for its reads, and decides itself for how long. */
 export const CLIENT_SOURCE = "rutile_client";
 
+/** Such a client that serves the dashboard. Stores leave its reads out of their samples of keys. */
+export const DASHBOARD_SOURCE = "rutile_client_dashboard";
+
 /** A RawCompareAndSwap from this source leaves the key's expiry as it is, whatever its `ttl` says. */
 export const KEEP_TTL_SOURCE = "rutile_client_keep_ttl";
 

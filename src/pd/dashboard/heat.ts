@@ -37,11 +37,11 @@ function amountOf([, , keys, bytes]: Sample, kind: FlowKind): number {
   return kind.endsWith("Bytes") ? bytes : keys;
 }
 
-/** Returns the hot keys, the hottest first. A scan says nothing about the key at which it begins. */
+/** Returns the hot keys, the hottest first. A range says nothing about the key at which it begins. */
 function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amount: number; share: number }[] {
   const sums = new Map<string, { amount: number; drawn: number }>();
   let total = 0;
-  for (const sample of samples.filter(([, , , , isScan]) => !isScan)) {
+  for (const sample of samples.filter(([, , , , isRange]) => !isRange)) {
     const { amount = 0, drawn = 0 } = sums.get(sample[1]) ?? {};
     sums.set(sample[1], { amount: amount + amountOf(sample, kind), drawn: drawn + 1 });
     total += amountOf(sample, kind);
@@ -54,8 +54,8 @@ function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amo
 
 /** Returns the hottest keys of the last minutes, if a store can tell them. `loads` is as in `dividedHeat`. */
 export function hottestOf(kind: FlowKind, loads: Loads): Pick<HeatJson, "hottest" | "lacksStores"> {
-  // Among the reads of a store of 0.7.0, an idle key at which scans begin looks hot.
-  const counted = loads.filter((load) => load !== undefined && (load.marks_scans || !kind.startsWith("read")));
+  // Among the samples of a store of 0.7.0, an idle key at which ranges begin looks hot.
+  const counted = loads.filter((load) => load?.marks_ranges);
   if (counted.length === 0) return {};
   const hot = hotKeys(samplesOf(counted, HOT_MS), kind).slice(0, HOT_KEYS_MAX);
   const print = rowPrinter(hot.map(({ key }) => key));

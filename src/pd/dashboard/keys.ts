@@ -2,13 +2,14 @@
  * Reads keys and values for the dashboard, as any client does: raw ones, and the committed state of
  * transactional ones, past their locks. It writes nothing.
  */
-import { EMPTY_BYTES, fromHex, TikvError, toHex } from "../../base/index.js";
+import { EMPTY_BYTES, fromHex, nextKey, TikvError, toHex } from "../../base/index.js";
 import { startTimer } from "../../base/timers/index.js";
 import { type Client, connect, type KeyRange, WatchTooOldError } from "../../client/index.js";
 import {
   connectClient,
   connectTxnAdmin,
   defaultKind,
+  FOR_DASHBOARD,
   scanWithExpiry,
   secondsLeft,
   TOOL_OPTIONS,
@@ -106,9 +107,10 @@ export class ClientKeyReader implements KeyReader {
 
   private rawValue(keyspace: string | undefined, key: Uint8Array): Promise<ValueJson> {
     return this.withClient(keyspace, async (client) => {
-      const [value, ttl] = await Promise.all([client.get(key), ttlOf(client, key)]);
-      if (value === undefined) return { gone: "absent", valueBytes: 0, versions: [] };
-      return { ...new ValueTexts(1).whole(value), ...ttl, versions: [] };
+      // Stores answer raw gets in bulk, whatever their source is, so a get would make the open key look hot.
+      for await (const { value } of client.scan({ start: key, end: nextKey(key), limit: 1 }))
+        return { ...new ValueTexts(1).whole(value), ...(await ttlOf(client, key)), versions: [] };
+      return { gone: "absent", valueBytes: 0, versions: [] };
     });
   }
 
@@ -139,6 +141,7 @@ export class ClientKeyReader implements KeyReader {
       pdEndpoints: [endpoint()],
       apiVersion: "auto",
       ...TOOL_OPTIONS,
+      [FOR_DASHBOARD]: true,
       ...(keyspace !== undefined && { keyspace }),
       timeoutMs: TIMEOUT_MS,
       retryBudgetMs: TIMEOUT_MS,

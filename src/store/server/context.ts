@@ -2,7 +2,14 @@
  * Converts kvrpcpb.Context into what storage checks. The cluster id is checked here. An id or epoch
  * from 2^53 on is rounded: it differs from all that this store has, and is refused as any other.
  */
-import { isZero, type kvrpcpb, toBigInt, toNearestNumber, toNumberSaturating } from "../../format/pb/index.js";
+import {
+  DASHBOARD_SOURCE,
+  isZero,
+  type kvrpcpb,
+  toBigInt,
+  toNearestNumber,
+  toNumberSaturating,
+} from "../../format/pb/index.js";
 import type { Caller, RequestContext } from "../storage/index.js";
 
 const NO_CONTEXT: RequestContext = {
@@ -36,6 +43,7 @@ export function requestContext(context: kvrpcpb.Context | null, caller?: Caller)
     maxExecutionMs: toNumberSaturating(context.maxExecutionDurationMs),
     fillCache: !context.notFillCache,
     isOfClient: !context.isForBackups,
+    isOfDashboard: context.requestSource === DASHBOARD_SOURCE,
     caller,
   };
 }

@@ -33,6 +33,8 @@ export interface RequestContext {
   readonly maxExecutionMs?: number;
   /** False: a scan should not displace what the caches hold. */
   readonly fillCache?: boolean;
+  /** Whether the read is left out of the samples of keys. */
+  readonly isOfDashboard?: boolean;
   /** A long read ends when it has gone. */
   readonly caller?: Caller | undefined;
 }

@@ -31,7 +31,7 @@ export function txnContext(context: kvrpcpb.Context | null, caller?: Caller): Tx
     committedLocks: context.committedLocks.map(toBigInt),
     fillCache: !context.notFillCache,
     maxExecutionMs: toNumberSaturating(context.maxExecutionDurationMs),
-    isOwnClient: context.requestSource === CLIENT_SOURCE,
+    isOwnClient: context.requestSource === CLIENT_SOURCE || routing.isOfDashboard === true,
     ...routing,
   };
 }

@@ -19,16 +19,16 @@ export const ENGINE_PREFIX_BYTES = 2;
 
 export type LoadDirection = "read" | "written";
 
-/** A key, and the bytes that were read or written with it. */
-type Access = readonly [key: Uint8Array, bytes: number];
+/** A key, the bytes that were read or written with it, and whether it is only the start of a range. */
+type Access = readonly [key: Uint8Array, bytes: number, isRange: boolean];
 
 interface Sample {
   readonly atMs: number;
   /** Hex. */
   readonly key: string;
   readonly bytes: number;
-  /** The key is where a scan began. It may have been read once, or not exist. */
-  readonly isScan: boolean;
+  /** The key is where a scan or the deletion of a range began. It may be idle, or not exist. */
+  readonly isRange: boolean;
 }
 
 /** The samples of one minute. */
@@ -44,10 +44,10 @@ class Window {
 export interface KeyLoadReport {
   /** For how long the store has been drawing samples. */
   readonly uptime_ms: number;
-  /** Stores of 0.7.0 lack this, and their samples of scans look like those of gets. */
-  readonly marks_scans: true;
+  /** Stores of 0.7.0 lack this, and their samples of ranges look like those of single keys. */
+  readonly marks_ranges: true;
   /** Each stands for so many keys and bytes. Ages need no agreement between clocks. */
-  readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isScan?: true])[];
+  readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isRange?: true])[];
 }
 
 export interface KeyLoadDeps {
@@ -56,7 +56,10 @@ export interface KeyLoadDeps {
   readonly prng: Prng;
 }
 
-/** Returns where the key of each record of data begins and ends, and the length of its value. */
+/** Stands for the length of the value of a record that deletes a range. */
+const RANGE = -1;
+
+/** Returns where the key of each record of data begins and ends, and the length of its value or RANGE. */
 function placesOf(representation: Uint8Array, batchIndex: BatchIndex): number[] {
   const places: number[] = [];
   const add = (at: number, end: number, valueBytes = 0): void => {
@@ -66,19 +69,20 @@ function placesOf(representation: Uint8Array, batchIndex: BatchIndex): number[] 
   batchIndex.visit({
     put: (at, end, valueAt, valueEnd) => add(at, end, valueEnd - valueAt),
     delete: add,
-    deleteRange: (at, end) => add(at, end),
+    deleteRange: (at, end) => add(at, end, RANGE),
   });
   return places;
 }
 
 /** Returns the key of a record as clients know it, without encoding and timestamp if it has them. */
 function accessOf(stored: Uint8Array, valueBytes = 0): Access {
-  const bytes = stored.length + valueBytes;
+  const isRange = valueBytes === RANGE;
+  const bytes = stored.length + (isRange ? 0 : valueBytes);
   try {
-    return [decodeBytesAt(stored, ENGINE_PREFIX_BYTES).value, bytes];
+    return [decodeBytesAt(stored, ENGINE_PREFIX_BYTES).value, bytes, isRange];
   } catch (error) {
     rethrowAssertion(error);
-    return [stored.subarray(ENGINE_PREFIX_BYTES), bytes];
+    return [stored.subarray(ENGINE_PREFIX_BYTES), bytes, isRange];
   }
 }
 
@@ -107,9 +111,9 @@ export class KeyLoad {
     const window = this.windows.read.at(-1) as Window;
     if (window.skip >= count) window.skip -= count;
     else {
-      this.draw(window, count, !isGet(command), (index) => {
+      this.draw(window, count, (index) => {
         const key = keyAt(index);
-        return key && [key, bytes / count];
+        return key && [key, bytes / count, !isGet(command)];
       });
     }
   }
@@ -121,7 +125,7 @@ export class KeyLoad {
     if (window.skip >= count) window.skip -= count;
     else {
       const places = placesOf(representation, batchIndex);
-      this.draw(window, places.length / 3, false, (index) => {
+      this.draw(window, places.length / 3, (index) => {
         const [at, end, valueBytes] = places.slice(3 * index, 3 * index + 3);
         return accessOf(representation.subarray(at, end), valueBytes);
       });
@@ -132,24 +136,24 @@ export class KeyLoad {
   report(direction: LoadDirection, lastMs = Number.POSITIVE_INFINITY): KeyLoadReport {
     const nowMs = this.deps.clock.monotonicMs();
     const samples = this.windows[direction].flatMap(({ samples: drawn, weight }) =>
-      drawn.map(({ atMs, bytes, isScan, key }) => {
+      drawn.map(({ atMs, bytes, isRange, key }) => {
         const sample = [Math.round(nowMs - atMs), key, weight, Math.round(bytes * weight)] as const;
-        return isScan ? ([...sample, true] as const) : sample;
+        return isRange ? ([...sample, true] as const) : sample;
       }),
     );
     const young = samples.filter(([ageMs]) => ageMs < lastMs);
-    return { uptime_ms: Math.round(nowMs - this.startedMs), marks_scans: true, samples: young };
+    return { uptime_ms: Math.round(nowMs - this.startedMs), marks_ranges: true, samples: young };
   }
 
-  private draw(window: Window, count: number, isScan: boolean, at: (index: number) => Access | undefined): void {
+  private draw(window: Window, count: number, at: (index: number) => Access | undefined): void {
     const { clock, prng } = this.deps;
     const atMs = clock.monotonicMs();
     let index = window.skip;
     // The gaps are random, with the weight as their mean: a fixed one could keep step with the load.
     for (; index < count; index += 1 + prng.below(2 * window.weight - 1)) {
-      const [key, bytes = 0] = at(index) ?? [];
+      const [key, bytes = 0, isRange = false] = at(index) ?? [];
       if (key === undefined) break;
-      window.samples.push({ atMs, key: toHex(key.subarray(0, KEY_BYTES_MAX)), bytes, isScan });
+      window.samples.push({ atMs, key: toHex(key.subarray(0, KEY_BYTES_MAX)), bytes, isRange });
       if (window.samples.length === SAMPLES_MAX) this.thin(window);
     }
     window.skip = Math.max(0, index - count);

@@ -7,7 +7,6 @@
 import { assert, EMPTY_BYTES, type KeyRange, ok } from "../../../base/index.js";
 import { attempt, type CfName, Miss } from "../../../engine/index.js";
 import type { KeySpan } from "../../../format/region/index.js";
-import type { ReadDelegate } from "../../raftstore/index.js";
 import {
   type Crc64Pairs,
   checkKeyRanges,
@@ -64,7 +63,7 @@ export class RawReads {
     const command = "raw_get";
     return this.point(command, ctx, cf, [key], [key], (read, [stored], now) => {
       const value = stored === undefined ? undefined : this.deps.format.liveValue(stored, now);
-      this.count(command, read.peer, 1, key.length + (value?.length ?? 0), [key]);
+      this.count(command, read, 1, key.length + (value?.length ?? 0), [key]);
       return ok(value);
     });
   }
@@ -75,7 +74,7 @@ export class RawReads {
     return this.point(command, ctx, cf, keys, reach, (read, stored, now) => {
       const found = new FoundPairs(this.deps.format, now);
       found.add(keys, stored);
-      this.count(command, read.peer, keys.length, found.bytes, keys);
+      this.count(command, read, keys.length, found.bytes, keys);
       return ok(found.pairs);
     });
   }
@@ -95,8 +94,8 @@ export class RawReads {
     const now = nowSeconds(deps.clock);
     const reply = await this.pool.run<Reply<KvPair[]>>(
       () =>
-        this.open(ctx, cfText, [], reach, ({ snapshot, cf, wait }) => {
-          const onRead = (bytes: number) => this.count(command, snapshot.peer, keys.length, bytes, keys);
+        this.open(ctx, cfText, [], reach, ({ snapshot, cf, reader, wait }) => {
+          const onRead = (bytes: number) => this.count(command, reader, keys.length, bytes, keys);
           return ok(new RawBatchGetRead(deps.format, snapshot, cf, keys, now, onRead, wait));
         }),
       ctx.caller,
@@ -109,7 +108,7 @@ export class RawReads {
     return this.point(command, ctx, cf, [key], [key], (read, [stored], now) => {
       const { format } = this.deps;
       if (!format.ttlEnabled) return keyFailure(GET_TTL_ON_NON_TTL_STORE);
-      this.count(command, read.peer, 1, key.length, [key]);
+      this.count(command, read, 1, key.length, [key]);
       if (stored === undefined) return ok(undefined);
       return ok(format.remainingTtl(stored, now));
     });
@@ -149,10 +148,10 @@ export class RawReads {
     const refused = rangeVersionFailure(deps, ctx, command, [options]);
     if (refused !== undefined) return refused;
     const [started, starts, range] = [deps.clock.monotonicMs(), [options.startKey], this.forward(options)];
-    const start = ({ cf, snapshot, wait }: OpenScan): Reply<SkippingRead> => {
+    const start = ({ cf, reader, snapshot, wait }: OpenScan): Reply<SkippingRead> => {
       // A scan without room reads nothing, and reports the end of the range.
       const scan = new SkippingScan(cf, range, deps.kv.hasOnlyTxnData ? 0 : options.limit, options.bytesMax);
-      const onRead = (keys: number, bytes: number) => this.count(command, snapshot.peer, keys, bytes, starts);
+      const onRead = (keys: number, bytes: number) => this.count(command, reader, keys, bytes, starts);
       return ok(new SkippingRead(scan, snapshot, onRead, wait));
     };
     const reply = await this.pool.run<SkippedPage>(() => this.open(ctx, cf, [range], NO_KEYS, start), ctx.caller);
@@ -201,13 +200,13 @@ export class RawReads {
   private checksumRead(command: RawCommand, open: OpenScan, starts: readonly Uint8Array[]): SlicedRead<ChecksumResult> {
     const { format, clock } = this.deps;
     const { apiVersion } = this.deps.options;
-    const { snapshot, cf, ranges } = open;
+    const { snapshot, cf, ranges, reader } = open;
     const now = nowSeconds(clock);
     const sumFrom = (from?: RawChecksumPosition) =>
       new RawChecksumScan(format, snapshot, cf, ranges, now, this.crc64Pairs, from);
     let sum = sumFrom();
     const resultOf = ({ checksum, totalKvs, totalBytes }: RawSums): ChecksumResult => {
-      this.count(command, snapshot.peer, totalKvs, totalBytes, starts);
+      this.count(command, reader, totalKvs, totalBytes, starts);
       return { checksum, totalKvs: BigInt(totalKvs), totalBytes: BigInt(totalBytes) };
     };
     return {
@@ -285,7 +284,7 @@ export class RawReads {
             reverse,
             nowSeconds: nowSeconds(this.deps.clock),
           };
-          const onRead = (keys: number, bytes: number) => this.count(command, open.snapshot.peer, keys, bytes, starts);
+          const onRead = (keys: number, bytes: number) => this.count(command, open.reader, keys, bytes, starts);
           return ok(new RawScanRead(this.deps, open, limits, onRead));
         }
         open.snapshot.close();
@@ -336,20 +335,21 @@ export class RawReads {
         return TXN_DATA_IN_REACH;
       }
       if (ctx.fillCache === false) snapshot.stopFillingCache();
-      return start({ snapshot, cf: cf.cf, ranges, wait });
+      return start({ snapshot, cf: cf.cf, ranges, reader: { ctx, peer }, wait });
     });
   }
 
   /** `named`: the keys of the request, or the starts of its ranges. */
   private count(
     command: RawCommand,
-    peer: ReadDelegate,
+    { ctx, peer }: Reader,
     keys: number,
     bytes: number,
     named: readonly Uint8Array[],
   ): void {
     peer.onRead(keys, bytes);
-    this.deps.metrics.keyLoad?.onRead(command, keys, bytes, (index) => named[index % named.length]);
+    if (ctx.isOfDashboard !== true)
+      this.deps.metrics.keyLoad?.onRead(command, keys, bytes, (index) => named[index % named.length]);
     this.deps.metrics.onKeysRead(command, keys);
   }
 
@@ -361,7 +361,10 @@ export class RawReads {
   }
 }
 
+type Reader = Pick<PointRead, "ctx" | "peer">;
+
 interface OpenScan {
+  readonly reader: Reader;
   readonly snapshot: RegionSnapshot;
   readonly cf: CfName;
   readonly ranges: readonly ScanRange[];

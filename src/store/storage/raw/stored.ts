@@ -9,7 +9,7 @@ import type { RawDeps } from "./context.js";
 
 /** A checked point read: where to read and which encoded keys. */
 export interface PointRead {
-  readonly ctx: Pick<RequestContext, "maxExecutionMs">;
+  readonly ctx: Pick<RequestContext, "isOfDashboard" | "maxExecutionMs">;
   readonly peer: ReadDelegate;
   readonly cf: CfName;
   readonly keys: readonly Uint8Array[];

@@ -297,7 +297,7 @@ export class TtlChecker {
     const batch = kv.newBatch();
     for (const { key } of found) batch.delete("default", dataKey(key));
     this.onSubmit(batch);
-    return kv.write(peer.value, header, batch, { frees: true });
+    return kv.write(peer.value, header, batch, { frees: true, isGc: true });
   }
 
   private onSubmit(batch: WriteBatch): void {

@@ -102,7 +102,8 @@ export class ReadRun {
   }
 
   /** Tells the heat map where `count` keys were read. */
-  sample(count: number, bytes: number, keyAt?: (index: number) => Uint8Array): void {
+  private sample(count: number, bytes: number, keyAt?: (index: number) => Uint8Array): void {
+    if (this.ctx.isOfDashboard === true) return;
     this.deps.metrics.keyLoad?.onRead(this.tag, count, bytes, keyAt ?? ((index) => this.userKeyAt(index)));
   }
 

@@ -86,6 +86,8 @@ export interface WriteKind {
   readonly isTxn?: boolean;
   /** Whether raw calls must stay away from its data; see ../raw/txn_gate.ts. */
   readonly isGuarded?: boolean;
+  /** Whether it removes old versions, of which an idle key may have many. It is left out of the samples of keys. */
+  readonly isGc?: boolean;
   /** Whether the write quota already holds its bytes. */
   readonly admitted?: boolean;
   /** Its place among the writes that must not overtake each other. */

@@ -417,7 +417,7 @@ export class RaftKv implements KvEngine {
     this.inFlight++;
     this.barriers.begin(peer.regionId);
     this.written.note(data, batchIndex);
-    this.deps.metrics.keyLoad?.onWritten(data, batchIndex);
+    if (kind.isGc !== true) this.deps.metrics.keyLoad?.onWritten(data, batchIndex);
     peer.onWritten(batchIndex.count, data.length);
     let isAnswered = false;
     const done: WriteCommand["done"] = (result) => {

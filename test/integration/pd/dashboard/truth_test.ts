@@ -120,6 +120,23 @@ test("keys are listed by keyspace, prefix and content, with their expiry", async
   assert.is(bill.versions[0]?.value, hex("12"));
 });
 
+test("neither the dashboard's own reads nor deletions of ranges make a key hot", async () => {
+  assert.ok((await fetch(`http://${pd}/pd/api/v2/keyspaces`, { method: "POST", body: '{"name":"still"}' })).ok);
+  await using db = await connect(pd, { keyspace: "still", ...PATIENT });
+  await db.put("idle", "value");
+  await db.queue("idle").add("job");
+  for (let round = 0; round < 8; round++) {
+    const views = ["keys?kind=raw", `value?kind=raw&key=${hex("idle")}`, "queues?"];
+    await Promise.all(views.map((view) => api(`${view}&keyspace=still`)));
+    await Promise.all([db.deleteRange({ prefix: "idle/" }), db.put("busy", "value"), db.get("busy")]);
+  }
+  for (const kind of ["readKeys", "writtenKeys"]) {
+    const names = `${(await api<HeatJson>(`heat?of=${kind}`)).hottest?.map(({ name }) => name)}`;
+    assert.match(names, "busy");
+    assert.not.match(names, "idle");
+  }
+});
+
 inBrowser("a keyspace is chosen in Keys, and Usage leads to its keys", "keys", async (page) => {
   await shows(page, "The default keyspace has no keys yet");
   await page.getByLabel("Keyspace").selectOption("shop");

@@ -111,7 +111,7 @@ test("a hot key has a row and a name, for five minutes in the list, and no label
   assert.equal(hottestOf("readKeys", [undefined]), {}, "without an answer, it does not say that no key is hot");
   const old = { uptime_ms: 1000, samples: Array.from({ length: 9 }, () => [0, hex("idle"), 500, 0] as const) };
   assert.equal(hottestOf("readKeys", [old]), {}, "a store of 0.7.0 does not mark scans");
-  assert.is(hottestOf("writtenKeys", [old]).hottest?.length, 1);
+  assert.equal(hottestOf("writtenKeys", [old]), {}, "nor deletions of ranges");
   const alone = hottestOf("readKeys", [load.report("read")]);
   for (const other of [old, undefined])
     assert.equal(hottestOf("readKeys", [load.report("read"), other]), { hottest: alone.hottest, lacksStores: true });

@@ -231,8 +231,10 @@ function hottestKeys({ hottest, lacksStores }: HeatJson, { of, text }: (typeof K
       { class: "muted small" },
       lacksStores && "This list lacks the load of stores that do not answer or that run an older version. ",
       of.startsWith("read")
-        ? "Scans do not count in this list, and the bytes of a batch are divided equally among its keys."
-        : "A write may count more than once, because its lock, its version and a long value are separate records.",
+        ? "Scans and the dashboard's own reads do not count in this list. " +
+            "The bytes of a batch are divided equally among its keys."
+        : "Deletions of ranges do not count in this list. A write may count more than once, " +
+            "because its lock, its version and a long value are separate records.",
     ),
   ];
 }

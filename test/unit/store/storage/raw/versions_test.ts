@@ -4,12 +4,21 @@
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, err, MIB, NULL_LOGGER, NULL_METRICS, utf8, utf8Decode } from "../../../../../src/base/index.js";
+import {
+  EMPTY_BYTES,
+  err,
+  MIB,
+  NULL_LOGGER,
+  NULL_METRICS,
+  Prng,
+  utf8,
+  utf8Decode,
+} from "../../../../../src/base/index.js";
 import { loadKernels } from "../../../../../src/base/kernel/index.js";
 import type { Engine } from "../../../../../src/engine/index.js";
 import { composeTs, dataKey, keyAppendTs, keyFromRaw } from "../../../../../src/format/codec/index.js";
 import { V2_TOMBSTONE } from "../../../../../src/store/raw/index.js";
-import { type Reply, STORAGE_DEFAULTS } from "../../../../../src/store/storage/index.js";
+import { KeyLoad, type Reply, STORAGE_DEFAULTS } from "../../../../../src/store/storage/index.js";
 import { SLICE_ITEMS } from "../../../../../src/store/storage/slices.js";
 import { RaftStorage } from "../../../../../src/store/storage/storage.js";
 import { FakePd } from "../../../../support/pd/fake_pd.js";
@@ -62,6 +71,7 @@ function openStore(engine: Engine, pd: FakePd) {
   const peer = regions.add(2, EMPTY_BYTES, EMPTY_BYTES);
   const clock = new FakeClock();
   const timers = new FakeTimers(clock);
+  const keyLoad = new KeyLoad({ clock, timers, prng: new Prng(1n) });
   const storage = new RaftStorage(
     { ...STORAGE_DEFAULTS, apiVersion: 2 },
     {
@@ -72,6 +82,7 @@ function openStore(engine: Engine, pd: FakePd) {
         scheduler: testScheduler(),
         router: regions,
         timers,
+        keyLoad,
         kernels: KERNELS,
       },
       ...{ disk: { refuses: () => false }, logger: NULL_LOGGER, metrics: NULL_METRICS },
@@ -80,7 +91,7 @@ function openStore(engine: Engine, pd: FakePd) {
   const { raw } = storage;
   const ctx = () => ({ ...regions.context(peer), apiVersion: 2 });
   return {
-    ...{ regions, peer, storage, ctx, timers },
+    ...{ regions, peer, storage, ctx, timers, keyLoad },
     putForASecond: (key: string, value: string) => raw.put(ctx(), "", { ...pair(key, value), ttl: 1n }),
     put: (key: string, value: string) => raw.put(ctx(), "", pair(key, value)),
     delete: (key: string) => raw.delete(ctx(), "", utf8(key)),
@@ -315,6 +326,13 @@ test("a swap does not replace a value that has expired while it waited for its t
     assert.equal(await swap, { ok: true, value: { swapped: false, previous: undefined } });
   });
 });
+
+test("the removal of old versions does not count as writes of their key", () =>
+  withStores(async ({ a, engine }) => {
+    for (const value of ["1", "2", "3"]) await a.put("rk", value);
+    await a.storage.ttlChecker.runOnce();
+    assert.equal([dumpData(engine).length, a.keyLoad.report("written").samples.length], [1, 3]);
+  }));
 
 test("the TTL pass leaves the long values of transactions alone", async () => {
   await withStores(async ({ a, engine }) => {
