@@ -3,12 +3,14 @@
  * write too, so copied entries would not match the records. They keep the invariant of writer.ts instead:
  *
  * - Under a stored definition, records go through the writer, and copied entries are left out.
- * - Without one, there is no index that could be wrong, and records are plain pairs.
+ * - Without one, there is no index that could be wrong. Records are plain pairs, and entries are deleted at the end.
  * - A copied definition waits until the end. It then adds its indexes as collection() does, and never removes one.
+ * - The deletion of a definition waits too, and takes effect only if no record is left.
  * - A record that cannot be written waits too. If it cannot be written at the end either, it is left out and reported.
  *   No record stops the command, because a restore that does not end leaves a database that does not open.
  */
-import { MIB, rethrowAssertion } from "../../base/index.js";
+import { MIB, nextKey, rethrowAssertion } from "../../base/index.js";
+import { arrayPrefixRange } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { BYTES, UndecodableError } from "../coding.js";
 import { ClientError, replaceRemedy } from "../errors.js";
@@ -32,6 +34,8 @@ export interface BulkChange {
 
 /** The records that wait are written in one transaction, which bounds them. */
 const WAITING = { recordsMax: 10_000, bytesMax: 32 * MIB };
+
+const SWEEP_PAGE = 1024;
 
 /** Why changes were not written. Few of the errors are ever needed. */
 type Refusals = Map<BulkChange, () => ClientError>;
@@ -68,6 +72,28 @@ function addsIndex({ indexes }: Definition, to: Definition): boolean {
 function definitionBytes(host: CollectionHost, txn: Transaction, name: string): Promise<Uint8Array | undefined> {
   innerOf(txn).checkAtCommit(definitionKeyOf(host, name));
   return txn.get([name]);
+}
+
+function serializably<T>(host: CollectionHost, work: (txn: Transaction) => Promise<T>): Promise<T> {
+  return host.transactions.run(BYTES, work, { isolation: "serializable" });
+}
+
+/**
+ * Deletes the entries under a name that has no definition. An interrupted restore or an unfinished build leaves them,
+ * and collection() would refuse the name.
+ */
+async function sweepEntries(host: CollectionHost, name: string): Promise<void> {
+  const { end, start: first } = arrayPrefixRange([name, SECTION.index]);
+  for (let start: Uint8Array | undefined = first; start !== undefined; ) {
+    const page = { start, end, limit: SWEEP_PAGE, keyOnly: true };
+    start = await serializably(host, async (txn): Promise<Uint8Array | undefined> => {
+      if (decodeDefinition(name, await txn.get([name])) !== undefined) return undefined;
+      const keys = (await txn.scan(page).toArray()).map(({ key }) => key);
+      await txn.batchDelete(keys);
+      const last = keys.at(-1);
+      return last && nextKey(last);
+    });
+  }
 }
 
 export class BulkWrites {
@@ -120,8 +146,9 @@ export class BulkWrites {
     return was !== undefined && is !== undefined && shapeProblem(is, was) === undefined && !addsIndex(was, is);
   }
 
-  /** Writes changes with distinct keys in an optimistic transaction. Only keys of collections cause reads. */
+  /** Writes changes with distinct keys in an optimistic transaction. Only keys of a collection's shape cause reads. */
   async write(host: CollectionHost, txn: Transaction, changes: readonly BulkChange[]): Promise<void> {
+    await this.#noteDeleted(host, changes);
     const byName = new Map<string, BulkChange[]>();
     for (const change of changes) {
       if (this.note(change)) continue;
@@ -143,28 +170,27 @@ export class BulkWrites {
    */
   async finish(host: CollectionHost): Promise<ClientError[]> {
     const problems: ClientError[] = [];
-    const run = <T>(work: (txn: Transaction) => Promise<T>): Promise<T> =>
-      host.transactions.run(BYTES, work, { isolation: "serializable" });
     const waiting = [...this.#waiting.values()];
     for (const name of new Set([...waiting.flatMap(({ key }) => sectionOf(key)?.name ?? []), ...this.#overflowed])) {
       const own = waiting.filter(({ key }) => sectionOf(key)?.name === name);
-      const [first] = (await run((txn) => this.#writeCollection(host, txn, name, own))).values();
+      const [first] = (await serializably(host, (txn) => this.#writeCollection(host, txn, name, own))).values();
       if (this.#overflowed.has(name)) problems.push(overflowError(name));
       if (first !== undefined) problems.push(leftOutError(first()));
     }
     for (const [name, wanted] of this.#definitions) {
       if (wanted === undefined) {
         // Records that are left, or that programs have written meanwhile, keep their collection.
-        await run(async (txn) => {
+        await serializably(host, async (txn) => {
           const [found, records] = await Promise.all([
             txn.get([name]),
             txn.count({ prefix: [name, SECTION.record], limit: 1 }),
           ]);
           if (decodeDefinition(name, found) !== undefined && records === 0) await txn.delete([name]);
         });
-        continue;
       }
-      const stored = await run(async (txn) => {
+      await sweepEntries(host, name);
+      if (wanted === undefined) continue;
+      const stored = await serializably(host, async (txn) => {
         const found = decodeDefinition(name, await txn.get([name]));
         if (found === undefined) await txn.put([name], encodeDefinition({ ...wanted, indexes: [] }));
         return found;
@@ -187,6 +213,16 @@ export class BulkWrites {
     if (problems.length === 0) this.#waiting.clear();
     // Records that wait under another definition report the same problem as their definition.
     return [...new Map(problems.map((problem) => [problem.message, problem])).values()];
+  }
+
+  /** A deletion does not say what it has deleted, so the stored value decides whether it is that of a definition. */
+  async #noteDeleted(host: CollectionHost, changes: readonly BulkChange[]): Promise<void> {
+    const names = changes.flatMap(({ key, value }) => (value === undefined ? (nameOfDefinition(key) ?? []) : []));
+    if (names.length === 0) return;
+    const keyOf = (name: string): Uint8Array => definitionKeyOf(host, name);
+    const stored = await host.pairs.batchGet(names.map(keyOf), {});
+    for (const name of names)
+      if (decodeDefinition(name, stored.get(mapKey(keyOf(name))))) this.#definitions.set(name, undefined);
   }
 
   /** Returns an error if the records of the command cannot fit a stored definition. */

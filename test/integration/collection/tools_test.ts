@@ -99,6 +99,8 @@ onDirectory("rows of CSV, JSON and JSON Lines become records with entries", asyn
   assert.match(await refusal(jsonl([customer(8), { id: 9, email: {} }])), /line 2: .*field "email"/);
   assert.match(await refusal(jsonl([customer(8), customer(8)])), /line 2: .* is also at line 1/);
   assert.match(await refusal(jsonl([{ di: 1 }])), /no member "id"/);
+  for (const text of ['{"id":1,}', "7"])
+    assert.match(await refusal(file("a.jsonl", text)), /line 1: .*; each row must be a JSON object/);
   assert.match(await refusal(file("a.jsonl", '{"id":12345678901234567890}')), /more digits/);
   assert.match(await refusal(file("a.csv", "id\n4.50x\n"), "--numbers", "id"), /line 2: .* is not a number/);
   assert.match(await refusal(file("a.csv", "id;n\n1;1.200\n"), "--numbers", "id,n"), /line 2: .* write 1200 or 1.2000/);
@@ -353,8 +355,11 @@ test("a restore copies a wrong index, and a forced one ends if records do not fi
     await db.queue("mails").clear();
     await (await customersOf(db)).batchPut([customer(1, { email: "new@x" }), customer(9, { email: "1@x" })]);
   });
-  await done(...restoring(copy));
-  await using(copy, async (db) => assert.equal(await pairsOf(db), stored));
+  // An interrupted restore into a new directory starts over with --force.
+  for (const [path = "", ...force] of [[copy], [tmpDirInMemory(), "--force"]]) {
+    await done(...restoring(path), ...force);
+    await using(path, async (db) => assert.equal(await pairsOf(db), stored));
+  }
   const forced = await refused(...restoring(dir), "--force");
   for (const problem of [/"account"/, /the records 9 and 1/]) assert.match(forced, problem);
   for (const path of [copy, dir]) {
@@ -443,5 +448,31 @@ onDirectory(
   },
   () => ({ config: backedUp(target) }),
 );
+
+test("a forced restore of a log that deletes collections leaves no key without a definition", async () => {
+  const [dir, log] = [tmpDirInMemory(), tmpDirInMemory()];
+  const create = (db: Client, name: string) => db.json.collection(name, { key: "id", indexes: { n: { on: "n" } } });
+  {
+    await using db = await open(dir, { ...PATIENT, config: SMALL });
+    for (const name of ["gone", "kept"]) await (await create(db, name)).put({ id: 1, n: 1 });
+  }
+  await using db = await open(dir, { ...PATIENT, config: backedUp(log) });
+  await reaches(log);
+  await (await create(db, "kept")).dropIndex("n");
+  await (await create(db, "again")).put({ id: 1, n: 1 });
+  for (const name of ["gone", "again"]) await db.deleteRange({ prefix: [name] });
+  const at = await db.timestamp();
+  await reaches(log, at);
+  // An interrupted restore leaves the entries of the base, and no definition.
+  await db.delete(["kept"]);
+  for (const name of ["gone", "kept"]) await db.json.put([name, "#index", "n", 1, 1], [1]);
+  const again = await create(db, "again");
+  await again.put({ id: 2, n: 2 });
+  const range = ["again", "gone", "kept"].flatMap((name) => ["--prefix", `["${name}"]`]);
+  await done("--data-dir", dir, "--timeout", "60", "restore", log, "--at", `${at}`, ...range, "--force");
+  const left = await Promise.all([["gone"], ["kept", "#index"]].map((prefix) => db.count({ prefix })));
+  assert.equal(left, [0, 0]);
+  assert.equal(await again.index("n").scan().toArray(), [{ id: 2, n: 2 }]);
+});
 
 test.run();

@@ -67,7 +67,7 @@ export async function restore(point: RestorePoint, session: Session, options: Re
   const { manifest } = point;
   const { force, note, selection } = options;
   const { config, pd, progress } = session;
-  const access = await accessTo(pd, config, selection === undefined && !force ? () => new ExactWrites() : undefined);
+  let access = await accessTo(pd, config);
   checkMode(access, manifest);
   const now = await patiently(() => pd.getTimestamps(1));
   if (now <= BigInt(manifest.timestamp)) {
@@ -77,6 +77,9 @@ export async function restore(point: RestorePoint, session: Session, options: Re
   if (selection === undefined) await checkKeyspaces(pd, manifest.pd);
   if (!force) await checkEmpty(access, point, selection);
   if (selection === undefined && options.hasClients === true) await keepClientsOut(access, point, force);
+  // A new directory whose restore was interrupted is cleared, and then filled with `force`.
+  if (selection === undefined && (!force || (await anyKey(access, point, undefined)) === undefined))
+    access = { ...access, newBulk: () => new ExactWrites() };
   const beginsHistory = selection === undefined || (await isFirstContent(access, point));
   await options.beforeWrite?.();
   // Also before the first write, so that it holds for a restore that does not end.

@@ -51,11 +51,11 @@ export interface Access {
 }
 
 /** Finds out what the cluster holds. */
-export async function accessTo(pd: PdClient, given: ClientConfig, newBulk = () => new BulkWrites()): Promise<Access> {
+export async function accessTo(pd: PdClient, given: ClientConfig): Promise<Access> {
   const config = { ...given, [FOR_BACKUPS]: true };
   const mode = await storeMode(config);
   const hasTransactions = mode === "V2" || (mode === "V1" && (await hasRecords(config)));
-  return { pd, config, mode, hasTransactions, written: new Map(), newBulk };
+  return { pd, config, mode, hasTransactions, written: new Map(), newBulk: () => new BulkWrites() };
 }
 
 /** Returns the parts of a cluster. They stay the same when a keyspace is disabled or enabled. */

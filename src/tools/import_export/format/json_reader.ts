@@ -17,7 +17,6 @@ const DEPTH_MAX = 1000;
 const PIECE = /(?!$)[^}\r\n]{0,4096}\}?([\r\n]*)/gu;
 /** Most characters that the parser waits for before it reports a mistake. */
 const LOOKAHEAD_MAX = 16;
-const EXAMPLE = 'a pair looks like {"key":"a","value":"1"}';
 
 export interface Member {
   readonly kind: "string" | "nested" | "literal";
@@ -93,10 +92,13 @@ export class JsonReader {
   private readonly text = new LongText();
   private needsComma = false;
 
-  private constructor(private readonly tokenize: Tokenizer) {}
+  private constructor(
+    private readonly tokenize: Tokenizer,
+    private readonly hint: string,
+  ) {}
 
-  /** Loads the library. */
-  static async open(): Promise<JsonReader> {
+  /** Loads the library. `hint` ends the message of a syntax error. */
+  static async open(hint: string): Promise<JsonReader> {
     const { jsonParser } = await import("stream-json/core/parser.js");
     const { isMany, none } = await import("stream-chain/defs.js");
     const parse = jsonParser({ jsonStreaming: true, packValues: false, maxDepth: DEPTH_MAX });
@@ -104,7 +106,7 @@ export class JsonReader {
       // The library's types leave out `none`, by which its own streams end the input.
       const tokens = parse(text ?? (none as never));
       return isMany(tokens) ? (tokens.values as Token[]) : [];
-    });
+    }, hint);
   }
 
   /** Yields the objects that `text` completes. Throws DataError with the place. */
@@ -148,7 +150,7 @@ export class JsonReader {
         );
       // The parser may look a few characters ahead before it gives up.
       const near = (this.object?.line ?? this.line) === this.line ? "" : ` near line ${this.line}`;
-      throw this.refusal(`invalid JSON${near}: ${problem}; ${EXAMPLE}`);
+      throw this.refusal(`invalid JSON${near}: ${problem}; ${this.hint}`);
     }
   }
 
@@ -176,7 +178,7 @@ export class JsonReader {
       this.length = 0;
     } else if (name === "endArray") {
       [this.object, this.outer, this.memberDepth, this.items] = [this.outer, undefined, 1, 0];
-    } else if (name !== "startArray" || depth > 0) throw this.refusal(`no JSON object begins here; ${EXAMPLE}`);
+    } else if (name !== "startArray" || depth > 0) throw this.refusal(`no JSON object begins here; ${this.hint}`);
   }
 
   private takeMember(token: Token, object: JsonObject): void {

@@ -131,7 +131,9 @@ export function jsonlDecoder(nowSeconds: number, options: ReadOptions = {}): Dec
     try {
       const flag = (["columns", "numbers", "booleans"] as const).find((name) => options[name] !== undefined);
       if (flag !== undefined) throw new DataError(`--${flag} is for tables, not JSON`);
-      const reader = await JsonReader.open();
+      const reader = await JsonReader.open(
+        choosesColumns(options) ? "each row must be a JSON object" : 'a pair looks like {"key":"a","value":"1"}',
+      );
       const objects = new Objects(nowSeconds, options);
       const marked = oldExportMarker(file.head);
       for await (const text of file.chunks) {
