@@ -39,7 +39,7 @@ import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
 const CANNOT_KEEP =
-  "this stored field would be lost, because its element is in a Set, or the schema changes or moves it; " +
+  "this stored field would be lost, because it is in a Set, or in an array that the schema changes; " +
   "return the array as the schema would leave it, or omit the field";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
@@ -359,7 +359,7 @@ export class OpenCollection extends OrderedRecords {
     const stripped = strippedFields(given, output);
     if (stripped.length > 0) {
       const asStored = (value: unknown): unknown => layout.decode(old.key, layout.coding.bytes(what, value));
-      const field = restoreFields(next.record, stripped, await this.#unknownFields(old), asStored);
+      const field = restoreFields(next.record, given, stripped, await this.#unknownFields(old), asStored);
       if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: CANNOT_KEEP }]);
       next = layout.encode(what, next.record, expiry);
     }

@@ -136,11 +136,37 @@ withCustomers("update and migrate keep the stored fields that the schema does no
   const updated = await older.update(1, (old) => {
     Reflect.deleteProperty(old, "gone");
     const items = [...old.items.slice(1), { sku: 3, tax: 99 }];
-    return Object.assign(old, { isOpen: false, items, plan: "from a browser", isAdmin: true });
+    return Object.assign(old, {
+      isOpen: false,
+      items,
+      plan: "from a browser",
+      to: { ...old.to, zip: 8 },
+      isAdmin: true,
+    });
   });
   const expected = { ...kept, isOpen: false, items: [second, { sku: 3 }] };
   assert.equal([updated, await newer.index("plan").scan().toArray()], [expected, [expected]]);
   await db.deleteRange({ prefix: ["order"] });
+});
+
+withCustomers("a stored field stays with its object, wherever an update puts that", async (_, db) => {
+  type Part = { kind: string; size?: number };
+  type Page = { id: number; head: Part; foot: Part; body: Part[] };
+  const known = ({ kind, size = 0 }: Part): Part => (kind === "image" ? { kind, size } : { kind });
+  const validate = (given: unknown) => {
+    const { body, foot, head, id } = given as Page;
+    return { value: { id, head: known(head), foot: known(foot), body: body.map(known) } };
+  };
+  const newer = await db.json.collection<Page>("page", { key: "id" });
+  const older = await db.json.collection<Page>("page", { key: "id", schema: { "~standard": { validate } } });
+  const [a, b, c] = ["a", "b", "c"].map((kind, i) => ({ kind, size: i + 1 })) as [Part, Part, Part];
+  await newer.put({ id: 1, head: a, foot: b, body: [c] });
+  // The image gains a size while the other element loses one.
+  const grown = older.update(1, (old) => ({ ...old, body: [...old.body, { kind: "image" }] }));
+  assert.is(Object(await failure(grown, "InvalidRecord")).field, "body.0.size");
+  const moved = await older.update(1, (old) => ({ ...old, foot: old.head, body: [old.foot] }));
+  assert.equal(moved, { id: 1, head: a, foot: a, body: [b] });
+  await db.deleteRange({ prefix: ["page"] });
 });
 
 withCustomers("an update refuses to guess the element to which a stored field belongs", async (_, db) => {
@@ -158,7 +184,7 @@ withCustomers("an update refuses to guess the element to which a stored field be
   const noted = { sku: "a", note: "x" };
   for (const [field, ...items] of [
     ["items.0.tax", { sku: "B", tax: 1 }, { sku: "A", tax: 2 }],
-    ["items.0.tax", { ...noted, tax: 1 }, { sku: "a" }],
+    ["items.0.note", { ...noted, tax: 1 }, { sku: "a" }],
     ["items.1.sku", { sku: "" }, { sku: "a", tax: 1 }],
   ] as [string, ...Item[]][]) {
     assert.is(Object(await failure(update(items), "InvalidRecord")).field, field);
