@@ -29,7 +29,7 @@ const textOf = (value: unknown): string =>
 
 const elementsOf = (value: unknown): unknown[] => (Array.isArray(value) || isSet(value) ? [...value] : []);
 
-/** Returns the outermost fields of a schema's input that its output lacks. Without an output, all fields at any depth. */
+/** Returns the outermost fields of a schema's input that its output lacks. Without an output, all at any depth. */
 export function strippedFields(record: unknown, validated: unknown): Field[] {
   const [found, ancestors]: [Field[], Set<object>] = [[], new Set()];
   const visit = (input: unknown, output: unknown, path: Path, element: Field["element"]): void => {
@@ -63,7 +63,7 @@ export function strippedFields(record: unknown, validated: unknown): Field[] {
 /** The path and the name, without positions. */
 const placeOf = ({ name, path }: Field): string => [...path.filter((it) => typeof it === "string"), name].join("\0");
 
-/** Identifies a field in two versions of a record: by value if an update can move its object, or else by a fixed place. */
+/** Identifies a field in two versions of a record: by value if an update can move its object, or else by place. */
 const idsOf = (field: Field): string[] => [
   ...(field.path.length > 0 ? [textOf([field.name, field.value])] : []),
   ...(field.element ? [] : [textOf(placeOf(field))]),
