@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { pipeline } from "node:stream";
 import { errorMessage, rethrowAssertion, ToolError } from "../../base/index.js";
 import { startInterval } from "../../base/timers/index.js";
-import { webGuard } from "../../rpc/net/index.js";
+import { HTTP1_DEFAULTS, webGuard } from "../../rpc/net/index.js";
 import { type ClientTls, openHttp } from "../../rpc/tls/index.js";
 import type { PageSource } from "./leader.js";
 
@@ -73,7 +73,7 @@ export async function servePage(upstream: Upstream, port: number, show: (url: st
       refuse(response, 502, errorMessage(error));
     });
   };
-  const server = createServer(relay).listen(port, "127.0.0.1");
+  const server = createServer({ maxHeaderSize: HTTP1_DEFAULTS.headerSizeMaxBytes }, relay).listen(port, "127.0.0.1");
   await once(server, "listening").catch((error: unknown) => {
     throw new ToolError(`${errorMessage(error)}; choose another --port`);
   });

@@ -22,7 +22,8 @@ export const HTTP1_DEFAULTS: Http1Options = {
   headersTimeoutMs: 10_000,
   requestTimeoutMs: 30_000,
   keepAliveTimeoutMs: 30_000,
-  headerSizeMaxBytes: 16 * 1024,
+  // This counts the URL, in which the dashboard names up to three keys in hex: 16 KiB each at the default limit.
+  headerSizeMaxBytes: 64 * 1024,
 };
 
 export interface Http1Injector {

@@ -44,6 +44,8 @@ async function ask<T>(name: string, query: Query, signal: AbortSignal): Promise<
   const answer = await fetch(`api/${name}?${parameters}`, {
     signal: AbortSignal.any([signal, late]),
   });
+  // Node refuses a long URL by itself, with no body.
+  if (answer.status === 431) throw new Error("the key or filter is too long for the dashboard, so use rutile ctl");
   const body: unknown = await answer.json();
   if (!answer.ok) throw new Error((body as ErrorJson).error);
   learnKeyNames(body as KeyNames);

@@ -226,6 +226,20 @@ test("it is dark where the reader's system is dark", async (context) => {
   assert.ok(((await page.evaluate(CONTRAST)) as number) < 1 / 7, "dark on light");
 });
 
+test("the panel shows the longest key of a store, and says why it cannot show a far longer one", async (context) => {
+  await using client = await connect({ pdEndpoints: [context.address] });
+  const key = "z".repeat(8192);
+  await client.put(key, "of the longest key");
+  const hex = toHex(utf8(key));
+  const page = await open(context, `keys?kind=raw&at=${hex}&key=${hex}`);
+  await page.locator(".panel", { hasText: "of the longest key" }).waitFor();
+  await open(context, `keys?kind=raw&key=${hex.repeat(8)}`);
+  await page.locator("[role=alert]", { hasText: "too long for the dashboard" }).waitFor();
+  await page.goto("about:blank");
+  await client.delete(key);
+  context.problems.length = 0;
+});
+
 test("a request that fails is reported, and tried again", async (context) => {
   const page = await open(context, "overview");
   await shows(page, "Store 1");

@@ -24,6 +24,8 @@ test("the dashboard comes from the PD of --pd if the leader's advertised address
     const [url] = await eventually("the address", () => /^http:\S+(?=\n)/.exec(page.stdout));
     assert.match(await (await fetch(url)).text(), "<title>Rutile</title>");
     assert.is((await fetch(`${url}api/overview`)).status, 200);
+    const longestKeys = ["start", "end", "prefix"].map((name) => `${name}=${"61".repeat(8192)}`);
+    assert.is((await fetch(`${url}api/overview?${longestKeys.join("&")}`)).status, 200);
   } finally {
     await Promise.all([page.kill(), pd.kill()]);
     wall.close();

@@ -197,7 +197,7 @@ test("HTTP headers that do not arrive are cut off (408)", async () => {
 test("bad HTTP/1.1 gets 400, too large headers 431", async () => {
   const { front, stop } = await startFront();
   assert.match(await raw(front.port, [Buffer.from("GET / HTP/9\r\n\r\n")]).closed, /^HTTP\/1\.1 400/);
-  const large = `GET / HTTP/1.1\r\nHost: x\r\nX-Large: ${"x".repeat(20_000)}\r\n\r\n`;
+  const large = `GET / HTTP/1.1\r\nHost: x\r\nX-Large: ${"x".repeat(HTTP1_DEFAULTS.headerSizeMaxBytes)}\r\n\r\n`;
   assert.match(await raw(front.port, [Buffer.from(large)]).closed, /^HTTP\/1\.1 431/);
   await stop();
 });
