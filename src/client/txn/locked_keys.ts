@@ -27,8 +27,8 @@ export interface LockedKeysDeps {
   readonly startTs: bigint;
   readonly readerAt: (ts: bigint) => SnapshotReader;
   readonly isSerializable: boolean;
-  /** The transaction's option, for calls without their own. */
-  readonly lockWaitMs: number | undefined;
+  /** The default for calls without their own `lockWaitMs`. */
+  readonly lockWaitMs: number;
 }
 
 /** The options of a call in a group of lock calls. `waitedMs` is how long the call has already waited in the group. */
@@ -135,12 +135,10 @@ export class LockedKeys {
     mustBeAbsent: boolean,
     op: Backoffer,
   ): Promise<LockedValues> {
-    const { context, isSerializable, lockWaitMs, reads } = this.#deps;
-    const given = options.lockWaitMs ?? lockWaitMs;
+    const { isSerializable, lockWaitMs, reads } = this.#deps;
     const request = {
       keys,
-      waitMs: Math.max(0, (given ?? context.options.lockWaitMs) - (options.waitedMs ?? 0)),
-      outwaitsReaders: given === undefined,
+      waitMs: Math.max(0, (options.lockWaitMs ?? lockWaitMs) - (options.waitedMs ?? 0)),
       returnValues: options.returnValues ?? false,
       mustBeAbsent,
       ahead: options.ahead,

@@ -161,7 +161,7 @@ export class OpenTransaction {
       startTs,
       readerAt: (ts) => this.#readerAt(ts),
       isSerializable,
-      lockWaitMs: options.lockWaitMs,
+      lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
     });
   }
 

@@ -28,7 +28,7 @@ import { withContext } from "./direct/prewrite_bytes.js";
 import { hasDirectCalls, leadingPart } from "./direct/routes.js";
 import { LockTimeoutError, TxnAbortedError, WriteConflictError } from "./errors.js";
 import type { OnExpiry } from "./isolation/read_set.js";
-import { errorOf, isInUse, keyOfReaders, locksOf } from "./key_error.js";
+import { errorOf, isInUse, locksOf } from "./key_error.js";
 import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
@@ -46,8 +46,6 @@ export interface LockRequest {
   /** A primary other than the first key. While it has no lock, no heartbeat can prolong the others. */
   readonly primary?: Uint8Array | undefined;
   readonly waitMs: number;
-  /** Whether `waitMs` begins anew after a wait for retries that have only read a key. */
-  readonly outwaitsReaders?: boolean | undefined;
   /**
    * How long the transaction keeps its locks while one holder blocks a later key. Then it releases them and takes them
    * again. If it has locks from an earlier call, it cannot do that, and the call throws LockTimeout.
@@ -70,8 +68,8 @@ interface Call {
   readonly request: LockRequest;
   readonly primary: Uint8Array;
   readonly values: LockedValues;
-  /** When `request.waitMs` began, measured by `elapsedMs`. */
-  beganMs: number;
+  /** When the call began, measured by `elapsedMs`. */
+  readonly beganMs: number;
   /** How long the next request may wait in a store: no longer than the remaining TTL of the lock that blocks it. */
   storeWaitMs: number;
   /** The holders of that lock that were alive at the last check. */
@@ -432,7 +430,6 @@ export class PessimisticLocks {
       call.liveTxns = [];
       // An error on a key that was only locked ahead is ignored here. That key's own call will get it.
       if (response.errors.length > 0 && left.length > ahead.length) {
-        if (request.outwaitsReaders && response.errors.every(keyOfReaders)) call.beganMs = this.elapsedMs();
         await this.#onErrors(
           response.errors,
           call,

@@ -17,7 +17,7 @@ import {
 } from "../../base/index.js";
 import { checksumWith, type Kernels } from "../../base/kernel/index.js";
 import type { CfName, Engine } from "../../engine/index.js";
-import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
+import { dataEndKey, dataKey, dataRange, TS_MAX } from "../../format/codec/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import { DELETION_ORDER } from "../jobs/index.js";
 import { type FeedGap, openKernelScan, openVersionScan, type PointList, putGap } from "../mvcc/index.js";
@@ -73,6 +73,7 @@ import type { SlowCommands } from "./slow_commands.js";
 import { AddRounds } from "./txn/add_rounds.js";
 import { checkTxnKeySize, checkTxnRange, textOfInvalid } from "./txn/check.js";
 import type { TxnDeps } from "./txn/deps.js";
+import { newExecDetails } from "./txn/details.js";
 import { failed } from "./txn/errors.js";
 import { Flashbacks } from "./txn/flashback.js";
 import { MemoryLockKeeper } from "./txn/lock_keeper.js";
@@ -201,7 +202,13 @@ export class RaftTxnStorage implements TxnStorage {
     const manager = new LockManager({ waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX }, this.deadlocks);
     this.manager = manager;
     this.holds = new KeyHolds(options.txn, deps);
-    this.rangeHolds = new RangeHolds(deps);
+    this.rangeHolds = new RangeHolds({
+      ...deps,
+      expiryOf: async (ctx, key) => {
+        const reply = await this.reads.get({ ...ctx, isolation: "rc" }, key, TS_MAX, newExecDetails());
+        return reply.ok ? (reply.value.expiresTs ?? 0n) : undefined;
+      },
+    });
     this.waits = new LockWaitDriver({
       ...deps,
       metrics: lockMetrics,

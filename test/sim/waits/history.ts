@@ -16,8 +16,6 @@ export interface Limits {
   readonly leastMs: number;
   /** The longest time for one operation, or for one lock. */
   readonly mostMs: number;
-  /** Takes the place of `mostMs` behind a retry that only reads a key: the default lockWaitMs does not count that. */
-  readonly behindReadersMs?: number;
   /** Of how many operations or locks the wait may consist. */
   readonly parts: number;
   /** When its signal fires. */

@@ -208,8 +208,7 @@ class Drawn {
       recorder.enter("wait", label, { read: isReading ? locks : reads }, limits);
     else {
       const ms = Math.min(limits.mostMs, this.lockWaitMs ?? TXN_CLIENT_DEFAULTS.lockWaitMs);
-      const behindReadersMs = this.lockWaitMs === undefined ? limits.mostMs : ms;
-      const forLocks = { ...limits, leastMs: ms, mostMs: ms, parts: locks.length, behindReadersMs };
+      const forLocks = { ...limits, leastMs: ms, mostMs: ms, parts: locks.length };
       recorder.enter("wait", label, { write: locks }, forLocks);
       recorder.holds = { ...recorder.holds, write: [...(recorder.holds.write ?? []), ...locks] };
     }

@@ -2,7 +2,7 @@
  * The rules on how long a wait lasts and how it ends: 1 to 4. Without faults only functions and dead clients take
  * time. So at each moment of a wait, one of them is among its blockers, or a blocker has just moved on.
  */
-import { meet, type Party, type Stretch, stretchesOf } from "./causes.js";
+import { type Party, type Stretch, stretchesOf } from "./causes.js";
 import { type History, isCalm, keysOf, type Phase, ROUNDING_US, SLACK_US, seconds, type Violation } from "./history.js";
 
 type Finding = Omit<Violation, "call"> | undefined;
@@ -64,11 +64,9 @@ function checkCause(waiter: Party, stretches: readonly Stretch[], all: readonly 
   return { rule, text: `${text}, and goes on after the function of ${names(culprits)}` };
 }
 
-function checkDeadline({ fromUs, limits, toUs, wants }: Phase, stretches: readonly Stretch[]): Finding {
+function checkDeadline({ fromUs, limits, toUs }: Phase, stretches: readonly Stretch[]): Finding {
   if (limits === undefined) return undefined;
-  const { abortUs = Infinity, behindReadersMs = limits.mostMs, parts } = limits;
-  const isReader = ({ phase }: Party): boolean => meet(wants.write, phase.holds.share);
-  const mostMs = stretches.some(({ blockers }) => blockers.some(isReader)) ? behindReadersMs : limits.mostMs;
+  const { abortUs = Infinity, mostMs, parts } = limits;
   const lateUs = toUs - Math.max(abortUs, stretches[0]?.fromUs ?? fromUs);
   if (lateUs > SLACK_US) return { rule: 4, text: `goes on ${seconds(lateUs)} s after its signal` };
   const waitedUs = toUs - (stretches[0]?.fromUs ?? toUs);

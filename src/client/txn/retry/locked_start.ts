@@ -34,8 +34,6 @@ export interface WantedLocks {
   readonly isPessimistic: boolean;
   /** The longest wait for each lock. `op` bounds the total. */
   readonly waitMs: number;
-  /** See LockRequest. */
-  readonly outwaitsReaders?: boolean;
   /** How long it keeps its first locks while one holder blocks a later key. The default is no limit. */
   readonly leaseMs?: number;
   /** How long the locks must live without a heartbeat, if that is longer than usual. At most managedTtlMs counts. */
@@ -96,7 +94,6 @@ async function attempt(
     held,
     isPessimistic,
     leaseMs = Infinity,
-    outwaitsReaders,
     queuesHere,
     reads: likelyReads,
     shared,
@@ -114,7 +111,7 @@ async function attempt(
     if (queuesHere) await locks.queueAsRetry(primary, op);
     const reads = held ? [] : readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
-    const read = await locks.lockBeforeReading({ keys, leaseMs, waitMs, outwaitsReaders }, sharedKeys, reads, op);
+    const read = await locks.lockBeforeReading({ keys, leaseMs, waitMs }, sharedKeys, reads, op);
     if (held === undefined) return { locks, known: read && knownValues(reads, read) };
     await locks.hold(held, op);
     return { locks, known: undefined };

@@ -19,6 +19,8 @@ const HELD_BYTES_MAX = MIB;
 /** Locks are few, so a search for them may cover the gaps between ranges. */
 const SEARCHED_RANGES_MAX = 4;
 const PASSING_MAX = 1024;
+/** A few turns of the writers. The attempt has its locks meanwhile, so after that it runs without a hold. */
+const TURN_WAIT_MS = 400;
 
 export interface HeldRanges {
   /** As `heldRanges` returns them. */
@@ -80,7 +82,7 @@ export class AttemptHold {
     const { drainMs, holdMs, ranges } = this.#held;
     this.#routes = await leadersOf(ranges, this.#context, op);
     let isHeld = false;
-    await this.#repeat(Infinity, op, async () => {
+    await this.#repeat(TURN_WAIT_MS, op, async () => {
       this.#untilMs = this.#nowMs() + holdMs;
       const outcomes = await op.join(this.#send(ranges));
       const mustWait = outcomes.includes("later");

@@ -18,7 +18,7 @@
  */
 
 import { keyInRange, latin1, MIB, nextKey, prefixNext } from "../../../base/index.js";
-import { quoteKey } from "../../../format/codec/index.js";
+import { decodeArrayKey, encodeArrayKey, quoteKey, tsPhysical } from "../../../format/codec/index.js";
 import { LOCKED_KEYS_MAX } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
@@ -40,8 +40,8 @@ const LOCKED_BYTES_MAX = MIB;
 /** The wait for the writers within a hold: half an attempt, at most `mostMs`. It grows after each conflict. */
 const DRAIN = { mostMs: 50, growth: 4, stepsMax: 4 };
 /**
- * The share of `timeoutMs` for which all attempts together may delay the writers of what they only read. Beyond that,
- * it is the transaction that fails, and not those writers.
+ * An attempt may delay the writers of what it only reads for this share of `lockWaitMs`, and all attempts together for
+ * this share of `timeoutMs`. Beyond that, it is the transaction that fails, and not those writers.
  */
 const DELAY_SHARE = 3 / 4;
 /** A transaction with a conflict is logged if it has taken this long in total. */
@@ -93,9 +93,11 @@ class KeyChoice {
   }
 }
 
-/** Returns the keys that begin with the same word as a user's key: "order" for "order:57" and for ["order", 57]. */
+/** Returns the keys that begin with the same word as a user's key: "order:" for "order:57", ["order"] for ["order", 57]. */
 function tableOf(key: Uint8Array, mode: KeyMode): WireRange {
-  const start = mode.toWire(key.subarray(0, /^.[a-z_]*/is.exec(latin1(key))?.[0].length));
+  const [first] = decodeArrayKey(key) ?? [];
+  const word = /^.[a-z_\x80-\xff]*[^a-z0-9]?/is.exec(latin1(key))?.[0];
+  const start = mode.toWire(typeof first === "string" ? encodeArrayKey([first]) : key.subarray(0, word?.length));
   return { start, end: prefixNext(start) };
 }
 
@@ -206,7 +208,9 @@ export class Retries {
     this.#isMeasured ||= this.#isComplete || this.hasLeaseExpired;
     try {
       const drainMs = this.#drainMs;
-      const delayMs = DELAY_SHARE * Math.max(context.options.timeoutMs, options.timeoutMs ?? 0) - this.#delayedMs;
+      const shareOf = (limit: "lockWaitMs" | "timeoutMs"): number =>
+        DELAY_SHARE * Math.max(context.options[limit], options[limit] ?? 0);
+      const delayMs = Math.min(shareOf("lockWaitMs"), shareOf("timeoutMs") - this.#delayedMs);
       this.horizonMs = last.isSerializable ? this.#nextHorizonMs(op.leftMs()) : undefined;
       // An attempt that would outlast its protection would delay others in vain.
       const mayProtect = last.isSerializable && drainMs + (this.horizonMs ?? this.#workMs) < delayMs;
@@ -227,7 +231,6 @@ export class Retries {
         reads,
         isPessimistic,
         waitMs,
-        outwaitsReaders: options.lockWaitMs === undefined,
         // A function that blocks the event loop sends no heartbeats. But a long TTL also makes others wait for a client
         // that has died, so the second attempt, in which most transactions commit, does without it.
         ttlMinMs: this.runs > 1 ? this.#leaseMs : 0,
@@ -307,7 +310,9 @@ export class Retries {
       for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), "exclusive");
     }
     const unlocked = (): Uint8Array[] => reads.keys.filter((key) => !choice.has(key));
-    choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
+    // A lock that outlasts the life of a key would keep it from being renewed.
+    const lifeMs = reads.firstExpiry && Number(tsPhysical(reads.firstExpiry.expiresTs) - tsPhysical(last.startTs));
+    if ((lifeMs ?? Infinity) > 2 * this.#workMs) choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
     if (protectsReads && !isSecond) {
       const points = unlocked().map((key) => ({ start: key, end: nextKey(key) }));
       choice.ranges.push(...heldRanges([...ranges, ...points, ...this.#tables]));

@@ -7,6 +7,7 @@
  * - To a writer it is like a pessimistic lock: a commit fails with a conflict, and a lock request waits.
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
+ * - A key that would expire during a hold is exempt, because a delayed renewal would lose its value.
  * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
 import {
@@ -14,12 +15,14 @@ import {
   compareBytes,
   type KeyRange,
   keyInRange,
+  latin1,
   lowerBound,
   MIB,
   type Timers,
 } from "../../../base/index.js";
-import { keyToRaw, mayBeInternalKey } from "../../../format/codec/index.js";
+import { keyToRaw, mayBeInternalKey, tsPhysical } from "../../../format/codec/index.js";
 import { RANGE_HOLD_MS_MAX, type RangeHold } from "../../../rpc/link/index.js";
+import type { TxnContext } from "../txn/types.js";
 import type { Command, Obstacle } from "./key_holds.js";
 
 /** Each write is looked up in every hold. Beyond these bounds, no further hold is taken. */
@@ -27,7 +30,13 @@ const HOLDS_MAX = 256;
 const BYTES_MAX = 16 * MIB;
 /** About the memory of a range without its keys, and of a transaction that passes. */
 const ENTRY_BYTES = 256;
-/** Once holds have delayed writers for `afterMs`, no further one begins there until they have been free for `ms`. */
+/** The keys whose expiry one refusal looks up, and one hold remembers. */
+const LOOKUPS = { atOnce: 64, inAll: 4096 };
+/** Allows for the writer's next request, and for a clock that differs from PD's. */
+const EXPIRY_MARGIN_MS = 1000;
+/**
+ * Once holds have delayed writers for `afterMs`, a further one there ends with one of them. Then none begins for `ms`.
+ */
 const TURN = { afterMs: 1000, ms: 100 };
 
 /** Its ranges are encoded. */
@@ -38,11 +47,24 @@ interface Hold {
   readonly passing: ReadonlySet<bigint>;
   readonly bytes: number;
   readonly delayed: Set<() => void>;
+  /** By the wall clock. */
+  readonly endsMs: number;
+  /** By encoded key, for the keys at which it has refused writers: whether they expire before it ends. */
+  readonly isExempt: Map<string, boolean>;
+  /** The start_ts of the hold with which it ends at the latest. */
+  readonly joined: bigint | undefined;
   /** When it first refused a writer, or one of the holds that it has followed did. */
   delayingSinceMs: number;
   /** An ended hold stays for the writers' turn. */
   readonly isEnded: boolean;
   readonly cancelTimer: () => void;
+}
+
+interface RangeHoldsDeps {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  /** Returns when the value of an encoded key expires; 0n if it does not, and undefined if the read has failed. */
+  readonly expiryOf: (ctx: TxnContext, key: Uint8Array) => Promise<bigint | undefined>;
 }
 
 /** Returns the first of the sorted `ranges` that ends after `key`. */
@@ -54,7 +76,7 @@ export class RangeHolds {
   /** By start_ts. */
   private readonly holds = new Map<bigint, Hold>();
 
-  constructor(private readonly deps: { readonly clock: Clock; readonly timers: Timers }) {}
+  constructor(private readonly deps: RangeHoldsDeps) {}
 
   get isEmpty(): boolean {
     return this.holds.size === 0;
@@ -71,8 +93,17 @@ export class RangeHolds {
       return true;
     }
     const isRenewal = old !== undefined && !old.isEnded;
-    const delayingSinceMs = isRenewal ? old.delayingSinceMs : this.delayedSinceMs(ranges);
-    if (!isRenewal && this.deps.clock.monotonicMs() - delayingSinceMs > TURN.afterMs) return false;
+    const { clock } = this.deps;
+    const others = isRenewal ? [] : this.delaying(ranges);
+    const delayingSinceMs = Math.min(
+      isRenewal ? old.delayingSinceMs : Infinity,
+      ...others.map(([, it]) => it.delayingSinceMs),
+    );
+    let joined = isRenewal ? old.joined : undefined;
+    if (!isRenewal && clock.monotonicMs() - delayingSinceMs > TURN.afterMs) {
+      joined = others.find(([, it]) => !it.isEnded)?.[0];
+      if (joined === undefined) return false;
+    }
     this.remove(startTs);
     const keyBytes = ranges.reduce((sum, { end, start }) => sum + start.length + end.length, 0);
     const bytes = keyBytes + ENTRY_BYTES * (ranges.length + passing.length);
@@ -84,6 +115,9 @@ export class RangeHolds {
       passing: new Set([startTs, ...passing]),
       bytes,
       delayed: new Set(),
+      endsMs: clock.nowMs() + holdMs,
+      isExempt: new Map(),
+      joined,
       delayingSinceMs,
       isEnded: false,
       cancelTimer,
@@ -93,7 +127,10 @@ export class RangeHolds {
   }
 
   /** Returns the hold to which a command on `keys` must yield. TiKV's clients never do, as on TiKV. */
-  obstacle({ ctx, request }: Command, keys: readonly Uint8Array[]): Obstacle | undefined {
+  obstacle(
+    { ctx, request }: Command & { readonly ctx: TxnContext },
+    keys: readonly Uint8Array[],
+  ): Obstacle | undefined {
     const isPrewrite = request.kind === "prewrite";
     if (!ctx.isOwnClient || !(isPrewrite || request.kind === "acquirePessimisticLock")) return undefined;
     // A lock promises that its key can be committed.
@@ -101,12 +138,15 @@ export class RangeHolds {
       isPrewrite && request.forUpdateTs > 0n && request.mutations[i]?.pessimisticAction === "doPessimisticCheck";
     for (const [startTs, hold] of this.holds) {
       if (hold.isEnded || hold.passing.has(request.startTs)) continue;
-      const key = keys.find((it, i) => {
+      const held = keys.filter((it, i) => {
         const range = rangeFrom(hold.ranges, it);
         // A scan passes over the keys of queues and locks.
         return range && keyInRange(it, range.start, range.end) && !isLocked(i) && !mayBeInternalKey(keyToRaw(it));
       });
+      const key = held.find((it) => hold.isExempt.get(latin1(it)) !== true);
       if (key === undefined) continue;
+      const unknown = held.filter((it) => !hold.isExempt.has(latin1(it)));
+      for (const it of unknown.slice(0, LOOKUPS.atOnce)) void this.lookUp(hold, ctx, it);
       hold.delayingSinceMs = Math.min(hold.delayingSinceMs, this.deps.clock.monotonicMs());
       return { key, startTs, delayed: hold.delayed };
     }
@@ -117,22 +157,33 @@ export class RangeHolds {
     for (const startTs of this.holds.keys()) this.remove(startTs);
   }
 
-  /** Returns since when the holds that overlap `ranges` have delayed writers; Infinity if they have not. */
-  private delayedSinceMs(ranges: readonly KeyRange[]): number {
-    let sinceMs = Infinity;
-    for (const hold of this.holds.values()) {
-      const overlaps = (range: KeyRange): boolean => {
-        const held = rangeFrom(hold.ranges, range.start);
-        return held !== undefined && (range.end.length === 0 || compareBytes(held.start, range.end) < 0);
-      };
-      if (hold.delayingSinceMs < sinceMs && ranges.some(overlaps)) sinceMs = hold.delayingSinceMs;
-    }
-    return sinceMs;
+  /** If a key expires before the hold ends, exempts it, and lets the delayed writers ask again. */
+  private async lookUp({ delayed, endsMs, isExempt }: Hold, ctx: TxnContext, key: Uint8Array): Promise<void> {
+    const name = latin1(key);
+    if (isExempt.size >= LOOKUPS.inAll) isExempt.clear();
+    isExempt.set(name, false);
+    const expiresTs = await this.deps.expiryOf(ctx, new Uint8Array(key));
+    if (expiresTs === undefined) isExempt.delete(name);
+    if (!expiresTs || Number(tsPhysical(expiresTs)) > endsMs + EXPIRY_MARGIN_MS) return;
+    isExempt.set(name, true);
+    for (const answer of delayed) answer();
+  }
+
+  /** Returns the holds that overlap `ranges` and have delayed writers. */
+  private delaying(ranges: readonly KeyRange[]): [bigint, Hold][] {
+    const overlaps = (hold: Hold, { end, start }: KeyRange): boolean => {
+      const held = rangeFrom(hold.ranges, start);
+      return held !== undefined && (end.length === 0 || compareBytes(held.start, end) < 0);
+    };
+    return [...this.holds].filter(
+      ([, it]) => it.delayingSinceMs < Infinity && ranges.some((range) => overlaps(it, range)),
+    );
   }
 
   private end(startTs: bigint, hold: Hold): void {
     if (hold.isEnded) return;
     this.remove(startTs);
+    for (const [otherTs, other] of [...this.holds]) if (other.joined === startTs) this.end(otherTs, other);
     if (hold.delayingSinceMs === Infinity) return;
     const cancelTimer = this.deps.timers.after(TURN.ms, () => this.remove(startTs));
     this.holds.set(startTs, { ...hold, isEnded: true, cancelTimer });

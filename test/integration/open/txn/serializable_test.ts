@@ -10,7 +10,7 @@ import * as assert from "uvu/assert";
 import { latin1 } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { scanWithExpiry } from "../../../../src/client/txn/expiry_scan.js";
-import { type Client, LockLostError, LockTimeoutError, open, WriteConflictError } from "../../../../src/open/index.js";
+import { type Client, LockLostError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DIRECT, RANGE_HOLD_MS_MAX, rangeHoldOf } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { usePlace } from "../../../support/open/places.js";
@@ -370,7 +370,7 @@ onServer("a hold is renewed while its function runs", async () => {
     const before = holds().length;
     await eventually("the hold is requested again", () => holds().length > before);
   };
-  assert.is(await reportWith(during), 3);
+  assert.is(await reportWith(during, { lockWaitMs: 60_000 }), 3);
 });
 
 onServer("a report that would make writers time out holds nothing, and its error names the remedy", async () => {
@@ -383,18 +383,25 @@ onServer("a report that would make writers time out holds nothing, and its error
   assert.equal(holds(), []);
 });
 
-onServer("the default lockWaitMs does not end a wait for a hold, and one that a program gives does", async () => {
-  const other = (await open(target(), { ...options(), lockWaitMs: 100 })).json;
-  const write = (given = {}) => other.transaction((txn) => txn.put("t/patient", 1), { pessimistic: true, ...given });
-  let writers: Promise<unknown> | undefined;
+onServer("a report that would make pessimistic writers time out holds nothing", async () => {
+  await db.close();
+  db = (await open(target(), { ...options(), lockWaitMs: 400 })).json;
+  const holds = spyOnHolds();
+  const during = (run: number) => (run === 2 ? sleep(350) : db.put("t/late", run));
+  assert.instance(await reportWith(during, { retry: 2 }).catch((it) => it), WriteConflictError);
+  assert.equal(holds(), []);
+});
+
+each("a hold does not delay the renewal of a key that would expire meanwhile", async () => {
+  const renewed: unknown[] = [];
   await reportWith(async (run) => {
+    if (run === 1) await sleep(1000);
+    if (run === 2) await db.put("t/session", 1, { ttlSeconds: 3 });
     if (run !== 3) return;
-    writers = Promise.all(times(12, () => write()));
-    assert.instance(await write({ lockWaitMs: 200 }).catch((error) => error), LockTimeoutError);
-    await Promise.race([writers, sleep(200)]);
+    renewed.push(await db.transaction((txn) => txn.expire("t/session", 600), { pessimistic: true }));
+    await db.put("t/session", 2, { signal: AbortSignal.timeout(2000) });
   });
-  await writers;
-  await other.close();
+  assert.equal(renewed, [true]);
 });
 
 each("a hold waits for the writers with a lock inside it, and keeps out those with a lock elsewhere", async () => {
