@@ -1,4 +1,5 @@
 /** The objects that programs get. types.ts describes their methods, and gives them the types of a schema. */
+import { isDeepStrictEqual } from "node:util";
 import { equalBytes, FUNCTION, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
 import { limitOf, mapKey, readList } from "../arguments.js";
@@ -34,13 +35,13 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { type Field, restoreFields, strippedFields } from "./unknown_fields.js";
+import { type Fields, restoreFields, strippedFields } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
 const CANNOT_KEEP =
-  "this stored field would be lost, because it is in a Set, or in an array that the schema changes; " +
-  "return the array as the schema would leave it, or omit the field";
+  "the stored record has a field here that the schema does not know, and the function changes it or the schema " +
+  "changes its array; let the schema know that field or pass it through, or omit it";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -336,18 +337,20 @@ export class OpenCollection extends OrderedRecords {
     throw new InvalidRecordError(this.name, what, issues);
   }
 
-  /** Returns the fields of a stored record that the schema does not know; all fields if it refuses the record. */
-  async #unknownFields({ bytes, key }: RecordVersion): Promise<Field[]> {
+  /**
+   * Returns the fields of a stored record that the schema does not know. If it refuses that record, they are those that
+   * it has stripped from the next one.
+   */
+  async #unknownFields({ bytes, key }: RecordVersion, given: unknown, output: unknown): Promise<Fields> {
     // The program may have changed the decoded record in place.
     const record = this.#store.layout.decode(key, bytes);
-    let known: unknown;
     try {
-      known = this.#outputOf("the record", await this.#applySchema(record));
+      return strippedFields(record, this.#outputOf("the record", await this.#applySchema(record)));
     } catch (error) {
       // A schema's own code may throw for the older form of a record, too.
       rethrowAssertion(error);
+      return strippedFields(given, output, strippedFields(record));
     }
-    return strippedFields(record, known);
   }
 
   /** Returns the version that replaces `old`. Throws InvalidRecord. */
@@ -356,10 +359,10 @@ export class OpenCollection extends OrderedRecords {
     const { layout } = this.#store;
     const output = this.#outputOf(what, await this.#applySchema(given));
     let next = layout.encode(what, output, expiry);
-    const stripped = strippedFields(given, output);
-    if (stripped.length > 0) {
+    const unknown = isDeepStrictEqual(given, output) ? undefined : await this.#unknownFields(old, given, output);
+    if (unknown?.size) {
       const asStored = (value: unknown): unknown => layout.decode(old.key, layout.coding.bytes(what, value));
-      const field = restoreFields(next.record, given, stripped, await this.#unknownFields(old), asStored);
+      const field = restoreFields(given, next.record, unknown, asStored)?.join(".");
       if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: CANNOT_KEEP }]);
       next = layout.encode(what, next.record, expiry);
     }

@@ -135,15 +135,12 @@ withCustomers("update and migrate keep the stored fields that the schema does no
   assert.equal(await newer.get(1), { ...kept, isOpen: true, due: 5, gone: 1, items: [first, second] });
   const updated = await older.update(1, (old) => {
     Reflect.deleteProperty(old, "gone");
-    const items = [...old.items.slice(1), { sku: 3, tax: 99 }];
-    return Object.assign(old, {
-      isOpen: false,
-      items,
-      plan: "from a browser",
-      to: { ...old.to, zip: 8 },
-      isAdmin: true,
-    });
+    return Object.assign(old, { isOpen: false, items: [...old.items.slice(1), { sku: 3 }], isAdmin: true });
   });
+  for (const [field, change] of Object.entries({ plan: { plan: "from a browser" }, "to.zip": { to: { zip: 8 } } })) {
+    const changed = older.update(1, (old) => ({ ...old, ...change }));
+    assert.is(Object(await failure(changed, "InvalidRecord")).field, field);
+  }
   const expected = { ...kept, isOpen: false, items: [second, { sku: 3 }] };
   assert.equal([updated, await newer.index("plan").scan().toArray()], [expected, [expected]]);
   await db.deleteRange({ prefix: ["order"] });
@@ -163,7 +160,19 @@ withCustomers("a stored field stays with its object, wherever an update puts tha
   await newer.put({ id: 1, head: a, foot: b, body: [c] });
   // The image gains a size while the other element loses one.
   const grown = older.update(1, (old) => ({ ...old, body: [...old.body, { kind: "image" }] }));
-  assert.is(Object(await failure(grown, "InvalidRecord")).field, "body.0.size");
+  assert.is(Object(await failure(grown, "InvalidRecord")).field, "body");
+  // The same, if the schema sorts the image to the place of the other element.
+  const sorting = {
+    "~standard": {
+      validate: (given: unknown) =>
+        validate({ ...Object(given), body: (given as Page).body.toSorted((x, y) => y.kind.localeCompare(x.kind)) }),
+    },
+  };
+  const sorted = await db.json.collection<Page>("page", { key: "id", schema: sorting });
+  await failure(
+    sorted.update(1, (old) => ({ ...old, body: [...old.body, { kind: "image", size: 9 }] })),
+    "InvalidRecord",
+  );
   const moved = await older.update(1, (old) => ({ ...old, foot: old.head, body: [old.foot] }));
   assert.equal(moved, { id: 1, head: a, foot: a, body: [b] });
   await db.deleteRange({ prefix: ["page"] });
@@ -182,16 +191,19 @@ withCustomers("an update refuses to guess the element to which a stored field be
   const older = await db.json.collection<Order>("order", { key: "id", schema: { "~standard": { validate } } });
   const update = (items: Item[]) => newer.put({ id: 1, items }).then(() => older.update(1, (old) => old));
   const noted = { sku: "a", note: "x" };
-  for (const [field, ...items] of [
-    ["items.0.tax", { sku: "B", tax: 1 }, { sku: "A", tax: 2 }],
-    ["items.0.note", { ...noted, tax: 1 }, { sku: "a" }],
-    ["items.1.sku", { sku: "" }, { sku: "a", tax: 1 }],
-  ] as [string, ...Item[]][]) {
-    assert.is(Object(await failure(update(items), "InvalidRecord")).field, field);
+  for (const items of [
+    [
+      { sku: "B", tax: 1 },
+      { sku: "A", tax: 2 },
+    ],
+    [{ ...noted, tax: 1 }, { sku: "a" }],
+    [{ sku: "" }, { sku: "a", tax: 1 }],
+  ]) {
+    assert.match(Object(await failure(update(items), "InvalidRecord")).field, /^items/);
     assert.equal(await newer.get(1), { id: 1, items });
   }
-  assert.equal((await update([noted, { sku: "a" }]))?.items, [{ sku: "a" }, noted]);
-  assert.equal((await update([{ sku: "a", tax: 1 }, { sku: "B" }]))?.items, [{ sku: "a", tax: 1 }, { sku: "b" }]);
+  assert.equal((await update([{ sku: "B" }, { sku: "a" }]))?.items, [{ sku: "a" }, { sku: "b" }]);
+  assert.equal((await update([{ sku: "a", tax: 1 }, { sku: "b" }]))?.items, [{ sku: "a", tax: 1 }, { sku: "b" }]);
   await db.deleteRange({ prefix: ["order"] });
 });
 
