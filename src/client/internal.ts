@@ -21,7 +21,7 @@ export {
   shapeProblem,
 } from "./collection/definition.js";
 export { checkIndex } from "./collection/indexes.js";
-export { CollectionLayout, nameOfDefinition, SECTION, sectionOf, unlessInvalid } from "./collection/layout.js";
+export { CollectionLayout, fieldOf, nameOfDefinition, SECTION, sectionOf, unlessInvalid } from "./collection/layout.js";
 export type { CollectionHost } from "./collection/store.js";
 export { closedError, invalidArgument, WARNING_NAME } from "./errors.js";
 export {

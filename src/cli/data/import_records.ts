@@ -8,6 +8,7 @@ import {
   CollectionLayout,
   type CollectionView,
   collectionsOf,
+  fieldOf,
   findDefinition,
   keyModeOf,
   openCollection,
@@ -19,7 +20,7 @@ import {
 } from "../../client/internal.js";
 import { arrayPrefixRange, quoteKey } from "../../format/codec/index.js";
 import { type ColumnChoice, DataError, quoted, TYPE_FLAGS, withClient } from "../../tools/import_export/index.js";
-import { DATE_EXPECTED, fieldAt, parseDate } from "../work/fields.js";
+import { DATE_EXPECTED, parseDate } from "../work/fields.js";
 
 export interface RecordFlags {
   readonly collection?: string;
@@ -43,12 +44,12 @@ function typeOf(value: unknown): keyof typeof TYPE_NAMES | undefined {
 
 /** Replaces the string at a path with its Date. */
 function reviveDate(record: unknown, path: string): void {
-  const names = path.split(".");
-  const text = fieldAt(record, names);
+  const text = fieldOf(record, path);
   if (text === undefined || text === null) return;
   const time = parseDate(`${text}`);
   if (time === undefined) throw new DataError(`${quoted(`${text}`)} in ${quoted(path)} is not ${DATE_EXPECTED}`);
-  Object.assign(fieldAt(record, names.slice(0, -1)) as object, { [names.at(-1) as string]: time });
+  const dot = path.lastIndexOf(".");
+  Object.assign((dot < 0 ? record : fieldOf(record, path.slice(0, dot))) as object, { [path.slice(dot + 1)]: time });
 }
 
 export class RecordImport {
@@ -122,7 +123,7 @@ export class RecordImport {
     const { first, flags, layout } = this;
     const record = first && unlessInvalid(() => layout.decode(layout.records.start, first));
     for (const name of names) {
-      const stored = typeOf(fieldAt(record, name.split(".")));
+      const stored = typeOf(fieldOf(record, name));
       const given = TYPE_FLAGS.find((flag) => flags[flag]?.includes(name)) ?? "strings";
       if (stored === undefined || stored === given) continue;
       const fix = stored === "strings" ? `omit it from --${given}` : `add it to --${stored}`;

@@ -1,11 +1,12 @@
 /** `rutile ctl collection`: the collections of `db.json.collection()`, their records and their indexes. */
 import { type Command, InvalidArgumentError } from "commander";
 import { ToolError } from "../../base/index.js";
-import type { Client, KeyPart } from "../../client/index.js";
+import { type Client, type KeyPart, UndecodableError } from "../../client/index.js";
 import {
   checkIndex,
   collectionNames,
   collectionsOf,
+  fieldOf,
   type StoredCollection,
   type StoredIndex,
   storedCollection,
@@ -15,7 +16,7 @@ import { countFrom } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import { listOption } from "../repeats.js";
-import { DATE_EXPECTED, fieldAt, parseDate } from "./fields.js";
+import { DATE_EXPECTED, parseDate } from "./fields.js";
 import { jsonLine } from "./json_lines.js";
 
 const HELP = `
@@ -54,7 +55,7 @@ function typeName(value: unknown): string {
 function fieldValueOf(text: string, field: string | undefined, ends: readonly unknown[]): FieldValue {
   const [part, another] = parseArrayKey(`[${text}]`) ?? [];
   const spelled = part === undefined || another !== undefined ? text : part;
-  const [type, lastType] = ends.map(typeName);
+  const [type, lastType = type] = ends.filter((end) => end !== undefined).map(typeName);
   if (type === undefined || type !== lastType) return spelled;
   const date = parseDate(PERIOD.test(text) ? `${text}-01-01`.slice(0, 10) : text);
   const integer = /^-?\d+$/.test(text) ? BigInt(text) : undefined;
@@ -134,8 +135,12 @@ async function printRecords(
     const field = fields[equal.length];
     const ends: unknown[] = [];
     for (const reverse of field === undefined ? [] : [false, true]) {
-      for await (const record of order.scan({ equal, limit: 1, reverse }))
-        ends.push(fieldAt(record, `${field}`.split(".")));
+      try {
+        for await (const record of order.scan({ equal, limit: 1, reverse })) ends.push(fieldOf(record, `${field}`));
+      } catch (error) {
+        // The record may lie outside the range that is printed.
+        if (!(error instanceof UndecodableError)) throw error;
+      }
     }
     return fieldValueOf(text, field, ends);
   };

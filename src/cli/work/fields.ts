@@ -1,15 +1,9 @@
 /** The fields of a collection's records, for commands that get their values as text. */
-import { isJsonObject } from "../../base/index.js";
 
 /** A date, or a time with its zone. Without a zone, the result would depend on the machine. */
 const ISO_DATE = /^(\d{4}-\d\d-(\d\d))([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:\d\d)?))?$/;
 
 export const DATE_EXPECTED = "a date such as 2026-03-01 or 2026-03-01T14:05:00Z";
-
-/** Returns the value of a nested field, given the names on the way to it. */
-export function fieldAt(record: unknown, names: readonly string[]): unknown {
-  return names.reduce((at, name) => (isJsonObject(at) && Object.hasOwn(at, name) ? at[name] : undefined), record);
-}
 
 export function parseDate(text: string): Date | undefined {
   const [, date = "", day] = ISO_DATE.exec(text) ?? [];

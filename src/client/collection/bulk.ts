@@ -32,8 +32,8 @@ export interface BulkChange {
   readonly expiresTs: bigint;
 }
 
-/** The records that wait are written in one transaction, which bounds them. */
-const WAITING = { recordsMax: 10_000, bytesMax: 32 * MIB };
+/** The records that wait are written in one transaction, which bounds them. Tests lower the bounds. */
+export const WAITING = { recordsMax: 10_000, bytesMax: 32 * MIB };
 
 const SWEEP_PAGE = 1024;
 
@@ -118,6 +118,13 @@ export class BulkWrites {
   /** Whether finish() has nothing to do. */
   get isIdle(): boolean {
     return !this.isBehind && this.#definitions.size === 0;
+  }
+
+  /** Returns the collections that have lost records which could not wait. The caller must write their records again. */
+  takeOverflowed(): string[] {
+    const names = [...this.#overflowed];
+    this.#overflowed.clear();
+    return names;
   }
 
   /** Remembers a change if it is that of a definition, and returns whether it is. */
@@ -218,11 +225,15 @@ export class BulkWrites {
   /** A deletion does not say what it has deleted, so the stored value decides whether it is that of a definition. */
   async #noteDeleted(host: CollectionHost, changes: readonly BulkChange[]): Promise<void> {
     const names = changes.flatMap(({ key, value }) => (value === undefined ? (nameOfDefinition(key) ?? []) : []));
-    if (names.length === 0) return;
     const keyOf = (name: string): Uint8Array => definitionKeyOf(host, name);
-    const stored = await host.pairs.batchGet(names.map(keyOf), {});
-    for (const name of names)
-      if (decodeDefinition(name, stored.get(mapKey(keyOf(name))))) this.#definitions.set(name, undefined);
+    const { sizes } = host.transactions.machinery.context.parts;
+    // Most such keys are a program's own, with values of any size, so the reads begin small and adapt.
+    for (let most = 2; names.length > 0; most = Math.min(4 * most, changes.length)) {
+      const some = names.splice(0, sizes.fit(most));
+      const stored = await host.pairs.batchGet(some.map(keyOf), {});
+      for (const name of some)
+        if (decodeDefinition(name, stored.get(mapKey(keyOf(name))))) this.#definitions.set(name, undefined);
+    }
   }
 
   /** Returns an error if the records of the command cannot fit a stored definition. */

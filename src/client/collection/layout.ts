@@ -62,7 +62,8 @@ export function partOf(value: unknown): KeyPart | undefined {
   }
 }
 
-function fieldOf(record: unknown, path: string): unknown {
+/** Returns the value of a field, such as "address.city". */
+export function fieldOf(record: unknown, path: string): unknown {
   let value = record;
   for (const name of path.split("."))
     value = isJsonObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;

@@ -7,7 +7,8 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../src/base/index.js";
+import { MIB, utf8 } from "../../../src/base/index.js";
+import { WAITING } from "../../../src/client/collection/bulk.js";
 import { BulkWrites, collectionsOf, scanWithExpiry } from "../../../src/client/internal.js";
 import { arrayPrefixRange, decodeArrayKey, encodeArrayKey } from "../../../src/format/codec/index.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
@@ -212,6 +213,10 @@ onDirectory("collections are listed, and records and pairs are printed as JSON L
     '{"key":"c","value64":"/w=="}',
   ]);
   assert.match((await runCtl(...flags, "scan", "--jsonl", "--limit", "1")).error, "stopped at --limit 1");
+  await db.put(["customer", "#record", 0], "no record");
+  assert.equal(await scan("--start", "9", "--end", "11"), [9, 10]);
+  assert.equal(await scan("--index", "email", "--equal", "9@x"), [9]);
+  assert.match((await runCtl(...flags, "collection", "scan", "customer", "--start", "x")).error, /"id" needs a number/);
   assert.match(await refused(...flags, "collection", "scan", "a"), /no collection "a"/);
   assert.match(await refused(...flags, "collection", "scan", "customer", "--index", "mail"), /no index "mail"/);
 });
@@ -425,6 +430,22 @@ onDirectory("more records than can wait for their values are written by a second
   assert.equal(idsOf(await all.index("n").scan().toArray()), [0, 1, 2]);
 });
 
+onDirectory("deletions of keys that could be definitions read few large values at a time", async ({ db }) => {
+  const keys = Array.from({ length: 24 }, (_, i) => encodeArrayKey([`file ${i}`]));
+  for (const key of keys) await db.put(key, new Uint8Array(MIB));
+  const host = collectionsOf(db);
+  const asked: number[] = [];
+  const pairs: typeof host.pairs = Object.create(host.pairs);
+  pairs.batchGet = (wanted, options) => {
+    asked.push(wanted.length);
+    return host.pairs.batchGet(wanted, options);
+  };
+  const changes = keys.map((key) => ({ key, value: undefined, expiresTs: 0n }));
+  await db.transaction((txn) => new BulkWrites().write({ ...host, pairs }, txn, changes));
+  assert.ok(Math.max(...asked) <= 8, `${asked}`);
+  assert.is(await db.count({}), 0);
+});
+
 const target = tmpDirInMemory();
 
 onDirectory(
@@ -473,6 +494,42 @@ test("a forced restore of a log that deletes collections leaves no key without a
   const left = await Promise.all([["gone"], ["kept", "#index"]].map((prefix) => db.count({ prefix })));
   assert.equal(left, [0, 0]);
   assert.equal(await again.index("n").scan().toArray(), [{ id: 2, n: 2 }]);
+});
+
+test("a forced restore succeeds if the log frees the values of more records than can wait", async () => {
+  const [dir, log] = [tmpDirInMemory(), tmpDirInMemory()];
+  const unique = (db: Client) => db.json.collection("c", { key: "id", indexes: { n: { on: "n", unique: true } } });
+  const records = (from: number) => [0, 1, 2].map((n) => ({ id: from + n, n }));
+  {
+    await using db = await open(dir, { ...PATIENT, config: SMALL });
+    await (await unique(db)).batchPut([...records(0), { id: 3, n: 3 }]);
+  }
+  await using db = await open(dir, { ...PATIENT, config: backedUp(log) });
+  await reaches(log);
+  const all = await unique(db);
+  for (const { id } of records(0)) await all.delete(id);
+  await all.batchPut(records(100));
+  const at = await db.timestamp();
+  await reaches(log, at);
+  // The record 3 of the base cannot wait for its value, and the log does not write it again.
+  await all.delete(3);
+  await all.put({ id: 102, n: 3 });
+  const { recordsMax } = WAITING;
+  WAITING.recordsMax = 1;
+  await done(
+    "--data-dir",
+    dir,
+    "--timeout",
+    "60",
+    "restore",
+    log,
+    "--at",
+    `${at}`,
+    "--prefix",
+    '["c"]',
+    "--force",
+  ).finally(() => (WAITING.recordsMax = recordsMax));
+  assert.equal(idsOf(await all.index("n").scan().toArray()), [100, 101, 102, 3]);
 });
 
 test.run();

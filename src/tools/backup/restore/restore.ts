@@ -2,27 +2,39 @@
 
 import { randomUUID } from "node:crypto";
 import { ToolError } from "../../../base/index.js";
+import { SECTION } from "../../../client/internal.js";
 import { SAVE_MS } from "../../../engine/external_storage/index.js";
-import { printKey } from "../../../format/codec/index.js";
+import { arrayPrefixRange, printKey } from "../../../format/codec/index.js";
 import { isOfFamily } from "../../../format/region/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {
   historyOf,
+  ImportQueue,
   importPairs,
   markRestoring,
   noteReplaced,
   noteRestore,
   patiently,
   pointInTimeText,
+  RangeSet,
   savedTotals,
 } from "../../import_export/index.js";
 import type { Session } from "../snapshot/backup.js";
 import { isPdsOwn } from "../snapshot/etcd.js";
 import type { BackupFile, Manifest } from "../snapshot/manifest.js";
-import { type Access, accessTo, finishCollections, partsOf, readingPart, writingPart } from "../snapshot/parts.js";
+import {
+  type Access,
+  accessTo,
+  changingPart,
+  finishCollections,
+  partsOf,
+  readingPart,
+  writingPart,
+} from "../snapshot/parts.js";
 import { checkKeyspaces, keyspacesOf, restoreKeyspaces, restorePdState } from "../snapshot/pd_state.js";
 import { ExactWrites } from "./exact_writes.js";
 import { saveOrigin } from "./origin.js";
+import { pastPairs } from "./past.js";
 import type { RestorePoint } from "./point.js";
 import { type QueueFilter, withQueuesLast } from "./range_queues.js";
 import { replay } from "./replay.js";
@@ -95,6 +107,7 @@ export async function restore(point: RestorePoint, session: Session, options: Re
     for (const file of manifest.files.filter((it) => selectsPart(point, selection, it)))
       files.push(await restoreFile(access, point, file, session, options, filter));
     const changes = await replay(access, point, selection, progress, filter);
+    if (point.log !== undefined) await rewriteOverflowed(access, point, selection);
     return { changes, unfit: await finishCollections(access) };
   });
   const restored = { files, changes: result.changes, problems: lapse ? [...result.unfit, lapse] : result.unfit };
@@ -169,6 +182,27 @@ async function restoreFile(
   if (hasClientKeys && log !== undefined)
     note(`the keys of PD's etcd API have no log; they are restored as of ${pointInTimeText(log.baseTs)}`);
   return { ...file, ...savedTotals(totals) };
+}
+
+/**
+ * A record of the base or the log that was left out may not exist at the restore point. So only the records of that
+ * point decide whether a collection is incomplete.
+ */
+async function rewriteOverflowed(
+  access: Access,
+  point: RestorePoint,
+  selection: KeySelection | undefined,
+): Promise<void> {
+  for (const { bulk, part } of access.written.values()) {
+    const records = new RangeSet(bulk.takeOverflowed().map((name) => arrayPrefixRange([name, SECTION.record])));
+    if (records.isEmpty) continue;
+    await changingPart(access, part, async (writer) => {
+      const queue = new ImportQueue(writer);
+      for await (const pair of pastPairs(point, part, records))
+        if (isSelected(selection, pair.key)) await queue.put(pair);
+      await queue.end();
+    });
+  }
 }
 
 /** Allocates ids until they exceed those of the backup, so that no id is reused. */
