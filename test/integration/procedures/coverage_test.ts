@@ -18,6 +18,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
 /** What is tried in other folders: the file, and the beginning of its test's title. */
 const ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   "Usage by prefix": ["open/txn/scale_test.ts", "ctl usage groups"],
+  Queues: ["pd/dashboard/queue_metrics_test.ts", "it gives the jobs of each queue by state"],
   "A lost host": ["failover/frozen_host_test.ts", "no call fails when the leading host freezes"],
   Conflicts: ["hosts/operator_test.ts", "hosts that meet a fork fail"],
   etcd: ["../unit/pd/membership/versions_test.ts", "a member has the cluster's minor version"],
