@@ -1,5 +1,4 @@
 /** The objects that programs get. types.ts describes their methods, and gives them the types of a schema. */
-import { isDeepStrictEqual } from "node:util";
 import { equalBytes, FUNCTION, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
 import { limitOf, mapKey, readList } from "../arguments.js";
@@ -35,13 +34,13 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { type Fields, restoreFields, strippedFields } from "./unknown_fields.js";
+import { namesIn, strippedField } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
-const CANNOT_KEEP =
-  "the stored record has a field here that the schema does not know, and the function changes it or the schema " +
-  "changes its array; let the schema know that field or pass it through, or omit it";
+const STRIPPED =
+  "the schema leaves out this field, and the stored record has one of that name; let the schema pass unknown " +
+  "fields through, or omit the field in the function, and return arrays in the schema's order";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -337,35 +336,16 @@ export class OpenCollection extends OrderedRecords {
     throw new InvalidRecordError(this.name, what, issues);
   }
 
-  /**
-   * Returns the fields of a stored record that the schema does not know. If it refuses that record, they are those that
-   * it has stripped from the next one.
-   */
-  async #unknownFields({ bytes, key }: RecordVersion, given: unknown, output: unknown): Promise<Fields> {
-    // The program may have changed the decoded record in place.
-    const record = this.#store.layout.decode(key, bytes);
-    try {
-      return strippedFields(record, this.#outputOf("the record", await this.#applySchema(record)));
-    } catch (error) {
-      // A schema's own code may throw for the older form of a record, too.
-      rethrowAssertion(error);
-      return strippedFields(given, output, strippedFields(record));
-    }
-  }
-
   /** Returns the version that replaces `old`. Throws InvalidRecord. */
   async #successor(old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
     const { layout } = this.#store;
     const output = this.#outputOf(what, await this.#applySchema(given));
-    let next = layout.encode(what, output, expiry);
-    const unknown = isDeepStrictEqual(given, output) ? undefined : await this.#unknownFields(old, given, output);
-    if (unknown?.size) {
-      const asStored = (value: unknown): unknown => layout.decode(old.key, layout.coding.bytes(what, value));
-      const field = restoreFields(given, next.record, unknown, asStored)?.join(".");
-      if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: CANNOT_KEEP }]);
-      next = layout.encode(what, next.record, expiry);
-    }
+    const next = layout.encode(what, output, expiry);
+    // The function may have changed the decoded record in place.
+    const field =
+      given === output ? undefined : strippedField(given, output, namesIn(layout.decode(old.key, old.bytes)));
+    if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
     const message = "a key cannot change; delete the record and insert another, in one transaction";

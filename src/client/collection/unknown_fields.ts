@@ -1,82 +1,58 @@
 /**
  * A schema may strip the fields that it does not know, such as those that a newer deploy has written. An update or a
- * migration must not lose them. Such a field is known by its name and value, wherever the function has moved it. Pure.
- *
- * Invariant: each one in the function's result is stored as it is, or the write is refused. A schema may sort, filter
- * and rewrite elements, so a list that has one must come out exactly as it went in.
+ * migration must not lose them, so it is refused. They are not put back, because nothing tells them from the fields
+ * that a transform has consumed, and a schema may sort and rewrite the elements to which they belong. Pure.
  */
-import { inspect, isDeepStrictEqual } from "node:util";
 import { isMap, isSet } from "node:util/types";
 
-/** By name: the texts of the values that fields have, at any depth of a record. */
-export type Fields = Map<unknown, Set<string>>;
+const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
 
-const isList = (value: unknown): boolean => Array.isArray(value) || isMap(value) || isSet(value);
-
-function childrenOf(parent: unknown): Iterable<[unknown, unknown]> {
-  if (Array.isArray(parent) || isMap(parent)) return parent.entries();
-  if (isSet(parent)) return [...parent].entries();
-  return typeof parent === "object" && parent !== null && !(Symbol.iterator in parent) ? Object.entries(parent) : [];
+function elementsOf(value: unknown): unknown[] | undefined {
+  if (Array.isArray(value)) return value;
+  return isMap(value) || isSet(value) ? [...value.values()] : undefined;
 }
 
-function childOf(parent: unknown, step: unknown): unknown {
-  if (isMap(parent)) return parent.get(step);
-  return Object.hasOwn(Object(parent), step as string) ? Object(parent)[step as string] : undefined;
+/** Bytes have no fields. */
+const fieldsOf = (value: object): [string, unknown][] => (ArrayBuffer.isView(value) ? [] : Object.entries(value));
+
+/** Returns the names of all fields of a decoded record, at any depth. */
+export function namesIn(value: unknown, names = new Set<string>()): Set<string> {
+  if (!isObject(value)) return names;
+  const elements = elementsOf(value);
+  for (const element of elements ?? []) namesIn(element, names);
+  if (elements === undefined) for (const [name, field] of fieldsOf(value)) namesIn(field, names.add(name));
+  return names;
 }
 
-/** Yields the name and value of each field of `input` that `output` lacks at the same position. */
-function* lacking(input: unknown, output: unknown, ancestors = new Set<unknown>()): Generator<[unknown, unknown]> {
-  if (ancestors.has(input)) return;
-  ancestors.add(input);
-  for (const [step, value] of childrenOf(input)) {
-    const kept = childOf(output, step);
-    if (kept === undefined && value !== undefined && !isList(input)) yield [step, value];
-    // The fields within a stripped object say nothing about their names elsewhere.
-    if (typeof value === "object" && (kept !== undefined || output === undefined || isList(input)))
-      yield* lacking(value, kept, ancestors);
-  }
-  ancestors.delete(input);
+/** Returns the path of a field of a schema's `input` that has one of `names`, and that its `output` lacks. */
+export function strippedField(input: unknown, output: unknown, names: ReadonlySet<string>): string | undefined {
+  return strippedFrom(input, [output], names)?.join(".");
 }
 
-const textOf = (value: unknown): string =>
-  inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true });
-
-const has = (fields: Fields, name: unknown, value: unknown): boolean => fields.get(name)?.has(textOf(value)) === true;
-
-/** Returns the fields of a schema's input that its output lacks, if they are `among` some. No output lacks all. */
-export function strippedFields(input: unknown, output?: unknown, among?: Fields): Fields {
-  const found: Fields = new Map();
-  for (const [name, value] of lacking(input, output)) {
-    if (among === undefined || has(among, name, value))
-      found.set(name, (found.get(name) ?? new Set<string>()).add(textOf(value)));
-  }
-  return found;
-}
-
-/**
- * Puts the `unknown` fields of a schema's `input` back into its `output`. Returns the path of a field that cannot be
- * kept, if there is one. `asStored` returns a value as a read would.
- */
-export function restoreFields(
-  input: unknown,
-  output: unknown,
-  unknown: Fields,
-  asStored: (value: unknown) => unknown,
-): unknown[] | undefined {
-  for (const [step, value] of childrenOf(input)) {
-    const kept = childOf(output, step);
-    if (kept === undefined && value !== undefined && !isList(input)) {
-      if (!unknown.has(step)) continue;
-      // An assignment would not create a field that is named __proto__.
-      const property = { value, enumerable: true, writable: true, configurable: true };
-      const isObject = typeof output === "object" && output !== null && !isList(output);
-      if (!(isObject && has(unknown, step, value))) return [step];
-      Object.defineProperty(output, step as string, property);
-    } else if ([...lacking(value, undefined)].some(([name]) => unknown.has(name))) {
-      const below = restoreFields(value, kept, unknown, asStored);
-      if (below !== undefined) return [step, ...below];
-      if (isList(value) && !isDeepStrictEqual(kept, asStored(value))) return [step];
+/** `candidates` are the values of the output that `input` may have become. It ends where they end. */
+function strippedFrom(input: unknown, candidates: unknown[], names: ReadonlySet<string>): unknown[] | undefined {
+  const outputs = candidates.filter(isObject);
+  if (!isObject(input) || outputs.length === 0 || outputs.includes(input)) return undefined;
+  const elements = elementsOf(input);
+  if (elements !== undefined) {
+    const kept = outputs.flatMap((output) => elementsOf(output) ?? []);
+    // If the schema has removed or added elements, positions mean nothing. One element of each shape stands for all.
+    const shapes = kept.length === elements.length ? undefined : oneOfEachShape(kept);
+    for (const [i, element] of elements.entries()) {
+      const path = strippedFrom(element, shapes ?? [kept[i]], names);
+      if (path !== undefined) return [i, ...path];
     }
+    return undefined;
+  }
+  for (const [name, value] of fieldsOf(input)) {
+    const kept = outputs.filter((output) => Object.hasOwn(output, name)).map((output) => Reflect.get(output, name));
+    if (kept.length === 0 && value !== undefined && names.has(name)) return [name];
+    const path = strippedFrom(value, kept, names);
+    if (path !== undefined) return [name, ...path];
   }
   return undefined;
+}
+
+function oneOfEachShape(elements: readonly unknown[]): unknown[] {
+  return [...new Map(elements.map((element) => [JSON.stringify([...namesIn(element)]), element])).values()];
 }

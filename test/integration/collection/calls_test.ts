@@ -112,98 +112,37 @@ withCustomers("an update does not bring back a record that has expired meanwhile
   assert.equal([await all.update(1, slowly, { ttlSeconds: 60 }), await all.get(1)], [undefined, undefined]);
 });
 
-withCustomers("update and migrate keep the stored fields that the schema does not know", async (_, db) => {
-  type Item = { sku: number; tax?: number };
-  type Order = { id: number; isOpen: boolean; due?: number; to: object; items: Item[]; byName: Map<string, Item> };
+withCustomers("update and migrate throw rather than lose a stored field that the schema strips", async (_, db) => {
+  type Item = { sku: string; tax?: number };
+  type Order = { id: number; isOpen: boolean; to: object; items: Item[]; tags: Set<Item>; plan?: unknown };
+  const known = ({ sku }: Item): Item => ({ sku: sku.toLowerCase() });
   const validate = (given: unknown) => {
-    const { byName, due, id, isOpen, items, to } = given as Order;
+    const { id, isOpen, items, tags, to } = given as Order;
     if (isOpen === undefined) return { issues: [{ message: "isOpen is missing" }] };
-    const known = {
-      items: items.map(({ sku }) => ({ sku })).sort((a, b) => a.sku - b.sku),
-      to: { city: Object(to).city },
-    };
-    const names = new Map([...byName].map(([name, { sku }]) => [name, { sku }]));
-    return { value: Object.freeze({ id, isOpen, ...(isOpen && { due }), ...known, byName: names }) as Order };
+    const sorted = items.map(known).sort((a, b) => a.sku.localeCompare(b.sku));
+    const lists = { items: sorted.filter(({ sku }) => sku !== ""), tags: new Set([...tags].map(known)) };
+    return { value: { id, isOpen, to: { city: Object(to).city }, ...lists } };
   };
-  const newer = await db.values.collection("order", { key: "id", indexes: { plan: { on: "plan" } } });
+  const newer = await db.values.collection("order", { key: "id" });
   const older = await db.values.collection<Order>("order", { key: "id", schema: { "~standard": { validate } } });
-  const [first, second] = [1, 2].map((sku) => ({ sku, tax: 10 * sku })) as [Item, Item];
-  const kept = { id: 1, plan: "pro", to: { city: "Oslo", zip: 7 }, byName: new Map([["a", first]]) };
-  await newer.put({ ...kept, due: 5, gone: 1, items: [first, second] });
-  // The stored record is not valid yet.
-  await older.migrate<Order>("open", (old) => ({ ...old, isOpen: true }));
-  assert.equal(await newer.get(1), { ...kept, isOpen: true, due: 5, gone: 1, items: [first, second] });
-  const updated = await older.update(1, (old) => {
-    Reflect.deleteProperty(old, "gone");
-    return Object.assign(old, { isOpen: false, items: [...old.items.slice(1), { sku: 3 }], isAdmin: true });
-  });
-  for (const [field, change] of Object.entries({ plan: { plan: "from a browser" }, "to.zip": { to: { zip: 8 } } })) {
-    const changed = older.update(1, (old) => ({ ...old, ...change }));
-    assert.is(Object(await failure(changed, "InvalidRecord")).field, field);
+  const plain = { id: 1, isOpen: true, to: { city: "Oslo" }, items: [{ sku: "a" }], tags: new Set([{ sku: "t" }]) };
+  const cases: [string, object, (old: Order) => object][] = [
+    ["plan", { plan: "pro" }, () => ({})],
+    ["plan", { plan: 1, isOpen: undefined }, () => ({ plan: 2, isOpen: true })],
+    ["to.zip", { plan: { city: "Rome", zip: 7 } }, (old) => ({ to: old.plan, plan: undefined })],
+    ["items.1.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
+    ["items.1.tax", { items: [{ sku: "" }, { sku: "a", tax: 2 }] }, () => ({})],
+    ["tags.0.tax", { tags: new Set([{ sku: "t", tax: 2 }]) }, () => ({})],
+  ];
+  for (const [i, [field, stored, change]] of cases.entries()) {
+    await newer.put({ ...plain, ...stored });
+    const fn = (old: Order): Order => ({ ...old, ...change(old) });
+    assert.is(Object(await failure(older.update(1, fn), "InvalidRecord")).field, field);
+    assert.is(Object(await failure(older.migrate(`case-${i}`, fn), "InvalidRecord")).field, field);
+    assert.equal(await newer.get(1), { ...plain, ...stored });
   }
-  const expected = { ...kept, isOpen: false, items: [second, { sku: 3 }] };
-  assert.equal([updated, await newer.index("plan").scan().toArray()], [expected, [expected]]);
-  await db.deleteRange({ prefix: ["order"] });
-});
-
-withCustomers("a stored field stays with its object, wherever an update puts that", async (_, db) => {
-  type Part = { kind: string; size?: number };
-  type Page = { id: number; head: Part; foot: Part; body: Part[] };
-  const known = ({ kind, size = 0 }: Part): Part => (kind === "image" ? { kind, size } : { kind });
-  const validate = (given: unknown) => {
-    const { body, foot, head, id } = given as Page;
-    return { value: { id, head: known(head), foot: known(foot), body: body.map(known) } };
-  };
-  const newer = await db.json.collection<Page>("page", { key: "id" });
-  const older = await db.json.collection<Page>("page", { key: "id", schema: { "~standard": { validate } } });
-  const [a, b, c] = ["a", "b", "c"].map((kind, i) => ({ kind, size: i + 1 })) as [Part, Part, Part];
-  await newer.put({ id: 1, head: a, foot: b, body: [c] });
-  // The image gains a size while the other element loses one.
-  const grown = older.update(1, (old) => ({ ...old, body: [...old.body, { kind: "image" }] }));
-  assert.is(Object(await failure(grown, "InvalidRecord")).field, "body");
-  // The same, if the schema sorts the image to the place of the other element.
-  const sorting = {
-    "~standard": {
-      validate: (given: unknown) =>
-        validate({ ...Object(given), body: (given as Page).body.toSorted((x, y) => y.kind.localeCompare(x.kind)) }),
-    },
-  };
-  const sorted = await db.json.collection<Page>("page", { key: "id", schema: sorting });
-  await failure(
-    sorted.update(1, (old) => ({ ...old, body: [...old.body, { kind: "image", size: 9 }] })),
-    "InvalidRecord",
-  );
-  const moved = await older.update(1, (old) => ({ ...old, foot: old.head, body: [old.foot] }));
-  assert.equal(moved, { id: 1, head: a, foot: a, body: [b] });
-  await db.deleteRange({ prefix: ["page"] });
-});
-
-withCustomers("an update refuses to guess the element to which a stored field belongs", async (_, db) => {
-  type Item = { sku: string; note?: string; tax?: number };
-  type Order = { id: number; items: Item[] };
-  const validate = (given: unknown) => {
-    const items = (given as Order).items.map(({ note, sku }) => ({ sku: sku.toLowerCase(), ...(note && { note }) }));
-    const textOf = ({ note = "", sku }: Item): string => sku + note;
-    items.sort((a, b) => textOf(a).localeCompare(textOf(b)));
-    return { value: { id: 1, items: items.filter(({ sku }) => sku !== "") } };
-  };
-  const newer = await db.json.collection<Order>("order", { key: "id" });
-  const older = await db.json.collection<Order>("order", { key: "id", schema: { "~standard": { validate } } });
-  const update = (items: Item[]) => newer.put({ id: 1, items }).then(() => older.update(1, (old) => old));
-  const noted = { sku: "a", note: "x" };
-  for (const items of [
-    [
-      { sku: "B", tax: 1 },
-      { sku: "A", tax: 2 },
-    ],
-    [{ ...noted, tax: 1 }, { sku: "a" }],
-    [{ sku: "" }, { sku: "a", tax: 1 }],
-  ]) {
-    assert.match(Object(await failure(update(items), "InvalidRecord")).field, /^items/);
-    assert.equal(await newer.get(1), { id: 1, items });
-  }
-  assert.equal((await update([{ sku: "B" }, { sku: "a" }]))?.items, [{ sku: "a" }, { sku: "b" }]);
-  assert.equal((await update([{ sku: "a", tax: 1 }, { sku: "b" }]))?.items, [{ sku: "a", tax: 1 }, { sku: "b" }]);
+  await newer.put({ ...plain, plan: "pro", items: [{ sku: "" }, { sku: "A" }], tags: new Set([{ sku: "T" }]) });
+  assert.equal(await older.update(1, ({ plan: _plan, ...old }) => ({ ...old, isAdmin: true })), plain);
   await db.deleteRange({ prefix: ["order"] });
 });
 

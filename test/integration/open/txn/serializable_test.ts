@@ -37,9 +37,7 @@ async function underTraffic<T>(callers: number, write: (n: number) => Promise<un
   }
 }
 
-const { each, name, options, target } = usePlace();
-/** For tests that wait for seconds, and whose subject is the client. */
-const onServer = name === "server" ? each : test.skip;
+const { each, options, target } = usePlace();
 let client: Client;
 let db: Db;
 test.before.each(async () => {
@@ -211,7 +209,7 @@ each("a report on keys that keep expiring commits the total that is true at its 
   }
 });
 
-onServer("an attempt that has left out living keys counts only if it commits", async () => {
+each("an attempt that has left out living keys counts only if it commits", async () => {
   const expiries = await expiringSessions();
   const endings = [(_: Txn) => {}, (txn: Txn) => txn.rollback(), () => Promise.reject(new Error("too few"))];
   for (const end of endings) {
@@ -284,7 +282,7 @@ each("a commit without retries stays out of a held range, although it began earl
   assert.is(await db.get("t/old"), 1);
 });
 
-onServer("a commit without retries conflicts if its wait for readers leads into a deadlock", async () => {
+each("a commit without retries conflicts if its wait for readers leads into a deadlock", async () => {
   const txn = await db.begin();
   const [first, second] = [await db.begin({ pessimistic: true }), await db.begin({ pessimistic: true })];
   await Promise.all(["d/a", "d/b", "d/c", "t/dead"].map((key) => txn.put(key, 1)));
@@ -338,11 +336,11 @@ async function letsHolderWrite(method: "add" | "put"): Promise<void> {
 }
 
 for (const method of ["put", "add"] as const)
-  onServer(`a retry whose ${method} waits for a held range lets the holder write the keys that it has locked`, () =>
+  each(`a retry whose ${method} waits for a held range lets the holder write the keys that it has locked`, () =>
     letsHolderWrite(method),
   );
 
-onServer("a conflict in one range ends the check of the others", async () => {
+each("a conflict in one range ends the check of the others", async () => {
   await db.batchPut(times(3000, (i) => ({ key: named("t/", i), value: 0 })));
   const { send } = RegionSender.prototype;
   let [pages, deliver] = [0, () => {}];
@@ -362,7 +360,7 @@ onServer("a conflict in one range ends the check of the others", async () => {
   assert.ok(pages <= 8, `${pages} pages`);
 });
 
-onServer("a hold is renewed while its function runs", async () => {
+each("a hold is renewed while its function runs", async () => {
   const holds = spyOnHolds();
   const during = async (run: number): Promise<void> => {
     if (run === 1) await sleep(RANGE_HOLD_MS_MAX / 4);
@@ -373,7 +371,7 @@ onServer("a hold is renewed while its function runs", async () => {
   assert.is(await reportWith(during, { lockWaitMs: 60_000 }), 3);
 });
 
-onServer("a report that would make writers time out holds nothing, and its error names the remedy", async () => {
+each("a report that would make writers time out holds nothing, and its error names the remedy", async () => {
   await db.close();
   db = (await open(target(), { ...options(), timeoutMs: 3000 })).json;
   const during = (run: number) => (run === 2 ? sleep(2300) : db.put("t/late", run));
@@ -383,7 +381,7 @@ onServer("a report that would make writers time out holds nothing, and its error
   assert.equal(holds(), []);
 });
 
-onServer("a report that would make pessimistic writers time out holds nothing", async () => {
+each("a report that would make pessimistic writers time out holds nothing", async () => {
   await db.close();
   db = (await open(target(), { ...options(), lockWaitMs: 400 })).json;
   const holds = spyOnHolds();
@@ -423,7 +421,7 @@ each("a hold waits for the writers with a lock inside it, and keeps out those wi
   await late;
 });
 
-onServer("writers get a turn between two long holds", async () => {
+each("writers get a turn between two long holds", async () => {
   const seen: unknown[] = [];
   let writer: Promise<unknown> | undefined;
   const report = () => {
@@ -511,7 +509,7 @@ each("a retry with very many ranges does not hold the table between them", async
   assert.equal([...new Set(tables)], ["m/m/", "o/o/"]);
 });
 
-onServer("a long check of reads has a timeout for each page, and delays no writer", async () => {
+each("a long check of reads has a timeout for each page, and delays no writer", async () => {
   await db.batchPut(times(3000, (i) => ({ key: named("t/", i), value: 0 })));
   const { send } = RegionSender.prototype;
   const holds = spyOnHolds();
