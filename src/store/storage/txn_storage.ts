@@ -145,7 +145,7 @@ export class RaftTxnStorage implements TxnStorage {
   readonly adds: AddRounds;
   readonly commitDelay: CommitDelay;
   readonly commitWaits: CommitWaits;
-  private readonly rangeHolds: RangeHolds;
+  private readonly rangeHolds: RangeHolds<TxnContext>;
   private readonly contention: ContendedKeys;
   private readonly preparer: ReadPreparer;
   private readonly readDeps: ReadPreparerDeps;

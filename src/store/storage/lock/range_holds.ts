@@ -22,7 +22,6 @@ import {
 } from "../../../base/index.js";
 import { keyToRaw, mayBeInternalKey, tsPhysical } from "../../../format/codec/index.js";
 import { RANGE_HOLD_MS_MAX, type RangeHold } from "../../../rpc/link/index.js";
-import type { TxnContext } from "../txn/types.js";
 import type { Command, Obstacle } from "./key_holds.js";
 
 /** Each write is looked up in every hold. Beyond these bounds, no further hold is taken. */
@@ -60,11 +59,11 @@ interface Hold {
   readonly cancelTimer: () => void;
 }
 
-interface RangeHoldsDeps {
+interface RangeHoldsDeps<Context> {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Returns when the value of an encoded key expires; 0n if it does not, and undefined if the read has failed. */
-  readonly expiryOf: (ctx: TxnContext, key: Uint8Array) => Promise<bigint | undefined>;
+  readonly expiryOf: (ctx: Context, key: Uint8Array) => Promise<bigint | undefined>;
 }
 
 /** Returns the first of the sorted `ranges` that ends after `key`. */
@@ -72,11 +71,11 @@ function rangeFrom(ranges: readonly KeyRange[], key: Uint8Array): KeyRange | und
   return ranges[lowerBound(ranges, ({ end }) => end.length > 0 && compareBytes(end, key) <= 0)];
 }
 
-export class RangeHolds {
+export class RangeHolds<Context extends Command["ctx"]> {
   /** By start_ts. */
   private readonly holds = new Map<bigint, Hold>();
 
-  constructor(private readonly deps: RangeHoldsDeps) {}
+  constructor(private readonly deps: RangeHoldsDeps<Context>) {}
 
   get isEmpty(): boolean {
     return this.holds.size === 0;
@@ -127,10 +126,7 @@ export class RangeHolds {
   }
 
   /** Returns the hold to which a command on `keys` must yield. TiKV's clients never do, as on TiKV. */
-  obstacle(
-    { ctx, request }: Command & { readonly ctx: TxnContext },
-    keys: readonly Uint8Array[],
-  ): Obstacle | undefined {
+  obstacle({ ctx, request }: Command & { readonly ctx: Context }, keys: readonly Uint8Array[]): Obstacle | undefined {
     const isPrewrite = request.kind === "prewrite";
     if (!ctx.isOwnClient || !(isPrewrite || request.kind === "acquirePessimisticLock")) return undefined;
     // A lock promises that its key can be committed.
@@ -158,7 +154,7 @@ export class RangeHolds {
   }
 
   /** If a key expires before the hold ends, exempts it, and lets the delayed writers ask again. */
-  private async lookUp({ delayed, endsMs, isExempt }: Hold, ctx: TxnContext, key: Uint8Array): Promise<void> {
+  private async lookUp({ delayed, endsMs, isExempt }: Hold, ctx: Context, key: Uint8Array): Promise<void> {
     const name = latin1(key);
     if (isExempt.size >= LOOKUPS.inAll) isExempt.clear();
     isExempt.set(name, false);

@@ -38,7 +38,7 @@ export interface SchedulerDeps extends TxnDeps {
   readonly commitWaits: CommitWaits;
   readonly contention: ContendedKeys;
   readonly holds: KeyHolds;
-  readonly rangeHolds: RangeHolds;
+  readonly rangeHolds: RangeHolds<TxnContext>;
   readonly memoryLocks: MemoryLockKeeper;
 }
 
