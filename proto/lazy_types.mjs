@@ -46,9 +46,9 @@ const SHARED = /(?<=^const .*)\$\w+(?= = )/gm;
 /** Higher qualities would double the time of the build. */
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } };
 
-const minified = (code) => transformSync(code, { minify: true, target: "node20", lineLimit: 1000 }).code;
+const minified = (code) => transformSync(code, { minify: true, target: "node26", lineLimit: 1000 }).code;
 /** Minified names differ from type to type, and would compress badly. */
-const compact = (code) => transformSync(code, { minifyWhitespace: true, minifySyntax: true, target: "node20" }).code;
+const compact = (code) => transformSync(code, { minifyWhitespace: true, minifySyntax: true, target: "node26" }).code;
 
 /**
  * `Function` compiles in the caller's context, so under Jest a message has the arrays of its test. node:vm is for a

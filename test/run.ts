@@ -8,7 +8,7 @@
  *             matches no run is a mistake
  *   -t TITLE  runs the cases with TITLE in their title; fails when there is none
  *   --quick, --gate, --full, --matrix   the sets of runner/sets.ts. Without any, or with a filter
- *             beside --quick alone (`npm test -- FILTER`), every variant runs, on this Node
+ *             beside --quick alone (`npm test -- FILTER`), every variant runs
  *   --stalls MS    stops each run again and again for up to MS, to find tests that depend on time
  *   --passed FILE  notes there each run that passes, and leaves out those that it has
  *   --record  writes the measured times into runner/times.tsv, not only into build/times.tsv
@@ -25,9 +25,8 @@ import { parseArgs } from "node:util";
 import { MEASURES_CPU } from "./runner/cpu.js";
 import { costsOf, type ExecuteOptions, endAll, execute, type Outcome } from "./runner/execute.js";
 import { type Job, jobNameOf, joined, runAll } from "./runner/jobs.js";
-import { nodesFor } from "./runner/nodes.js";
 import { notePassed, readPassed } from "./runner/passed.js";
-import { firstRunOf, fullNameOf, matches, type Run, TEST_FILES } from "./runner/runs.js";
+import { firstRunOf, matches, nameOf, type Run, TEST_FILES } from "./runner/runs.js";
 import { allRuns, SET_NAMES, setsUpTo } from "./runner/sets.js";
 import { withSourcePositions } from "./runner/source_positions.js";
 import { costOf, MEASURED_PATH, RECORDED_PATH, saveCosts, sumOf, tableOf } from "./runner/times.js";
@@ -119,7 +118,7 @@ function printMostExpensive(outcomes: readonly Outcome[]): void {
 /** Returns whether some case ran, and none has failed. */
 async function runAndReport(runs: readonly Run[]): Promise<boolean> {
   renewApp();
-  const options = { title: flags.title, stallMaxMs, nodes: await nodesFor(runs) };
+  const options = { title: flags.title, stallMaxMs };
   const jobs = isWhole ? joined(runs) : runs.map((run): Job => [run]);
   const noted = readPassed(flags.passed);
   const earlier = jobs.flatMap((job) => noted.get(jobNameOf(job)) ?? []);
@@ -155,7 +154,7 @@ async function main(): Promise<boolean> {
   }
   const runs = chosenRuns();
   if (!flags.list) return runAndReport(runs);
-  const rows = runs.map((run) => [fullNameOf(run), costOf(run)] as const);
+  const rows = runs.map((run) => [nameOf(run), costOf(run)] as const);
   console.log(tableOf([...rows, [`all ${runs.length} runs`, sumOf(runs.map(costOf))]]));
   return true;
 }

@@ -95,7 +95,7 @@ async function logOf(count: number): Promise<string> {
   const target = new LogTarget(backupLocation(folder));
   const part = { kind: "txn", cf: "", keyspace: "" } as const;
   let last = await target.head((await target.numbers()).at(-1) ?? 0);
-  for (let index = 0; index < count; ) {
+  for (let index = 0; index < count;) {
     const builder = new SegmentBuilder();
     const toTs = last.toTs + 1n;
     for (; index < count && builder.bytes < SEGMENT_BYTES; index++)

@@ -38,7 +38,7 @@ async function enginePass(binding: EngineBinding, dir: string): Promise<number> 
   const [snapshot, before] = [engine.snapshot(), process.cpuUsage()];
   for (const cf of ["default", "write"] as const) {
     const iter = snapshot.iterate(cf, { lower: EMPTY_BYTES, upper: EMPTY_BYTES, fillCache: false });
-    for (iter.seekToFirst(); iter.valid; ) iter.take(BATCH, MIB);
+    for (iter.seekToFirst(); iter.valid;) iter.take(BATCH, MIB);
     iter.close();
   }
   const { system, user } = process.cpuUsage(before);

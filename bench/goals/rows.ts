@@ -11,8 +11,7 @@ export type Peer = "etcd" | "floor" | "embedded";
 
 /** A server under load. */
 export type Side =
-  | { readonly name: Binding; readonly build: string }
-  | { readonly name: Peer; readonly build?: undefined };
+  { readonly name: Binding; readonly build: string } | { readonly name: Peer; readonly build?: undefined };
 
 /** The result of one round. Processor times are for one operation. */
 export interface Sample {

@@ -1,7 +1,7 @@
 # The context is this folder with Rutile's package in it:
 #   npm ci && npm run asbuild
 #   npm pack --pack-destination docs/deploy && docker build -t rutile docs/deploy
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 
 # Rutile runs etcd itself once a second host joins. The package's service never starts: the base
 # image's policy-rc.d forbids that during the build, and a container has no service manager.

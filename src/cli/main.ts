@@ -6,13 +6,13 @@
 import module from "node:module";
 import { nodeProblem } from "./node_version.js";
 
-const problem = nodeProblem(process.versions.node);
+const problem = nodeProblem(process.versions);
 if (problem !== undefined) {
   console.error(`rutile: ${problem}`);
   process.exitCode = 1;
 } else {
-  // Saves a sixth of a start. Node 22 and newer have it; the types are those of Node 20.
-  (module as { enableCompileCache?: () => void }).enableCompileCache?.();
+  // Saves a sixth of a start.
+  module.enableCompileCache();
   const { run } = await import("./program.js");
   await run(process.argv.slice(2));
 }

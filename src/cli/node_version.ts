@@ -1,22 +1,9 @@
-/**
- * The oldest Node.js that this program runs on; no imports, because it runs before everything else.
- */
+/** The oldest Node.js that this program runs on; no imports, because it runs before everything else. */
 
-const OLDEST = [20, 20, 2] as const;
+const OLDEST = 26;
 
-/**
- * Returns why `version` ("20.11.1") is too old, or undefined. Older versions leak HTTP/2 sessions
- * that a client breaks on purpose (CVE-2026-21714).
- */
-export function nodeProblem(version: string): string | undefined {
-  const parts = version.split(".").map((part) => Number.parseInt(part, 10));
-  for (const [i, oldest] of OLDEST.entries()) {
-    const part = parts[i] ?? 0;
-    if (part > oldest) return undefined;
-    if (part < oldest) {
-      const needed = OLDEST.join(".");
-      return `Node.js ${version} is too old (known HTTP/2 faults); install ${needed} or newer`;
-    }
-  }
-  return undefined;
+/** Returns why the runtime is too old, or undefined. The version of Node that Bun reports says nothing about Bun. */
+export function nodeProblem(versions: { readonly node: string; readonly bun?: string }): string | undefined {
+  if (versions.bun !== undefined || Number.parseInt(versions.node, 10) >= OLDEST) return undefined;
+  return `Node.js ${versions.node} is too old; install ${OLDEST} or newer`;
 }

@@ -99,7 +99,7 @@ const joined = await build({
   splitting: true,
   format: "esm",
   platform: "node",
-  target: "node20",
+  target: "node26",
   metafile: true,
   plugins: [lazyImports(), ownUrl(), joinedPackages()],
   logLevel: "warning",

@@ -49,7 +49,7 @@ const { outputFiles } = await build({
   // The files behind "#lazy" are CommonJS already, so the copy shares them.
   entryPoints: Object.keys(metafile.inputs).filter((path) => !path.startsWith("build/app/lazy/")),
   format: "cjs",
-  target: "node20",
+  target: "node26",
   supported: { "dynamic-import": false },
   define: { "import.meta.url": "__fileUrl" },
   banner: { js: '"use strict";const __fileUrl=require("node:url").pathToFileURL(__filename).href;' },

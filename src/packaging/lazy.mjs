@@ -37,8 +37,7 @@ const PARTS = { "prom-client": ["Counter", "Gauge", "Histogram", "Registry"] };
 const CONVERTED = "cborg";
 
 /**
- * The module with the libraries for S3, which becomes one file. As dependencies they would take 20 MB, and an
- * installation would get their newest versions, which need not run on Node 20.
+ * The module with the libraries for S3, which becomes one file. As dependencies they would take 20 MB.
  */
 const S3_SDK = "build/js/src/engine/external_storage/s3_sdk.js";
 const ROOT = join(import.meta.dirname, "../..");
@@ -93,7 +92,7 @@ const converted = await build({
   stdin: { contents: `export { ${LAZY[CONVERTED]} } from "${CONVERTED}";`, resolveDir: import.meta.dirname },
   bundle: true,
   format: "cjs",
-  target: "node20",
+  target: "node26",
   minifyWhitespace: true,
   lineLimit: 200,
   banner: { js: `/*! ${CONVERTED}\n${license}*/"use strict";` },
@@ -106,7 +105,7 @@ const s3 = await build({
   bundle: true,
   format: "cjs",
   platform: "node",
-  target: "node20",
+  target: "node26",
   // Only of their ES modules can esbuild leave out what is not used.
   mainFields: ["module", "main"],
   conditions: ["module"],

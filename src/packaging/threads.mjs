@@ -1,6 +1,6 @@
 /**
  * Builds the threads that open() waits for. Each becomes one script, with the packages that its start needs, so
- * that V8 can cache its code (node/thread/cached_script.ts), which Node 20 cannot do for ES modules.
+ * that V8 can cache its code (node/thread/cached_script.ts), which `vm.Script` does only for CommonJS.
  *
  *   NAME.cjs         what the thread starts with
  *   NAME.script.cjs  its code as one function for each part (parts.mjs), the licenses of those packages, and its hash
@@ -52,7 +52,7 @@ async function asFunction(chunk) {
     .replace(new RegExp(`import\\(("[^"]+")\\)\\${AT_ONCE}`, "g"), "require($1)")
     .replace(/^export (\{[^}]*\});$/m, (_, names) => `return ${names.replace(/([\w$]+) as ([\w$]+)/g, "$2: $1")};`);
   if (/^(import|export) /m.test(body)) throw new Error("esbuild has changed the layout of its code");
-  const options = { target: "node20", supported: { "dynamic-import": false }, minifyWhitespace: true, lineLimit: 200 };
+  const options = { target: "node26", supported: { "dynamic-import": false }, minifyWhitespace: true, lineLimit: 200 };
   const { code } = await transform(body, options);
   return inAscii(`(function(require,__fileUrl){"use strict";${code}});\n`);
 }
@@ -76,7 +76,7 @@ function inAscii(code) {
 
 /** Returns the files of all threads. `ownUrl` is that of app.mjs. */
 export async function threadFiles({ modules, out, ownUrl, root }) {
-  const common = { write: false, absWorkingDir: root, bundle: true, format: "cjs", platform: "node", target: "node20" };
+  const common = { write: false, absWorkingDir: root, bundle: true, format: "cjs", platform: "node", target: "node26" };
   const source = join(modules, "src");
   const filesOf = async (name) => {
     const { metafile, outputFiles } = await build({

@@ -14,9 +14,8 @@ import { underKills } from "./kills.js";
 
 testWith("python")("tikv-client loses nothing while stores and PD are killed", async () => {
   const result = await underKills({
-    command: "python3",
+    command: join(folderOf("python"), "bin/python"),
     args: ["-u", join(ROOT, "test/applications/client.py")],
-    env: { PYTHONPATH: folderOf("python") },
     boundary: utf8("m"),
   });
   const passed = ["receipts", "raw_pairs", "insert_and_delete"];

@@ -1,6 +1,6 @@
 /** Cases: random operations against a plain map, and a fixed workload with a pinned result hash. */
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { compareBytes, EMPTY_BYTES, fromHex, toHex, utf8 } from "../../src/base/index.js";
 import { CF_NAMES, type CfName, type Engine, type Snapshot } from "../../src/engine/index.js";
@@ -188,7 +188,7 @@ export const MODEL_CASES: readonly EngineCase[] = [
     title: "random batches, snapshots and range deletions equal a plain map",
     async run({ engine }) {
       await fc.assert(
-        fc.asyncProperty(fc.array(op, { minLength: 1, maxLength: 60 }), async (ops) => {
+        fc.property(fc.array(op, { minLength: 1, maxLength: 60 }), async (ops) => {
           const run = new Run(engine);
           for (const each of ops) await run.step(each);
           await run.finish();

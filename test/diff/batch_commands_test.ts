@@ -345,8 +345,8 @@ function lengthOf(bytes: Uint8Array): Uint8Array {
   return Uint8Array.of(...out, rest);
 }
 
-test("decode says what protobufjs says, on every build", () => {
-  forAll(
+test("decode says what protobufjs says, on every build", async () => {
+  await forAll(
     fc.tuple(framesArbitrary, fc.nat(9)),
     ([frames, offset]) => {
       const encoded = frames.map(encodeFrame);
@@ -398,9 +398,9 @@ function mutate(frame: Uint8Array, { at, byte, kind }: Mutation): Uint8Array {
   }
 }
 
-test("mutated frames: all builds agree, stay in bounds, and split as the oversize path does", () => {
+test("mutated frames: all builds agree, stay in bounds, and split as the oversize path does", async () => {
   let refused = 0;
-  forAll(
+  await forAll(
     fc.tuple(framesArbitrary, fc.array(mutationArbitrary, { minLength: 1, maxLength: 4 })),
     ([frames, mutations]) => {
       const encoded = frames.map((frame) => mutations.reduce(mutate, encodeFrame(frame)));
@@ -429,8 +429,8 @@ test("mutated frames: all builds agree, stay in bounds, and split as the oversiz
   assert.ok(refused > 200, "mutations reach the refusals");
 });
 
-test("random bytes never decode out of bounds", () => {
-  forAll(
+test("random bytes never decode out of bounds", async () => {
+  await forAll(
     fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 4 }),
     (frames) => {
       agree((functions, arena) => decodeAll(functions, arena, frames, 1).seen);
@@ -571,8 +571,8 @@ function classOf(command: DecodedCommand, mode: ApiVersion): "get" | "write" | "
   return "write";
 }
 
-test("plan sorts commands and builds engine keys and write rows", () => {
-  forAll(
+test("plan sorts commands and builds engine keys and write rows", async () => {
+  await forAll(
     fc.tuple(framesArbitrary, modeArbitrary),
     ([frames, mode]) => {
       const encoded = frames.map(encodeFrame);
@@ -727,8 +727,8 @@ const getsArbitrary = fc
     return fc.record({ stored: fc.constant(stored), frames: fc.array(frame, { maxLength: 4 }) });
   });
 
-test("collect and encode answer every get with what is stored, however the work is cut", () => {
-  forAll(
+test("collect and encode answer every get with what is stored, however the work is cut", async () => {
+  await forAll(
     fc.tuple(
       getsArbitrary,
       modeArbitrary,
@@ -753,7 +753,7 @@ test("collect and encode answer every get with what is stored, however the work 
         functions.batchCommandsPlan(tables.layout.params);
         const total = tables.get(BATCH_PARAM_GET_COUNT);
         const log: Answer[] = [];
-        for (let from = 0; from < total; ) {
+        for (let from = 0; from < total;) {
           // A command with four keys needs four values at once.
           const done = Math.min(total - from, step < 4 ? step + 3 : step);
           fillValues(tables, store, from, done);
@@ -802,14 +802,14 @@ function drain(
   return out;
 }
 
-test("encode: bodies and empty responses of several streams, with a tail", () => {
+test("encode: bodies and empty responses of several streams, with a tail", async () => {
   const row = fc.record({
     stream: fc.nat(7),
     id: u64,
     cmd: fc.constantFrom(1, 15, 16, 22, 39, 255),
     body: fc.option(bytesArbitrary),
   });
-  forAll(fc.array(row, { maxLength: 60 }), (rows) => {
+  await forAll(fc.array(row, { maxLength: 60 }), (rows) => {
     agree((functions, arena) => {
       const tables = new BatchTables(arena);
       prepare(tables, API_VERSION.V1);

@@ -153,21 +153,21 @@ function decode(entries: readonly Entry[], specs: readonly ColumnSpec[], room = 
   }) as Decoded;
 }
 
-test("all builds agree on entries of every form, damaged ones and too little room", () => {
+test("all builds agree on entries of every form, damaged ones and too little room", async () => {
   const specs = fc.array(columnArbitrary, { maxLength: 4 });
   let decoded = 0;
   const check = (entries: readonly Entry[], columns: readonly ColumnSpec[], room: number): void => {
     if (entries.length > 0 && decode(entries, columns, room).code > 0) decoded++;
   };
   const room = fc.constantFrom(0, 40, 100, 300, 4096);
-  forAll(fc.tuple(fc.array(entryArbitrary, { maxLength: 6 }), specs, room), (all) => check(...all));
-  forAll(fc.tuple(fc.array(damagedArbitrary, { maxLength: 2 }), specs, room), (all) => check(...all));
+  await forAll(fc.tuple(fc.array(entryArbitrary, { maxLength: 6 }), specs, room), (all) => check(...all));
+  await forAll(fc.tuple(fc.array(damagedArbitrary, { maxLength: 2 }), specs, room), (all) => check(...all));
   assert.ok(decoded > 30, `${decoded} inputs were decoded`);
 });
 
-test("all builds agree on rows of one table", () => {
+test("all builds agree on rows of one table", async () => {
   const rows = fc.array(rowArbitrary, { minLength: 1, maxLength: 20 });
-  forAll(fc.tuple(rows, fc.integer({ min: 1, max: 6 })), ([all, id]) => {
+  await forAll(fc.tuple(rows, fc.integer({ min: 1, max: 6 })), ([all, id]) => {
     const entries = all.map((row, i) => ({ key: rowKeyOf(BigInt(i)), value: rowOf(row) }));
     decode(entries, [
       [COLUMN_FROM_ROW, id, COLUMN_IS_BYTES],
@@ -244,9 +244,9 @@ test("index entries: columns, NULLs, the handle in the key or in the value", () 
   assert.is(columns[1]?.slots, [7, 8, 9].map(f64).join(""));
 });
 
-test("a keyspace before the keys changes no column", () => {
+test("a keyspace before the keys changes no column", async () => {
   const specs = fc.array(columnArbitrary, { minLength: 1, maxLength: 2 });
-  forAll(fc.tuple(plainEntryArbitrary, specs), ([entry, columns]) => {
+  await forAll(fc.tuple(plainEntryArbitrary, specs), ([entry, columns]) => {
     assert.equal(decode([inKeyspace(entry)], columns), decode([entry], columns));
   });
 });

@@ -48,9 +48,9 @@ test("check value of CRC-64/XZ, whole and in parts", () => {
   assert.is(crc64(), 0n);
 });
 
-test("all builds agree on any pairs and alignment, and with the definition", () => {
+test("all builds agree on any pairs and alignment, and with the definition", async () => {
   const pairs = fc.array(fc.tuple(bytesArbitrary, bytesArbitrary), { maxLength: 20 });
-  forAll(fc.tuple(pairs, fc.nat(16)), ([items, offset]) => {
+  await forAll(fc.tuple(pairs, fc.nat(16)), ([items, offset]) => {
     let sum = 0n;
     let bytes = 0n;
     for (const [key, value] of items) {

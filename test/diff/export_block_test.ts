@@ -89,7 +89,7 @@ const alike = (count: number, bytes: number): Pair[] =>
   Array.from({ length: count }, (_, i) => ({ key: utf8(`${1e7 + i}`), value: Buffer.alloc(bytes, i), expiresTs: 0n }));
 
 test("blocks have the bytes and the sums that single pairs give", async () => {
-  const property = fc.asyncProperty(pairsArbitrary, fc.nat(PREFIX.length), (pairs, prefixLength) =>
+  const property = fc.property(pairsArbitrary, fc.nat(PREFIX.length), (pairs, prefixLength) =>
     checkBlocks(pairs, PREFIX.subarray(0, prefixLength)),
   );
   await fc.assert(property, { seed: seedOf(87), numRuns: 100 });
@@ -100,8 +100,8 @@ test("blocks end where batches do", async () => {
     await checkBlocks(pairs, PREFIX);
 });
 
-test("a block is written whole, or the output is said to be full", () => {
-  forAll(fc.tuple(pairsArbitrary, placementArbitrary), ([pairs, placement]) => {
+test("a block is written whole, or the output is said to be full", async () => {
+  await forAll(fc.tuple(pairsArbitrary, placementArbitrary), ([pairs, placement]) => {
     const needed = pairs.reduce((sum, { key, value }) => sum + EXPORT_PAIR_HEAD_BYTES + key.length + value.length, 0);
     const room = Math.max(0, needed - placement.shortage);
     assert.is(call(encoded(pairs), room, placement) === "full", room < needed);
@@ -120,8 +120,8 @@ test("an error, an empty key and a cut pair are named", () => {
     assert.equal(call(concatBytes(good, bytes), ROOMY, { prefixLength: PREFIX.length }), { damaged: 1 }, toHex(bytes));
 });
 
-test("pairs with a changed byte get the same answer from all builds", () => {
-  forAll(fc.tuple(pairsArbitrary, fc.nat(), fc.nat(255)), ([pairs, at, byte]) => {
+test("pairs with a changed byte get the same answer from all builds", async () => {
+  await forAll(fc.tuple(pairsArbitrary, fc.nat(), fc.nat(255)), ([pairs, at, byte]) => {
     const input = encoded(pairs);
     if (input.length > 0) input[at % input.length] = byte;
     call(input, ROOMY);

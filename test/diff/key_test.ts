@@ -74,8 +74,8 @@ function append({ items, prefix, placement, encode }: Case): string[] {
 const ROOMY: Placement = { inputOffset: 1, outputOffset: 2, chunk: 10_000, shortage: -64 };
 const bytesOf = (hex: string): Uint8Array => Uint8Array.from(Buffer.from(hex, "hex"));
 
-test("append agrees on any input, prefix, alignment, chunking and room", () => {
-  forAll(casesArbitrary, (value) => {
+test("append agrees on any input, prefix, alignment, chunking and room", async () => {
+  await forAll(casesArbitrary, (value) => {
     append(value);
   });
 });
@@ -88,8 +88,8 @@ test("append writes prefix, key and NOT(ts)", () => {
   assert.equal(plain, ["616263ffffffffffffff9b"]);
 });
 
-test("a newer version sorts before an older one of the same key", () => {
-  forAll(fc.tuple(bytesArbitrary, tsArbitrary, tsArbitrary), ([key, a, b]) => {
+test("a newer version sorts before an older one of the same key", async () => {
+  await forAll(fc.tuple(bytesArbitrary, tsArbitrary, tsArbitrary), ([key, a, b]) => {
     const items = [
       [key, a],
       [key, b],

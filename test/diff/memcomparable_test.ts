@@ -47,14 +47,14 @@ function encodeAll(items: readonly Uint8Array[], placement: Placement, desc: num
 const ROOMY: Placement = { inputOffset: 3, outputOffset: 5, chunk: 10_000, shortage: -64 };
 const fromHexRows = (rows: string[]): Uint8Array[] => rows.map((row) => Uint8Array.from(Buffer.from(row, "hex")));
 
-test("encode agrees on any input, alignment, chunking and room", () => {
-  forAll(casesArbitrary, ({ items, placement, desc }) => {
+test("encode agrees on any input, alignment, chunking and room", async () => {
+  await forAll(casesArbitrary, ({ items, placement, desc }) => {
     encodeAll(items, placement, desc);
   });
 });
 
-test("the codec decodes what the kernel encodes", () => {
-  forAll(casesArbitrary, ({ items, desc }) => {
+test("the codec decodes what the kernel encodes", async () => {
+  await forAll(casesArbitrary, ({ items, desc }) => {
     const encoded = fromHexRows(encodeAll(items, ROOMY, desc));
     assert.equal(
       encoded.map((each) => toHex(decodeBytes(each, desc === 1))),
@@ -63,8 +63,8 @@ test("the codec decodes what the kernel encodes", () => {
   });
 });
 
-test("order of encodings is the order of the strings, descending reversed", () => {
-  forAll(fc.tuple(bytesArbitrary, bytesArbitrary), ([a, b]) => {
+test("order of encodings is the order of the strings, descending reversed", async () => {
+  await forAll(fc.tuple(bytesArbitrary, bytesArbitrary), ([a, b]) => {
     const expected = Math.sign(Buffer.compare(a, b));
     const [ascA, ascB] = encodeAll([a, b], ROOMY, 0) as [string, string];
     const [descA, descB] = encodeAll([a, b], ROOMY, 1) as [string, string];

@@ -194,9 +194,9 @@ function expected(reader: PlainReader, history: readonly KeyHistory[], reverse: 
   return reverse ? seen.reverse() : seen;
 }
 
-test("a range in one block is what the naive reader sees, in both directions", () => {
+test("a range in one block is what the naive reader sees, in both directions", async () => {
   const arbitrary = fc.tuple(historyArbitrary(6), readerArbitrary, fc.boolean(), fc.nat(17));
-  forAll(
+  await forAll(
     arbitrary,
     ([history, reader, reverse, offset]) => {
       const cut = { ...WHOLE, reverse, offset };
@@ -207,8 +207,8 @@ test("a range in one block is what the naive reader sees, in both directions", (
   );
 });
 
-test("blocks cut anywhere, few rows, little room: the same rows", () => {
-  forAll(
+test("blocks cut anywhere, few rows, little room: the same rows", async () => {
+  await forAll(
     fc.tuple(historyArbitrary(14), readerArbitrary, cutArbitrary),
     ([history, reader, cut]) => {
       const { seen } = agree((functions, arena) => scan(functions, arena, reader, history, cut)) as ScanLog;
@@ -270,14 +270,14 @@ function point(
   return { code, rows, needed: code === capacity ? 0 : arena.needed };
 }
 
-test("points: a row for each key; more entries are asked for where they decide", () => {
+test("points: a row for each key; more entries are asked for where they decide", async () => {
   const arbitrary = fc.tuple(
     historyArbitrary(12),
     readerArbitrary,
     fc.constantFrom(1, 2, 3, 9, 100),
     fc.constantFrom(0, DEFAULT_KEY_BYTES - 1, DEFAULT_KEY_BYTES, 60, 10_000),
   );
-  forAll(
+  await forAll(
     arbitrary,
     ([history, reader, entriesMax, outBytes]) => {
       const result = agree((functions, arena) =>
@@ -301,10 +301,10 @@ test("points: a row for each key; more entries are asked for where they decide",
   );
 });
 
-test("a jump names the data that are far below", () => {
+test("a jump names the data that are far below", async () => {
   const arbitrary = fc.tuple(historyArbitrary(16, true), fc.constantFrom(1, 2, 3));
   let jumps = 0;
-  forAll(
+  await forAll(
     arbitrary,
     ([history, entriesMax]) => {
       const reader: PlainReader = {
@@ -384,9 +384,9 @@ function refuses(parse: (record: Uint8Array) => unknown, record: Uint8Array): bo
   }
 }
 
-test("damaged records are CORRUPT exactly where the codec refuses them", () => {
+test("damaged records are CORRUPT exactly where the codec refuses them", async () => {
   let refused = 0;
-  forAll(
+  await forAll(
     fc.tuple(historyArbitrary(3), damageArbitrary, bytesArbitrary),
     ([history, how, noise]) => {
       const writes = history.flatMap(({ versions }) => versions.map(({ write }) => write));
@@ -415,10 +415,10 @@ test("damaged records are CORRUPT exactly where the codec refuses them", () => {
   assert.ok(refused > 100, `${refused} damaged records`);
 });
 
-test("a scan stops at the damaged entry; the rows before it are done", () => {
+test("a scan stops at the damaged entry; the rows before it are done", async () => {
   const arbitrary = fc.tuple(historyArbitrary(3), fc.boolean(), fc.nat(1000));
   const reader = { readTs: TS_MAX - 1n, flags: MVCC_FLAG_WRITES_END | MVCC_FLAG_LOCKS_END };
-  forAll(arbitrary, ([history, inLocks, which]) => {
+  await forAll(arbitrary, ([history, inLocks, which]) => {
     const writes = writeBlock(history);
     const locks = lockBlock(history);
     const target = inLocks ? locks : writes;
@@ -474,9 +474,9 @@ test("zero entries, zero items", () => {
   }
 });
 
-test("the histories are in key order, and rows of a block are whole words", () => {
+test("the histories are in key order, and rows of a block are whole words", async () => {
   assert.is(ENTRY_ROW_BYTES % 4, 0);
-  forAll(historyArbitrary(4), (history) => {
+  await forAll(historyArbitrary(4), (history) => {
     const keys = writeBlock(history).map(({ key }) => key);
     keys.slice(1).forEach((key, i) => {
       assert.ok(compareBytes(keys[i] as Uint8Array, key) < 0);

@@ -35,8 +35,8 @@ function expected(pairs: readonly StoredPair[]): string {
   return toHex(kvrpcpb.ScanResponse.encode({ pairs: present }).finish());
 }
 
-test("rows become the bytes that protobufjs writes", () => {
-  forAll(fc.tuple(pairsArbitrary, fc.nat(17)), ([pairs, offset]) => {
+test("rows become the bytes that protobufjs writes", async () => {
+  await forAll(fc.tuple(pairsArbitrary, fc.nat(17)), ([pairs, offset]) => {
     assert.is(encode(pairs.map(stored), ROOMY, offset), expected(pairs));
   });
 });
@@ -46,8 +46,8 @@ test("lengths of three bytes", () => {
   assert.is(encode(pairs.map(stored), ROOMY), expected(pairs));
 });
 
-test("with little room it writes all rows or says that it is full", () => {
-  forAll(fc.tuple(pairsArbitrary, placementArbitrary), ([pairs, { shortage }]) => {
+test("with little room it writes all rows or says that it is full", async () => {
+  await forAll(fc.tuple(pairsArbitrary, placementArbitrary), ([pairs, { shortage }]) => {
     const whole = expected(pairs);
     const room = Math.max(0, whole.length / 2 + PAIR_SPARE_BYTES - shortage);
     const answer = encode(pairs.map(stored), room);
@@ -71,8 +71,8 @@ test("a key that is not memcomparable is named", () => {
   }
 });
 
-test("any bytes as keys get the same answer from all builds", () => {
-  forAll(pairsArbitrary, (pairs) => void encode(pairs, ROOMY));
+test("any bytes as keys get the same answer from all builds", async () => {
+  await forAll(pairsArbitrary, (pairs) => void encode(pairs, ROOMY));
 });
 
 test.run();

@@ -42,9 +42,9 @@ function entryOf(index: number, dataBytes: number): PlainEntry {
   };
 }
 
-test("entries encode to protobufjs' bytes, in any chunking and room", () => {
+test("entries encode to protobufjs' bytes, in any chunking and room", async () => {
   const arbitrary = fc.tuple(fc.array(entryArbitrary, { maxLength: 20 }), placementArbitrary);
-  forAll(arbitrary, ([entries, placement]) => {
+  await forAll(arbitrary, ([entries, placement]) => {
     const want = entries.map(entryField);
     const seen = agree((functions, arena) => {
       const rows = placeEntries(arena, entries);
@@ -65,8 +65,8 @@ test("entries encode to protobufjs' bytes, in any chunking and room", () => {
   });
 });
 
-test("entries of protobufjs decode to their fields, and encode to the same again", () => {
-  forAll(fc.array(entryArbitrary, { maxLength: 20 }), (entries) => {
+test("entries of protobufjs decode to their fields, and encode to the same again", async () => {
+  await forAll(fc.array(entryArbitrary, { maxLength: 20 }), (entries) => {
     const bytes = entries.map(entryBytes);
     const seen = agree((functions, arena) => {
       const table = placeSlices(arena, bytes);
@@ -139,10 +139,10 @@ const editsArbitrary = fc.array(fc.tuple(fc.nat(2), fc.nat(2000), fc.nat(255)), 
   maxLength: 4,
 });
 
-test("damaged entries: accepted with protobufjs' values or refused, views inside the item", () => {
+test("damaged entries: accepted with protobufjs' values or refused, views inside the item", async () => {
   let refused = 0;
   let accepted = 0;
-  forAll(
+  await forAll(
     fc.tuple(entryArbitrary, editsArbitrary),
     ([entry, edits]) => {
       const bytes = damage(entryBytes(entry), edits);

@@ -117,8 +117,8 @@ function build(
   return { batches, log };
 }
 
-test("one batch, byte for byte what single changes make, exactly full", () => {
-  forAll(fc.tuple(fc.array(readyArbitrary, { maxLength: 12 }), fc.nat(17)), ([readies, offset]) => {
+test("one batch, byte for byte what single changes make, exactly full", async () => {
+  await forAll(fc.tuple(fc.array(readyArbitrary, { maxLength: 12 }), fc.nat(17)), ([readies, offset]) => {
     const want = expected(readies);
     const seen = agree((functions, arena) => build(functions, arena, readies, offset, want.length));
     assert.equal(seen, { batches: [toHex(want)], log: [`${readies.length}`] });
@@ -126,12 +126,12 @@ test("one batch, byte for byte what single changes make, exactly full", () => {
   });
 });
 
-test("in any room, drained batches hold whole Readies and merge to the same", () => {
+test("in any room, drained batches hold whole Readies and merge to the same", async () => {
   const arbitrary = fc.tuple(
     fc.array(readyArbitrary, { minLength: 1, maxLength: 8 }),
     fc.integer({ min: 0, max: 5000 }),
   );
-  forAll(arbitrary, ([readies, spare]) => {
+  await forAll(arbitrary, ([readies, spare]) => {
     const largest = Math.max(...readies.map((ready) => expected([ready]).length));
     const seen = agree((functions, arena) => build(functions, arena, readies, 3, largest + spare)) as {
       batches: string[];
@@ -141,8 +141,8 @@ test("in any room, drained batches hold whole Readies and merge to the same", ()
   });
 });
 
-test("room that is too small: nothing is written, needed says what would do", () => {
-  forAll(fc.tuple(readyArbitrary, fc.nat(2000)), ([ready, missing]) => {
+test("room that is too small: nothing is written, needed says what would do", async () => {
+  await forAll(fc.tuple(readyArbitrary, fc.nat(2000)), ([ready, missing]) => {
     const want = expected([ready]);
     if (want.length === WRITE_BATCH_HEADER) return;
     const room = Math.max(0, want.length - 1 - (missing % want.length));
@@ -209,9 +209,9 @@ function group(functions: KernelFunctions, arena: Arena, targets: readonly numbe
   return { code, groups, last: offsetAt(stores), guards };
 }
 
-test("messages are grouped by target store, in their order; unknown stores are refused", () => {
+test("messages are grouped by target store, in their order; unknown stores are refused", async () => {
   const arbitrary = fc.tuple(fc.array(fc.nat(9), { maxLength: 60 }), fc.integer({ min: 0, max: 10 }));
-  forAll(arbitrary, ([targets, stores]) => {
+  await forAll(arbitrary, ([targets, stores]) => {
     const seen = agree((functions, arena) => group(functions, arena, targets, stores));
     const unknown = targets.findIndex((target) => target >= stores);
     if (unknown >= 0) {

@@ -46,8 +46,8 @@ function onDirtyMemory(kernels: Kernels, run: (functions: KernelFunctions, arena
 }
 
 /** Checks a property over `arbitrary` with a fixed seed. */
-export function forAll<T>(arbitrary: fc.Arbitrary<T>, property: (value: T) => void, runs = 150): void {
-  fc.assert(fc.property(arbitrary, property), { seed: SEED, numRuns: runs });
+export function forAll<T>(arbitrary: fc.Arbitrary<T>, property: (value: T) => void, runs = 150): Promise<void> {
+  return fc.assert(fc.property(arbitrary, property), { seed: SEED, numRuns: runs });
 }
 
 /** Half of all bytes are among these: padding, its inverse, markers. */

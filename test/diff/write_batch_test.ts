@@ -126,8 +126,8 @@ function bytesOf(hex: string): Uint8Array {
   return Uint8Array.from(Buffer.from(hex, "hex"));
 }
 
-test("builds the bytes that the builder makes, exactly full", () => {
-  forAll(fc.tuple(fc.array(changeArbitrary, { maxLength: 40 }), placementArbitrary), (value) => {
+test("builds the bytes that the builder makes, exactly full", async () => {
+  await forAll(fc.tuple(fc.array(changeArbitrary, { maxLength: 40 }), placementArbitrary), (value) => {
     const [changes, placement] = value;
     const want = expected(changes);
     const whole = { ...placement, chunk: 10_000 };
@@ -138,9 +138,9 @@ test("builds the bytes that the builder makes, exactly full", () => {
   });
 });
 
-test("drained batches, in any chunking and room, merge to the same records", () => {
+test("drained batches, in any chunking and room, merge to the same records", async () => {
   const arbitrary = fc.tuple(fc.array(changeArbitrary, { maxLength: 40 }), placementArbitrary);
-  forAll(fc.tuple(arbitrary, fc.integer({ min: 1500, max: 4000 })), ([[changes, placement], room]) => {
+  await forAll(fc.tuple(arbitrary, fc.integer({ min: 1500, max: 4000 })), ([[changes, placement], room]) => {
     const seen = agree((functions, arena) => build(functions, arena, changes, placement, room));
     const { batches } = seen as { batches: string[] };
     const merged = mergeRepresentations(batches.map(bytesOf));
@@ -149,8 +149,8 @@ test("drained batches, in any chunking and room, merge to the same records", () 
   });
 });
 
-test("room that is too small: needed says what would do", () => {
-  forAll(fc.tuple(changeArbitrary, fc.nat(60)), ([change, room]) => {
+test("room that is too small: needed says what would do", async () => {
+  await forAll(fc.tuple(changeArbitrary, fc.nat(60)), ([change, room]) => {
     const want = expected([change]);
     const seen = agree((functions, arena) => {
       const { log } = build(functions, arena, [change], ROOMY, Math.min(room, want.length - 1));

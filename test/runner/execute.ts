@@ -17,8 +17,6 @@ export interface ExecuteOptions {
   readonly title: string | undefined;
   /** The longest stall that is injected; 0 = none. */
   readonly stallMaxMs: number;
-  /** The path of each major version of Node that a job asks for. */
-  readonly nodes: ReadonlyMap<number | undefined, string>;
 }
 
 export interface Outcome {
@@ -68,8 +66,8 @@ function countOf(output: string, label: string): number {
   return Number(new RegExp(`^\\s*${label}:?\\s+(\\d+)`, "m").exec(plain)?.[1] ?? 0);
 }
 
-function start(job: Job, timeoutMs: number, { title, nodes }: ExecuteOptions) {
-  const [{ file, variant, node }] = job;
+function start(job: Job, timeoutMs: number, { title }: ExecuteOptions) {
+  const [{ file, variant }] = job;
   // The shell of a user who runs a cluster may have these two.
   const env: NodeJS.ProcessEnv = {
     ...process.env,
@@ -89,8 +87,7 @@ function start(job: Job, timeoutMs: number, { title, nodes }: ExecuteOptions) {
     ...preloads.flatMap((path) => ["--import", urlOf(path).href]),
     ...programs.map((path) => fileURLToPath(urlOf(path))),
   ];
-  const program = nodes.get(node) ?? process.execPath;
-  return spawn(program, line, { env, stdio: ["ignore", "pipe", "pipe"], detached: true });
+  return spawn(process.execPath, line, { env, stdio: ["ignore", "pipe", "pipe"], detached: true });
 }
 
 export function execute(job: Job, options: ExecuteOptions): Promise<Outcome> {

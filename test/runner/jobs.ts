@@ -3,7 +3,7 @@
  * processes, whose start takes longer than most of them, or whose code V8 takes long to optimize. A
  * process loads one RocksDB, so files that share one open the binding "auto".
  */
-import { fullNameOf, type Run } from "./runs.js";
+import { nameOf, type Run } from "./runs.js";
 import { type Cost, costOf, sumOf } from "./times.js";
 
 const SHARING =
@@ -17,11 +17,11 @@ const CORES_MIN = 0.25;
 /** Clusters compute in bursts, and their elections suffer if too many bursts meet. */
 const CLUSTER_CORES_MIN = 0.5;
 
-/** Runs with the same variant and Node. */
+/** Runs with the same variant. */
 export type Job = readonly [Run, ...Run[]];
 
 export function jobNameOf([first, ...others]: Job): string {
-  return fullNameOf(first) + (others.length > 0 ? ` and ${others.length} more` : "");
+  return nameOf(first) + (others.length > 0 ? ` and ${others.length} more` : "");
 }
 
 const mayShare = ({ file: { path, tags } }: Run): boolean =>
@@ -35,8 +35,8 @@ export function joined(runs: readonly Run[]): Job[] {
   const jobs: Job[] = [];
   const open = new Map<string, Run[]>();
   for (const run of runs) {
-    const { file, variant, node } = run;
-    const kind = JSON.stringify([mayShare(run) ? file.path.split("/")[0] : file.path, variant, node]);
+    const { file, variant } = run;
+    const kind = JSON.stringify([mayShare(run) ? file.path.split("/")[0] : file.path, variant]);
     const shared = open.get(kind);
     if (shared !== undefined && hasRoom(shared)) shared.push(run);
     else {

@@ -1,26 +1,20 @@
 /**
- * Chooses runs that have every file, and every pair of folder, variant and version of Node. Key modes are no
- * variants: a test that depends on them tries each in one run.
+ * Chooses runs that have every file, and every pair of folder and variant. Key modes are no variants: a test
+ * that depends on them tries each in one run.
  */
 import { dirname } from "node:path";
 import type { Run } from "./runs.js";
 import { costOf } from "./times.js";
 
-/** The variants that choose code whose behaviour may depend on the version of Node. */
-const MODES = ["RUTILE_ENGINE", "REQUEST_BATCH"];
 /** One value stands for all. Only the soak tries every bench, planted bug, shard of seeds and old version. */
 export const SAMPLED = ["BENCHES", "BUG_SHARD", "SIM_SHARD"];
 
-function pairsOf({ file, variant, node }: Run): string[] {
-  const area = file.path.split("/").slice(0, -1).slice(0, 2).join("/");
-  const pairs = file.tags.has("full") ? [] : [`${area} ${node}`];
-  if (variant === undefined || SAMPLED.includes(variant.variable)) return pairs;
-  const setting = `${variant.variable}=${variant.value}`;
-  pairs.push(`${dirname(file.path)} ${setting}`);
-  return MODES.includes(variant.variable) ? [...pairs, `${setting} ${node}`] : pairs;
+function pairsOf({ file, variant }: Run): string[] {
+  if (variant === undefined || SAMPLED.includes(variant.variable)) return [];
+  return [`${dirname(file.path)} ${variant.variable}=${variant.value}`];
 }
 
-/** Returns runs of `matrix` that cover what `done` leaves open. A file runs first on the first Node of `matrix`. */
+/** Returns runs of `matrix` that cover what `done` leaves open. */
 export function coverPairwise(matrix: readonly Run[], done: readonly Run[]): Run[] {
   const covered = new Set(done.flatMap(pairsOf));
   const gainOf = (run: Run): number => pairsOf(run).filter((pair) => !covered.has(pair)).length;
@@ -35,7 +29,7 @@ export function coverPairwise(matrix: readonly Run[], done: readonly Run[]): Run
   const whole = new Set(done.filter(({ file }) => file.quick === undefined).map(({ file }) => file));
   for (const file of new Set(matrix.map((run) => run.file))) {
     if (whole.has(file)) continue;
-    const runs = matrix.filter((run) => run.file === file && run.node === matrix[0]?.node);
+    const runs = matrix.filter((run) => run.file === file);
     chooseBest(runs, gainOf);
   }
   for (let open = matrix.filter(gainOf); open.length > 0; open = open.filter(gainOf))

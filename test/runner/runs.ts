@@ -1,5 +1,5 @@
 /**
- * Finds the test files and their runs. A run is one file with one variant on one version of Node.
+ * Finds the test files and their runs. A run is one file with one variant.
  *
  * A file's head comment may say
  *   @variants NAME=a,b,c   a run for each value of an environment variable; the gate takes the first
@@ -38,8 +38,6 @@ export interface TestFile {
 export interface Run {
   readonly file: TestFile;
   readonly variant: Variant | undefined;
-  /** A major version; undefined is the Node that runs the runner. */
-  readonly node: number | undefined;
 }
 
 function readHead(path: string): TestFile {
@@ -63,22 +61,18 @@ export const TEST_FILES: readonly TestFile[] = readdirSync(SOURCES, { recursive:
   .map(readHead);
 
 /** Returns a run for each variant of a file, or its only run. */
-export function runsOf(file: TestFile, node?: number): Run[] {
+export function runsOf(file: TestFile): Run[] {
   const variants = file.variants.length > 0 ? file.variants : [undefined];
-  return variants.map((variant) => ({ file, variant, node }));
+  return variants.map((variant) => ({ file, variant }));
 }
 
-export function firstRunOf(file: TestFile, node?: number): Run {
-  return { file, variant: file.quick ?? file.variants[0], node };
+export function firstRunOf(file: TestFile): Run {
+  return { file, variant: file.quick ?? file.variants[0] };
 }
 
-/** Returns the name by which filters and recorded times know a run, on any Node. */
+/** Returns the name by which filters and recorded times know a run. */
 export function nameOf({ file, variant }: Run): string {
   return variant === undefined ? file.path : `${file.path} [${variant.value}]`;
-}
-
-export function fullNameOf(run: Run): string {
-  return run.node === undefined ? nameOf(run) : `${nameOf(run)} on Node ${run.node}`;
 }
 
 export function matches(run: Run, filters: readonly string[]): boolean {

@@ -1,24 +1,18 @@
 /**
  * The fixed sets of runs. No run is in two of them, and each command adds one to those above it:
  *
- *   quick    `npm test`, on the installed Node
+ *   quick    `npm test`
  *   gate     `.ci/run`
  *   full     `.ci/run full`: every file, and the variants pairwise
- *   matrix   `npm run soak`: every variant on every version of Node
+ *   matrix   `npm run soak`: every variant of every file
  *
  * Optional files are in none of them.
  */
 import { coverPairwise } from "./pairwise.js";
-import { firstRunOf, fullNameOf, matches, type Run, runsOf, TEST_FILES, type TestFile } from "./runs.js";
+import { firstRunOf, matches, nameOf, type Run, runsOf, TEST_FILES, type TestFile } from "./runs.js";
 
 export const SET_NAMES = ["quick", "gate", "full", "matrix"] as const;
 export type SetName = (typeof SET_NAMES)[number];
-
-/** Most tests run on it. It needs a quarter less CPU time than the oldest. */
-const USUAL_NODE = 24;
-const NEWEST_NODE = 26;
-const OLDEST_NODE = 20;
-export const NODES = [USUAL_NODE, NEWEST_NODE, 22, OLDEST_NODE];
 
 /** A newcomer should not wait for these, so `npm test` leaves them to the gate. */
 const SLOW = [
@@ -38,15 +32,6 @@ const FIRST_STEPS = [
   "queue/calls",
   "store/server/batch/commands",
 ].map((name) => `integration/${name}_test`);
-
-/** Programs whose calls overlap, where the order of promises and timers differs among versions of Node. */
-const OVERLAPPING = [
-  ...["directory", "memory", "server"].map((place) => `integration/open/overlap_test [${place}]`),
-  "integration/open/overlap_many_test [directory]",
-];
-
-/** What Node itself does under its flags grows with each version. */
-const UNDER_FLAGS = "integration/open/threads/node_flags_test";
 
 /** The long runs of the gate, by what they check. */
 export const GATE = {
@@ -70,69 +55,32 @@ export const GATE = {
   upgrade: ["integration/procedures/upgrade_test"],
 } as const;
 
-/**
- * What another version of Node could break: WebAssembly, native bindings, threads, timers, sockets, HTTP/2,
- * signals. Rules, codecs and the simulator are the same JavaScript everywhere.
- */
-export const PORTABLE = [
-  "diff/",
-  "unit/base/os/thread_files",
-  "unit/base/kernel",
-  "unit/rpc/net",
-  "unit/base/timers",
-  "integration/client/rawkv",
-  "integration/engine/rocksdb_bridge",
-  "integration/rpc/net",
-  "integration/node/start",
-  "integration/store/server/batch/commands",
-  "integration/store/server/guard/http2_attack",
-  "integration/store/server/guard/wire",
-  "integration/store/server/raft/",
-];
-
 const isQuick = ({ file: { path } }: Run): boolean =>
   FIRST_STEPS.includes(path) || !SLOW.some((start) => path.startsWith(start));
 
 const isRequired = ({ tags }: TestFile): boolean => !tags.has("optional");
 
-const shortRuns = (node?: number): Run[] =>
-  TEST_FILES.filter(isRequired)
-    .filter(({ tags }) => !tags.has("full"))
-    .map((file) => firstRunOf(file, node));
+const SHORT_RUNS = TEST_FILES.filter((file) => isRequired(file) && !file.tags.has("full")).map(firstRunOf);
 
-export const allRuns = (node?: number): Run[] => TEST_FILES.flatMap((file) => runsOf(file, node));
+export const allRuns = (): Run[] => TEST_FILES.flatMap(runsOf);
 
-export const requiredRuns = (node?: number): Run[] => allRuns(node).filter(({ file }) => isRequired(file));
-
-const named = (filters: readonly string[], node: number): Run[] => allRuns(node).filter((run) => matches(run, filters));
-
-/** These bring their own runtimes, or test the tests, so one version of Node is enough. */
-const isForOneNode = ({ file }: Run): boolean => /^(applications|hosts|sim|tidy)\//.test(file.path);
-
-const matrix = (): Run[] => NODES.flatMap(requiredRuns).filter((run) => run.node === USUAL_NODE || !isForOneNode(run));
+export const requiredRuns = (): Run[] => allRuns().filter(({ file }) => isRequired(file));
 
 const WANTED: Record<SetName, (earlier: readonly Run[]) => Run[]> = {
-  quick: () => shortRuns().filter(isQuick),
-  gate: () => [
-    ...shortRuns(USUAL_NODE).filter((run) => !isQuick(run)),
-    ...named(Object.values(GATE).flat(), USUAL_NODE),
-  ],
+  quick: () => SHORT_RUNS.filter(isQuick),
+  gate: () => [...SHORT_RUNS, ...allRuns().filter((run) => matches(run, Object.values(GATE).flat()))],
   full: (earlier) => {
-    const fixed = [
-      ...NODES.flatMap((node) => named(PORTABLE, node)),
-      ...named(OVERLAPPING, OLDEST_NODE),
-      ...named([UNDER_FLAGS], NEWEST_NODE),
-    ];
-    return [...fixed, ...coverPairwise(matrix(), [...earlier, ...fixed])];
+    const contract = allRuns().filter((run) => matches(run, ["conformance/engine_suite_test"]));
+    return [...contract, ...coverPairwise(requiredRuns(), [...earlier, ...contract])];
   },
-  matrix,
+  matrix: requiredRuns,
 };
 
 /** Returns the runs of all sets up to `last`, by set. */
 export function setsUpTo(last: SetName): Map<SetName, Run[]> {
   const sets = new Map<SetName, Run[]>();
   const taken = new Set<string>();
-  const isNew = (run: Run): boolean => taken.size < taken.add(fullNameOf(run)).size;
+  const isNew = (run: Run): boolean => taken.size < taken.add(nameOf(run)).size;
   for (const name of SET_NAMES.slice(0, SET_NAMES.indexOf(last) + 1))
     sets.set(name, WANTED[name]([...sets.values()].flat()).filter(isNew));
   return sets;

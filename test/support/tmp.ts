@@ -27,7 +27,7 @@ function make(parent: string, label: string): string {
   return path;
 }
 
-/** Returns the names in a TMPDIR, but for the compile cache that all programs of Node 22 and newer share. */
+/** Returns the names in a TMPDIR, but for the compile cache that all programs of Node share. */
 export function leftIn(dir: string): string[] {
   return readdirSync(dir).filter((name) => name !== "node-compile-cache");
 }

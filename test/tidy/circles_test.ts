@@ -9,7 +9,7 @@ const ONE_CLASS = "src/store/raft/raft.ts";
 /** Returns the files that are left when those without imports are removed again and again. */
 function circular(imports: ReadonlyMap<string, readonly string[]>): string[] {
   const left = new Map(imports);
-  for (let before = -1; before !== left.size; ) {
+  for (let before = -1; before !== left.size;) {
     before = left.size;
     for (const [file, targets] of left) {
       if (!targets.some((target) => left.has(target))) left.delete(file);

@@ -3,8 +3,8 @@ import { dirname } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { SAMPLED } from "../runner/pairwise.js";
-import { fullNameOf, matches, nameOf, type Run } from "../runner/runs.js";
-import { allRuns, GATE, NODES, PORTABLE, requiredRuns, type SetName, setsUpTo } from "../runner/sets.js";
+import { matches, nameOf, type Run } from "../runner/runs.js";
+import { allRuns, GATE, requiredRuns, type SetName, setsUpTo } from "../runner/sets.js";
 import { type Cost, costOf, limitMsOf, recordedCostOf, sumOf } from "../runner/times.js";
 
 /** The recorded seconds with which 2 cores finish within 30 minutes, also at half the recorded speed. */
@@ -44,11 +44,11 @@ test("the recorded times of the gate and of the full gate are within their budge
 
 test("every run has the limit of its file, and time for a machine that is five times slower", () => {
   const hurried = SOAK.filter((run) => limitMsOf(run) < Math.max(run.file.timeoutMs, 5000 * costOf(run).wall));
-  assert.equal(hurried.map(fullNameOf), []);
+  assert.equal(hurried.map(nameOf), []);
 });
 
 test("every filter of a set matches a run", () => {
-  assert.equal(lacking(allRuns(), [...Object.values(GATE).flat(), ...PORTABLE]), []);
+  assert.equal(lacking(allRuns(), Object.values(GATE).flat()), []);
 });
 
 test("`npm test` tries a lock, a queue, a restore and the simulator", () => {
@@ -64,7 +64,7 @@ test("the gate has a run of every subsystem", () => {
   );
 });
 
-test("the full gate has every file whole, every variant in each folder, and each binding on each Node", () => {
+test("the full gate has every file whole, and every variant in each folder", () => {
   const whole = FULL.filter(({ file, variant }) => variant === undefined || variant !== file.quick);
   assert.equal(
     lacking(
@@ -78,16 +78,11 @@ test("the full gate has every file whole, every variant in each folder, and each
     uncovered(FULL, varied, ({ file, variant }) => `${dirname(file.path)} ${variant?.value}`),
     [],
   );
-  const bound = NODES.flatMap(allRuns).filter(({ variant }) => variant?.variable === "RUTILE_ENGINE");
-  assert.equal(
-    uncovered(FULL, bound, ({ node, variant }) => JSON.stringify([node, variant])),
-    [],
-  );
 });
 
 test("the soak has every variant of every file, and no run twice", () => {
   assert.equal(uncovered(SOAK, requiredRuns(), nameOf), []);
-  assert.is(new Set(SOAK.map(fullNameOf)).size, SOAK.length);
+  assert.is(new Set(SOAK.map(nameOf)).size, SOAK.length);
 });
 
 test("the optional files are those of the current tools, and no set has one", () => {
@@ -98,7 +93,7 @@ test("the optional files are those of the current tools, and no set has one", ()
       .map(nameOf)
       .filter((name) => name.startsWith("interop/tools/")),
   );
-  assert.equal(SOAK.filter(({ file }) => file.tags.has("optional")).map(fullNameOf), []);
+  assert.equal(SOAK.filter(({ file }) => file.tags.has("optional")).map(nameOf), []);
 });
 
 test.run();

@@ -66,8 +66,8 @@ test("a filter that matches no run is a failure, also beside one that does", () 
   assert.equal(run(["unit/gone_test"]), [1, "no test file has unit/gone_test in its path"]);
 });
 
-test("a set names the Node of its runs, and a filter beside --quick runs whole files", () => {
-  assert.equal(namesOf("--gate", "tidb/sql_test"), ["interop/tidb/sql_test [1] on Node 24"]);
+test("a set has its own variants, and a filter beside --quick runs whole files", () => {
+  assert.equal(namesOf("--gate", "tidb/sql_test"), ["interop/tidb/sql_test [1]"]);
   assert.equal(namesOf("--quick", "tidb/sql_test"), namesOf("tidb/sql_test"));
 });
 
@@ -77,7 +77,7 @@ test("--list sums the recorded times", () => {
 });
 
 const BUSY_SECONDS = 0.5;
-const NO_OPTIONS = { title: undefined, stallMaxMs: 0, nodes: new Map() };
+const NO_OPTIONS = { title: undefined, stallMaxMs: 0 };
 const jobOf = (...filters: string[]) => allRuns().filter((run) => matches(run, filters)) as unknown as Job;
 
 test("a child computes", () => {

@@ -1,6 +1,6 @@
 module rutile.bench/ycsb
 
-go 1.25.8
+go 1.27
 
 require (
 	github.com/magiconair/properties v1.8.0

@@ -108,7 +108,7 @@ export class Timestamps {
     const known = this.offsets.get(frame);
     if (known !== undefined) return known;
     const found: number[] = [];
-    for (let at = frame.indexOf(this.pattern); at >= 0; ) {
+    for (let at = frame.indexOf(this.pattern); at >= 0;) {
       found.push(at);
       at = frame.indexOf(this.pattern, at + 1);
     }

@@ -22,13 +22,7 @@ import {
 
 /** What smol-toml gives, with integers as BigInt so that 1 and 1.0 differ. */
 export type TomlValue =
-  | string
-  | number
-  | bigint
-  | boolean
-  | Date
-  | readonly TomlValue[]
-  | { readonly [key: string]: TomlValue };
+  string | number | bigint | boolean | Date | readonly TomlValue[] | { readonly [key: string]: TomlValue };
 
 /**
  * One configuration key. Flags hand their text to `parse` as a string, so a kind that a flag can

@@ -23,7 +23,7 @@ export function checksumWith(kernels: Kernels): (pairs: readonly Pair[]) => bigi
   const room = kernels.arena.scratch.free - RESULT_BYTES;
   return (pairs) => {
     let sum = 0n;
-    for (let first = 0; first < pairs.length; ) {
+    for (let first = 0; first < pairs.length;) {
       const count = fitting(pairs, first, room);
       if (count === 0) {
         const { key, value } = pairs[first] as Pair;

@@ -97,7 +97,7 @@ export async function* tcpRowBatches(localPorts: ReadonlySet<number>): AsyncGene
     const fd = openTable(table);
     if (fd === undefined) continue;
     try {
-      for (let rest = ""; ; ) {
+      for (let rest = ""; ;) {
         const bytesRead = await readInto(pieces, fd);
         if (bytesRead === 0) break;
         const text = rest + bytes.toString("latin1", 0, bytesRead);

@@ -6,7 +6,7 @@ import { EventEmitter } from "node:events";
 import {
   type MessagePort,
   receiveMessageOnPort,
-  type TransferListItem,
+  type Transferable,
   type Worker,
   workerData,
 } from "node:worker_threads";
@@ -39,7 +39,7 @@ export class Thread<Message = unknown> extends EventEmitter<ThreadEvents<Message
     super();
     // Only the worker keeps the process alive, and while it does, the port delivers.
     port.on("message", (message: Message) => this.emit("message", message)).unref();
-    worker.on("error", (error) => {
+    worker.on("error", (error: Error) => {
       this.deliverRest();
       this.emit("error", error);
     });
@@ -50,8 +50,8 @@ export class Thread<Message = unknown> extends EventEmitter<ThreadEvents<Message
     });
   }
 
-  postMessage(message: unknown, transfer?: readonly TransferListItem[]): void {
-    this.port.postMessage(message, transfer);
+  postMessage(message: unknown, transfer: readonly Transferable[] = []): void {
+    this.port.postMessage(message, [...transfer]);
   }
 
   ref(): void {

@@ -54,7 +54,7 @@ for (const name of ["appendFile", "readFile", "truncate", "writeFile"] as const)
 const { readFile } = promises;
 Object.assign(promises, {
   readFile: async (...args: Parameters<typeof readFile>) =>
-    args.length === 1 && args[0] instanceof URL && args[0].pathname.endsWith(".js")
+    args[1] === undefined && args[0] instanceof URL && args[0].pathname.endsWith(".js")
       ? fs.readFileSync(args[0])
       : readFile(...args),
 });

@@ -29,7 +29,7 @@ export function startWorker<Message>(program: URL, { data, ...limits }: ThreadOp
 }
 
 function newWorker(program: URL, given: WorkerOptions): Worker {
-  for (let options = ownNodeOptions(process); ; ) {
+  for (let options = ownNodeOptions(process); ;) {
     const NODE_OPTIONS = nodeOptionsText(options);
     const isInherited = NODE_OPTIONS === (process.env.NODE_OPTIONS ?? "");
     const variables = isInherited ? {} : { env: { ...process.env, NODE_OPTIONS } };

@@ -57,7 +57,7 @@ async function regionOfKey(context: CtlContext, pd: PdClient, key: Uint8Array, f
 
 export async function allRegions(pd: PdClient, limit: number): Promise<LocatedRegion[]> {
   const regions: LocatedRegion[] = [];
-  for (let start = EMPTY_BYTES; regions.length < limit; ) {
+  for (let start = EMPTY_BYTES; regions.length < limit;) {
     const most = Math.min(REGIONS_PAGE, limit - regions.length);
     const page = mustPd(await pd.scanRegions(start, EMPTY_BYTES, most));
     regions.push(...page);

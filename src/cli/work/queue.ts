@@ -103,7 +103,7 @@ async function listQueues(context: CtlContext, client: Client, prefixes: KeyPart
 }
 
 async function* jobsIn(queue: Queue, state: JobState): AsyncGenerator<ListedJob> {
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page = await queue.list({ state, after, limit: PAGE_JOBS });
     yield* page;
     if (page.length < PAGE_JOBS) return;

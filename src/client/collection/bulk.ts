@@ -84,7 +84,7 @@ function serializably<T>(host: CollectionHost, work: (txn: Transaction) => Promi
  */
 async function sweepEntries(host: CollectionHost, name: string): Promise<void> {
   const { end, start: first } = arrayPrefixRange([name, SECTION.index]);
-  for (let start: Uint8Array | undefined = first; start !== undefined; ) {
+  for (let start: Uint8Array | undefined = first; start !== undefined;) {
     const page = { start, end, limit: SWEEP_PAGE, keyOnly: true };
     start = await serializably(host, async (txn): Promise<Uint8Array | undefined> => {
       if (decodeDefinition(name, await txn.get([name])) !== undefined) return undefined;

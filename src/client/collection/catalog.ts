@@ -123,7 +123,7 @@ export async function storedCollection(host: CollectionHost, name: string): Prom
 export async function* collectionNames({ pairs, watches: { mode } }: CollectionHost): AsyncGenerator<string> {
   const strings = arrayStemRange([], "");
   const { end, start: first } = mode.range(strings.start, strings.end);
-  for (let start = first; ; ) {
+  for (let start = first; ;) {
     const plan = { range: { start, end }, limit: LISTING_PAGE, pageSize: LISTING_PAGE, keyOnly: true };
     const keys: Uint8Array[] = [];
     for await (const page of pairs.scan(plan, withJobs({}), false)) keys.push(...page.map(({ key }) => key));

@@ -12,8 +12,7 @@ export interface SchemaIssue {
 
 /** The result of a schema's validation. */
 export type SchemaResult<R> =
-  | { readonly value: R; readonly issues?: undefined }
-  | { readonly issues: readonly SchemaIssue[] };
+  { readonly value: R; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] };
 
 /** A Standard Schema, as zod, valibot and arktype create them. It accepts `In`, and returns the record `R`. */
 export interface RecordSchema<In = unknown, R = In> {

@@ -55,7 +55,7 @@ export class Waiter {
 
   async #retryUntilTaken(mayWait: boolean): Promise<Taken> {
     const { signal } = this.#ended;
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       try {
         await this.#claim.awaitTurn(signal);
         signal.throwIfAborted();

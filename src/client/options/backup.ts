@@ -49,8 +49,7 @@ export interface Backups {
 }
 
 export type BackupSource =
-  | { readonly ipcTarget: IpcTarget }
-  | { readonly pdEndpoints: readonly string[]; readonly tls: TlsOptions | undefined };
+  { readonly ipcTarget: IpcTarget } | { readonly pdEndpoints: readonly string[]; readonly tls: TlsOptions | undefined };
 
 export interface BackupTask {
   readonly source: BackupSource;

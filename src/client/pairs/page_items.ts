@@ -28,7 +28,7 @@ async function* allItems<P, T>(cursor: PageCursor<P, T>, begin: () => PageSource
   cursor.convert = convert;
   try {
     for await (cursor.page of pages) {
-      for (cursor.at = 0; cursor.at < cursor.page.length; ) yield cursor.take();
+      for (cursor.at = 0; cursor.at < cursor.page.length;) yield cursor.take();
     }
   } finally {
     cursor.page = [];

@@ -21,8 +21,7 @@ export type SummedRange = KeyRange<KeyLike> & RangeOptions;
 
 /** The arguments of a call on a range: either an object with the range, or a start and an end, followed by options. */
 export type RangeArguments<R extends OrNull<SummedRange>> =
-  | [range: R, options?: RangeOptions]
-  | [start: KeyLike, end: KeyLike, options?: RangeOptions];
+  [range: R, options?: RangeOptions] | [start: KeyLike, end: KeyLike, options?: RangeOptions];
 
 /**
  * A range to delete, together with the options of the call. Without `prefix` or `startsWith`, both start and end are

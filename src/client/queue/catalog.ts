@@ -44,7 +44,7 @@ class KeyWalk {
   }
 
   async run({ end, start }: KeyRange): Promise<void> {
-    for (let from: Uint8Array | undefined = start; from && compareBytes(from, end) < 0; )
+    for (let from: Uint8Array | undefined = start; from && compareBytes(from, end) < 0;)
       from = await this.#scanUntilSkip({ start: from, end });
   }
 

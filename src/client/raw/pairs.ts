@@ -174,7 +174,7 @@ export class RawPairs implements PairAccess {
   /** The protocol has no command for this: swaps the value for itself, with the new TTL. */
   async expire(key: Uint8Array, ttlSeconds: number, options: OperationOptions): Promise<boolean> {
     const op = this.#requests.op(options);
-    for (let value = await this.get(key, options); value !== undefined; ) {
+    for (let value = await this.get(key, options); value !== undefined;) {
       const step = { ...options, ttlSeconds, timeoutMs: op.leftMs() };
       const { previous, swapped } = await this.#swapBytes({ key, expected: value, value }, step);
       if (swapped) return true;

@@ -394,7 +394,7 @@ export class PessimisticLocks {
     const own = new Set(request.keys.map(mapKey));
     const isAhead = (key: Uint8Array): boolean => !own.has(mapKey(key));
     const ahead = request.ahead?.filter((key) => isAhead(key) && !this.has(key) && !this.shares(key)) ?? [];
-    for (let left = [...request.keys, ...ahead]; left.length > ahead.length && !call.awaited; ) {
+    for (let left = [...request.keys, ...ahead]; left.length > ahead.length && !call.awaited;) {
       const sentMs = this.elapsedMs();
       let step = await this.#sendDirect(call, left, op);
       // Under this start_ts, only requests by Region are safe now (see `expected`), and a distant client never wins

@@ -64,7 +64,7 @@ function txnPairs(read: InitialRead, deps: FeedDeps): Pairs {
 /** Raw requests read only the current state. The change feed is the only way to read raw pairs at a timestamp. */
 async function* rawPairs(read: InitialRead, deps: FeedDeps): Pairs {
   const { range, signal } = read;
-  for (let { start } = range; ; ) {
+  for (let { start } = range; ;) {
     const region = await deps.parts.locator.locate(start, deps.context.newOp({ signal }));
     let end = earlierEnd(region.endKey, range.end);
     let page = await rawPage({ ...read, range: { start, end } }, deps);

@@ -382,7 +382,7 @@ export class OpenWatch {
     const { signal } = this.#ended;
     const { isHidden, range } = this.#plan;
     const pairs = initialPairs({ range, isHidden, ts, bytesMax: this.#shareBytes, signal }, this.#deps);
-    for (let next = await pairs.next(); next.done !== true; ) {
+    for (let next = await pairs.next(); next.done !== true;) {
       const { key, value } = next.value;
       const change = read({ key, timestamp: ts, value, previous: undefined });
       next = await pairs.next();

@@ -34,8 +34,7 @@ export interface SubscribeRequest {
 }
 
 export type SubscriptionEnd =
-  | FeedBreak
-  | { readonly kind: "tooOld"; readonly safePoint: bigint; readonly cause: "gc" | "gap" };
+  FeedBreak | { readonly kind: "tooOld"; readonly safePoint: bigint; readonly cause: "gc" | "gap" };
 
 export interface SubscriptionListener {
   onChanges(changes: readonly FeedChange[]): void;

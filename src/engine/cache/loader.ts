@@ -163,7 +163,7 @@ export class PageLoader {
     const { pages } = this.host;
     const wholeCf = { start: Uint8Array.of(cfPrefix), end: Uint8Array.of(cfPrefix + 1) };
     const bounds = request.bounds ?? wholeCf;
-    for (let passed = 0; ; ) {
+    for (let passed = 0; ;) {
       const { key } = request;
       if (reverse ? compareBytes(key, bounds.start) <= 0 : compareBytes(key, bounds.end) >= 0) return undefined;
       const page = pages.at(key, reverse);

@@ -30,7 +30,7 @@ export function thinned(page: CachePage, how: Thinning, slotsMin: number): Cache
   const dropsDead = how.dropsDead && page.start[0] === CF_PREFIX.write;
   if (page.count <= slotsMin || !hasOnlyVersions(page)) return undefined;
   for (let first = 0, limit = 0; first < page.count; first = limit) {
-    for (limit = first + 1; limit < page.count && page.isVersionOf(first, limit); ) limit++;
+    for (limit = first + 1; limit < page.count && page.isVersionOf(first, limit);) limit++;
     const cut = limit > first + 1 || dropsDead ? cutOf(page, first, limit, how, dropsDead) : undefined;
     for (let slot = first; slot < (cut?.slot ?? limit); slot++) kept.push(slot);
     if (cut === undefined) continue;

@@ -174,7 +174,7 @@ export class Walk {
     this.isCut = slot < this.limit;
     if (!this.isCut) return true;
     const last = page.lastVersion(slot, this.limit);
-    for (this.limit = slot + 1; this.limit <= last && !page.isBeforeHole(this.limit - 1); ) this.limit++;
+    for (this.limit = slot + 1; this.limit <= last && !page.isBeforeHole(this.limit - 1);) this.limit++;
     return true;
   }
 

@@ -76,7 +76,7 @@ export async function readLog(bytes: Uint8Array): Promise<LogContents> {
   const repeatedBytes = first.badAt === undefined ? 0 : await repeatedBytesOf(bytes, first.badAt);
   if (repeatedBytes > 0) return { ...first, repeatedBytes, goodAfter: false, recordsAfter: [] };
   const later: Run[] = [];
-  for (let { badAt } = first; badAt !== undefined; ) {
+  for (let { badAt } = first; badAt !== undefined;) {
     const start = await startAfter(bytes, badAt);
     if (start === undefined) break;
     const run = await readRun(bytes, start);

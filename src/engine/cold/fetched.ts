@@ -41,7 +41,7 @@ export class FetchedSpan implements KeyRange {
   /** Returns the number of the first entry at or after `key`. */
   search(key: Uint8Array): number {
     let low = 0;
-    for (let high = this.found.places.length / PLACES; low < high; ) {
+    for (let high = this.found.places.length / PLACES; low < high;) {
       const middle = (low + high) >>> 1;
       if (this.compare(middle, key) < 0) low = middle + 1;
       else high = middle;

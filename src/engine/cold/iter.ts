@@ -189,7 +189,7 @@ export class ColdIter implements Iter {
     const withValue = isForGets && after === undefined && !reverse;
     const bound = reverse ? lower : upper;
     this.span = undefined;
-    for (let key = from; reverse ? compareBytes(key, lower) > 0 : compareBytes(key, upper) < 0; ) {
+    for (let key = from; reverse ? compareBytes(key, lower) > 0 : compareBytes(key, upper) < 0;) {
       const span = this.source.span({
         key,
         reverse,

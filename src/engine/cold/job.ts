@@ -99,7 +99,7 @@ function* readTogether(
   readings: Map<NeedAt, VersionsReading>,
   results: Map<NeedAt, Versions | undefined>,
 ): Steps<void> {
-  for (let found: (Found | Error)[] = []; ; ) {
+  for (let found: (Found | Error)[] = []; ;) {
     const seeks: NeedAt[] = [];
     for (const [i, [need, reading]] of [...readings].entries()) {
       const step = reading.next(found[i] as Found | Error);

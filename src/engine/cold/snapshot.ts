@@ -340,7 +340,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     if (needs.size > 0) await this.fetcher.fetch(order, needs);
     const { fetched } = order;
     // At least one value comes, whatever the bound, so each run gets further than the one before.
-    for (let room = Math.max(1, bound.bytes); room > 0 && points.length > 0 && !this.closed; ) {
+    for (let room = Math.max(1, bound.bytes); room > 0 && points.length > 0 && !this.closed;) {
       const count = Math.max(1, Math.min(bound.atOnce, Math.ceil(room / this.valueBytes)));
       const [part, bytesBefore] = [new Map(points.splice(0, count)), fetched.bytes];
       await this.fetcher.fetch(order, part);

@@ -68,7 +68,7 @@ class VisibleReader {
 
   *forward(first: Versions | undefined, bound: Uint8Array): VersionsReading {
     const entries: Entry[] = [];
-    for (let chunk = first; chunk !== undefined; ) {
+    for (let chunk = first; chunk !== undefined;) {
       const keys = byKey(chunk.entries);
       let next = bound;
       for (const versions of keys) next = this.keep(versions, entries);
@@ -82,7 +82,7 @@ class VisibleReader {
   *reverse(first: Versions | undefined): VersionsReading {
     const { bound } = this.need;
     const entries: Entry[] = [];
-    for (let chunk = first; chunk !== undefined; ) {
+    for (let chunk = first; chunk !== undefined;) {
       const keys = byKey(chunk.entries);
       this.adapt(keys);
       const cut = chunk.isWhole ? undefined : keys.pop();

@@ -116,7 +116,7 @@ function beforeSignal(cleanUp: () => Promise<void>): () => void {
 }
 
 async function* chunksOfObject({ file, first }: BegunObject): AsyncGenerator<Uint8Array> {
-  for (let [at, bytes] = [0, first]; ; ) {
+  for (let [at, bytes] = [0, first]; ;) {
     for (let i = 0; i < bytes.length; i += CHUNK_BYTES) yield bytes.subarray(i, i + CHUNK_BYTES);
     at += bytes.length;
     if (at === file.size) return;

@@ -77,7 +77,7 @@ export class LocalStorage implements ExternalStorage {
 function readerOf(file: FileHandle, path: string, size: number): FileReader {
   const read = async (offset: number, length: number): Promise<Uint8Array> => {
     const bytes = new Uint8Array(length);
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const { bytesRead } = await file.read(bytes, at, length - at, offset + at);
       if (bytesRead === 0) throw new Error("it has become shorter");
       at += bytesRead;

@@ -120,7 +120,7 @@ export class MultiGet {
 
   /** Reads in portions that are likely to fit: RocksDB copies every value of a call, also those left over. */
   private read(request: ArenaGet, words: Uint32Array, address: number, readOptions: number): ArenaGetResult {
-    for (let rest = request; ; ) {
+    for (let rest = request; ;) {
       const count = Math.min(
         rest.count,
         rest.atOnce ?? PORTION_KEYS_MAX,

@@ -83,7 +83,7 @@ export class LockIter implements Iter {
     this.mustBeOpen();
     const keys: Uint8Array[] = [];
     const values: Uint8Array[] = [];
-    for (let bytes = 0; this.valid && keys.length < maxItems && bytes < maxBytes; ) {
+    for (let bytes = 0; this.valid && keys.length < maxItems && bytes < maxBytes;) {
       const [key, value] = [this.key(), this.value()];
       keys.push(key);
       values.push(value);

@@ -211,7 +211,7 @@ function addByCf(batch: NativeBatch, bytes: Uint8Array, index: BatchIndex, view:
 /** Returns the next keys before `end`: at most `max`, and none after CHUNK_BYTES are reached. */
 async function takeKeys(cursor: Cursor, end: Uint8Array, max: number): Promise<Uint8Array[]> {
   const keys: Uint8Array[] = [];
-  for (let bytes = 0; keys.length < max && bytes < CHUNK_BYTES; ) {
+  for (let bytes = 0; keys.length < max && bytes < CHUNK_BYTES;) {
     const key = cursor.peekNow() ?? (await cursor.peek());
     if (key === undefined || isAtOrAfter(key, end)) break;
     keys.push(key);

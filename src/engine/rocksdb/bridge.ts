@@ -215,7 +215,7 @@ export class RocksdbBridge {
 
   private send(frame: Uint8Array, deadline: number): void {
     this.control[WORD_TOTAL] = frame.length;
-    for (let sent = 0; ; ) {
+    for (let sent = 0; ;) {
       const length = Math.min(frame.length - sent, this.data.length);
       this.data.set(length === frame.length ? frame : frame.subarray(sent, sent + length));
       this.control[WORD_PIECE] = length;
@@ -231,7 +231,7 @@ export class RocksdbBridge {
     let piece = this.control[WORD_PIECE] as number;
     if (piece === total) return this.data.subarray(0, total);
     const whole = new Uint8Array(total);
-    for (let received = 0; ; ) {
+    for (let received = 0; ;) {
       whole.set(this.data.subarray(0, piece), received);
       received += piece;
       if (received === total) return whole;

@@ -70,7 +70,7 @@ async function* drawFrom(
   const { dataBytes = sizeBytes } = cursor;
   const placeOf = (draw: number): number => ((draw + (((draw + 1) * GOLDEN_RATIO) % 1)) / DRAWS) * dataBytes;
   // An index has tens of thousands of entries. The reads cut its walk into short turns of the event loop.
-  for (let draw = 0, place = placeOf(0); cursor.next(); ) {
+  for (let draw = 0, place = placeOf(0); cursor.next();) {
     if (draw === DRAWS || place >= cursor.end) continue;
     const storedBytes = cursor.end - cursor.offset;
     const shares: number[] = [];

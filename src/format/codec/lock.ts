@@ -167,7 +167,7 @@ function encodeShared({ isShrinkOnly, sharedBy, ...lock }: Lock): Uint8Array {
 function readShared(reader: RecordReader): Lock {
   const sharedBy: Lock[] = [];
   let flags = 0;
-  for (let known = true; known && !reader.ended; ) {
+  for (let known = true; known && !reader.ended;) {
     const field = reader.byte();
     if (field === TAG.sharedFlags) flags = reader.byte();
     else if (field === TAG.sharedBy) {

@@ -51,11 +51,11 @@ function* linesOf(file: number): Generator<string> {
   const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
   const line = Buffer.allocUnsafe(LINE_MAX_BYTES);
   let length = 0;
-  for (let at = 0; at < size; ) {
+  for (let at = 0; at < size;) {
     const read = chunk.subarray(0, readSync(file, chunk, 0, Math.min(CHUNK_BYTES, size - at), at));
     if (read.length === 0) break;
     at += read.length;
-    for (let from = 0; from < read.length; ) {
+    for (let from = 0; from < read.length;) {
       const feed = read.indexOf(10, from);
       const end = feed < 0 ? read.length : feed;
       length += read.copy(line, length, from, end);

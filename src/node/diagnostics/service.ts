@@ -4,6 +4,7 @@
  * take any time without holding the event loop, and a node that nobody asks loads none of that code.
  * Source: tikv src/server/service/diagnostics.
  */
+import type { EventEmitter } from "node:events";
 import { once } from "node:events";
 import {
   type ServerUnaryCall,
@@ -67,7 +68,7 @@ class Threads {
     const request = new AbortController();
     const { signal } = request;
     this.running.add(request);
-    call.once("cancelled", () => request.abort());
+    (call as EventEmitter).once("cancelled", () => request.abort());
     let worker: Thread | undefined;
     try {
       worker = startWorker(new URL("./thread.js", import.meta.url), {

@@ -121,7 +121,7 @@ async function avoidsTwoVoters(address: string, tls: ClientTls | undefined): Pro
 /** Returns all Regions that PD knows, in key order. */
 export async function everyRegion(pd: PdClient): Promise<PdReply<LocatedRegion[]>> {
   const regions: LocatedRegion[] = [];
-  for (let start = EMPTY_BYTES; ; ) {
+  for (let start = EMPTY_BYTES; ;) {
     const page = await pd.scanRegions(start, EMPTY_BYTES, REGIONS_PAGE);
     if (!page.ok) return page;
     regions.push(...page.value);

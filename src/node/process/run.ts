@@ -15,7 +15,6 @@ import { startTikvNode, type TikvNode } from "../tikv_node.js";
 import { shownTls } from "../tls.js";
 import { type Environment, openEnvironment, type ProcessEnvironment, type RunOptions } from "./environment.js";
 import { giveBackFreeMemory } from "./free_memory.js";
-import { letHeapGrow } from "./heap_growth.js";
 import { clearReadyFile, type ReadyInfo, writeReadyFile } from "./ready_file.js";
 import { isRemoval, leave } from "./removal.js";
 import { refuseLostSecurity, rememberSecurity } from "./secure_dirs.js";
@@ -45,10 +44,7 @@ export async function startAndAnnounce(env: Environment, start: () => Promise<Re
     if (env.shutdown.isRunning) return;
     throw error;
   }
-  if (info.store !== null) {
-    giveBackFreeMemory();
-    letHeapGrow();
-  }
+  if (info.store !== null) giveBackFreeMemory();
   if (!env.shutdown.isRunning) announce(info, env);
 }
 

@@ -107,7 +107,7 @@ function cutKey(key: string, length: number): string {
  */
 export function boundariesOf(sampled: readonly string[], most: number): string[] {
   let groups = [[...new Set(sampled)].sort()];
-  for (let before = 0; groups.length > before; ) {
+  for (let before = 0; groups.length > before;) {
     before = groups.length;
     let room = most - groups.length;
     let waiting = groups.filter((group) => group.length > 1).length;

@@ -119,9 +119,7 @@ export interface ClusterDeps {
 }
 
 export type BootstrapOutcome =
-  | { readonly kind: "ok" }
-  | { readonly kind: "already" }
-  | { readonly kind: "invalid"; readonly message: string };
+  { readonly kind: "ok" } | { readonly kind: "already" } | { readonly kind: "invalid"; readonly message: string };
 
 export class RaftCluster {
   readonly id: bigint;

@@ -14,8 +14,7 @@ export const TSO_UPDATE_INTERVAL_MS = 50;
 const RETRY_TICKS_MAX = 10;
 
 export type TsoAnswer =
-  | { readonly kind: "ok"; readonly timestamp: Timestamp }
-  | { readonly kind: "refused"; readonly message: string };
+  { readonly kind: "ok"; readonly timestamp: Timestamp } | { readonly kind: "refused"; readonly message: string };
 
 /** `T` is the caller's token of a request; answers come in the order of requests. */
 export interface TsoEffects<T> {

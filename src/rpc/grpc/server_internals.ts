@@ -4,8 +4,8 @@ import type { Server, ServerInterceptingCallInterface, ServerUnaryCall } from "@
 import { assert } from "../../base/index.js";
 
 /**
- * Raises the number of resets after which Node's HTTP/2 library cuts a connection, where there is
- * an option for it (Node 22 and 24). Also raises the limit of rejected streams: Node cuts a
+ * Raises the number of resets after which Node's HTTP/2 library cuts a connection.
+ * Also raises the limit of rejected streams: Node cuts a
  * connection after 100 calls over the limit of concurrent ones, and cancelled calls still count
  * towards that limit for a while; each such call is refused instead. Call it before an injector is
  * created.

@@ -25,7 +25,7 @@ export interface OwnerFile {
   readonly pid: string;
 }
 
-/** Node 20 pads a shorter name with zeros and later versions do not, so they could not connect. */
+/** Programs of 0.7.0 that share a directory use this length. */
 const ABSTRACT_NAME_BYTES = 108;
 
 /**
@@ -40,7 +40,7 @@ export function socketPath(key: string, scope: string): string {
   return process.platform === "win32" ? `\\\\.\\pipe\\${name}` : `/tmp/${name}.sock`;
 }
 
-/** Returns the scope in which this process listens. Bun refuses names of the one length that Node 20 has. */
+/** Returns the scope in which this process listens. Bun refuses abstract names of that length. */
 export function socketScope(): string {
   return process.versions.bun === undefined ? networkScope() : "";
 }

@@ -37,7 +37,7 @@ const BATCH_BYTES = MIB;
 /** Returns the frames of a batch, or undefined if it is truncated or has too many. The bodies are views of `batch`. */
 export function framesOf(batch: Buffer, framesMax = Infinity): LinkFrame[] | undefined {
   const frames: LinkFrame[] = [];
-  for (let at = 0; at < batch.length; ) {
+  for (let at = 0; at < batch.length;) {
     const labelAt = at + HEAD_BYTES;
     if (labelAt > batch.length || frames.length >= framesMax) return undefined;
     const bodyAt = labelAt + batch.readUInt8(at + 9);

@@ -31,7 +31,7 @@ export function partsOf(bytes: Uint8Array): Part[] | undefined {
   if (bytes[0] !== 0) return undefined;
   const { buffer, byteOffset } = bytes;
   const parts: Part[] = [];
-  for (const reader = new WireReader(bytes, 1); reader.more; ) {
+  for (const reader = new WireReader(bytes, 1); reader.more;) {
     if (parts.length === PARTS_MAX) throw new MalformedWire(`more than ${PARTS_MAX} parts`);
     const length = reader.number() - 1;
     if (length < -1 || length > reader.end - reader.at) throw new MalformedWire("a part is truncated");

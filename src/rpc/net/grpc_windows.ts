@@ -42,7 +42,7 @@ export class GrpcWindows {
       session.once("close", () => this.connections.delete(session));
       this.resize(connection);
     });
-    server.prependListener("stream", (stream, headers) => this.onStream(stream, headers));
+    server.prependListener("stream", (stream: ServerHttp2Stream, headers) => this.onStream(stream, headers));
   }
 
   private onStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {

@@ -1,5 +1,5 @@
 /** Tells a client why a port refuses its connection, in the client's protocol, and closes the connection. */
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { startAwakeTimer, startTimer } from "../../base/timers/index.js";
 import { PORT_FULL_TEXT } from "../tls/index.js";
@@ -35,7 +35,7 @@ function refuseCalls(socket: Socket, status: number, text: string): void {
     const timer = startTimer(() => session?.close(), LINGER_MS);
     session?.once("close", () => timer.stop());
   });
-  server.on("stream", (stream) => {
+  server.on("stream", (stream: ServerHttp2Stream) => {
     stream.on("error", () => {});
     if (!stream.closed) stream.respond(headers, { endStream: true });
     stream.resume();

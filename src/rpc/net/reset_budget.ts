@@ -1,7 +1,7 @@
 /**
  * Limits how many calls the client of one connection may cancel: a burst, and a number per second.
  * Node's HTTP/2 library also counts them, and at 1,000 cuts the connection with all its calls
- * (rapid reset, CVE-2023-44487; no option in Node 20). This budget is used up before that. Pure.
+ * (rapid reset, CVE-2023-44487). This budget is used up before that. Pure.
  */
 
 /**

@@ -77,7 +77,7 @@ export interface Part {
 /** Returns the values that follow each other in `bytes`, which Node has checked before. */
 export function parts(bytes: Buffer): Part[] {
   const found: Part[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const short = bytes[at + 1] as number;
     const digits = short < 0x80 ? 0 : short & 0x7f;
     const start = at + 2 + digits;

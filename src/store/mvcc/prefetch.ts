@@ -66,7 +66,7 @@ export function prefetchKeys(
   const cursor = withNewest ? snapshot.cursor("write", range) : undefined;
   const reading: Reading = { arena, snapshot, items, found, cursor, hasNoLocks };
   try {
-    for (let from = 0; from < items.length; ) {
+    for (let from = 0; from < items.length;) {
       arena.enter();
       try {
         const done = readInScope(reading, from);

@@ -30,7 +30,7 @@ export function removable(format: RawFormat, slice: StoredSlice, nowSeconds: num
     return found;
   }
   const found: number[] = [];
-  for (let start = 0; start < keys.length; ) {
+  for (let start = 0; start < keys.length;) {
     const head = keys[start] as Uint8Array;
     let end = start + 1;
     while (end < keys.length && sameUserKey(head, keys[end] as Uint8Array)) end++;

@@ -41,13 +41,11 @@ export interface RequestContext {
 
 /** A region error (routing) or a key error text (the `error` field of a Raw response). */
 export type StorageError =
-  | { readonly type: "region"; readonly error: RegionError }
-  | { readonly type: "key"; readonly message: string };
+  { readonly type: "region"; readonly error: RegionError } | { readonly type: "key"; readonly message: string };
 
 /** A region error (routing) or the error of the command. */
 export type TxnStorageError =
-  | { readonly type: "region"; readonly error: RegionError }
-  | { readonly type: "txn"; readonly error: TxnError };
+  { readonly type: "region"; readonly error: RegionError } | { readonly type: "txn"; readonly error: TxnError };
 
 export type Reply<T> = Result<T, StorageError>;
 /** A promise only when the log must confirm the read, or the read waits for the disk. */

@@ -27,7 +27,7 @@ export function inSlices<T, R>(
 
 async function sliced<T, R>(scheduler: JobScheduler, list: readonly T[], use: (part: readonly T[]) => R): Promise<R[]> {
   const results: R[] = [];
-  for (let from = 0; from < list.length; ) {
+  for (let from = 0; from < list.length;) {
     await nextSlice(scheduler, (items) => {
       results.push(use(list.slice(from, from + items)));
       from += items;

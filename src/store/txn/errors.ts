@@ -20,19 +20,10 @@ export interface LockInfo {
 }
 
 export type WriteConflictReason =
-  | "optimistic"
-  | "pessimisticRetry"
-  | "selfRolledBack"
-  | "rcCheckTs"
-  | "lazyUniquenessCheck"
-  | "notLockedKeyConflict";
+  "optimistic" | "pessimisticRetry" | "selfRolledBack" | "rcCheckTs" | "lazyUniquenessCheck" | "notLockedKeyConflict";
 
 export type PessimisticLockNotFoundReason =
-  | "lockTsMismatch"
-  | "lockMissingAmendFail"
-  | "lockForUpdateTsMismatch"
-  | "nonLockKeyConflict"
-  | "failpoint";
+  "lockTsMismatch" | "lockMissingAmendFail" | "lockForUpdateTsMismatch" | "nonLockKeyConflict" | "failpoint";
 
 export type AssertionKind = "none" | "exist" | "notExist";
 

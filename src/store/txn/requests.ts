@@ -83,8 +83,7 @@ export interface AddingCommit {
 
 /** `key` is a user key, and `value` what its additions were applied to. */
 export type AddRefusal =
-  | TxnError
-  | { readonly kind: "sumRefused"; readonly key: Uint8Array; readonly value: Uint8Array | undefined };
+  TxnError | { readonly kind: "sumRefused"; readonly key: Uint8Array; readonly value: Uint8Array | undefined };
 
 /** For each commit, why it has written nothing; undefined if it is committed. */
 export type AddResult = readonly (AddRefusal | undefined)[];

@@ -71,7 +71,7 @@ export class RpcRelay {
         ? createServer(session)
         : createSecureServer({ ...session, ca: texts.ca, cert: texts.cert, key: texts.key, requestCert });
     this.#server.on("session", (session) => this.#onSession(session));
-    this.#server.on("stream", (stream, headers) => this.#onStream(stream, headers));
+    this.#server.on("stream", (stream: ServerHttp2Stream, headers) => this.#onStream(stream, headers));
     this.#server.on("sessionError", () => undefined);
     this.#port = new GatedServer(options.gate, {}, (socket) => this.#server.emit("connection", socket.resume()));
   }

@@ -13,7 +13,7 @@ export class RegionShare {
   /** Asks PD; keys are in the form of Region boundaries. */
   static async of(pd: PdClient, start: Uint8Array, end: Uint8Array): Promise<RegionShare> {
     const starts: Uint8Array[] = [];
-    for (let from = start; starts.length < REGIONS_MAX; ) {
+    for (let from = start; starts.length < REGIONS_MAX;) {
       const page = await pd.scanRegions(from, end, PAGE);
       if (!page.ok) break;
       starts.push(...page.value.map(({ startKey }) => startKey));

@@ -102,7 +102,7 @@ export async function* ahead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
     next.catch(reportedElsewhere);
     return next;
   };
-  for (let next = ask(); ; ) {
+  for (let next = ask(); ;) {
     const item = await next;
     if (item.done === true) return;
     next = ask();

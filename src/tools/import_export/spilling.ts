@@ -28,7 +28,7 @@ export class SpillingPages {
     if (page.index === index) return page.bytes;
     try {
       this.file ??= unnamedFile();
-      for (let at = 0; at < PAGE_BYTES; ) {
+      for (let at = 0; at < PAGE_BYTES;) {
         at += writeSync(this.file, page.bytes, at, PAGE_BYTES - at, page.index * PAGE_BYTES + at);
       }
       page.bytes.fill(0, readSync(this.file, page.bytes, 0, PAGE_BYTES, index * PAGE_BYTES));
@@ -67,14 +67,14 @@ export class SpillingList {
   push(item: Uint8Array): void {
     const bytes = Buffer.concat([Buffer.alloc(LENGTH_BYTES), item]);
     bytes.writeUInt32LE(item.length);
-    for (let done = 0; done < bytes.length; ) done += bytes.copy(this.restOfPage(this.end + done), 0, done);
+    for (let done = 0; done < bytes.length;) done += bytes.copy(this.restOfPage(this.end + done), 0, done);
     this.end += bytes.length;
     this.count++;
   }
 
   /** Yields the items between two values that `end` has had. */
   *between(start: number, end: number): Generator<Uint8Array> {
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const item = this.read(at + LENGTH_BYTES, this.read(at, LENGTH_BYTES).readUInt32LE());
       at += LENGTH_BYTES + item.length;
       yield item;
@@ -87,7 +87,7 @@ export class SpillingList {
 
   private read(at: number, length: number): Buffer {
     const bytes = Buffer.alloc(length);
-    for (let done = 0; done < length; ) done += this.restOfPage(at + done).copy(bytes, done);
+    for (let done = 0; done < length;) done += this.restOfPage(at + done).copy(bytes, done);
     return bytes;
   }
 

@@ -9,7 +9,7 @@
 
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, type ConnectOptions, connect } from "../../../src/client/index.js";
@@ -78,7 +78,7 @@ for (const version of ["V1", "V1TTL", "V2"] as const) {
     withNode(version, async (client) => {
       const pairLists = fc.array(fc.tuple(bytes(20), bytes(50)), { minLength: 1, maxLength: 60 });
       await fc.assert(
-        fc.asyncProperty(pairLists, async (pairs) => {
+        fc.property(pairLists, async (pairs) => {
           await client.deleteRange("", "");
           await client.batchPut(pairs.map(([key, value]) => ({ key, value })));
           const model = new Map(pairs.map(([k, v]) => [k.toString("hex"), v.toString("hex")]));
@@ -130,7 +130,7 @@ test("of many swaps that expect the same value exactly one wins", () =>
     assert.is(results.filter(({ swapped }) => swapped).length, 1);
     let counter = 0;
     const increment = async (): Promise<void> => {
-      for (let old = await client.get("n"); ; ) {
+      for (let old = await client.get("n"); ;) {
         const next = String(Number(Buffer.from(old ?? []).toString() || "0") + 1);
         const { previous, swapped } = await client.compareAndSwap("n", old, next);
         if (swapped) return;

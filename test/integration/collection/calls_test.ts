@@ -190,7 +190,7 @@ withCustomers("pages have each record once in both directions, and no cursor lea
   const range = { equal: ["trial"], end: "2027" } as const;
   for (const reverse of [false, true]) {
     const pages: unknown[][] = [];
-    for (let page: RecordPage<Customer> | undefined; page === undefined || page.cursor !== undefined; ) {
+    for (let page: RecordPage<Customer> | undefined; page === undefined || page.cursor !== undefined;) {
       page = await status.page({ ...range, reverse, limit: 3, cursor: page?.cursor });
       pages.push(idsOf(page.records));
     }

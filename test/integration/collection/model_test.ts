@@ -100,7 +100,7 @@ class History {
     assert.is(await order.count({ ...range, ...options }), wanted.length);
     assert.equal(await order.scan({ ...range, reverse, ...options }).toArray(), wanted);
     const paged: unknown[] = [];
-    for (let cursor: string | undefined = ""; cursor !== undefined; ) {
+    for (let cursor: string | undefined = ""; cursor !== undefined;) {
       const page = await order.page({
         ...range,
         reverse,

@@ -95,7 +95,7 @@ function offsetsOf(name: string, count: number): number[] {
 function recordEnds(name: string): number[] {
   const bytes = readFileSync(join(good, name));
   const ends: number[] = [];
-  for (let at = 0; at + RECORD_HEADER < bytes.length; ) {
+  for (let at = 0; at + RECORD_HEADER < bytes.length;) {
     const leftInBlock = LOG_BLOCK - (at % LOG_BLOCK);
     if (leftInBlock <= RECORD_HEADER) {
       at += leftInBlock;

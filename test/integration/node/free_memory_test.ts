@@ -5,7 +5,6 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
 import { isTrimDue } from "../../../src/node/process/free_memory.js";
-import { needsHeapGrowth } from "../../../src/node/process/heap_growth.js";
 import { requires } from "../../support/requires.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -19,15 +18,9 @@ test("a trim is due after growth, after one that has paid, and after a long whil
   assert.not.ok(isTrimDue(at(200, 0), at(100, 50), at(300, 4000)), "a slow trim rests longer");
 });
 
-test("the heap may grow further only on Node 20, with much memory, and if nobody has sized it", () => {
-  assert.ok(needsHeapGrowth("11.3.244.8", 8192 * MIB, "--enable-source-maps"));
-  assert.not.ok(needsHeapGrowth("12.4.254.21", 8192 * MIB, ""));
-  assert.not.ok(needsHeapGrowth("11.3.244.8", 1024 * MIB, ""));
-  for (const flag of ["--max-old-space-size=200", "--max_heap_size=200", "--heap-growing-percent=0"])
-    assert.not.ok(needsHeapGrowth("11.3.244.8", 8192 * MIB, flag), flag);
-});
-
-const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };
+const { header } = process.report.getReport() as {
+  header: { glibcVersionRuntime?: string };
+};
 const withGlibc = requires("glibc", () => header.glibcVersionRuntime !== undefined) ? test : test.skip;
 
 const moduleOf = (path: string): string => `(await import("${new URL(`../../../src/${path}.js`, import.meta.url)}"))`;

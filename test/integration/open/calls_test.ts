@@ -150,7 +150,7 @@ test("blind writes of several clients to the same keys all succeed, and batches 
 
 test("increments, swaps and transactions on one key lose nothing", async () => {
   const swapping = async ({ json }: Client): Promise<number> => {
-    for (let seen = await json.get<number>("n"); ; ) {
+    for (let seen = await json.get<number>("n"); ;) {
       const { previous, swapped } = await json.compareAndSwap("n", seen, (seen ?? 0) + 1);
       if (swapped) return (seen ?? 0) + 1;
       seen = previous as number;

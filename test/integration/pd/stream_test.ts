@@ -17,7 +17,7 @@ async function requestsSeen(metrics: PromMetrics): Promise<number> {
 /** Returns gRPC messages, each after its 5-byte head, that `bytes` holds. */
 function messagesIn(bytes: Buffer): pdpb.TsoResponse[] {
   const messages: pdpb.TsoResponse[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = bytes.readUInt32BE(at + 1);
     messages.push(pdpb.TsoResponse.decode(bytes.subarray(at + 5, at + 5 + length)));
     at += 5 + length;

@@ -21,7 +21,7 @@ function respond(stream: ServerHttp2Stream): ServerHttp2Stream {
 
 /** Sends the texts before there is a connection, and half-closes. */
 async function exchange(texts: readonly string[], serve: Serve) {
-  const server = createServer().on("stream", (stream, headers) =>
+  const server = createServer().on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) =>
     serve(
       stream.on("error", () => {}),
       headers,

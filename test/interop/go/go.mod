@@ -1,6 +1,6 @@
 module rutile.test/interop
 
-go 1.25.8
+go 1.27
 
 require (
 	github.com/anishathalye/porcupine v1.3.1

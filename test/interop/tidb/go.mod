@@ -1,6 +1,6 @@
 module rutile.test/tidb
 
-go 1.23
+go 1.27
 
 require (
 	github.com/pingcap/br v5.0.0-nightly.0.20210329063924-86407e1a7324+incompatible

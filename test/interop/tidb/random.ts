@@ -132,7 +132,7 @@ if (flags.show) {
     for (let seed = first; seed < ends[kind]; seed++) console.log(scriptOf(kind, seed));
   }
 } else {
-  for (let from = first; from < Math.max(ends.tables, ends.queries); ) {
+  for (let from = first; from < Math.max(ends.tables, ends.queries);) {
     const to = from - (from % SEEDS_PER_RIG) + SEEDS_PER_RIG;
     await runOnRig(from, to);
     from = to;

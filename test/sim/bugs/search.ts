@@ -30,7 +30,7 @@ export function readFound(): FoundBugs {
 /** Looks for the first seed of a range in which a checker finds the bug. */
 export async function search(bug: Bug, from: number, to: number): Promise<Found | undefined> {
   const { name } = bug;
-  for (let seed = from; seed < to; ) {
+  for (let seed = from; seed < to;) {
     const lines = await runInChild(seed, to, { args: ["--first", ...argumentsFor(bug)] });
     const last = lines.at(-1);
     if (last === undefined || !isFailure(last)) return undefined;

@@ -236,7 +236,7 @@ export class SimPd {
     const found: PdRegion[] = [];
     const { basic } = this.running ?? { basic: undefined };
     if (basic === undefined) return found;
-    for (let region = basic.tree.search(EMPTY_BYTES); region !== undefined; ) {
+    for (let region = basic.tree.search(EMPTY_BYTES); region !== undefined;) {
       found.push(region);
       const { endKey } = region.meta;
       region = endKey.length === 0 ? undefined : basic.tree.search(endKey);

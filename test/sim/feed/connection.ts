@@ -57,7 +57,7 @@ class Pipe {
     network.send({ bytes: bytes === undefined ? "" : toHex(bytes), ...envelope }, () =>
       to.turn(() => {
         arrived.set(number, action);
-        for (let next = arrived.get(this.taken); next && this.isOpen(); ) {
+        for (let next = arrived.get(this.taken); next && this.isOpen();) {
           arrived.delete(this.taken++);
           this.silentPings = 0;
           next();

@@ -168,9 +168,9 @@ function addReadEdges(
   appends: ReadonlyMap<number, Append> | undefined,
 ): void {
   const last = list.at(-1);
-  if (last !== undefined) graph.add((appends?.get(last) as Append).record.id, record.id, "wr");
+  if (last !== undefined) graph.add(appends!.get(last)!.record.id, record.id, "wr");
   const next = order[list.length];
-  if (next !== undefined) graph.add(record.id, (appends?.get(next) as Append).record.id, "rw");
+  if (next !== undefined) graph.add(record.id, appends!.get(next)!.record.id, "rw");
 }
 
 /**

@@ -47,7 +47,7 @@ function stamp(request: kvrpcpb.PrewriteRequest, startTs: bigint, nowTs: bigint,
 /** Divides a request among the Regions that PD knows. Returns undefined unless each has a peer on the store. */
 function byRegion(request: kvrpcpb.PrewriteRequest, storeId: number, { pd }: SimCluster, { mode }: ClientPorts) {
   const parts: kvrpcpb.IPrewriteRequest[] = [];
-  for (let from = 0; from < request.mutations.length; ) {
+  for (let from = 0; from < request.mutations.length;) {
     const rest = request.mutations.slice(from);
     const region = pd.find(mode.toPd((rest[0] as kvrpcpb.Mutation).key))?.meta;
     const peer = region?.peers.find((it) => it.storeId === storeId);

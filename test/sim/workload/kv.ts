@@ -19,8 +19,7 @@ export interface KvRequest {
 
 /** "refused": a region error. Unless it is "undetermined", the operation was not executed. */
 export type KvReply =
-  | { readonly kind: "done"; readonly outcome: Outcome }
-  | { readonly kind: "refused"; readonly error: RegionError };
+  { readonly kind: "done"; readonly outcome: Outcome } | { readonly kind: "refused"; readonly error: RegionError };
 
 /** The clients' access to the cluster; cluster/cluster.ts implements it. */
 export interface KvAccess {

@@ -30,7 +30,7 @@ function build(commit: string, folder: string, packages: string): void {
     absWorkingDir: folder,
     outbase: ".",
     outdir: "build/js",
-    target: "node20",
+    target: "node26",
     logLevel: "error",
   } as const;
   buildSync({ ...shared, entryPoints: ["src/**/*.ts", "assembly/**/*abi.ts"] });

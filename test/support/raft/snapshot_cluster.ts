@@ -102,7 +102,7 @@ export class SnapshotCluster extends RaftCluster {
 
   /** Compacts the leader's log up to the applied index; the other logs follow. */
   async compact(): Promise<void> {
-    const { applied, rawNode } = this.leader()?.peer() as Peer;
+    const { applied, rawNode } = this.leader()!.peer() as Peer;
     const index = applied - 1;
     assert.is(await this.propose({ kind: "compactLog", index, term: rawNode.termAt(index) as number }), undefined);
   }

@@ -13,17 +13,7 @@ const DELAY_MS = 30;
 const PD_CUT_MS = 2000;
 
 export type FaultKind =
-  | "kill"
-  | "pause"
-  | "cut"
-  | "transfer"
-  | "split"
-  | "PD kill"
-  | "jump"
-  | "loss"
-  | "delay"
-  | "merge"
-  | "PD cut";
+  "kill" | "pause" | "cut" | "transfer" | "split" | "PD kill" | "jump" | "loss" | "delay" | "merge" | "PD cut";
 
 export interface TxnFaultsDeps {
   readonly cluster: Cluster;

@@ -102,7 +102,7 @@ export class TxnMust {
   /** Runs a command to its end, all steps of a long one, and writes what it wants written. */
   run<K extends TxnCommandKind>(request: RequestOf<K>): Result<Answer<K>, TxnError> {
     const command = commandOf(request.kind as K);
-    for (let state: CommandState<K> = { request }; ; ) {
+    for (let state: CommandState<K> = { request }; ;) {
       if (command.scan !== undefined && command.latchKeys(state).length === 0) {
         const scanned = command.scan(state, this.context());
         if (!scanned.ok) return scanned;

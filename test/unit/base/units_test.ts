@@ -1,5 +1,5 @@
 /** Durations, sizes and the nearest name: text forms, round trips, what is refused. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { formatDuration, formatSize, nearestName, parseDuration, parseSize } from "../../../src/base/index.js";
@@ -62,10 +62,10 @@ for (const text of ["", "1GBB", "MB", "-1MB", "1XB", "1iB", "0.3B", "1 2MB", "99
   });
 }
 
-test("every duration and size of whole units survives a round trip", () => {
+test("every duration and size of whole units survives a round trip", async () => {
   const whole = fc.integer({ min: 0, max: 2 ** 42 });
-  fc.assert(fc.property(whole, (ms) => parseDuration(formatDuration(ms)) === ms));
-  fc.assert(fc.property(whole, (bytes) => parseSize(formatSize(bytes)) === bytes));
+  await fc.assert(fc.property(whole, (ms) => parseDuration(formatDuration(ms)) === ms));
+  await fc.assert(fc.property(whole, (bytes) => parseSize(formatSize(bytes)) === bytes));
 });
 
 test("the nearest name is found, a far one is not", () => {

@@ -1,5 +1,5 @@
 /** Backoffs are client-go's, and an operation waits no longer than it may. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { BackoffDeps } from "../../../src/client/ports.js";
@@ -60,10 +60,10 @@ test("the table is client-go's, and has a wait for a store without PD", () => {
   }
 });
 
-test("waits double up to the cap; equal jitter stays in the upper half", () => {
+test("waits double up to the cap; equal jitter stays in the upper half", async () => {
   const plain = [0, 1, 2, 3, 20, 5000].map((n) => backoffMs(BACKOFFS.regionMiss, n, 0.9));
   assert.equal(plain, [2, 4, 8, 16, 500, 500]);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(100), fc.double({ min: 0, max: 0.999, noNaN: true }), (n, random) => {
       const full = Math.min(2000, 100 * 2 ** n);
       const wait = backoffMs(BACKOFFS.tikvRpc, n, random);
@@ -242,9 +242,9 @@ test("a selector asks each peer once, and follows a bounded number of hints", ()
   assert.ok(hops > 1 && hops < 20, `${hops} hops`);
 });
 
-test("chunks keep order and limits", () => {
+test("chunks keep order and limits", async () => {
   const sizes = fc.array(fc.nat(20), { maxLength: 100 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       sizes,
       fc.integer({ min: 1, max: 10 }),

@@ -44,7 +44,7 @@ test("pino gets the fields first, and may change its level later", () => {
   const [first, second] = lines.map((line) => JSON.parse(line) as Record<string, unknown>);
   assert.equal(first, { level: 30, component: "c", address: "h:1", msg: "PD leader" });
   assert.is(second?.msg, "bad");
-  assert.is((second?.err as { type: string }).type, "TypeError");
+  assert.is((second!.err as { type: string }).type, "TypeError");
 });
 
 test("a complete logger is used as it is", () => {

@@ -1,5 +1,5 @@
 /** RegionCache against a naive model, and the corners of its keys. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, keyInRange } from "../../../src/base/index.js";
@@ -88,8 +88,8 @@ function overlap(a: CachedRegion, b: CachedRegion): boolean {
   return keyInRange(a.startKey, b.startKey, b.endKey) || keyInRange(b.startKey, a.startKey, a.endKey);
 }
 
-test("after any insertions: sorted, no overlap, nothing older over newer, find agrees with a scan", () => {
-  fc.assert(
+test("after any insertions: sorted, no overlap, nothing older over newer, find agrees with a scan", async () => {
+  await fc.assert(
     fc.property(fc.array(arbitrary, { maxLength: 30 }), (regions) => {
       const cache = new RegionCache(100, 1000);
       for (const item of regions) {

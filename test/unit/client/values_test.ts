@@ -2,7 +2,7 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { inspect } from "node:util";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import { fromHex, toHex, utf8 } from "../../../src/base/index.js";
 import { VALUES } from "../../../src/client/coding.js";
@@ -30,13 +30,13 @@ const ANY = fc.anything({
   ],
 });
 
-test("a value comes back as structuredClone copies it, and in its order", () => {
+test("a value comes back as structuredClone copies it, and in its order", async () => {
   const law = fc.property(fc.tuple(ANY, DATES), (value) => {
     const [back, copy] = [readValue(write(value)), structuredClone(value)];
     deepEqual(back, copy);
     equal(inspect(back, { depth: null }), inspect(copy, { depth: null }));
   });
-  fc.assert(law, { seed: seedOf(1), numRuns: 500 });
+  await fc.assert(law, { seed: seedOf(1), numRuns: 500 });
 });
 
 test("the stored layout stays, and Python's bytes read as the same values", () => {
@@ -119,14 +119,14 @@ test("bad bytes are refused, and so are those of other views", () => {
   for (const text of ["", "ab", "{}", "1.5", "!"]) throws(() => readValue(utf8(text)), /55799/);
 });
 
-test("whatever damaged bytes read as can be the expected value of a swap", () => {
+test("whatever damaged bytes read as can be the expected value of a swap", async () => {
   const law = fc.property(ANY, fc.nat(), fc.nat(255), (value, at, byte) => {
     const bytes = write(value);
     bytes[at % bytes.length] = byte;
     const found = markedValue(bytes);
     return found === undefined || VALUES.isSame(bytes, write(found.value));
   });
-  fc.assert(law, { seed: seedOf(2), numRuns: 500 });
+  await fc.assert(law, { seed: seedOf(2), numRuns: 500 });
 });
 
 test.run();

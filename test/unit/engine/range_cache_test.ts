@@ -222,7 +222,7 @@ for (const reverse of [false, true])
     };
     const { credit } = engine.cache;
     while (credit.canPay(CF_PREFIX.write)) credit.pay(CF_PREFIX.write);
-    for (const { loads } = stats(); stats().loads === loads; ) read(4000);
+    for (const { loads } = stats(); stats().loads === loads;) read(4000);
     faults.failReads(ASKED);
     read(10);
   });

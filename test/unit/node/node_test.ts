@@ -123,14 +123,11 @@ test("a stop that hangs ends at the grace period", async () => {
   assert.is(await shutdown.run(), false);
 });
 
-test("Node.js before 20.20.2 is refused in one line", () => {
-  for (const version of ["18.20.0", "20.9.0", "20.20.1"]) {
-    const line = `Node.js ${version} is too old (known HTTP/2 faults); install 20.20.2 or newer`;
-    assert.is(nodeProblem(version), line);
-  }
-  for (const version of ["20.20.2", "20.21.0", "22.0.0", "24.1.0", "25.0.0-nightly"]) {
-    assert.is(nodeProblem(version), undefined, version);
-  }
+test("Node.js before 26 is refused in one line", () => {
+  for (const node of ["20.20.2", "24.19.0", "25.9.0"])
+    assert.is(nodeProblem({ node }), `Node.js ${node} is too old; install 26 or newer`);
+  for (const node of ["26.0.0", "27.0.0-nightly", "100.1.0"]) assert.is(nodeProblem({ node }), undefined, node);
+  assert.is(nodeProblem({ node: "24.3.0", bun: "1.5.0" }), undefined);
 });
 
 test("metrics: same name is one metric, collectors run before a scrape", async () => {

@@ -1,5 +1,5 @@
 /** The history of the heat map: bounded, true to its sums, and steady over splits. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../src/base/index.js";
@@ -32,12 +32,12 @@ test("10,000 regions are at most 256 ranges with the same sum, and a hot one sta
   assert.equal(keys[at], startOf(hot), "the hot region has a range of its own");
 });
 
-test("any flows give at most 256 ranges with the same sum", () => {
+test("any flows give at most 256 ranges with the same sum", async () => {
   const flows = fc.array(fc.record({ written: fc.nat(1e6), read: fc.nat(1e6) }), {
     minLength: 300,
     maxLength: 900,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(flows, (given) => {
       const regions = regionsOf(given.length, (at) => given[at] ?? {});
       const history = new FlowHistory();

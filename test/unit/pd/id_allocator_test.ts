@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ID_ALLOC_STEP, IdAllocator } from "../../../src/pd/id/index.js";
@@ -9,8 +9,8 @@ const arbitraryStep = fc.record({
   saveLost: fc.boolean(),
 });
 
-test("property: ids are never given twice, whatever is lost in a crash", () => {
-  fc.assert(
+test("property: ids are never given twice, whatever is lost in a crash", async () => {
+  await fc.assert(
     fc.property(fc.array(arbitraryStep, { maxLength: 50 }), (steps) => {
       let disk = 0;
       let allocator = new IdAllocator(disk);

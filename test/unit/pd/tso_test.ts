@@ -1,5 +1,5 @@
 /** Timestamps under clock jumps, crashes, slow saves and overload: all unique, all larger. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { HOUR_MS, MINUTE_MS } from "../../../src/base/index.js";
@@ -152,7 +152,7 @@ function perform(driver: Driver, kind: StepKind, n: number): void {
   else if (kind !== "pass") driver[kind]();
 }
 
-test("property: crashes and restarts do not add up, even under a clock that was set back", () => {
+test("property: crashes and restarts do not add up, even under a clock that was set back", async () => {
   const run = fc.record({ ms: fc.oneof(fc.nat(200), fc.nat(20_000)), isClean: fc.boolean() });
   const runs = fc.array(run, { minLength: 30, maxLength: 60 });
   const property = fc.property(runs, fc.constantFrom(0, HOUR_MS), (all, backMs) => {
@@ -168,7 +168,7 @@ test("property: crashes and restarts do not add up, even under a clock that was 
       else driver.crash(true);
     }
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });
 
 test("windows regain their width within a minute, however far timestamps are ahead", () => {
@@ -181,9 +181,9 @@ test("windows regain their width within a minute, however far timestamps are ahe
   near(driver.persistedMs - driver.nowMs, TSO_SAVE_INTERVAL_MS, 50, "width");
 });
 
-test("property: unique and increasing over crashes, clock jumps and slow saves", () => {
+test("property: unique and increasing over crashes, clock jumps and slow saves", async () => {
   let given = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(arbitraryStep, { maxLength: 200 }), (steps) => {
       const driver = new Driver();
       for (const { kind, n } of steps) perform(driver, kind, n);

@@ -1,5 +1,5 @@
 /** The transaction checkers accept what an isolation level allows and nothing else. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
@@ -263,11 +263,11 @@ function isForbidden(cycle: readonly Edge[]): boolean {
   return !cycle.some(({ kind }, i) => kind === "rw" && cycle[(i + 1) % cycle.length]?.kind === "rw");
 }
 
-test("forbidden cycles are found exactly where trying all cycles finds one", () => {
+test("forbidden cycles are found exactly where trying all cycles finds one", async () => {
   const kind = fc.constantFrom<EdgeKind>("ww", "wr", "rw", "rt");
   const edge = fc.record({ from: fc.nat(4), to: fc.nat(4), kind });
   let [some, none] = [0, 0];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(edge, { maxLength: 9 }), (edges) => {
       const graph = new DependencyGraph();
       for (const { from, to, kind } of edges) graph.add(from, to, kind);

@@ -26,7 +26,7 @@ test("a store that reads slowly is waited for again and again, and no listener s
   let received = 0;
   let stream: ServerHttp2Stream | undefined;
   const store = createServer();
-  store.on("stream", (opened) => {
+  store.on("stream", (opened: ServerHttp2Stream) => {
     stream = opened
       .on("error", () => undefined)
       .on("data", (chunk) => {

@@ -69,7 +69,7 @@ export class ScheduleRunner {
   async #loop(): Promise<void> {
     const { context } = this.#jobs;
     const signal = this.#signal;
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       try {
         await (this.#nextMs.size === 0 ? this.#sleeper.sleep(Infinity) : this.#fireDue());
         failures = 0;

@@ -109,7 +109,7 @@ export class OpenWorker {
     const { time } = this.#setup.jobs.context.parts;
     const { signal } = this.#stopped;
     const rounds = this.#rounds;
-    for (let failures = 0; !signal.aborted; ) {
+    for (let failures = 0; !signal.aborted;) {
       const waitMs = this.#isListening ? rounds.nextAtMs - leaseTimeOf(time) : Infinity;
       if (waitMs === Infinity && rounds.isClosing) return;
       if (waitMs > 0) {

@@ -51,7 +51,7 @@ export class Background {
   async drain(ms: number): Promise<boolean> {
     const over = new AbortController();
     const timeout = this.#time.sleep(ms, [over.signal]).then(() => true);
-    for (let isOver = false; this.#running.size > 0 && !isOver; ) {
+    for (let isOver = false; this.#running.size > 0 && !isOver;) {
       const idle = Promise.all(this.#running).then(() => false);
       isOver = await Promise.race([idle, timeout]);
     }

@@ -176,7 +176,7 @@ async function leadersOf(
 ): Promise<DirectRoute[]> {
   const routes = new Map<number, DirectRoute>();
   for (const { end, start } of ranges) {
-    for (let key = start; ; ) {
+    for (let key = start; ;) {
       const region = await parts.locator.locate(key, op);
       const route = parts.sender.directRoute(region);
       if (route !== undefined) routes.set(route.storeId, route);

@@ -93,7 +93,7 @@ class KeyChoice {
   }
 }
 
-/** Returns the keys that begin with the same word as a user's key: "order:" for "order:57", ["order"] for ["order", 57]. */
+/** Returns the keys that begin with the same word as `key`: "order:" for "order:57", ["order"] for ["order", 57]. */
 function tableOf(key: Uint8Array, mode: KeyMode): WireRange {
   const [first] = decodeArrayKey(key) ?? [];
   const word = /^.[a-z_\x80-\xff]*[^a-z0-9]?/is.exec(latin1(key))?.[0];

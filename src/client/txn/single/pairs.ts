@@ -221,7 +221,7 @@ export class TxnPairs implements PairAccess {
     // Even a client that sees the keys of locks leaves them to their holders.
     const isLock = locksIn(range, this.mode);
     let { start } = range;
-    for (let left = limit; left > 0; ) {
+    for (let left = limit; left > 0;) {
       const most = Math.min(left, KEYS_AT_ONCE);
       const plan = { range: { start, end: range.end }, limit: most, keyOnly: true, pageSize: KEYS_AT_ONCE };
       const found: Uint8Array[] = [];

@@ -86,7 +86,7 @@ export async function usageBelow(
   within = rangeBelow(prefix),
 ): Promise<Usage[]> {
   const found: Usage[] = [];
-  for (let left = within; found.length <= limit && !isEmptyRange(left); ) {
+  for (let left = within; found.length <= limit && !isEmptyRange(left);) {
     const key = await source.firstKey(left);
     if (key === undefined) break;
     const { end, ...group }: Group =

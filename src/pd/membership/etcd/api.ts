@@ -63,7 +63,7 @@ export class EtcdApi {
 
   async putAll(pairs: Iterable<readonly [key: string, value: Uint8Array]>): Promise<void> {
     const ops = [...pairs].map(([key, value]) => this.link.set(key, value));
-    for (let at = 0; at < ops.length; ) {
+    for (let at = 0; at < ops.length;) {
       const success = [...new TxnLimits().take(ops, at)];
       await this.call(TXN, { success });
       at += success.length;

@@ -22,8 +22,7 @@ const NOT_QUEUED = "cannot add an operator to the execute queue";
 
 /** What became of one region. `scheduled`: false when it is well placed already. */
 export type ScatterOutcome =
-  | { readonly ok: true; readonly scheduled: boolean }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly scheduled: boolean } | { readonly ok: false; readonly reason: string };
 
 interface Group {
   /** How many replicas and leaders of the group each store was given. */

@@ -156,7 +156,7 @@ export class EtcdKv implements Kv {
 
   /** Writes as many transactions as it takes. Stops with etcd's words if one operation is too much. */
   private async writeAll(ops: readonly EtcdOp[]): Promise<string | undefined> {
-    for (let done = 0; done < ops.length; ) {
+    for (let done = 0; done < ops.length;) {
       const part = this.limits.take(ops, done);
       const refusal = await this.write(part);
       if (refusal === undefined) done += part.length;

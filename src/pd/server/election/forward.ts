@@ -2,6 +2,7 @@
  * Passes requests on to the leader, for clients that ask any member: those of the etcd API and of HTTP.
  * A request is passed on once only, so members that disagree about the leader make no loop.
  */
+import type { EventEmitter } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished, pipeline, Readable, Writable } from "node:stream";
 import {
@@ -94,7 +95,7 @@ export class Forwarder {
     const cancel = (): void => onward.cancel();
     this.running.add(cancel);
     this.checkSoon();
-    call.once("cancelled", cancel);
+    (call as EventEmitter).once("cancelled", cancel);
     onward.on("error", () => {});
     onward.on("status", ({ code, details }: StatusObject) => {
       this.running.delete(cancel);

@@ -105,7 +105,7 @@ export class LockQueue {
       const isKnown = lastSent !== undefined && compareBytes(lastSent.key, entry.key) === 0;
       if (!isKnown || entry.modRevision !== lastSent?.modRevision) await send(entry);
       lastSent = entry;
-      for (let isHeld = true; isHeld && !signal.aborted; ) {
+      for (let isHeld = true; isHeld && !signal.aborted;) {
         await this.until(() => changes.revision > seen, signal);
         if (!store.history.isKnownSince(seen + 1n)) break;
         for (const { events, revision } of store.history.since(seen + 1n)) {

@@ -37,7 +37,7 @@ class DeletedKeys {
   add(ranges: readonly Range[]): void {
     if (ranges.length === 0) return;
     let run = ranges;
-    for (let last = this.runs.at(-1); last !== undefined && last.length < 2 * run.length; ) {
+    for (let last = this.runs.at(-1); last !== undefined && last.length < 2 * run.length;) {
       run = merged([...last, ...run]);
       this.runs.pop();
       last = this.runs.at(-1);

@@ -1,13 +1,7 @@
 /** JSON with exact 64-bit numbers: a bigint is written as its digits. PURE. */
 
 export type Json =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | readonly Json[]
-  | { readonly [key: string]: Json | undefined };
+  null | boolean | number | bigint | string | readonly Json[] | { readonly [key: string]: Json | undefined };
 
 /** Returns the JSON text of `value`; undefined fields are left out. */
 export function jsonText(value: Json): string {

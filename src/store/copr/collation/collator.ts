@@ -87,7 +87,7 @@ class WeightCollator implements Collator {
     const text = this.rules.pads ? withoutSpaces(given) : given;
     this.table ??= tableOf(this.rules.table);
     const bytes: number[] = [];
-    for (let at = 0; at < text.length && bytes.length < enough; ) {
+    for (let at = 0; at < text.length && bytes.length < enough;) {
       const first = text[at] as number;
       const { point, size } = first <= ASCII_MAX ? { point: first, size: 1 } : decodeAt(text, at);
       if (size === 0) return { bytes, isCut: true };
@@ -124,7 +124,7 @@ export function charsetCollator(charset: Charset): Collator {
   const key = (given: Uint8Array): Uint8Array => {
     const text = withoutSpaces(given);
     const bytes: number[] = [];
-    for (let at = 0; at < text.length; ) {
+    for (let at = 0; at < text.length;) {
       const { point, size } = decodeAt(text, at);
       at += Math.max(1, size);
       pushCode(bytes, size === 0 ? undefined : codeOf(charset, point));

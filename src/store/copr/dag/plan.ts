@@ -70,7 +70,7 @@ export function buildPlan(executors: readonly tipb.IExecutor[], options: PlanOpt
   const { measured, outputOffsets, page } = options;
   let last = measured(buildScan(first, options, wantedColumns(rest, outputOffsets)));
   if (page.canEnd) last = new PagedScan(last, page);
-  for (let child = 0; child < executors.length - 1; ) {
+  for (let child = 0; child < executors.length - 1;) {
     const place = parentOf(executors, child);
     const executor = executors[place] as tipb.IExecutor;
     const skipped = executors.slice(child + 1, place);

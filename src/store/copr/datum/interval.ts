@@ -13,8 +13,7 @@ export interface Interval {
 
 /** An interval, or why there is none; `isCut`: a part of the amount did not fit the unit. */
 export type ParsedInterval =
-  | { readonly interval: Interval; readonly isCut: boolean }
-  | { readonly interval: undefined; readonly isCut: boolean };
+  { readonly interval: Interval; readonly isCut: boolean } | { readonly interval: undefined; readonly isCut: boolean };
 
 const DAY = 86_400;
 const SECONDS: Readonly<Record<string, number>> = {

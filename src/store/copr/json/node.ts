@@ -36,16 +36,7 @@ export class JsonDuration {
 
 /** A JavaScript number is a double, whatever its value. */
 export type JsonNode =
-  | null
-  | boolean
-  | number
-  | string
-  | JsonInt
-  | JsonOpaque
-  | JsonDuration
-  | JsonTime
-  | readonly JsonNode[]
-  | JsonObject;
+  null | boolean | number | string | JsonInt | JsonOpaque | JsonDuration | JsonTime | readonly JsonNode[] | JsonObject;
 
 export class JsonTime {
   constructor(readonly time: Time) {}

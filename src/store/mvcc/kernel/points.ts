@@ -97,7 +97,7 @@ export class KernelPoints {
     const mayHaveLocks = this.mayHaveLocks(list);
     // If not, the getter reads each item, and refuses those below the safe point.
     const isWhole = list.oldestTs >= this.source.snapshot.gcSafePoint;
-    for (let from = 0; from < list.length && !sink.isFull(); ) {
+    for (let from = 0; from < list.length && !sink.isFull();) {
       arena.enter();
       let done: number;
       try {

@@ -56,8 +56,7 @@ import { mergeFromPb, mergeToPb } from "./merge_codec.js";
 export type LoggedAdmin = Exclude<AdminCommand, { readonly kind: "transferLeader" }>;
 
 export type Command =
-  | LoggedWrite
-  | { readonly kind: "admin"; readonly header: CommandHeader; readonly command: LoggedAdmin };
+  LoggedWrite | { readonly kind: "admin"; readonly header: CommandHeader; readonly command: LoggedAdmin };
 
 /** Returns the header of a command that `self` proposes for the current region. */
 export function commandHeader(region: Region, self: PeerInfo, term: number): CommandHeader {

@@ -73,7 +73,7 @@ export function isOnlyVoter(storage: PeerStorage, peerId: number): boolean {
   if (voters[0] !== peerId) return false;
   const { appliedIndex } = storage.applyState;
   const { commit } = storage.raftState;
-  for (let index = appliedIndex + 1; index <= commit; ) {
+  for (let index = appliedIndex + 1; index <= commit;) {
     const entries = storage.log.entries(index, commit + 1, SCAN_BYTES);
     if (typeof entries === "string") return false;
     if (entries.some(({ type }) => type !== EntryType.Normal)) return false;

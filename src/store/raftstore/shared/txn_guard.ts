@@ -118,7 +118,7 @@ function hasRecord(engine: Engine, cf: "write" | "lock"): boolean {
   const iter = snapshot.iterate(cf, { lower: start, upper: end, fillCache: false });
   try {
     iter.seekToFirst();
-    for (let left = SURVEYED_MAX; iter.valid && left > 0; ) {
+    for (let left = SURVEYED_MAX; iter.valid && left > 0;) {
       const key = originKey(iter.key());
       if (txnRecordOf(cf, key, iter.value()) === undefined) {
         left--;

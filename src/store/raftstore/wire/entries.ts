@@ -163,7 +163,7 @@ export function encodeEntryLists(kernels: Kernels, lists: readonly (readonly Ent
 export function decodeEntries(kernels: Kernels | undefined, encoded: readonly EncodedEntry[]): BadEntry[] {
   const bad: BadEntry[] = [];
   const hasArena = kernels !== undefined && !kernels.arena.isBusy;
-  for (let next = 0; next < encoded.length; ) {
+  for (let next = 0; next < encoded.length;) {
     const item = encoded[next] as EncodedEntry;
     const done = hasArena && isShort(item) ? decodeByKernel(kernels, encoded, next, bad) : 0;
     if (done === 0) deliver(item, readEntry(item), bad);

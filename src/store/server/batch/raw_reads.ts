@@ -54,7 +54,7 @@ export class GroupedRawReads {
     counters.gets += count;
     const keyTable = this.engineKeys(tables, prefix, count);
     tables.set(BATCH_PARAM_REST_COUNT, 0);
-    for (let from = 0; from < count; ) {
+    for (let from = 0; from < count;) {
       const end = admittedEnd(tables, from, count);
       if (end === from) {
         from = leaveAlone(tables, from, alone);

@@ -134,7 +134,7 @@ export class GroupedRawWrites {
     }
     const out = arena.output.next;
     const parts: Uint8Array[] = [];
-    for (let from = 0; from < count; ) {
+    for (let from = 0; from < count;) {
       const at = rows + from * WRITE_ROW_BYTES;
       const done = writeBatchBuild(kernels, at, count - from, prefix, out, arena.output.end);
       assert(done > 0, "the output is larger than any entry");

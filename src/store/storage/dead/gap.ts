@@ -65,7 +65,7 @@ class GapReader {
   /** Leaves the block's last key to the next read, because its versions may go on, even beyond the range. */
   private readBlock(block: Entries): Gap {
     const { keys } = block;
-    for (let from = 0; ; ) {
+    for (let from = 0; ;) {
       const key = keys[from] as Uint8Array;
       const userKey = key.subarray(0, key.length - TS_BYTES);
       let to = from + 1;

@@ -121,7 +121,7 @@ export class SkippingIter implements Iter {
   /** Goes to the first entry of `range` that lies in no span. */
   private enter(range: KeyRange, reverse: boolean): boolean {
     this.close();
-    for (let rest = range; !isEmpty(rest); ) {
+    for (let rest = range; !isEmpty(rest);) {
       const dead = this.firstDead(rest, reverse);
       const stretch = dead === undefined ? rest : before(rest, dead, reverse);
       if (!isEmpty(stretch) && this.open(stretch, reverse)) return true;

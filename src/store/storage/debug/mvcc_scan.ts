@@ -41,7 +41,7 @@ export function mvccPage(snapshot: Snapshot, { start: lower, end: upper }: KeyRa
   try {
     locks.seekToFirst();
     versions.seekToFirst();
-    for (let [records, bytes] = [0, 0]; ; ) {
+    for (let [records, bytes] = [0, 0]; ;) {
       const heads = locks.valid ? [locks.key()] : [];
       if (versions.valid) heads.push(keyTruncateTs(versions.key()));
       const [key] = heads.sort(compareBytes);

@@ -89,7 +89,7 @@ export class CausalTs {
 
   /** Takes a batch that is requested after this call. Resolves to false if PD gives none. */
   async refresh(): Promise<boolean> {
-    for (const first = this.requestsCount + 1; this.batchRequest < first; ) {
+    for (const first = this.requestsCount + 1; this.batchRequest < first;) {
       this.renewal ??= this.renew();
       if ((await this.renewal) !== undefined) return false;
     }

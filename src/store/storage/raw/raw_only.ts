@@ -122,7 +122,7 @@ export class RawOnlyReads {
     { keyOnly, limit: most, reverse }: EachRange,
   ): AsyncGenerator<Reply<KvPair[]>> {
     for (const { endKey, startKey: first } of ranges) {
-      for (let startKey = first, limit = most; ; ) {
+      for (let startKey = first, limit = most; ;) {
         const page = await this.page(ctx, { startKey, endKey, limit, keyOnly, reverse, bytesMax: PAGE_BYTES });
         yield page.ok ? ok(page.value.pairs) : page;
         if (!page.ok) return;

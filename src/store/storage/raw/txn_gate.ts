@@ -85,7 +85,7 @@ function isRaw(reader: RawReader, cf: CfName, key: Uint8Array): boolean {
 function isNamedIn(reader: RawReader, cf: CfName, valueKey: Uint8Array): boolean {
   const cursor = reader.cursor(cf, keyTruncateTs(valueKey), nextKey(valueKey), false);
   try {
-    for (cursor.seekToLast(); cursor.valid; ) {
+    for (cursor.seekToLast(); cursor.valid;) {
       const { keys, values } = cursor.take(RECORDS_AT_ONCE, BYTES_AT_ONCE, true);
       const named = keys.map((key, i) => txnRecordOf(cf, key, values[i] as Uint8Array)?.valueKey);
       if (named.some((key) => key !== undefined && equalBytes(key, valueKey))) return true;

@@ -119,7 +119,7 @@ class ReadsCheck {
 
   private ofKey(reader: MvccReader, key: Uint8Array): Verdict {
     if (this.isLocked(reader, key)) return UNDECIDED;
-    for (let ts = this.commitTs; this.recordsLeft-- > 0; ) {
+    for (let ts = this.commitTs; this.recordsLeft-- > 0;) {
       const found = reader.seekWrite(key, ts);
       if (found === undefined || found.commitTs <= this.reads.readTs) return undefined;
       const { type } = found.write;

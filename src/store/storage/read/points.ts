@@ -31,7 +31,7 @@ const BOUNDED_KEYS = 8;
 function getUpTo(getter: PointGetter, keys: readonly Uint8Array[], bytesMax: number): (ReadPair | undefined)[] {
   if (bytesMax === Number.POSITIVE_INFINITY) return getter.getMany(keys);
   const pairs: (ReadPair | undefined)[] = [];
-  for (let bytes = 0; pairs.length < keys.length && bytes <= bytesMax; ) {
+  for (let bytes = 0; pairs.length < keys.length && bytes <= bytesMax;) {
     for (const pair of getter.getMany(keys.slice(pairs.length, pairs.length + BOUNDED_KEYS))) {
       pairs.push(pair);
       if (pair !== undefined && "value" in pair) bytes += pair.value.length;

@@ -49,7 +49,7 @@ export async function pruneGaps(engine: Engine, safePoint: bigint, isStopped: ()
   for (const isOpen of [false, true]) {
     const belowTs = isOpen ? safePoint - WRITE_TS_MAX : safePoint;
     if (belowTs <= 0n) continue;
-    for (let from = gapBound(isOpen, 0n); !isStopped(); ) {
+    for (let from = gapBound(isOpen, 0n); !isStopped();) {
       const batch = engine.newWriteBatch();
       withSnapshot(engine, (snapshot) => {
         for (const gap of storedGaps(snapshot, from, gapBound(isOpen, belowTs))) {

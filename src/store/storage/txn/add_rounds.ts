@@ -22,7 +22,7 @@ import type { TxnDeps } from "./deps.js";
 import { newExecDetails } from "./details.js";
 import { invalidRequest } from "./errors.js";
 import type { TxnScheduler } from "./scheduler.js";
-import type { AddCall, AddReply, TxnReply, TxnContext } from "./types.js";
+import type { AddCall, AddReply, TxnContext, TxnReply } from "./types.js";
 
 const ROUND_COMMITS_MAX = 256;
 /** Unless a single commit has more. */

@@ -31,7 +31,7 @@ export function skipsConstraintCheck({ props, mutation }: PrewriteKey): boolean 
 export function checkNewerVersion(reader: MvccReader, key: PrewriteKey): Result<Version | undefined, TxnError> {
   const { mutation, props } = key;
   let newest = true;
-  for (let seekTs = TS_MAX; ; ) {
+  for (let seekTs = TS_MAX; ;) {
     const found = reader.seekWrite(mutation.key, seekTs);
     if (found === undefined) {
       if (newest) key.lastChange = LAST_CHANGE_NONE;

@@ -175,7 +175,7 @@ export class BlockReader {
     // The other half is left for the seeks.
     const outEnd = input.next + (input.free >>> 1);
     let done = 0;
-    for (let read = 0; cursor.valid; ) {
+    for (let read = 0; cursor.valid;) {
       if (table === 0 || done === count || read > done * ENTRIES_PER_KEY_MAX) return done;
       const itemsMax = Math.min(ENTRIES_MAX, Math.max(ENTRIES_FIRST, read));
       const taken = cursor.takeBlock?.({

@@ -100,7 +100,7 @@ export function filesOf(place: BackupLocation, number: number): LogTarget {
 /** S3 lists all files of inner folders too, so each request asks for one name and then skips its folder. */
 async function laterNumbers(place: BackupLocation): Promise<number[]> {
   const numbers: number[] = [];
-  for (let after = "0"; ; ) {
+  for (let after = "0"; ;) {
     const [name] = await place.below(FOLDER).list({ after, limit: 1 });
     if (name === undefined) return numbers;
     const digits = NUMBERED.exec(name)?.[1];

@@ -117,7 +117,7 @@ export class SegmentBuilder {
     const block = this.blockFor(part, packed.length);
     const { bytes } = block;
     bytes.set(packed, block.length);
-    for (const end = block.length + packed.length; block.length < end; ) {
+    for (const end = block.length + packed.length; block.length < end;) {
       const size = bytes.readUInt32LE(block.length) + Math.max(0, bytes.readInt32LE(block.length + 4));
       block.length += CHANGE_HEAD_BYTES + size;
       this.bytes += size;

@@ -96,7 +96,7 @@ export class LogTarget {
 
   /** Returns the number of the first segment above `after`. */
   async numberAfter(after: number): Promise<number | undefined> {
-    for (let from: string | undefined = segmentName(after); from !== undefined; ) {
+    for (let from: string | undefined = segmentName(after); from !== undefined;) {
       const names: readonly string[] = await this.log.list({ after: from, limit: 4 });
       const found = names.find((name) => SEGMENT.test(name));
       if (found !== undefined) return Number.parseInt(found, 10);
@@ -169,7 +169,7 @@ export class LogTarget {
 
   /** Removes the oldest first, so that an interruption leaves the end of the log. */
   async removeSegmentsBelow(number: number): Promise<void> {
-    for (let after: string | undefined = ""; after !== undefined; ) {
+    for (let after: string | undefined = ""; after !== undefined;) {
       const page: readonly string[] = await this.log.list({ after, limit: PAGE_NAMES });
       const own = page.filter((name) => OF_LOG.test(name));
       const old = own.filter((name) => Number.parseInt(name, 10) < number);

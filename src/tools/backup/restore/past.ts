@@ -29,7 +29,7 @@ export async function* joined(
   const sources = [first[Symbol.asyncIterator](), second[Symbol.asyncIterator]()] as const;
   const next = async (side: 0 | 1): Promise<NamedChange | undefined> => (await sources[side].next()).value ?? undefined;
   try {
-    for (let [a, b] = [await next(0), await next(1)]; a !== undefined || b !== undefined; ) {
+    for (let [a, b] = [await next(0), await next(1)]; a !== undefined || b !== undefined;) {
       const takesA = a !== undefined && (b === undefined || a.name <= b.name);
       const takesB = b !== undefined && (a === undefined || b.name <= a.name);
       yield [takesA ? a : undefined, takesB ? b : undefined];
@@ -63,7 +63,7 @@ async function* newestChanges(
   keys: RangeSet,
   bytesMax: number,
 ): AsyncGenerator<NamedChange> {
-  for (let from: string | undefined = ""; from !== undefined; ) {
+  for (let from: string | undefined = ""; from !== undefined;) {
     const first: string = from;
     const held = new Map<string, NamedChange>();
     let [bytes, until]: [number, string | undefined] = [0, undefined];

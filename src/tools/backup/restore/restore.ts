@@ -207,7 +207,7 @@ async function rewriteOverflowed(
 
 /** Allocates ids until they exceed those of the backup, so that no id is reused. */
 async function passIds(pd: PdClient, nextId: number): Promise<void> {
-  for (let id = 0; id < nextId; ) {
+  for (let id = 0; id < nextId;) {
     const count = id === 0 ? 1 : Math.min(nextId - id, IDS_AT_ONCE);
     id = await patiently(() => pd.allocId(count));
   }

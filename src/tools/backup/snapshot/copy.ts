@@ -51,7 +51,7 @@ export async function copyPart(run: Copying, part: NamedPart, at: bigint): Promi
     if (part.kind === "etcd") return record(await write(all, { signal, ...atOnce }), undefined);
     if (saveMs !== undefined && start.length === 0)
       return record(await write(all, { identity: `${at}`, saveMs, signal }), undefined);
-    for (const pieces = new PartCutter(all.inBlocks ?? all, start, signal); pieces.next !== undefined; ) {
+    for (const pieces = new PartCutter(all.inBlocks ?? all, start, signal); pieces.next !== undefined;) {
       signal?.throwIfAborted();
       const found = await pieces.take(run.pieceMs());
       const isEmptyPart = pieces.next === undefined && done.files.length === 0;

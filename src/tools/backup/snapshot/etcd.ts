@@ -50,7 +50,7 @@ export async function openEtcd(pd: PdClient, leaveOut: LeaveOut = () => {}): Pro
       // All pages are read at the same revision; 0 is the current one.
       let revision = 0n;
       let leased = 0;
-      for (let key = ZERO; ; ) {
+      for (let key = ZERO; ;) {
         const body = { key, rangeEnd: ZERO, limit: PAGE, revision: fromBigInt(revision) };
         const { header, kvs, more } = await mustCall(RANGE, body);
         if (revision === 0n) revision = toBigInt(header?.revision ?? 0);

@@ -59,7 +59,7 @@ const nowSeconds = (): number => Math.floor(Date.now() / 1000);
 
 export async function keyspacesOf(pd: PdClient): Promise<readonly Keyspace[]> {
   const keyspaces: Keyspace[] = [];
-  for (let from = ""; ; ) {
+  for (let from = ""; ;) {
     const path = `${KEYSPACES}?limit=${PAGE}&page_token=${from}`;
     const answer = (await askPd(pd, "GET", path)) as KeyspacePage;
     keyspaces.push(...answer.keyspaces);

@@ -11,7 +11,7 @@ export const LINE_END = new RegExp(LINE_ENDS.join("|"), "g");
 
 export function countLineEnds(text: string): number {
   let count = 0;
-  for (LINE_END.lastIndex = 0; LINE_END.test(text); ) count++;
+  for (LINE_END.lastIndex = 0; LINE_END.test(text);) count++;
   return count;
 }
 
@@ -28,7 +28,7 @@ export interface Peeked {
 export async function peek(source: AsyncIterable<Uint8Array>): Promise<Peeked> {
   const rest = source[Symbol.asyncIterator]();
   const parts: Uint8Array[] = [];
-  for (let length = 0; length < HEAD_BYTES; ) {
+  for (let length = 0; length < HEAD_BYTES;) {
     const next = await rest.next();
     if (next.done === true) break;
     parts.push(next.value);

@@ -531,7 +531,7 @@ each("a long check of reads has a timeout for each page, and delays no writer", 
 each("a paged migration reaches the end of a table that keeps growing", async () => {
   await db.batchPut(times(600, (i) => ({ key: named("log/", i), value: "old" })));
   const migrate = async (): Promise<void> => {
-    for (let after: string | undefined = "log/"; after !== undefined; ) {
+    for (let after: string | undefined = "log/"; after !== undefined;) {
       const from: string = after;
       after = await db.transaction(async (txn) => {
         const page = await txn.scan({ prefix: "log/", after: from, limit: 500 }).toArray();

@@ -43,7 +43,7 @@ test("the rule for overload holds for a loop that is saturated with short turns,
   metrics.addProcessMetrics();
   const holds = async () => new MetricsPage(await metrics.scrape()).get(name) > Number(threshold);
   for (let turn = 0; turn < 100; turn++) {
-    for (const endMs = performance.now() + 3; performance.now() < endMs; );
+    for (const endMs = performance.now() + 3; performance.now() < endMs;);
     await setImmediate();
   }
   assert.ok(await holds());

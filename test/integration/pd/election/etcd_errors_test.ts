@@ -59,7 +59,7 @@ test("a follower answers for a leader that dies or steps down, and passes on the
   await withMember({ forwarder }, async (client) => {
     const outcomes: string[] = [];
     for (const [serve] of cases) {
-      leader.removeAllListeners("stream").on("stream", (stream, { ":path": path }) => {
+      leader.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream, { ":path": path }) => {
         stream.on("error", () => {});
         if (path?.endsWith("/Txn")) serve(stream);
       });

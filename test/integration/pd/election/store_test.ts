@@ -61,7 +61,7 @@ const records = (count: number, bytes = 1) => Array.from({ length: count }, (_, 
 /** Returns how many records the next leader finds if the leader dies after 0, 1, 2 … writes. */
 async function countsAfterDeaths(changes: readonly KvChange[], take: typeof seizeNarrow) {
   const counts: number[] = [];
-  for (let isSaved = false; !isSaved; ) {
+  for (let isSaved = false; !isSaved;) {
     const prefix = `/dies${leases.length}`;
     const { kv, lease } = await take(prefix);
     const write = lease.write.bind(lease);

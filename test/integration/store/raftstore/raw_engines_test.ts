@@ -29,7 +29,7 @@ for (const [name, version] of present ? Object.entries(API_VERSION) : []) {
     const pd = new FakePd();
     const clock = new FakeClock();
     const storage = { apiVersion: version, reserveSpaceBytes: 0 };
-    const commands = fc.sample(anyCommand, { numRuns: 2 * COMMANDS, seed: seedOf(4) });
+    const commands = await fc.sample(anyCommand, { numRuns: 2 * COMMANDS, seed: seedOf(4) });
     let run: ModelRun | undefined;
     for (const part of [commands.slice(0, COMMANDS), commands.slice(COMMANDS)]) {
       const engine = await fixtureEngine(path, binding);

@@ -92,7 +92,7 @@ async function withFilled(engine: Engine, use: (store: Filled) => Promise<void>)
 
 /** Reads page after page; `read` returns the last key of each but the last. */
 async function paged(read: (startKey: Uint8Array) => Promise<Uint8Array | undefined>): Promise<void> {
-  for (let last = await read(EMPTY_BYTES); last?.length; ) last = await read(nextKey(last));
+  for (let last = await read(EMPTY_BYTES); last?.length;) last = await read(nextKey(last));
 }
 
 async function checkPairs({ scan }: Filled, afterPage = (): void => {}): Promise<void> {
@@ -157,7 +157,7 @@ test("pages in both directions, and samples of an estimate, are bounded; those o
       assert.ok(counts);
       for (const reverse of [false, true]) {
         const found: KvPair[] = [];
-        for (let startKey: Uint8Array | undefined = utf8(reverse ? "z" : "a"); startKey !== undefined; ) {
+        for (let startKey: Uint8Array | undefined = utf8(reverse ? "z" : "a"); startKey !== undefined;) {
           counts.bytes = 0;
           const { isCut, pairs }: kvrpcpb.ScanResponse = await scan({ startKey, reverse });
           assert.ok(bytesOf(pairs.slice(0, -1)) <= 2 * PAGE_BYTES, "a page is bounded");

@@ -1,7 +1,7 @@
 /** Reads the package's exports, and the types that they mention, with the compiler's API. */
 import { join, relative } from "node:path";
-import * as ast from "typescript/unstable/ast";
-import { API, type Checker, type Project, SymbolFlags, type Symbol as TsSymbol } from "typescript/unstable/sync";
+import * as ast from "typescript/ast";
+import { API, type Checker, type Project, SymbolFlags, type Symbol as TsSymbol } from "typescript/sync";
 import { ROOT, textOf } from "../../../tidy/sources.js";
 import { commentOf, genericNameOf, isPublic, nameOf, signatureOf, typeNodesOf } from "./syntax.js";
 
@@ -130,7 +130,7 @@ function entriesOf(project: Project): Entry[] {
     if (!hasMembers(node)) return [];
     const clause = node.heritageClauses?.find(({ token }) => token === ast.SyntaxKind.ExtendsKeyword);
     return [...(clause?.types ?? [])].flatMap((type) => {
-      const [base] = symbolAt(type.expression);
+      const [base] = symbolAt(ast.isTypeReferenceNode(type) ? type.typeName : type.expression);
       if (!base || base.flags & SymbolFlags.TypeAlias) return [];
       const hidden = symbols.get(base)?.modules.length ? undefined : declarationsOf(base).find(isOurs);
       return hidden ? basesOf(hidden) : type.getText().replace(/\s+/g, " ");
@@ -173,7 +173,7 @@ function entriesOf(project: Project): Entry[] {
 export function readEntries(): Entry[] {
   const api = new API({ cwd: ROOT });
   try {
-    const [project] = api.updateSnapshot({ openProjects: [join(ROOT, "src/tsconfig.json")] }).getProjects();
+    const [project] = api.createSnapshot({ openProjects: [join(ROOT, "src/tsconfig.json")] }).getProjects();
     if (!project) throw new Error("src/tsconfig.json does not load");
     return entriesOf(project);
   } finally {

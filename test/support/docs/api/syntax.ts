@@ -1,6 +1,6 @@
 /** Declarations as a reader needs them: on one line, without bodies, with their doc comments apart. */
-import * as ast from "typescript/unstable/ast";
-import { type Checker, NodeBuilderFlags } from "typescript/unstable/sync";
+import * as ast from "typescript/ast";
+import { type Checker, TypeFormatFlags } from "typescript/sync";
 
 /** Returns the text of a node on one line, without comments, `NoInfer` and the `readonly` of properties. */
 function lineOf(node: ast.Node): string {
@@ -51,7 +51,7 @@ function typeOf(checker: Checker, node: Declaration): string {
   if (node.type) return lineOf(node.type);
   const inferred = checker.getTypeAtLocation(node);
   if (!inferred) throw new Error(`${nameOf(node)} has no type`);
-  return checker.typeToString(inferred, undefined, NodeBuilderFlags.NoTruncation);
+  return checker.typeToString(inferred, undefined, TypeFormatFlags.NoTruncation);
 }
 
 function parameterOf(checker: Checker, node: ast.ParameterDeclaration): string {

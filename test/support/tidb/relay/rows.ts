@@ -25,7 +25,7 @@ export function rowsOf(
 
 function datumRows(bytes: Uint8Array, types: readonly FieldType[], zone: TimeZone): Row[] {
   const rows: Row[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const row: Row = [];
     for (const type of types) {
       const value = readDatum(bytes, at, type, zone);

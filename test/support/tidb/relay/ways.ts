@@ -64,7 +64,7 @@ export async function askInPages(
 ): Promise<Part[]> {
   const parts: Part[] = [];
   let { ranges } = task;
-  for (let pagingSize = size; ranges.length > 0; ) {
+  for (let pagingSize = size; ranges.length > 0;) {
     const response = await ask({ ...request, context: task.context, ranges, pagingSize });
     parts.push(response);
     if (response.range == null) break;

@@ -46,8 +46,8 @@ const READS: readonly Case[] = [
   [(to) => to.batchGet?.("abc"), /^keys: given the string "abc"/],
   [(to) => to.batchGet?.(["a", {}]), /^keys\[1\]: given an object/],
   [(to) => to.get?.("k", { timeout: 5 }), /did you mean timeoutMs\?/],
-  [(to) => (to.scan?.({ prefx: "a" }) as unknown as AsyncGenerator).next(), /mean prefix\?/],
-  [(to) => (to.reverseScan?.({ end: 1 }) as unknown as AsyncGenerator).next(), /^end: given the n/],
+  [(to) => (to.scan!({ prefx: "a" }) as unknown as AsyncGenerator).next(), /mean prefix\?/],
+  [(to) => (to.reverseScan!({ end: 1 }) as unknown as AsyncGenerator).next(), /^end: given the n/],
 ];
 
 const WRITES: readonly Case[] = [

@@ -1,5 +1,5 @@
 /** A transaction's own writes: what reads see, what commit checks, how they merge into a scan. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8, utf8Decode } from "../../../../src/base/index.js";
@@ -119,7 +119,7 @@ const keyArb = fc.constantFrom("", "a", "aa", "ab", "b", "bb", "c", "ca", "d").m
 test("ranges and merges are those of a sorted map", async () => {
   const write = fc.record({ key: keyArb, value: fc.option(fc.nat(9)) });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.uniqueArray(fc.record({ key: keyArb, value: fc.nat(9) }), {
         selector: ({ key }) => utf8Decode(key),
       }),

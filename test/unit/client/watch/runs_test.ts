@@ -1,5 +1,5 @@
 /** The runs of a log pass a timeline as its single changes would. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../../src/base/index.js";
@@ -8,14 +8,14 @@ import type { FeedChange } from "../../../../src/client/watch/types.js";
 
 const pack = (run: readonly FeedChange[]): Uint8Array => Buffer.concat(run.map(({ key }) => key));
 
-test("each change comes out once at its timestamp, also a deletion and a value that has expired", () => {
+test("each change comes out once at its timestamp, also a deletion and a value that has expired", async () => {
   const drawn = fc.record({
     commitTs: fc.bigInt(1n, 4n),
     expiresTs: fc.bigInt(0n, 5n),
     value: fc.constantFrom(undefined, Uint8Array.of(1)),
   });
   const rest = { name: "", startTs: 0n, previous: undefined, isStanding: false };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(drawn, { maxLength: 30 }), (all) => {
       const changes = all.map((own, i) => ({ key: Uint8Array.of(i), ...own, ...rest }));
       const timeline = new Timeline(0n, MIB);

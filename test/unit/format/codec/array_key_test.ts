@@ -1,5 +1,5 @@
 /** Array keys: their bytes, their order, how they are told from other keys, and their text. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, fromHex, keyInRange, prefixNext, toHex, utf8 } from "../../../../src/base/index.js";
@@ -56,16 +56,16 @@ const PART = fc.oneof(
 const ARRAY = fc.array(PART, { minLength: 1, maxLength: 3 });
 const RUNS = { numRuns: 2000 };
 
-test("an array comes back from its bytes and from its text, each part in its type", () => {
+test("an array comes back from its bytes and from its text, each part in its type", async () => {
   const law = fc.property(ARRAY, (parts) => {
     const key = encodeArrayKey(parts);
     assert.equal(decodeArrayKey(key), parts);
     assert.equal(parseArrayKey(arrayKeyText(key) as string), parts);
   });
-  fc.assert(law, RUNS);
+  await fc.assert(law, RUNS);
 });
 
-test("bytes sort as their parts do, and a prefix holds the arrays that begin with its parts", () => {
+test("bytes sort as their parts do, and a prefix holds the arrays that begin with its parts", async () => {
   const law = fc.property(fc.array(PART, { maxLength: 1 }), ARRAY, ARRAY, (shared, left, right) => {
     const [a, b] = [shared.concat(left), shared.concat(right)];
     const order = compareBytes(encodeArrayKey(a), encodeArrayKey(b));
@@ -75,7 +75,7 @@ test("bytes sort as their parts do, and a prefix holds the arrays that begin wit
     const begins = compareArrays(a, b.slice(0, a.length)) === 0;
     assert.is(keyInRange(encodeArrayKey(b), start, end), begins);
   });
-  fc.assert(law, RUNS);
+  await fc.assert(law, RUNS);
 });
 
 test("a prefix does not hold a longer text", () => {
@@ -116,7 +116,7 @@ test("no plain text is an array, although some are tuples", () => {
   assert.is(toHex(encodeArrayKey([true])), "2700");
 });
 
-test("bytes are an array only if that array has the same bytes", () => {
+test("bytes are an array only if that array has the same bytes", async () => {
   const cut = ["0261", "15", "1500", "2100", "0200ff", "02ff00", "1400", "050000", "217fffffffffffffff"];
   for (const hex of ["", ...cut]) assert.is(decodeArrayKey(fromHex(hex)), undefined, hex);
   const byte = fc.oneof(fc.integer({ min: 0, max: 0x33 }), fc.constantFrom(0, 0xff));
@@ -124,7 +124,7 @@ test("bytes are an array only if that array has the same bytes", () => {
     const parts = decodeArrayKey(Uint8Array.from(list));
     if (parts !== undefined) assert.equal([...encodeArrayKey(parts)], list);
   });
-  fc.assert(law, RUNS);
+  await fc.assert(law, RUNS);
 });
 
 test("the text of an array is safe for a terminal, and other texts are no arrays", () => {

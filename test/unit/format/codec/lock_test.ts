@@ -48,12 +48,12 @@ function isCut(error: unknown): boolean {
   return error instanceof TikvError && error.code === "KV:Codec:Io";
 }
 
-test("every field comes back", () => {
-  fc.assert(fc.property(anyLock, (lock) => assert.equal(parseLock(encodeLock(lock)), lock)));
+test("every field comes back", async () => {
+  await fc.assert(fc.property(anyLock, (lock) => assert.equal(parseLock(encodeLock(lock)), lock)));
 });
 
-test("a shared lock is the list of its holders; the oldest stands for all", () => {
-  fc.assert(
+test("a shared lock is the list of its holders; the oldest stands for all", async () => {
+  await fc.assert(
     fc.property(fc.array(anyLock, { minLength: 1, maxLength: 5 }), bytes, (sharedBy, rest) => {
       const [first] = sharedBy as [Lock];
       const oldest = sharedBy.reduce((a, b) => (b.startTs < a.startTs ? b : a));
@@ -91,12 +91,12 @@ test("shared locks as TiKV writes them: flags, no holder, the same in a list of 
   }
 });
 
-test("fields after an unknown tag are left out, those before it are kept", () => {
+test("fields after an unknown tag are left out, those before it are kept", async () => {
   const unknown = fc.tuple(
     fc.constantFrom(..."Tzb0").map((letter) => letter.charCodeAt(0)),
     bytes,
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anyLock, unknown, (lock, [tag, rest]) => {
       const record = concatBytes(encodeLock(lock), Uint8Array.of(tag), rest);
       assert.equal(parseLock(record), lock);
@@ -104,8 +104,8 @@ test("fields after an unknown tag are left out, those before it are kept", () =>
   );
 });
 
-test("a record that is cut anywhere parses to less or is refused", () => {
-  fc.assert(
+test("a record that is cut anywhere parses to less or is refused", async () => {
+  await fc.assert(
     fc.property(anyLock, fc.nat(), (lock, at) => {
       const record = encodeLock(lock);
       const part = record.subarray(0, at % record.length);
@@ -119,9 +119,9 @@ test("a record that is cut anywhere parses to less or is refused", () => {
   );
 });
 
-test("any bytes parse or are refused", () => {
+test("any bytes parse or are refused", async () => {
   const noise = fc.tuple(fc.constantFrom(0x50, 0x44, 0x4c, 0x53, 0x48, 0x00), fc.uint8Array());
-  fc.assert(
+  await fc.assert(
     fc.property(noise, ([type, rest]) => {
       try {
         parseLock(concatBytes(Uint8Array.of(type), rest));

@@ -38,8 +38,8 @@ function isCut(error: unknown): boolean {
   return error instanceof TikvError && error.code === "KV:Codec:Io";
 }
 
-test("every field comes back", () => {
-  fc.assert(
+test("every field comes back", async () => {
+  await fc.assert(
     fc.property(anyWrite, (write) => assert.equal(parseWrite(encodeWrite(write)), write)),
     {
       numRuns: 1000,
@@ -47,9 +47,9 @@ test("every field comes back", () => {
   );
 });
 
-test("fields after an unknown tag are left out, those before it are kept", () => {
+test("fields after an unknown tag are left out, those before it are kept", async () => {
   const unknown = fc.tuple(fc.constantFrom(0x7a, 0x00, 0x73), fc.uint8Array({ maxLength: 20 }));
-  fc.assert(
+  await fc.assert(
     fc.property(anyWrite, unknown, (write, [tag, rest]) => {
       const record = concatBytes(encodeWrite(write), Uint8Array.of(tag), rest);
       assert.equal(parseWrite(record), write);
@@ -57,8 +57,8 @@ test("fields after an unknown tag are left out, those before it are kept", () =>
   );
 });
 
-test("a record that is cut anywhere parses to less or is refused", () => {
-  fc.assert(
+test("a record that is cut anywhere parses to less or is refused", async () => {
+  await fc.assert(
     fc.property(anyWrite, fc.nat(), (write, at) => {
       const record = encodeWrite(write);
       try {
@@ -71,9 +71,9 @@ test("a record that is cut anywhere parses to less or is refused", () => {
   );
 });
 
-test("any bytes parse or are refused", () => {
+test("any bytes parse or are refused", async () => {
   const noise = fc.tuple(fc.constantFrom(0x50, 0x44, 0x4c, 0x52, 0x00), fc.uint8Array());
-  fc.assert(
+  await fc.assert(
     fc.property(noise, ([type, rest]) => {
       try {
         parseWrite(concatBytes(Uint8Array.of(type), rest));

@@ -1,5 +1,5 @@
 /** Hostile and odd bytes: decoders answer with an exception or with a message, and stay alive. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import {
@@ -116,9 +116,9 @@ test("property names of Object.prototype are no keys of messages", () => {
   assert.equal(Object.keys(message.tsoAllocatorLeaders), ["__proto__"]);
 });
 
-test("random bytes never do worse than an exception, whatever the message", () => {
+test("random bytes never do worse than an exception, whatever the message", async () => {
   const codecs = serviceNames().flatMap((service) => Object.values(methodsOf(service)));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(codecs.length - 1), fc.uint8Array({ maxLength: 200 }), (index, input) => {
       try {
         codecs[index]?.request.decode(Buffer.from(input));

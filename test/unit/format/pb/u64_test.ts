@@ -1,5 +1,5 @@
 /** 64-bit fields keep every bit through encode and decode. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { U64_MAX } from "../../../../src/base/index.js";
@@ -42,13 +42,13 @@ test("corner values survive, in scalar and packed fields", () => {
   for (const value of CORNERS) assert.is(throughContext(value), value, String(value));
 });
 
-test("any u64 survives", () => {
-  fc.assert(fc.property(fc.bigInt(0n, U64_MAX), (value) => throughContext(value) === value));
+test("any u64 survives", async () => {
+  await fc.assert(fc.property(fc.bigInt(0n, U64_MAX), (value) => throughContext(value) === value));
 });
 
-test("any i64 survives", () => {
+test("any i64 survives", async () => {
   const values = fc.bigInt(-(1n << 63n), (1n << 63n) - 1n);
-  fc.assert(
+  await fc.assert(
     fc.property(values, (value) => {
       const bytes = pdpb.Timestamp.encode({ physical: fromSignedBigInt(value) }).finish();
       return toBigInt(pdpb.Timestamp.decode(bytes).physical) === value;

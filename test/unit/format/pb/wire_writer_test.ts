@@ -1,5 +1,5 @@
 /** The hand-written encoder of wire fields against the static code. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { bytesSize, eraftpb, fieldSize, raft_serverpb, WireWriter } from "../../../../src/format/pb/index.js";
@@ -15,8 +15,8 @@ function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("hex");
 }
 
-test("numbers and bytes are what the static code writes", () => {
-  fc.assert(
+test("numbers and bytes are what the static code writes", async () => {
+  await fc.assert(
     fc.property(U53, fc.uint8Array({ maxLength: 200 }), (index, data) => {
       const out = new WireWriter(new Uint8Array(fieldSize(index) + bytesSize(data.length)));
       out.field(0x18, index);
@@ -31,8 +31,8 @@ test("numbers and bytes are what the static code writes", () => {
   );
 });
 
-test("an apply state is what the static code writes", () => {
-  fc.assert(
+test("an apply state is what the static code writes", async () => {
+  await fc.assert(
     fc.property(U53, U53, U53, U53, U53, (applied, commit, commitTerm, truncated, term) => {
       const bytes = encodeRaftApplyState({
         appliedIndex: applied,

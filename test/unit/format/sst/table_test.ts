@@ -97,7 +97,7 @@ async function spansOf(file: Buffer): Promise<Span[]> {
 test("damage below correct checksums is refused or read, and never crashes or hangs", async () => {
   const prng = testPrng(2);
   let refused = 0;
-  for (let round = 0; round < FUZZ_ROUNDS; ) {
+  for (let round = 0; round < FUZZ_ROUNDS;) {
     const entries = randomEntries(prng, 40).map(([key, value]): Entry => [key, value.subarray(0, 2000)]);
     const whole = await tableOf(entries, prng.pick(COMPRESSIONS));
     const spans = await spansOf(whole);

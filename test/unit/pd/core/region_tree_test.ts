@@ -1,5 +1,5 @@
 /** The region index and the staleness rules against a list that is searched from end to end. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, EMPTY_BYTES } from "../../../../src/base/index.js";
@@ -92,8 +92,8 @@ function sameLookups(cluster: BasicCluster, list: readonly RegionInfo[]): void {
   }
 }
 
-test("property: reports and lookups agree with the list", () => {
-  fc.assert(
+test("property: reports and lookups agree with the list", async () => {
+  await fc.assert(
     fc.property(fc.array(arbitraryReport, { maxLength: 60 }), (reports) => {
       const cluster = new BasicCluster();
       const model = new ListModel();

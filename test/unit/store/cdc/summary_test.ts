@@ -1,5 +1,5 @@
 /** The summary of a region against a model: a plan never skips a key that has an event above its checkpoint. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { spanHolds } from "../../../../src/base/index.js";
@@ -26,7 +26,7 @@ const WATCH = fc.record({
   ...{ duringSurvey: WRITES, beforePlan: WRITES, isCleared: fc.nat(9).map((n) => n === 5) },
 });
 
-test("a plan has each key with a later event exactly once", () => {
+test("a plan has each key with a later event exactly once", async () => {
   const property = fc.property(fc.array(WATCH, { maxLength: 20, size: "max" }), (watches) => {
     const quota = new FeedQuota(0);
     const summary = new KeySummary(quota, 16);
@@ -47,7 +47,7 @@ test("a plan has each key with a later event exactly once", () => {
     for (const { age, beforePlan, blockKeys, duringSurvey, first, isCleared, length } of watches) {
       const span = { start: keyOf(first), end: keyOf(first + length) };
       const ts = nowTs - BigInt(age);
-      for (let gap = summary.firstGap(span, ts); gap !== undefined; ) {
+      for (let gap = summary.firstGap(span, ts); gap !== undefined;) {
         const block = { start: gap.start, end: `${Math.min(+gap.start + blockKeys, +gap.end)}` };
         const found = [...model.values()].filter((it) => spanHolds(block, it.key) && hasEventAbove(it, ts));
         summary.beginDraft(gap);
@@ -70,7 +70,7 @@ test("a plan has each key with a later event exactly once", () => {
     summary.clear();
     assert.not(quota.isExceeded, "all memory is given back");
   });
-  for (const seed of seedsFrom(1, 3)) fc.assert(property, { seed, numRuns: 20, endOnFailure: true });
+  for (const seed of seedsFrom(1, 3)) await fc.assert(property, { seed, numRuns: 20, endOnFailure: true });
 });
 
 test.run();

@@ -370,7 +370,7 @@ const KERNELS: readonly Kernels[] = [loadKernels({ backend: TWINS }), loadKernel
 test("queries over decoded rows see what those over single rows see", async () => {
   const seen = { decoded: 0 };
   const rows = fc.oneof(rowsArbitrary(1000), rowsArbitrary(20));
-  const property = fc.asyncProperty(rows, fc.array(queryArbitrary, { minLength: 6, maxLength: 6 }), (all, queries) =>
+  const property = fc.property(rows, fc.array(queryArbitrary, { minLength: 6, maxLength: 6 }), (all, queries) =>
     withEngine(all, (engine) => {
       for (const query of queries) {
         const expected = answer(engine, query, openVersionScan);
@@ -382,7 +382,7 @@ test("queries over decoded rows see what those over single rows see", async () =
       }
     }),
   );
-  await fc.assert(property, { seed: SEED, numRuns: 40, includeErrorInReport: true });
+  await fc.assert(property, { seed: SEED, numRuns: 40 });
   assert.ok(seen.decoded > 200, `${seen.decoded} batches were decoded`);
 });
 

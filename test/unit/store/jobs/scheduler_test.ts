@@ -41,7 +41,7 @@ class Loop {
   measure(requestsMs: number): { readonly share: number; readonly longestMs: number } {
     const second = (): number[] => {
       const slices = [];
-      for (const endMs = this.clock.monotonicMs() + 1000; this.clock.monotonicMs() < endMs; )
+      for (const endMs = this.clock.monotonicMs() + 1000; this.clock.monotonicMs() < endMs;)
         slices.push(this.turn(requestsMs));
       return slices;
     };

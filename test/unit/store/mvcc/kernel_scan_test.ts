@@ -153,12 +153,12 @@ function comparable(seen: ReturnType<Data["scan"]>, reverse: boolean) {
   return { pairs, error: { kind: error.kind, key: error.key } };
 }
 
-test("the kernel's scan is the walk", () => {
+test("the kernel's scan is the walk", async () => {
   const arbitrary = fc.tuple(historyArbitrary(40), readerArbitrary, optionsArbitrary);
   let pairs = 0;
   /** Scans whose rows were encoded in linear memory in part, and in part as pairs. */
   let mixed = 0;
-  forAll(
+  await forAll(
     arbitrary,
     ([history, reader, { reverse, limit, slice, bounds }]) => {
       const data = new Data(history);
@@ -190,12 +190,12 @@ test("the kernel's scan is the walk", () => {
   assert.ok(pairs > 150, `${pairs} pairs`);
 });
 
-test("behind the range cache a scan finds the same, and takes fewer old versions", () => {
+test("behind the range cache a scan finds the same, and takes fewer old versions", async () => {
   const pageSizes = fc.constantFrom(64, 256, 32_768);
   const arbitrary = fc.tuple(historyArbitrary(40), readerArbitrary, optionsArbitrary, pageSizes);
   const open = openKernelScan(KERNELS[0] as Kernels, openVersionScan);
   let shorter = 0;
-  forAll(
+  await forAll(
     arbitrary,
     ([history, reader, { reverse, limit, slice }, pageBytes]) => {
       const [plain, cached] = [new Data(history), new Data(history, pageBytes)];
@@ -215,7 +215,7 @@ test("behind the range cache a scan finds the same, and takes fewer old versions
   assert.ok(shorter > 50, `${shorter} scans took fewer entries`);
 });
 
-test("behind the range cache a scan finds the same while versions are being written", () => {
+test("behind the range cache a scan finds the same while versions are being written", async () => {
   const readers = fc.tuple(readerArbitrary, optionsArbitrary);
   const arbitrary = fc.tuple(historyArbitrary(12), readers, fc.bigInt(1n, 24n), fc.boolean());
   let scan: VersionScan | undefined;
@@ -224,7 +224,7 @@ test("behind the range cache a scan finds the same while versions are being writ
     return scan;
   };
   let shorter = 0;
-  forAll(
+  await forAll(
     arbitrary,
     ([history, [reader, { reverse, limit, slice }], writtenFrom, isShown]) => {
       const part = (isWritten: boolean) =>
@@ -259,11 +259,11 @@ test("behind the range cache a scan finds the same while versions are being writ
   assert.ok(shorter > 10, `${shorter} scans passed over newer versions`);
 });
 
-test("a new scan that goes on after each step finds the same, and reads no row twice", () => {
+test("a new scan that goes on after each step finds the same, and reads no row twice", async () => {
   const arbitrary = fc.tuple(historyArbitrary(40), readerArbitrary, optionsArbitrary, fc.nat(3));
   const openers = [openVersionScan, ...KERNELS.map((it) => openKernelScan(it, openVersionScan))];
   let handOvers = 0;
-  forAll(
+  await forAll(
     arbitrary,
     ([history, reader, { reverse, limit, slice }, sampleStep]) => {
       const [data, point] = [new Data(history), pointOf(reader)];
@@ -298,12 +298,12 @@ test("a new scan that goes on after each step finds the same, and reads no row t
   assert.ok(handOvers > 900, `${handOvers} scans`);
 });
 
-test("point reads by kernel, each at its own timestamp, are the getter's", () => {
+test("point reads by kernel, each at its own timestamp, are the getter's", async () => {
   const itemsArbitrary = fc.array(fc.tuple(fc.nat(9), fc.bigInt({ min: 0n, max: 30n })), {
     maxLength: 40,
   });
   let found = 0;
-  forAll(
+  await forAll(
     fc.tuple(historyArbitrary(12), readerArbitrary, itemsArbitrary),
     ([history, reader, picks]) => {
       const isolation = reader.isolation === "rcCheckTs" ? "si" : reader.isolation;
@@ -375,8 +375,8 @@ function firstOf(view: TxnSnapshot, keys: readonly Uint8Array[]) {
   return found;
 }
 
-test("first reads of many keys: what a reader finds by itself, and all of them where there is room", () => {
-  forAll(
+test("first reads of many keys: what a reader finds by itself, and all of them where there is room", async () => {
+  await forAll(
     fc.tuple(historyArbitrary(20), fc.array(fc.nat({ max: 9 }), { maxLength: 30 }), fc.boolean()),
     ([history, picks, withNewest]) => {
       const data = new Data(history);

@@ -38,8 +38,8 @@ function dumbVote(voters: readonly number[], of: (id: number) => boolean | undef
   return subsets.every((subset) => subset.some((id) => of(id) === false)) ? "lost" : "pending";
 }
 
-test("committed index equals that of the subset twin", () => {
-  fc.assert(
+test("committed index equals that of the subset twin", async () => {
+  await fc.assert(
     fc.property(VOTERS, VOTERS, INDEXES, (incoming, outgoing, indexes) => {
       const of = (id: number): number => indexes[String(id)] ?? 0;
       assert.is(majorityCommitted(incoming, of), dumbCommitted(incoming, of));
@@ -50,8 +50,8 @@ test("committed index equals that of the subset twin", () => {
   );
 });
 
-test("vote result equals that of the subset twin", () => {
-  fc.assert(
+test("vote result equals that of the subset twin", async () => {
+  await fc.assert(
     fc.property(VOTERS, VOTERS, VOTES, (incoming, outgoing, votes) => {
       const of = (id: number): boolean | undefined => votes[String(id)];
       const halves = [dumbVote(incoming, of), dumbVote(outgoing, of)];
@@ -68,10 +68,10 @@ const CHANGE: fc.Arbitrary<ConfChangeV2> = fc.record({
   context: fc.constant(new Uint8Array(0)),
 });
 
-test("every reachable membership restores to itself, and steps keep quorums overlapping", () => {
+test("every reachable membership restores to itself, and steps keep quorums overlapping", async () => {
   let accepted = 0;
   let joint = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(CHANGE, { maxLength: 12 }), (changes) => {
       const context = { newProgress: progressFactory(4, 0), lastIndex: 9 };
       const start = { ...EMPTY_CONF_STATE, voters: [1, 2, 3] };

@@ -37,8 +37,8 @@ const framesArbitrary = fc.array(fc.record({ message: raftMessageArbitrary, targ
   maxLength: 12,
 });
 
-test("frames are protobufjs' bytes, target by target, in order", () => {
-  fc.assert(
+test("frames are protobufjs' bytes, target by target, in order", async () => {
+  await fc.assert(
     fc.property(framesArbitrary, (items) => {
       const messages = items.map((item) => item.message);
       const targets = items.map((item) => item.target);
@@ -56,8 +56,8 @@ test("frames are protobufjs' bytes, target by target, in order", () => {
   );
 });
 
-test("frames of protobufjs decode to the messages that went in", () => {
-  fc.assert(
+test("frames of protobufjs decode to the messages that went in", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(raftMessageArbitrary, { maxLength: 6 }), { maxLength: 4 }), (all) => {
       const frames = all.map(framePlain);
       assert.is(showMessage(CODEC.decodeFrames(frames)), showMessage(all));
@@ -67,8 +67,8 @@ test("frames of protobufjs decode to the messages that went in", () => {
   );
 });
 
-test("one message is protobufjs' bytes, and comes back", () => {
-  fc.assert(
+test("one message is protobufjs' bytes, and comes back", async () => {
+  await fc.assert(
     fc.property(raftMessageArbitrary, (message) => {
       const bytes = encodeRaftMessage(message);
       const want = raft_serverpb.RaftMessage.encode(raftMessageToWire(message)).finish();
@@ -91,7 +91,7 @@ function damage(source: Uint8Array, edits: readonly (readonly [number, number, n
   return Uint8Array.from(out);
 }
 
-test("damaged frames: refused, or what protobufjs makes of them; never a crash", () => {
+test("damaged frames: refused, or what protobufjs makes of them; never a crash", async () => {
   const edits = fc.array(fc.tuple(fc.nat(2), fc.nat(5000), fc.nat(255)), {
     minLength: 1,
     maxLength: 4,
@@ -99,7 +99,7 @@ test("damaged frames: refused, or what protobufjs makes of them; never a crash",
   let malformed = 0;
   let accepted = 0;
   let stricter = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(raftMessageArbitrary, { minLength: 1, maxLength: 3 }), edits, (all, how) => {
       const frame = damage(framePlain(all), how);
       const good = framePlain(all);
@@ -119,8 +119,8 @@ test("damaged frames: refused, or what protobufjs makes of them; never a crash",
   assert.ok(malformed > 100 && accepted > 50, `${malformed} malformed, ${accepted} accepted`);
 });
 
-test("random bytes never crash", () => {
-  fc.assert(
+test("random bytes never crash", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       CODEC.decodeFrames([bytes]);
       decodeRaftMessage(bytes);
@@ -159,13 +159,13 @@ test("messages may be larger than the arena, and more than one call groups", () 
   }
 });
 
-test("entries of any size and number give protobufjs' bytes, and come back", () => {
+test("entries of any size and number give protobufjs' bytes, and come back", async () => {
   const shape = fc.oneof(
     fc.tuple(fc.nat(3), fc.constantFrom(0, 1, 120, 2030, 2048, 2049, 5000, 300_000)),
     fc.tuple(fc.constantFrom(150, 6000), fc.constantFrom(0, 20)),
     fc.tuple(fc.constant(200), fc.constant(1500)),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(shape, fc.boolean()), { maxLength: 5 }), (shapes) => {
       const messages = shapes.flatMap(([[count, bytes], isTwice], i) => {
         const message = appendTo(1 + i, 6, count, bytes);
@@ -202,11 +202,11 @@ test("the entries of a round take one call of the kernel, and those of a frame a
   assert.is(KERNELS.calls.raftEntryDecode - raftEntryDecode, 1);
 });
 
-test("the kernel and JavaScript make the same of damaged entries", () => {
+test("the kernel and JavaScript make the same of damaged entries", async () => {
   const edits = fc.array(fc.tuple(fc.nat(2), fc.nat(5000), fc.nat(255)), { maxLength: 2 });
   const { entries } = appendTo(1, 2 ** 52, 6, 3).message as Message;
   const problems = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(edits, { minLength: 6, maxLength: 6 }), (all) => {
       const sources = entries.map((entry, i) => damage(encodeEntryForTest(entry), all[i] ?? []));
       const [byKernel, byJavaScript] = [KERNELS, undefined].map((kernels) => {

@@ -49,7 +49,7 @@ test("damaged values are refused", () => {
   }
 });
 
-test("liveness agrees with the codec on any stored bytes", () => {
+test("liveness agrees with the codec on any stored bytes", async () => {
   const bytes = fc.uint8Array({ maxLength: 20 });
   const plausible = fc.tuple(bytes, fc.bigInt({ min: 0n, max: U64_MAX }), fc.nat(3)).map(([value, expiry, flags]) => {
     const out = new Uint8Array(value.length + 9);
@@ -58,7 +58,7 @@ test("liveness agrees with the codec on any stored bytes", () => {
     out[out.length - 1] = flags;
     return out;
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(bytes, plausible), fc.nat(2 ** 31), (stored, now) => {
       for (const version of VERSIONS) {
         const attempt = (read: () => Uint8Array | undefined): string => {

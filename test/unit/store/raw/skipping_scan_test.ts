@@ -41,7 +41,7 @@ function generate(prng: Prng, isOrdered: boolean): Stored {
 function scanAll(prng: Prng, stored: Stored, cf: Cf, end: Uint8Array) {
   const work = { pages: 0, entries: 0 };
   const found: string[] = [];
-  for (let start = EMPTY_BYTES; ; ) {
+  for (let start = EMPTY_BYTES; ;) {
     const limit = prng.pick([1, 3, 1000]);
     const scan = new SkippingScan(cf, { start, end }, limit, prng.pick([1, 300, 1e6]));
     for (let { wanted } = scan; wanted !== undefined; { wanted } = scan) {

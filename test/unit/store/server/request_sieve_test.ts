@@ -32,7 +32,7 @@ function sifted(bytes: Buffer, nextSize = (): number => bytes.length) {
     dropped: (_, id) => dropped.push(toNumber(id)),
     failed: (reason) => failures.push(reason),
   });
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + nextSize();
     sieve.push(bytes.subarray(at, end));
     at = end;

@@ -106,7 +106,7 @@ test("pages hold each key once, with its lock, versions and values", async () =>
   const many = Array.from({ length: 300 }, (_, i) => version(`n${1000 + i}`, "put", 10n));
   const debug = await storeOf([...LIVE, lock("a", 125n), ...many]);
   const lines: string[] = [];
-  for (let start: Uint8Array | undefined = ALL.start; start !== undefined; ) {
+  for (let start: Uint8Array | undefined = ALL.start; start !== undefined;) {
     const page = debug.mvccPage({ ...ALL, start });
     assert.ok(page.rows.length < many.length);
     for (const { info, key } of page.rows) {

@@ -34,10 +34,10 @@ test("a key named twice needs one latch", () => {
   assert.is(hashBytes(utf8("a")), hashBytes(utf8("a")));
 });
 
-test("random commands: holders never overlap, and all of them get through", () => {
+test("random commands: holders never overlap, and all of them get through", async () => {
   const commands = fc.array(fc.uniqueArray(fc.nat(4), { minLength: 1 }), { maxLength: 30 });
-  fc.assert(
-    fc.property(commands, fc.infiniteStream(fc.nat()), (all, choices) => {
+  await fc.assert(
+    fc.property(commands, fc.iterator(fc.nat()), (all, choices) => {
       const latches = new Latches();
       const requests = all.map((keys) => request(...keys.map(String)));
       const holders = new Set<number>();

@@ -86,7 +86,7 @@ class History {
   }
 
   run(commands: number): void {
-    for (let done = 0; done < commands; ) {
+    for (let done = 0; done < commands;) {
       if (this.command(this.source.next())) done++;
       this.between();
     }

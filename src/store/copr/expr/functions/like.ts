@@ -17,7 +17,7 @@ const REPLACEMENT_BYTES = bytesOf("\ufffd");
 /** Returns the code points of a text. As in TiDB, each byte that is no UTF-8 counts as U+FFFD. */
 function pointsOf(text: Uint8Array): number[] {
   const points: number[] = [];
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const { point, size } = decodeAt(text, at);
     points.push(size === 0 ? REPLACEMENT : point);
     at += Math.max(1, size);

@@ -34,7 +34,7 @@ async function stage(): Promise<Stage> {
   const decided = { startVersion: 300, commitVersion: 310 };
   await unary(client, "KvCommit", { context, keys: [utf8("new")], ...decided });
   // The first refusal has PD asked for max_ts.
-  for (let done = false; !done; ) {
+  for (let done = false; !done;) {
     const onePc = { ...prewriteOf("first", 400n), tryOnePc: true };
     done = (await unary(client, "KvPrewrite", onePc)).regionError == null;
   }

@@ -2,7 +2,7 @@
  * Random lies about cluster, region, store, peer, epoch, term and API version, each context with
  * at least one: through the storage and over the wire no write of them is accepted.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../../../src/base/index.js";
@@ -64,7 +64,7 @@ test("20,000 lying contexts through the storage: no write is accepted, the data 
     (lie: RequestContext) => raw.deleteRange(lie, "", utf8("a"), utf8("z")),
     (lie: RequestContext) => raw.compareAndSwap(lie, "", key, utf8("true"), utf8("lie"), 0n, false),
   ];
-  const sample = fc.sample(lies(ctx), { numRuns: LIES, seed: SEED });
+  const sample = await fc.sample(lies(ctx), { numRuns: LIES, seed: SEED });
   for (const [i, lie] of sample.entries()) {
     const reply = await (writes[i % writes.length] as (typeof writes)[0])(lie);
     assert.is(
@@ -104,7 +104,7 @@ test("4,000 lying contexts over the wire, beside honest requests", async () => {
   await unary(client, "RawPut", { context, key, value: utf8("true") });
   const before = contentOf(fixture.engine);
   const clusterId = toBigInt(context.clusterId ?? 0);
-  const sample = fc.sample(lies(fixture.ctx), { numRuns: WIRE_LIES, seed: SEED });
+  const sample = await fc.sample(lies(fixture.ctx), { numRuns: WIRE_LIES, seed: SEED });
   for (let at = 0; at < sample.length; at += 200) {
     const group = sample.slice(at, at + 200).map((lie) => onWire(lie, clusterId));
     const requests = group.flatMap((lie) => [
@@ -119,7 +119,7 @@ test("4,000 lying contexts over the wire, beside honest requests", async () => {
   }
   const near = [-1n, 1n, 1n << 32n].map((by) => BigInt.asUintN(64, clusterId + by));
   const anyCluster = fc.oneof(fc.constantFrom(...near), fc.bigInt(1n, (1n << 64n) - 1n));
-  const others = fc.sample(anyCluster, { numRuns: 100, seed: SEED });
+  const others = await fc.sample(anyCluster, { numRuns: 100, seed: SEED });
   for (const id of others.filter((otherId) => otherId !== clusterId)) {
     const lie = { ...context, clusterId: fromBigInt(id) };
     const code = await unary(client, "RawPut", { context: lie, key, value: utf8("lie") }).then(

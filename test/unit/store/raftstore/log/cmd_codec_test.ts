@@ -1,6 +1,6 @@
 /** Entry data: the hand-written form against the static protobuf code; damage is an assertion. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { concatBytes, utf8 } from "../../../../../src/base/index.js";
@@ -31,7 +31,7 @@ function recoded(bytes: Uint8Array): Uint8Array {
   return raft_cmdpb.RaftCmdRequest.encode(plain).finish();
 }
 
-test("a write is what the static code encodes", () => {
+test("a write is what the static code encodes", async () => {
   const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
     fc.record(model, { noNullPrototype: true }) as fc.Arbitrary<T>;
   const u53 = fc.nat(Number.MAX_SAFE_INTEGER);
@@ -43,7 +43,7 @@ test("a write is what the static code encodes", () => {
     term: u53,
   });
   const values = fc.array(fc.string({ maxLength: 300 }), { minLength: 1, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(headers, values, fc.nat(20), (header, texts, idCount) => {
       const typed = header as CommandHeader;
       const batch = putBatch(...texts.map((text, i) => [`k${i}`, text] as const));
@@ -147,7 +147,7 @@ test("fields of later versions are skipped", () => {
   assert.equal(decodeCommand(withUuid).header, HEADER);
 });
 
-test("any bytes are a command or an assertion", () => {
+test("any bytes are a command or an assertion", async () => {
   const bytes = new ProposedWrites(encodeHeader(HEADER), [putBatch(["a", "1"])]).encoded();
   const damaged = fc.array(fc.tuple(fc.nat(bytes.length - 1), fc.nat(255)), { minLength: 1 });
   const decodes = (input: Uint8Array): void => {
@@ -157,7 +157,7 @@ test("any bytes are a command or an assertion", () => {
       assert.is((error as Error).name, "AssertionError", String(error));
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(damaged, fc.uint8Array({ maxLength: 40 }), (changes, other) => {
       const copy = bytes.slice();
       for (const [at, value] of changes) copy[at] = value;

@@ -1,6 +1,6 @@
 /** Where regions are split: the walk against a naive twin, policies, slices, keys with versions. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../../../src/base/index.js";
@@ -91,7 +91,7 @@ test("split keys by size equal the naive twin's", async () => {
   const sizes = fc.array(fc.integer({ min: 6, max: 130 }), { maxLength: 60 });
   const limits = fc.integer({ min: 1, max: 12 });
   await fc.assert(
-    fc.asyncProperty(sizes, limits, async (list, batchSplitLimit) => {
+    fc.property(sizes, limits, async (list, batchSplitLimit) => {
       const options = { ...OPTIONS, batchSplitLimit };
       const engine = await rawEngine(list);
       const found = scan(engine, "size", options);
@@ -173,7 +173,7 @@ test("a slice ends with the entry that reaches its bytes", async () => {
 test("half: what lies before the key is nearest to half, from below or just above", async () => {
   const sizes = fc.array(fc.integer({ min: 6, max: 130 }), { minLength: 2, maxLength: 60 });
   await fc.assert(
-    fc.asyncProperty(sizes, async (list) => {
+    fc.property(sizes, async (list) => {
       const engine = await rawEngine(list);
       const [key] = texts(scan(engine, "half").splitKeys);
       await engine.close();

@@ -13,7 +13,7 @@ import { FakeClock } from "../../../../support/time/fake_clock.js";
 for (const [name, version] of Object.entries(API_VERSION)) {
   test(`${name}: random commands agree with the model`, async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(anyCommand, { maxLength: 60 }), async (commands) => {
+      fc.property(fc.array(anyCommand, { maxLength: 60 }), async (commands) => {
         const clock = new FakeClock();
         const fixture = await startFixture({ storage: { apiVersion: version }, clock });
         const run = new ModelRun(fixture, clock, version);

@@ -1,5 +1,5 @@
 /** Replicas answer stale reads up to what a leader promised for what they have applied. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { ReadProgress, type ReadState } from "../../../../../src/store/storage/resolved_ts/progress.js";
@@ -44,9 +44,9 @@ test("regions that are gone are forgotten", () => {
   assert.is(progress.safeTs(peer(1)), 0n);
 });
 
-test("never more than the largest promise for what is applied, never less than before", () => {
+test("never more than the largest promise for what is applied, never less than before", async () => {
   const step = fc.oneof(fc.record({ index: fc.nat(40), ts: fc.bigInt(0n, 400n) }), fc.record({ applied: fc.nat(5) }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const progress = new ReadProgress();
       const told: ReadState[] = [];

@@ -166,7 +166,7 @@ function checkChain({ edge: last, waitChain, deadlockKeyHash }: DeadlockFound): 
   assert.is(new Set(waitChain.map(({ txn }) => txn)).size, waitChain.length, "no loop in the chain");
 }
 
-test("random edges, renewals and clean-ups: cycles are found when and only when they are there", () => {
+test("random edges, renewals and clean-ups: cycles are found when and only when they are there", async () => {
   const txn = fc.integer({ min: 1, max: 4 });
   const step = fc.record({
     kind: fc.constantFrom("detect", "detect", "detect", "cleanUpWaitFor", "cleanUp"),
@@ -174,7 +174,7 @@ test("random edges, renewals and clean-ups: cycles are found when and only when 
     pause: fc.constantFrom(0, 0, 0, 1, 50, 600),
   });
   let cycles = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 80 }), (steps) => {
       const table = new DetectTable(TTL);
       const model = new Model();

@@ -130,9 +130,9 @@ const step = fc.oneof(
   fc.record({ kind: fc.constant("pause" as const), ms: fc.constantFrom(...PAUSES) }),
 );
 
-test("every wait ends once, when and how the model says, and takes its edge back", () => {
+test("every wait ends once, when and how the model says, and takes its edge back", async () => {
   const seen = new Map<string, number>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 80 }), (steps) => {
       const detector = new CountingDetector();
       const manager = new LockManager(LOCK_MANAGER_DEFAULTS, detector);
@@ -167,7 +167,7 @@ test("every wait ends once, when and how the model says, and takes its edge back
           model.remove(wait.token);
         } else {
           // Each millisecond by itself: so nothing is late, and order within one is all that is free.
-          for (const until = now + next.ms; now < until; ) {
+          for (const until = now + next.ms; now < until;) {
             now++;
             const due = manager.nextDeadlineMs;
             const effects = due !== undefined && due <= now ? manager.tick(now) : [];
