@@ -34,13 +34,13 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { namesIn, strippedField } from "./unknown_fields.js";
+import { countFields, fewerFields } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
 const STRIPPED =
-  "the schema leaves out this field, and the stored record has one of that name; let the schema pass unknown " +
-  "fields through, or omit the field in the function, and return arrays in the schema's order";
+  "the stored record has this field, and the schema leaves it out; let the schema keep it, as with z.looseObject, " +
+  "or omit it in the function";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -340,16 +340,31 @@ export class OpenCollection extends OrderedRecords {
   async #successor(old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
     const { layout } = this.#store;
+    // A schema may change its input in place.
+    const givenFields = this.#schema && countFields(given);
     const output = this.#outputOf(what, await this.#applySchema(given));
     const next = layout.encode(what, output, expiry);
-    // The function may have changed the decoded record in place.
-    const field =
-      given === output ? undefined : strippedField(given, output, namesIn(layout.decode(old.key, old.bytes)));
+    const dropped = givenFields ? fewerFields(givenFields, countFields(output)) : [];
+    const field = dropped.length > 0 ? await this.#storedAmong(dropped, old) : undefined;
     if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
     const message = "a key cannot change; delete the record and insert another, in one transaction";
     throw new InvalidRecordError(this.name, what, [{ field: layout.shape.key.at(at), message }]);
+  }
+
+  /**
+   * Returns one of `dropped` that the schema also drops from the stored record, or any that this has if it is invalid.
+   * The others are the effect of the function, as when it appends to a list of which the schema keeps the end.
+   */
+  async #storedAmong(dropped: readonly string[], old: RecordVersion): Promise<string | undefined> {
+    // The function may have changed `old.record` in place.
+    const stored = this.#store.layout.decode(old.key, old.bytes);
+    const fields = countFields(stored);
+    if (!dropped.some((path) => fields.has(path))) return undefined;
+    const result = await this.#applySchema(stored);
+    const lost = new Set(fewerFields(fields, countFields(result.issues ? undefined : result.value)));
+    return dropped.find((path) => lost.has(path));
   }
 
   /** Runs a write in the transaction of `options`, or in its own. `write` finds the records of its changes loaded. */

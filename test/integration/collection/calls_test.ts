@@ -129,10 +129,10 @@ withCustomers("update and migrate throw rather than lose a stored field that the
   const cases: [string, object, (old: Order) => object][] = [
     ["plan", { plan: "pro" }, () => ({})],
     ["plan", { plan: 1, isOpen: undefined }, () => ({ plan: 2, isOpen: true })],
-    ["to.zip", { plan: { city: "Rome", zip: 7 } }, (old) => ({ to: old.plan, plan: undefined })],
-    ["items.1.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
-    ["items.1.tax", { items: [{ sku: "" }, { sku: "a", tax: 2 }] }, () => ({})],
-    ["tags.0.tax", { tags: new Set([{ sku: "t", tax: 2 }]) }, () => ({})],
+    ["to.zip", { to: { city: "Rome", zip: 7 } }, () => ({})],
+    ["items.*.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
+    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] })],
+    ["tags.*.tax", { tags: new Set([{ sku: "t", tax: 2 }]) }, () => ({})],
   ];
   for (const [i, [field, stored, change]] of cases.entries()) {
     await newer.put({ ...plain, ...stored });
@@ -141,9 +141,27 @@ withCustomers("update and migrate throw rather than lose a stored field that the
     assert.is(Object(await failure(older.migrate(`case-${i}`, fn), "InvalidRecord")).field, field);
     assert.equal(await newer.get(1), { ...plain, ...stored });
   }
-  await newer.put({ ...plain, plan: "pro", items: [{ sku: "" }, { sku: "A" }], tags: new Set([{ sku: "T" }]) });
+  await newer.put({ ...plain, plan: "pro", items: [{ sku: "A" }], tags: new Set([{ sku: "T" }]) });
   assert.equal(await older.update(1, ({ plan: _plan, ...old }) => ({ ...old, isAdmin: true })), plain);
   await db.deleteRange({ prefix: ["order"] });
+});
+
+test("update lets a schema sort and shorten lists, and notices what it drops in place or as undefined", async () => {
+  await using db = await open(":memory:");
+  type Row = { id: number; log: { at: number; note?: string }[]; plan?: string | undefined };
+  const validate = (given: unknown) => {
+    const row = given as Row;
+    row.log = row.log.toSorted((a, b) => b.at - a.at).slice(0, 2);
+    if (row.plan !== "free") row.plan = undefined;
+    return { value: row };
+  };
+  const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+  await rows.put({ id: 1, log: [{ at: 1, note: "first" }] });
+  for (const at of [2, 3]) await rows.update(1, (old) => ({ ...old, log: [...old.log, { at }] }));
+  assert.equal(await rows.get(1), { id: 1, log: [{ at: 3 }, { at: 2 }] });
+  await (await db.json.collection("row", { key: "id" })).put({ id: 1, log: [], plan: "pro" });
+  const refused = rows.update(1, (old) => old);
+  assert.is(Object(await failure(refused, "InvalidRecord")).field, "plan");
 });
 
 test("a write takes its turn when it is called, though its schema is asynchronous", async () => {
