@@ -287,10 +287,12 @@ export class PessimisticLocks {
   }
 
   /** Keeps writers out of ranges until the locks are released. Call it after them, and `release` if it throws. */
-  async hold(held: HeldRanges, op: Backoffer): Promise<void> {
-    this.#hold = new AttemptHold(this.startTs, held, this.#context);
-    await this.#hold.begin(op);
+  async hold(held: HeldRanges, op: Backoffer): Promise<AttemptHold> {
+    const hold = new AttemptHold(this.startTs, held, this.#context);
+    this.#hold = hold;
+    await hold.begin(op);
     await this.renew(op);
+    return hold;
   }
 
   readonly endHold = (): void => {

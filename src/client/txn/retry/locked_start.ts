@@ -20,7 +20,10 @@ import type { LockResolver } from "../lock/resolver.js";
 import { PessimisticLocks } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
 import type { UnionStore } from "../union_store.js";
-import type { HeldRanges } from "./range_holds.js";
+import type { AttemptHold, HeldRanges } from "./range_holds.js";
+
+/** Where slow writers follow each other without a gap, only a longer drain helps (retries.ts). */
+const YIELDS_MAX = 3;
 
 export interface WantedLocks {
   /** Not empty. No key is in both lists, or twice in one. */
@@ -60,9 +63,14 @@ export async function lockThenBegin(
   // exclusive key, because the primary is locked first and cannot be shared. After a deadlock, the lowest key becomes
   // the primary.
   let primary = wanted.exclusive.reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
-  for (;;) {
+  for (let yields = YIELDS_MAX; ;) {
     try {
-      return await attempt(primary, all, wanted, { context, resolver, op });
+      const { hold, ...start } = await attempt(primary, all, wanted, { context, resolver, op });
+      if (yields === 0 || !hold?.mustYield) return start;
+      // A writer that commits during the attempt makes it fail. That writer may be waiting for these locks, and no
+      // deadlock detector knows of a drain, so the longer wait is without them.
+      await start.locks.release();
+      yields = (await hold.yield(op)) ? yields - 1 : 0;
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       if (!isRetryable(error)) throw explained(error, primary, all.length, context);
@@ -101,7 +109,7 @@ async function attempt(
     waitMs,
   }: WantedLocks,
   { context, op, resolver }: { context: TxnClientContext; resolver: LockResolver; op: Backoffer },
-): Promise<LockedStart> {
+): Promise<LockedStart & { readonly hold?: AttemptHold }> {
   const { managedTtlMs } = context.options;
   const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, Math.max(RETRY_LOCK_TTL_MS, ttlMinMs));
   const locks = new PessimisticLocks(await context.timestamp(op), context, resolver, ttlMs);
@@ -113,8 +121,7 @@ async function attempt(
     const sharedKeys = shared.filter((key) => key !== primary);
     const read = await locks.lockBeforeReading({ keys, leaseMs, waitMs }, sharedKeys, reads, op);
     if (held === undefined) return { locks, known: read && knownValues(reads, read) };
-    await locks.hold(held, op);
-    return { locks, known: undefined };
+    return { locks, known: undefined, hold: await locks.hold(held, op) };
   } catch (error) {
     await locks.release();
     throw error;

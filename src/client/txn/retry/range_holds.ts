@@ -21,6 +21,7 @@ const SEARCHED_RANGES_MAX = 4;
 const PASSING_MAX = 1024;
 /** A few turns of the writers. The attempt has its locks meanwhile, so after that it runs without a hold. */
 const TURN_WAIT_MS = 400;
+const POLL_MS_MAX = 25;
 
 export interface HeldRanges {
   /** As `heldRanges` returns them. */
@@ -29,6 +30,8 @@ export interface HeldRanges {
   readonly drainMs: number;
   /** Includes `drainMs`. */
   readonly holdMs: number;
+  /** The longest wait for writers that outlast the drain. The attempt has neither locks nor a hold meanwhile. */
+  readonly yieldMs: number;
 }
 
 /** Returns sorted, disjoint ranges that cover `all`, and no more unless they are too many for one request. */
@@ -65,6 +68,8 @@ export class AttemptHold {
   readonly #held: HeldRanges;
   readonly #context: TxnClientContext;
   readonly #passing = new Set<bigint>();
+  /** The start_ts of the writers that had locks in the ranges at the last look. */
+  #within: readonly bigint[] = [];
   #routes: readonly DirectRoute[] = [];
   #untilMs = 0;
   /** The last request. Each waits for the one before, so that none overtakes the end. */
@@ -97,6 +102,21 @@ export class AttemptHold {
     await this.#repeat(drainMs, op, () => op.join(this.#passWriters(maxTs)));
   }
 
+  /** Whether older writers have outlasted the drain. Of two holders with locks in each other's ranges, one goes on. */
+  get mustYield(): boolean {
+    return this.#within.some((startTs) => startTs < this.#startTs);
+  }
+
+  /** Waits for the end of the older writers. Returns false if they take too long. */
+  async yield(op: Backoffer): Promise<boolean> {
+    await this.#repeat(this.#held.yieldMs, op, async () => {
+      const writers = await op.join(this.#writersWithin(this.#startTs));
+      this.#within = this.#within.filter((startTs) => writers.includes(startTs));
+      return !this.mustYield;
+    });
+    return !this.mustYield;
+  }
+
   async end(): Promise<void> {
     this.#cancelRenewal?.();
     this.#untilMs = 0;
@@ -108,16 +128,14 @@ export class AttemptHold {
     const untilMs = this.#nowMs() + Math.min(mostMs, op.leftMs() / 2);
     for (let tries = 0; !(await step()) && this.#nowMs() < untilMs; tries++) {
       const pauseMs = backoffMs(BACKOFFS.txnLockFast, tries, this.#context.parts.time.random());
-      await this.#context.sleep(Math.min(pauseMs, untilMs - this.#nowMs()), op);
+      await this.#context.sleep(Math.min(pauseMs, POLL_MS_MAX, untilMs - this.#nowMs()), op);
     }
   }
 
   /** Lets the transactions pass that have locks in the ranges. Returns whether there are none. */
   async #passWriters(maxTs: bigint): Promise<boolean> {
-    const writers = await this.#writersWithin(maxTs).catch((error: unknown): bigint[] => {
-      rethrowAssertion(error);
-      return [];
-    });
+    const writers = await this.#writersWithin(maxTs);
+    this.#within = writers;
     const { size } = this.#passing;
     for (const startTs of writers) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
     if (this.#passing.size > size && this.#untilMs > 0) await this.#send(this.#held.ranges);
@@ -127,11 +145,15 @@ export class AttemptHold {
   async #writersWithin(maxTs: bigint): Promise<bigint[]> {
     const { ranges } = this.#held;
     const writers = new Set<bigint>();
-    for (const searched of fewRanges([...ranges], SEARCHED_RANGES_MAX)) {
-      for await (const { locks } of lockPages(this.#context, searched, maxTs)) {
-        for (const { key, startTs } of locks)
-          if (startTs !== this.#startTs && !writers.has(startTs) && isInRanges(key, ranges)) writers.add(startTs);
+    try {
+      for (const searched of fewRanges([...ranges], SEARCHED_RANGES_MAX)) {
+        for await (const { locks } of lockPages(this.#context, searched, maxTs)) {
+          for (const { key, startTs } of locks)
+            if (startTs !== this.#startTs && !writers.has(startTs) && isInRanges(key, ranges)) writers.add(startTs);
+        }
       }
+    } catch (error) {
+      rethrowAssertion(error);
     }
     return [...writers];
   }

@@ -223,10 +223,13 @@ export class Retries {
       if (exclusive.length === 0) return undefined;
       const { isPessimistic, firstReads: reads } = last;
       const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
+      const holdMs = Math.min(drainMs + this.#leaseMs, delayMs);
+      // Outlasts the lease of a similar retry. It must end, because the writer may be awaiting this transaction.
+      const yieldMs = 2 * this.#leaseMs;
       const wanted = {
         exclusive,
         shared,
-        held: ranges.length === 0 ? undefined : { ranges, drainMs, holdMs: Math.min(drainMs + this.#leaseMs, delayMs) },
+        held: ranges.length === 0 ? undefined : { ranges, drainMs, holdMs, yieldMs },
         leaseMs: this.#leaseMs,
         reads,
         isPessimistic,

@@ -421,6 +421,16 @@ each("a hold waits for the writers with a lock inside it, and keeps out those wi
   await late;
 });
 
+each("a retry waits without its locks for a slow writer inside its range, instead of running in vain", async () => {
+  const slow = await db.begin({ pessimistic: true });
+  await slow.put("t/slow", 1);
+  const sent = mock.method(RegionSender.prototype, "sendDirectNow");
+  const isEnd = ({ arguments: it }: (typeof sent.mock.calls)[number]) =>
+    it[1] === DIRECT.hold && rangeHoldOf(it[2]).ranges.length === 0;
+  const committed = eventually("the retry yields", () => sent.mock.calls.some(isEnd)).then(() => slow.commit());
+  assert.is(await reportWith(async (run) => run === 3 && committed), 3);
+});
+
 each("writers get a turn between two long holds", async () => {
   const seen: unknown[] = [];
   let writer: Promise<unknown> | undefined;
