@@ -70,7 +70,7 @@ const WANTED: Record<SetName, (earlier: readonly Run[]) => Run[]> = {
   quick: () => SHORT_RUNS.filter(isQuick),
   gate: () => [...SHORT_RUNS, ...allRuns().filter((run) => matches(run, Object.values(GATE).flat()))],
   full: (earlier) => {
-    const contract = allRuns().filter((run) => matches(run, ["conformance/engine_suite_test"]));
+    const contract = allRuns().filter((run) => matches(run, ["conformance/"]));
     return [...contract, ...coverPairwise(requiredRuns(), [...earlier, ...contract])];
   },
   matrix: requiredRuns,

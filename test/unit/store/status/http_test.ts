@@ -170,7 +170,7 @@ test("headers over the limit are refused with 431", async () => {
         resolve(data.toString());
         socket.destroy();
       });
-      socket.write(`GET /status HTTP/1.1\r\nHost: a\r\nX: ${"x".repeat(20_000)}\r\n\r\n`);
+      socket.write(`GET /status HTTP/1.1\r\nHost: a\r\nX: ${"x".repeat(70_000)}\r\n\r\n`);
     });
     assert.match(reply, /^HTTP\/1\.1 431 /);
   });

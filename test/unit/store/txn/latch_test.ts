@@ -37,7 +37,7 @@ test("a key named twice needs one latch", () => {
 test("random commands: holders never overlap, and all of them get through", async () => {
   const commands = fc.array(fc.uniqueArray(fc.nat(4), { minLength: 1 }), { maxLength: 30 });
   await fc.assert(
-    fc.property(commands, fc.iterator(fc.nat()), (all, choices) => {
+    fc.property(commands, fc.iterator(fc.nat(), { minLength: Infinity }), (all, choices) => {
       const latches = new Latches();
       const requests = all.map((keys) => request(...keys.map(String)));
       const holders = new Set<number>();
