@@ -246,7 +246,8 @@ class FrontListener implements Front {
       socket.destroy();
     };
     const onReadable = (): void => {
-      const chunk: Buffer | null = socket.read();
+      // Without a size, Node returns one chunk, and announces the others only with further data.
+      const chunk: Buffer | null = socket.read(socket.readableLength);
       if (chunk === null) return;
       head = head.length === 0 ? chunk : Buffer.concat([head, chunk]);
       const sniffed = sniff(head.subarray(0, SNIFF_BYTES_MAX));

@@ -1,5 +1,6 @@
 /** The front over real sockets: which server gets a connection, and what is closed. */
 
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { get, type IncomingMessage } from "node:http";
 import { connect, type Socket } from "node:net";
 import { Client, credentials, Server, type ServiceError, status } from "@grpc/grpc-js";
@@ -116,6 +117,19 @@ test("a first request that arrives byte by byte is sniffed", async () => {
     await new Promise((resolve) => setImmediate(resolve));
   }
   assert.match(await closed, /saw \/slow$/);
+  await stop();
+});
+
+test("a first request whose pieces are all buffered before the first read is sniffed", async () => {
+  const { front, stop } = await startFront();
+  const onAccepted = (message: unknown): void => {
+    for (const piece of ["G", "ET /early HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"])
+      Object(message).socket.push(piece);
+  };
+  subscribe("net.server.socket", onAccepted);
+  const answer = await raw(front.port, []).closed;
+  unsubscribe("net.server.socket", onAccepted);
+  assert.match(answer, /saw \/early$/);
   await stop();
 });
 

@@ -179,7 +179,7 @@ test("batches arrive whole, however their bytes are cut", () => {
   const arrived: Buffer[] = [];
   for (const batch of sent) pipeOn(wire).send(batch);
   pipeOn(inlet).listen({ onBatch: (batch) => arrived.push(batch), onEnd: () => {} });
-  for (let rest: Buffer = wire.read(); rest.length > 0;) {
+  for (let rest: Buffer = wire.read(wire.readableLength); rest.length > 0;) {
     const length = prng.pick([1, 2, 3, 5, 50, 900]);
     inlet.emit("data", rest.subarray(0, length));
     rest = rest.subarray(length);
