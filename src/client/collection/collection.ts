@@ -39,8 +39,8 @@ import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
 const STRIPPED =
-  "the stored record has this field, and the schema leaves it out; let the schema keep it, as with z.looseObject, " +
-  "or omit it in the function";
+  "the stored record has this field or element, and the schema leaves it out; remove it in the function, or let the " +
+  "schema keep it, as z.looseObject keeps unknown fields";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -362,7 +362,8 @@ export class OpenCollection extends OrderedRecords {
     const stored = this.#store.layout.decode(old.key, old.bytes);
     const fields = countFields(stored);
     if (!dropped.some((path) => fields.has(path))) return undefined;
-    const result = await this.#applySchema(stored);
+    // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
+    const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
     const lost = new Set(fewerFields(fields, countFields(result.issues ? undefined : result.value)));
     return dropped.find((path) => lost.has(path));
   }

@@ -20,19 +20,22 @@ function childrenOf(value: object): Iterable<readonly [name: string, child: unkn
 
 export function countFields(record: unknown): FieldCounts {
   const counts = new Map<string, number>();
-  const seen = new Set<object>();
-  const visit = (value: unknown, prefix: string, depth: number): void => {
-    if (typeof value !== "object" || value === null || value instanceof Date) return;
-    if (depth > DEPTH_MAX || seen.has(value)) return;
-    seen.add(value);
+  const ancestors = new Set<object>();
+  /** Returns false at a cycle, which ends the walk: such a record cannot be stored. */
+  const visit = (value: unknown, prefix: string): boolean => {
+    if (typeof value !== "object" || value === null || value instanceof Date || ancestors.size > DEPTH_MAX) return true;
+    if (ancestors.has(value)) return false;
+    ancestors.add(value);
     for (const [name, child] of childrenOf(value)) {
       if (child === undefined) continue;
       const path = prefix + name;
       counts.set(path, (counts.get(path) ?? 0) + 1);
-      visit(child, `${path}.`, depth + 1);
+      if (!visit(child, `${path}.`)) return false;
     }
+    ancestors.delete(value);
+    return true;
   };
-  visit(record, "", 0);
+  visit(record, "");
   return counts;
 }
 

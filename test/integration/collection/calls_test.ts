@@ -130,6 +130,7 @@ withCustomers("update and migrate throw rather than lose a stored field that the
     ["plan", { plan: "pro" }, () => ({})],
     ["plan", { plan: 1, isOpen: undefined }, () => ({ plan: 2, isOpen: true })],
     ["to.zip", { to: { city: "Rome", zip: 7 } }, () => ({})],
+    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ to: old.items[0] })],
     ["items.*.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
     ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] })],
     ["tags.*.tax", { tags: new Set([{ sku: "t", tax: 2 }]) }, () => ({})],
