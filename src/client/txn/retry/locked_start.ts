@@ -22,9 +22,6 @@ import type { KnownValues } from "../snapshot_reader.js";
 import type { UnionStore } from "../union_store.js";
 import type { AttemptHold, HeldRanges } from "./range_holds.js";
 
-/** Where slow writers follow each other without a gap, only a longer drain helps (retries.ts). */
-const YIELDS_MAX = 3;
-
 export interface WantedLocks {
   /** Not empty. No key is in both lists, or twice in one. */
   readonly exclusive: readonly Uint8Array[];
@@ -63,14 +60,15 @@ export async function lockThenBegin(
   // exclusive key, because the primary is locked first and cannot be shared. After a deadlock, the lowest key becomes
   // the primary.
   let primary = wanted.exclusive.reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
-  for (let yields = YIELDS_MAX; ;) {
+  for (let mayYield = true; ;) {
     try {
       const { hold, ...start } = await attempt(primary, all, wanted, { context, resolver, op });
-      if (yields === 0 || !hold?.mustYield) return start;
+      if (!mayYield || !hold?.mustYield) return start;
       // A writer that commits during the attempt makes it fail. That writer may be waiting for these locks, and no
       // deadlock detector knows of a drain, so the longer wait is without them.
       await start.locks.release();
-      yields = (await hold.yield(op)) ? yields - 1 : 0;
+      await hold.yield(op);
+      mayYield = false;
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       if (!isRetryable(error)) throw explained(error, primary, all.length, context);

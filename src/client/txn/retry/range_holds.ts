@@ -104,17 +104,16 @@ export class AttemptHold {
 
   /** Whether older writers have outlasted the drain. Of two holders with locks in each other's ranges, one goes on. */
   get mustYield(): boolean {
-    return this.#within.some((startTs) => startTs < this.#startTs);
+    return this.#held.yieldMs > 0 && this.#within.some((startTs) => startTs < this.#startTs);
   }
 
-  /** Waits for the end of the older writers. Returns false if they take too long. */
-  async yield(op: Backoffer): Promise<boolean> {
+  /** Waits for the end of the older writers. */
+  async yield(op: Backoffer): Promise<void> {
     await this.#repeat(this.#held.yieldMs, op, async () => {
       const writers = await op.join(this.#writersWithin(this.#startTs));
       this.#within = this.#within.filter((startTs) => writers.includes(startTs));
       return !this.mustYield;
     });
-    return !this.mustYield;
   }
 
   async end(): Promise<void> {

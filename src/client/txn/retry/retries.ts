@@ -40,6 +40,11 @@ const LOCKED_BYTES_MAX = MIB;
 /** The wait for the writers within a hold: half an attempt, at most `mostMs`. It grows after each conflict. */
 const DRAIN = { mostMs: 50, growth: 4, stepsMax: 4 };
 /**
+ * The third attempt waits once for writers that outlast the drain: for `attempts` times the first attempt, and at most
+ * `share` of the longest hold, because a writer may be awaiting this transaction. Later ones rely on a longer drain.
+ */
+const YIELD = { attempts: 8, share: 1 / 4 };
+/**
  * An attempt may delay the writers of what it only reads for this share of `lockWaitMs`, and all attempts together for
  * this share of `timeoutMs`. Beyond that, it is the transaction that fails, and not those writers.
  */
@@ -224,8 +229,7 @@ export class Retries {
       const { isPessimistic, firstReads: reads } = last;
       const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
       const holdMs = Math.min(drainMs + this.#leaseMs, delayMs);
-      // Outlasts the lease of a similar retry. It must end, because the writer may be awaiting this transaction.
-      const yieldMs = 2 * this.#leaseMs;
+      const yieldMs = this.runs === 2 ? Math.min(YIELD.attempts * this.#firstAttemptMs, YIELD.share * delayMs) : 0;
       const wanted = {
         exclusive,
         shared,
