@@ -66,7 +66,7 @@ function writeUsageError(text: string, path: string, write: (line: string) => vo
     .trim()
     .replace(/^error: /, "")
     .replaceAll("\n", " ");
-  write(`rutile: ${line}; see ${path} --help\n`);
+  write(`rutile: ${line.replace(/\.$/, "")}; see ${path} --help\n`);
 }
 
 /** Runs the command that `args` name and sets the exit code. */

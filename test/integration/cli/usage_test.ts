@@ -40,7 +40,7 @@ const WRONG: readonly (readonly [readonly string[], number, string])[] = [
   [
     ["start", "now"],
     2,
-    "rutile: too many arguments for 'start'. Expected 0 arguments but got 1.; see rutile start --help\n",
+    "rutile: too many arguments for 'start'. Expected 0 arguments but got 1: now; see rutile start --help\n",
   ],
   [
     ["start", "--addr", "20160"],
@@ -68,7 +68,7 @@ const WRONG: readonly (readonly [readonly string[], number, string])[] = [
   [
     ["start", "--data-dir", ""],
     2,
-    "rutile: option '-s, --data-dir <dir>' argument '' is invalid. Expected a path.; see rutile start --help\n",
+    "rutile: option '-s, --data-dir <dir>' argument '' is invalid. Expected a path; see rutile start --help\n",
   ],
   [
     ["pd", "--data-dir", " "],
