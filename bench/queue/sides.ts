@@ -48,7 +48,7 @@ interface BullMq {
     name: string,
     options: object,
   ) => Closable & {
-    readonly client: Promise<{ set(key: string, value: string): Promise<unknown> }>;
+    getBackend(): { readonly client: Promise<{ set(key: string, value: string): Promise<unknown> }> };
     add(name: string, data: object): Promise<unknown>;
     addBulk(jobs: object[]): Promise<unknown>;
   };
@@ -79,7 +79,7 @@ export async function bullSides(): Promise<Side[]> {
   const side: Side = {
     series: "BullMQ",
     pid: redis.child.pid,
-    put: async (key) => (await queue.client).set(key, JSON.stringify(JOB)),
+    put: async (key) => (await queue.getBackend().client).set(key, JSON.stringify(JOB)),
     add: () => queue.add("job", JOB),
     addMany: (length) => queue.addBulk(Array.from({ length }, () => ({ name: "job", data: JOB }))),
     work: (_, concurrency, handler) => new Worker("bench", handler, { connection, concurrency }),

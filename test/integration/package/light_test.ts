@@ -117,12 +117,12 @@ ifPresent("a further database starts no thread", async () => {
 });
 
 ifPresent("a program and an export load no parser of an import", async () => {
-  const hooks = `export function resolve(name, context, next) {
+  const hooks = `function resolve(name, context, next) {
     if (/^(csv-parse|stream-json|stream-chain)/.test(name)) throw new Error("loads " + name);
     return next(name, context);
   }`;
-  const urlOf = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
-  const preload = urlOf(`import { register } from "node:module"; register(${JSON.stringify(urlOf(hooks))});`);
+  const hooking = `import { registerHooks } from "node:module"; registerHooks({ resolve }); ${hooks}`;
+  const preload = `data:text/javascript,${encodeURIComponent(hooking)}`;
   const run = (...args: string[]): string =>
     spawnSync(process.execPath, ["--import", preload, ...args], { cwd: ROOT, encoding: "utf8" }).stderr;
   const [dir, file] = [tmpDir("light"), join(tmpDir("light"), "pairs.csv")];

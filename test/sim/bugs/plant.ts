@@ -1,5 +1,5 @@
 /** Plants a bug; to be called before the production code is imported. */
-import { register } from "node:module";
+import { plantAtLoad } from "./hooks.js";
 import { BUGS } from "./list.js";
 
 /** Throws when there is no such bug. */
@@ -8,5 +8,5 @@ export function plant(name: string): void {
   if (bug === undefined) {
     throw new Error(`no bug ${name}; there are ${BUGS.map((known) => known.name).join(", ")}`);
   }
-  register("./hooks.js", import.meta.url, { data: bug });
+  plantAtLoad(bug);
 }

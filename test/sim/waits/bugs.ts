@@ -15,7 +15,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "waits_readers_in_single_file",
     what: "a retry locks the keys that it only reads exclusively",
     file: RETRIES,
-    edits: [{ find: 'wasInterrupted ? "exclusive" : "shared"', replace: '"exclusive"' }],
+    edits: [{ find: 'this.#recentlyContended(unlocked()).slice(0, 1), "shared"', replace: 'unlocked(), "exclusive"' }],
   },
   {
     name: "waits_retry_without_heartbeat",
@@ -49,7 +49,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "waits_reader_starves",
     what: "no run locks the keys that it only reads",
     file: RETRIES,
-    edits: [{ find: "choice.add(this.#conflictKeys, how);", replace: "return choice;" }],
+    edits: [{ find: "reads === undefined || !(wasInterrupted || protectsReads)", replace: "true" }],
   },
 ];
 

@@ -6,12 +6,12 @@
  */
 
 import { once } from "node:events";
-import { register } from "node:module";
 import { posix } from "node:path";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Bug } from "../../sim/bugs/bug.js";
+import { plantAtLoad } from "../../sim/bugs/hooks.js";
 
 /** A search ends with its first finding. */
 const SEEDS = 600;
@@ -58,7 +58,7 @@ const THIN_BUGS: readonly Bug[] = [
 
 /** Returns the first difference that the model finds with the bug, or undefined. */
 async function search(planted: Bug): Promise<string | undefined> {
-  register("../../sim/bugs/hooks.js", import.meta.url, { data: planted });
+  plantAtLoad(planted);
   const { runCacheModel } = await import("../../support/engine/cache_model.js");
   const { runThinModel } = await import("../../support/engine/thin_model.js");
   const run = THIN_BUGS.some(({ name }) => name === planted.name) ? runThinModel : runCacheModel;

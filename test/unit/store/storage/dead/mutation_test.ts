@@ -5,11 +5,11 @@
  * @alone
  */
 import { once } from "node:events";
-import { register } from "node:module";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import type { Bug } from "../../../../sim/bugs/bug.js";
+import { plantAtLoad } from "../../../../sim/bugs/hooks.js";
 
 const SEEDS = 600;
 
@@ -31,7 +31,7 @@ const BUGS = [
 
 /** Returns the first difference that the model finds with the bug, or undefined. */
 async function search(planted: Bug): Promise<string | undefined> {
-  register("../../../../sim/bugs/hooks.js", import.meta.url, { data: planted });
+  plantAtLoad(planted);
   const { runDeadModel } = await import("../../../../support/dead/model.js");
   for (let seed = 1; seed <= SEEDS; seed++) {
     const error = await runDeadModel(seed).then(() => undefined, String);
