@@ -4,6 +4,7 @@ import { errorMessage, ToolError } from "../../base/index.js";
 import { poll, retry } from "../../base/timers/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { askPd, checkOwnPd } from "../../tools/import_export/index.js";
+import { FinalAnswer } from "../host/calls.js";
 import { countFrom, idOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import type { Row } from "./output.js";
@@ -84,7 +85,7 @@ export async function removeFailedStores(
   );
   const journal = await journalAtEnd(pd);
   const last = journal.at(-1) as Stage;
-  if (hasFailed(last)) throw new ToolError([last.info, ...(last.details ?? [])].join("; "));
+  if (hasFailed(last)) throw new FinalAnswer([last.info, ...(last.details ?? [])].join("; "));
   return journal.find(({ info }) => info.endsWith("lost their majority"))?.details ?? [];
 }
 

@@ -227,6 +227,8 @@ const canRun = PLACE !== "hosts" || requires("etcd", () => hasProgram("etcd"));
       prng.shuffle(faults);
       for (const fault of faults) await banks.goOn(prng.range(3, 12)).then<unknown>(fault);
       await reaches(target, await banks.goOn(20));
+      // On a slow machine, most moments so far fall into the gap, or before the first base.
+      await reaches(target, await banks.goOn(2 * MOMENTS));
       await eventually("GC has run", async () => {
         const [safePoint] = JSON.parse((await sleep(200).then(() => runCtl(...ctl, "--json", "gc"))).out);
         return BigInt(safePoint.timestamp) > BigInt(banks.seen[0]?.ts ?? 0);
