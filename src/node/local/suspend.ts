@@ -12,7 +12,9 @@ export function setSuspended(pid: number, isSuspended: boolean): void {
     const open = kernel.func("OpenProcess", HANDLE, ["uint32_t", "int", "uint32_t"]);
     const name = isSuspended ? "NtSuspendProcess" : "NtResumeProcess";
     const handle: number = open(PROCESS_SUSPEND_RESUME, 0, pid);
-    const status: number = loadLibrary("ntdll.dll").func(name, "uint32_t", [HANDLE])(handle);
+    // It takes one argument. Wine reads six for any system call, and would read past the end of koffi's stack.
+    const call = loadLibrary("ntdll.dll").func(name, "uint32_t", Array(6).fill(HANDLE));
+    const status: number = call(handle, 0, 0, 0, 0, 0);
     kernel.func("CloseHandle", "int", [HANDLE])(handle);
     if (status !== 0) throw new Error(`${name} returned 0x${status.toString(16)}`);
   } catch (cause) {
