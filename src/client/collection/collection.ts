@@ -340,32 +340,30 @@ export class OpenCollection extends OrderedRecords {
   async #successor(old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
     const { layout } = this.#store;
-    // A schema may change its input in place.
-    const givenFields = this.#schema && countFields(given);
-    const output = this.#outputOf(what, await this.#applySchema(given));
-    const next = layout.encode(what, output, expiry);
-    const dropped = givenFields ? fewerFields(givenFields, countFields(output)) : [];
-    const field = dropped.length > 0 ? await this.#storedAmong(dropped, old) : undefined;
-    if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
+    const next = layout.encode(what, this.#schema ? await this.#withoutLoss(what, old, given) : given, expiry);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
     const message = "a key cannot change; delete the record and insert another, in one transaction";
     throw new InvalidRecordError(this.name, what, [{ field: layout.shape.key.at(at), message }]);
   }
 
-  /**
-   * Returns one of `dropped` that the schema also drops from the stored record, or any that this has if it is invalid.
-   * The others are the effect of the function, as when it appends to a list of which the schema keeps the end.
-   */
-  async #storedAmong(dropped: readonly string[], old: RecordVersion): Promise<string | undefined> {
-    // The function may have changed `old.record` in place.
+  /** Returns the schema's output for `given`. Throws InvalidRecord, also if that lacks a field of `old`. */
+  async #withoutLoss(what: string, old: RecordVersion, given: unknown): Promise<unknown> {
+    // The function may have changed `old.record` in place, and a schema may change its input.
     const stored = this.#store.layout.decode(old.key, old.bytes);
-    const fields = countFields(stored);
-    if (!dropped.some((path) => fields.has(path))) return undefined;
+    const storedFields = countFields(stored);
+    const givenFields = countFields(given, storedFields);
+    const output = this.#outputOf(what, await this.#applySchema(given));
+    const dropped = fewerFields(givenFields, countFields(output, storedFields));
+    if (dropped.length === 0) return output;
+    // The schema may have dropped something only because of the function, as when that appends to a list of which it
+    // keeps the end. So it is asked about the stored record too, unless it rejects that.
     // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
     const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
-    const lost = new Set(fewerFields(fields, countFields(result.issues ? undefined : result.value)));
-    return dropped.find((path) => lost.has(path));
+    const lost = new Set(fewerFields(storedFields, countFields(result.issues ? output : result.value, storedFields)));
+    const field = dropped.find((path) => lost.has(path));
+    if (field === undefined) return output;
+    throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
   }
 
   /** Runs a write in the transaction of `options`, or in its own. `write` finds the records of its changes loaded. */

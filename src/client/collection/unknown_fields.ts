@@ -8,9 +8,6 @@ import { isMap, isSet } from "node:util/types";
 
 export type FieldCounts = ReadonlyMap<string, number>;
 
-/** Bounds the length of a path. The record has not been validated yet. */
-const DEPTH_MAX = 100;
-
 function childrenOf(value: object): Iterable<readonly [name: string, child: unknown]> {
   if (ArrayBuffer.isView(value)) return [];
   if (isMap(value)) return [...value].flat().map((child) => ["*", child]);
@@ -18,22 +15,17 @@ function childrenOf(value: object): Iterable<readonly [name: string, child: unkn
   return Object.entries("toJSON" in value && typeof value.toJSON === "function" ? Object(value.toJSON()) : value);
 }
 
-export function countFields(record: unknown): FieldCounts {
+/** Counts only the paths of `known`, if given. A record that has not been stored needs that, as it may have cycles. */
+export function countFields(record: unknown, known?: FieldCounts): FieldCounts {
   const counts = new Map<string, number>();
-  const ancestors = new Set<object>();
-  /** Returns false at a cycle, which ends the walk: such a record cannot be stored. */
-  const visit = (value: unknown, prefix: string): boolean => {
-    if (typeof value !== "object" || value === null || value instanceof Date || ancestors.size > DEPTH_MAX) return true;
-    if (ancestors.has(value)) return false;
-    ancestors.add(value);
+  const visit = (value: unknown, prefix: string): void => {
+    if (typeof value !== "object" || value === null || value instanceof Date) return;
     for (const [name, child] of childrenOf(value)) {
-      if (child === undefined) continue;
       const path = prefix + name;
+      if (child === undefined || known?.has(path) === false) continue;
       counts.set(path, (counts.get(path) ?? 0) + 1);
-      if (!visit(child, `${path}.`)) return false;
+      visit(child, `${path}.`);
     }
-    ancestors.delete(value);
-    return true;
   };
   visit(record, "");
   return counts;

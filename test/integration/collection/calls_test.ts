@@ -129,6 +129,7 @@ withCustomers("update and migrate throw rather than lose a stored field that the
   const cases: [string, object, (old: Order) => object][] = [
     ["plan", { plan: "pro" }, () => ({})],
     ["plan", { plan: 1, isOpen: undefined }, () => ({ plan: 2, isOpen: true })],
+    ["plan", { plan: "pro" }, (old) => ({ to: Object.assign(old.to, { self: old.to }) })],
     ["to.zip", { to: { city: "Rome", zip: 7 } }, () => ({})],
     ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ to: old.items[0] })],
     ["items.*.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
