@@ -4,7 +4,7 @@ import { errorMessage, ToolError } from "../../base/index.js";
 import { poll, retry } from "../../base/timers/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import { askPd, checkOwnPd } from "../../tools/import_export/index.js";
-import { FinalAnswer } from "../host/calls.js";
+import { PATIENCE_MS, patiently } from "../host/calls.js";
 import { countFrom, idOf } from "./arguments.js";
 import type { CtlContext } from "./context.js";
 import type { Row } from "./output.js";
@@ -54,7 +54,7 @@ function journalAtEnd(pd: PdClient): Promise<readonly Stage[]> {
     if (last.details === undefined) throw new ToolError("PD has restarted; run the command again");
     return hasFailed(last) || last.info.startsWith("Unsafe recovery Finished");
   };
-  return poll({ pauseMs: POLL_MS }, () => journalOf(pd), hasEnded);
+  return poll({ pauseMs: POLL_MS }, () => patiently(PATIENCE_MS, () => journalOf(pd)), hasEnded);
 }
 
 async function recover(context: CtlContext, pd: PdClient, body: object): Promise<Row[]> {
@@ -81,11 +81,12 @@ export async function removeFailedStores(
   await retry(
     { pauseMs: POLL_MS, triesMax: SILENCE_POLLS },
     () => askPd(pd, "POST", PATH, { stores, "dry-run": isDryRun }),
-    (error) => NOT_YET.test(errorMessage(error)),
+    // Neither has begun a recovery. A second one would find nothing left to repair, and report no loss.
+    (error) => NOT_YET.test(errorMessage(error)) || errorMessage(error).startsWith("PD: no PD leader"),
   );
   const journal = await journalAtEnd(pd);
   const last = journal.at(-1) as Stage;
-  if (hasFailed(last)) throw new FinalAnswer([last.info, ...(last.details ?? [])].join("; "));
+  if (hasFailed(last)) throw new ToolError([last.info, ...(last.details ?? [])].join("; "));
   return journal.find(({ info }) => info.endsWith("lost their majority"))?.details ?? [];
 }
 

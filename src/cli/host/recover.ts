@@ -43,8 +43,7 @@ export async function recoverHosts(context: CtlContext, pd: PdClient, isConfirme
     },
     look: (address) => look(pd, address),
     stores: (areRemoved) => patiently(PATIENCE_MS, () => storesOf(pd, areRemoved)),
-    // It waits for the silence of the stores, during which a PD that has just been revived may lose its lease.
-    giveUpStores: (ids, isDryRun) => patiently(2 * PATIENCE_MS, () => removeFailedStores(pd, ids, { isDryRun })),
+    giveUpStores: (ids, isDryRun) => removeFailedStores(pd, ids, { isDryRun }),
     retire: async (verdict) => {
       await patiently(PATIENCE_MS, () => askToLeave(pd, [], false, verdict));
       await retireHosts(pd, verdict.lostIds, PATIENCE_MS);
