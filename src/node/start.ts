@@ -71,7 +71,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
   refuseLostSecurity(values, [dirs.pd, dirs.store]);
   checkDemands(config.unmet, states, env.logger);
   await startAndAnnounce(env, async () => {
-    // While PD opens its directory, Node 22 would fail by itself, with a message that names no remedy.
+    // While PD opens its directory, Node might fail by itself, with a message that names no remedy.
     requireWebAssembly();
     const restore = (): Promise<void> => restoreIfSingle(dirs, config, env);
     const mayRestore = values[RESTORE_IF_EMPTY] || hasMark(dirs.base);

@@ -1,13 +1,10 @@
 /**
  * Limits how many calls the client of one connection may cancel: a burst, and a number per second.
- * Node's HTTP/2 library also counts them, and at 1,000 cuts the connection with all its calls
- * (rapid reset, CVE-2023-44487). This budget is used up before that. Pure.
+ * It guards against rapid reset (CVE-2023-44487) in place of the limit of Node's HTTP/2 library, which
+ * cuts the connection with all its calls (see `raiseResetLimit`). Pure.
  */
 
-/**
- * Half of what the library allows: it also counts resets that cross an answer, which are not seen
- * here.
- */
+/** Half of that library's default, which also counts resets that cross an answer. */
 const BURST_MAX = 500;
 const RATE_MAX_PER_SECOND = 33;
 
