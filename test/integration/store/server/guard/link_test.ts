@@ -431,7 +431,8 @@ test("a hold keeps to its cluster, its kind of keys and its bounds, and ends by 
       () => hold([range("r", `${own}z`)]),
       () => hold([range(`${own}z`, own)]),
       () => hold([around, range(own, own + "z".repeat(9000))]),
-      () => hold(Array(257).fill(around)),
+      // More than the memory that a store gives to all holds.
+      () => hold(Array(70_000).fill(around)),
       async () => {
         disk.isLeftOut = true;
         await hold([around]);
