@@ -55,6 +55,12 @@ export const GATE = {
   upgrade: ["integration/procedures/upgrade_test"],
 } as const;
 
+/** The full set has these, whatever else covers their variants. */
+const ALWAYS_IN_FULL = [
+  "conformance/",
+  ...["memory", "server"].map((place) => `integration/open/overlap_test [${place}]`),
+];
+
 const isQuick = ({ file: { path } }: Run): boolean =>
   FIRST_STEPS.includes(path) || !SLOW.some((start) => path.startsWith(start));
 
@@ -66,12 +72,14 @@ export const allRuns = (): Run[] => TEST_FILES.flatMap(runsOf);
 
 export const requiredRuns = (): Run[] => allRuns().filter(({ file }) => isRequired(file));
 
+const named = (filters: readonly string[]): Run[] => allRuns().filter((run) => matches(run, filters));
+
 const WANTED: Record<SetName, (earlier: readonly Run[]) => Run[]> = {
   quick: () => SHORT_RUNS.filter(isQuick),
-  gate: () => [...SHORT_RUNS, ...allRuns().filter((run) => matches(run, Object.values(GATE).flat()))],
+  gate: () => [...SHORT_RUNS, ...named(Object.values(GATE).flat())],
   full: (earlier) => {
-    const contract = allRuns().filter((run) => matches(run, ["conformance/"]));
-    return [...contract, ...coverPairwise(requiredRuns(), [...earlier, ...contract])];
+    const fixed = named(ALWAYS_IN_FULL);
+    return [...fixed, ...coverPairwise(requiredRuns(), [...earlier, ...fixed])];
   },
   matrix: requiredRuns,
 };
