@@ -50,8 +50,8 @@ export class Thread<Message = unknown> extends EventEmitter<ThreadEvents<Message
     });
   }
 
-  postMessage(message: unknown, transfer: readonly Transferable[] = []): void {
-    this.port.postMessage(message, [...transfer]);
+  postMessage(message: unknown, transfer?: readonly Transferable[]): void {
+    this.port.postMessage(message, transfer as Transferable[]);
   }
 
   ref(): void {

@@ -137,8 +137,8 @@ class ServedEngine {
     else void this.pins.exclusively(message.pin, () => this.pins.unpin(message.pin));
   }
 
-  private post(answer: FromWorker, transfer: readonly ArrayBuffer[] = []): void {
-    this.port.postMessage(answer, [...transfer]);
+  private post(answer: FromWorker, transfer?: readonly ArrayBuffer[]): void {
+    this.port.postMessage(answer, transfer as ArrayBuffer[]);
   }
 
   /** Passes on the outcome of a request, for which `close` waits. */

@@ -21,6 +21,7 @@ const SEARCHED_RANGES_MAX = 4;
 const PASSING_MAX = 1024;
 /** A few turns of the writers. The attempt has its locks meanwhile, so after that it runs without a hold. */
 const TURN_WAIT_MS = 400;
+/** A longer pause would keep the attempt, and those who wait for it, waiting after the writers have ended. */
 const POLL_MS_MAX = 25;
 
 export interface HeldRanges {
