@@ -3,6 +3,10 @@
  * absolute timestamp, so a commit that was delayed must renew its locks, that is, write them again with a later origin.
  * Pure.
  *
+ * A wait for a leader, a lock or a busy store ends before the origin. A wait within the attempt that commits (flow
+ * control, the disk, the replicas, the response) uses up the TTL, and so does the repetition of a serializable commit's
+ * last request.
+ *
  * Invariant: all values of a transaction count from one origin, so values with equal TTLs expire together.
  */
 import { tsPhysical } from "../../../format/codec/index.js";

@@ -1,4 +1,7 @@
-/** Finds what has changed between two timestamps, by reading at both. */
+/**
+ * Finds what has changed between two timestamps, by reading at both. A change that was undone in between, such as a key
+ * that was added and then deleted, may go unnoticed.
+ */
 
 import { compareBytes, equalBytes } from "../../../base/index.js";
 import { hasExpired } from "../../../format/codec/index.js";

@@ -14,6 +14,9 @@
  *   wait, the two kinds of client take turns of that length, so that a client that keeps asking cannot starve ours.
  *   Turns go by the wall clock, because a statement needs the holds of all its keys, on all stores, at once.
  * - It outlasts the lock request, because client-go releases all keys of a statement if one of them conflicts.
+ * - So a lock wait must be long enough for that client to collect all hot keys of a statement, or the statement can
+ *   starve. Each key takes about four round trips, and three of the transactions that hold it.
+ * - A delay counts towards our clients' `lockWaitMs`. A delayed commit keeps its other keys locked meanwhile.
  * - Other clients are not delayed, so among themselves they behave as on TiKV.
  */
 import { type Clock, equalBytes, RecentMap, type Timers, toHex } from "../../../base/index.js";
