@@ -2,6 +2,9 @@
  * Implements the option `clock` of ":memory:". The store's thread cannot call the program's function, so this thread
  * copies its result into shared memory. It does so before each batch is sent, so that a call sees the time at which it
  * was made, and on a timer, for waiting workers and watches.
+ *
+ * While the clock stands still, PD steps past it after about 130,000 timestamps (half of the logical part). A snapshot
+ * at the clock's Date does not include later writes.
  */
 
 import { errorMessage, invalidValueText, rethrowAssertion, SuspensionMeter } from "../base/index.js";
