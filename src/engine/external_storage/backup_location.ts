@@ -44,7 +44,8 @@ async function createNewFile(path: string, bytes: Uint8Array): Promise<boolean> 
     await file.writeFile(bytes);
     await syncFileData(file);
     await file.close();
-    // Unlike a rename, a link replaces nothing. Some file systems have none.
+    // Unlike a rename, a link replaces nothing. Some file systems have none. There, two writers can both pass the
+    // check below at the same instant; a restore notices that by the ids that chain the segments.
     const isNew = await link(unfinished, path).then(
       () => true,
       async () => (await unlessMissing(stat(path))) === undefined && rename(unfinished, path).then(() => true),
