@@ -1,6 +1,6 @@
 /**
  * Error codes: TiKV's and PD's strings where they have one, RUTILE: where they do not.
- * Each has a cause and a remedy, which the command line prints and docs/reference/errors.md lists.
+ * Each has a cause, which docs/reference/errors.md lists, and a remedy, with which messages end.
  */
 import { SNAPSHOTS_ADVICE } from "./address/hosts.js";
 
@@ -38,11 +38,11 @@ export const ERROR_CODES = {
     remedy: DAMAGED_OR_NEWER,
   },
   "KV:Codec:ValueLength": {
-    cause: "A value is too short for the format of storage.api-version and enable-ttl.",
+    cause: "A value is too short for its format.",
     remedy: "Start with the settings that the data was written with.",
   },
   "KV:Codec:ValueMeta": {
-    cause: "A value has flags that this version does not recognize.",
+    cause: "A value has unknown flags.",
     remedy: "Start with the settings and the version that the data was written with.",
   },
   "RUTILE:Engine:Locked": {
@@ -54,7 +54,7 @@ export const ERROR_CODES = {
     remedy: DAMAGED,
   },
   "RUTILE:Engine:Format": {
-    cause: "The data directory was written in a format that this version does not support.",
+    cause: "This version does not support the data directory's format.",
     remedy: "Use the version that wrote it.",
   },
   "RUTILE:Engine:Unavailable": {
@@ -66,11 +66,11 @@ export const ERROR_CODES = {
     remedy: "Check the path, its owner, its permissions and the free space.",
   },
   "RUTILE:Engine:Deadline": {
-    cause: "The bundled engine is blocking a write after a failed flush, or its worker thread has exited.",
+    cause: "The bundled engine is stalled after a failed flush, or its thread has exited.",
     remedy: "Check the disk and the machine's load, then restart the process.",
   },
   "RUTILE:Engine:Busy": {
-    cause: "The writes that are waiting for the disk exceed the size limit.",
+    cause: "Too many writes are waiting for the disk.",
     remedy: "Reduce the number of concurrent writes; check the disk's write latency.",
   },
   "RUTILE:Engine:Closed": {
@@ -78,19 +78,19 @@ export const ERROR_CODES = {
     remedy: "Release open snapshots and iterators before closing.",
   },
   "RUTILE:ExternalStorage:NotAllowed": {
-    cause: "The location of a backup is malformed, or the store's configuration does not allow it.",
+    cause: "A backup location is malformed or not allowed.",
     remedy: "Correct the location, or add it to backup.allowed-folders or backup.allowed-endpoints.",
   },
   "RUTILE:ExternalStorage:Failed": {
-    cause: "A backup file cannot be written or read, in a directory or in S3.",
+    cause: "A backup file cannot be written or read.",
     remedy: "Check the location that the message names, its credentials and its free space.",
   },
   "KV:SstImporter:WrongKeyPrefix": {
-    cause: "A key in a backup, or the range of its download, does not have the prefix of the rewrite rule.",
+    cause: "A key or range to restore lacks the rewrite rule's prefix.",
     remedy: "Restore the files together with the backupmeta that was written with them.",
   },
   "KV:SstImporter:BadFormat": {
-    cause: "A backup file has an entry that this cluster could not read.",
+    cause: "A backup file has an unreadable entry.",
     remedy: "Restore into a cluster with the storage.api-version and enable-ttl of the backup.",
   },
   "RUTILE:Net:AddressInUse": {
@@ -102,7 +102,7 @@ export const ERROR_CODES = {
     remedy: "Check that the address belongs to this machine and that the port may be used.",
   },
   "RUTILE:Tls:Files": {
-    cause: "A secret, certificate or private key cannot be used; the message names the option or file.",
+    cause: "A secret, certificate or private key cannot be used.",
     remedy: "Follow the advice in the message; rutile cert makes a matching set.",
   },
   "RUTILE:Kernel:Unavailable": {
@@ -118,12 +118,11 @@ export const ERROR_CODES = {
     remedy: "Make its directory writable, or choose another --ready-file.",
   },
   "RUTILE:Start:Directory": {
-    cause: "The data directory was created by another command, and this command cannot serve its data.",
+    cause: "The data directory belongs to another command.",
     remedy: "Run the command that the message names, or choose another --data-dir.",
   },
   "RUTILE:Start:Insecure": {
-    cause:
-      "One of several hosts, or a directory that was served with a secret or certificates, is started without them.",
+    cause: "A member that needs a secret or certificates was started without them.",
     remedy: "Give the secret or the certificates, or start with --insecure.",
   },
   "RUTILE:Start:Restore": {
@@ -131,9 +130,7 @@ export const ERROR_CODES = {
     remedy: "Follow the advice in the message.",
   },
   "RUTILE:Start:Unsupported": {
-    cause:
-      "A new member's configuration requests security, durability or " +
-      "membership through a setting that Rutile does not use.",
+    cause: "A setting for security, durability or membership is not supported.",
     remedy: "Follow the advice in the message, and remove that setting.",
   },
   "RUTILE:Start:Child": {
@@ -141,9 +138,7 @@ export const ERROR_CODES = {
     remedy: "Read the child's last line of output, which is at the end of the message, and the lines before it.",
   },
   "RUTILE:Host:EtcdProgram": {
-    cause:
-      "A host has no etcd binary of version 3.4 or newer, or its etcd is " +
-      "incompatible with the etcd of the other hosts.",
+    cause: "The etcd binary is missing, older than 3.4, or incompatible with the other hosts.",
     remedy: "Install etcd, or set etcd.program to its path.",
   },
   "RUTILE:Host:Join": {
@@ -151,7 +146,7 @@ export const ERROR_CODES = {
     remedy: "Follow the advice in the message, and run the same command again.",
   },
   "RUTILE:Host:File": {
-    cause: "The file HOST in PD's directory is damaged, or was written by a newer version.",
+    cause: "The file HOST is damaged, or from a newer version.",
     remedy: "Start the version that wrote it. Or keep this directory, retire the host, and join with a new --data-dir.",
   },
   "RUTILE:Host:Removed": {
@@ -159,9 +154,7 @@ export const ERROR_CODES = {
     remedy: "Keep this directory, and join with a new --data-dir.",
   },
   "RUTILE:Host:Conflict": {
-    cause:
-      "This host's directory is a copy of another host's, holds a second " +
-      "cluster, or was on the other side of a split-brain.",
+    cause: "The host's directory is a copy, holds a second cluster, or diverged in a split-brain.",
     remedy: "Keep the directory, and follow the advice in the message.",
   },
   "RUTILE:Host:Recover": {
@@ -169,7 +162,7 @@ export const ERROR_CODES = {
     remedy: "Recover on another host, or rebuild PD with `rutile ctl pd recover --data-dir DIR STORES`.",
   },
   "RUTILE:Pd:Etcd": {
-    cause: "The etcd that holds PD's data does not respond, or refuses requests.",
+    cause: "PD's etcd does not respond, or refuses requests.",
     remedy: "Check --etcd-endpoints, the certificates, and `etcdctl endpoint health`.",
   },
   "RUTILE:Pd:NameTaken": {
@@ -201,7 +194,7 @@ export const ERROR_CODES = {
       "cluster and migrate the data with rutile ctl export and import.",
   },
   "RUTILE:Store:Tombstone": {
-    cause: "This store was removed from the cluster; PD keeps its id as a tombstone.",
+    cause: "This store was removed from the cluster.",
     remedy:
       "Give the store another --data-dir: it joins under a new id. Keep the old directory if the " +
       "store was removed by force, since it may then hold data that no other store has.",
@@ -227,17 +220,15 @@ export const ERROR_CODES = {
     remedy: "Split the batch, or raise raftstore.raft-entry-max-size on the stores.",
   },
   "KV:Storage:DefaultNotFound": {
-    cause: "A committed record points to a value that is not in the store.",
+    cause: "The value of a committed record is missing.",
     remedy: DAMAGED,
   },
   "KV:Storage:KeyTooLarge": {
-    cause:
-      "A key is longer than storage.max-key-size. A transactional key is " +
-      "measured in its encoded form, which is an eighth longer.",
+    cause: "A key exceeds storage.max-key-size. Encoding makes a transactional key an eighth longer.",
     remedy: "Use shorter keys, or raise storage.max-key-size on the stores.",
   },
   "KV:Storage:TtlNotEnabled": {
-    cause: "A TTL was given, but TTL is not enabled on the stores.",
+    cause: "TTL is not enabled on the stores.",
     remedy:
       "Start a new cluster with --ttl (storage.enable-ttl = true), and " +
       "migrate the data with rutile ctl export and import.",
@@ -253,7 +244,7 @@ export const ERROR_CODES = {
     remedy: "Use default, write or lock; raw clients need default.",
   },
   "KV:Storage:KeyIsLocked": {
-    cause: "Another transaction held a lock until the client ran out of retries.",
+    cause: "Another transaction held a lock throughout all retries.",
     remedy: "Retry the transaction; if this happens often, make transactions shorter.",
   },
   "KV:Storage:WriteConflict": {
@@ -265,15 +256,15 @@ export const ERROR_CODES = {
     remedy: "Use put to overwrite it, or another key.",
   },
   "KV:Storage:Deadlock": {
-    cause: "Transactions are waiting for each other's locks, and this transaction was chosen to fail.",
+    cause: "The transaction was chosen to fail in a deadlock.",
     remedy: "Run the transaction again; lock keys in the same order everywhere.",
   },
   "KV:Storage:TxnNotFound": {
-    cause: "The transaction no longer has a lock: it was committed, or another client rolled it back.",
+    cause: "The transaction has no lock: it was committed or rolled back.",
     remedy: "Run the transaction again; keep it shorter than the TTL of its locks.",
   },
   "KV:Storage:AssertionFailed": {
-    cause: "A key existed or was missing, contrary to the transaction's assertion.",
+    cause: "A transaction's assertion about a key's existence was false.",
     remedy: "Report this error with its message: it indicates inconsistent data or a bug.",
   },
   "RUTILE:Client:TxnAborted": {
@@ -281,8 +272,7 @@ export const ERROR_CODES = {
     remedy: "Run the transaction again; transaction(fn) does so by itself.",
   },
   "RUTILE:Client:GcTooEarly": {
-    cause:
-      "GC has deleted old versions that the transaction or snapshot needs, or the versions are older than the store.",
+    cause: "The versions to be read were deleted by GC, or predate the store.",
     remedy: "Begin a new transaction or snapshot; to read further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:TxnFinished": {
@@ -298,9 +288,7 @@ export const ERROR_CODES = {
     remedy: "Roll back and run the transaction again, or allow a longer lockWaitMs.",
   },
   "RUTILE:Client:CommitUndetermined": {
-    cause:
-      "The outcome of a commit is unknown. A connection broke, a timeout passed or a signal aborted while the " +
-      "commit was in flight, or GC has removed its records.",
+    cause: "A commit was interrupted, or GC has removed its records, so its outcome is unknown.",
     remedy: "Read the transaction's keys to see whether it was committed before you retry it.",
   },
   "RUTILE:Client:PdUnavailable": {
@@ -308,7 +296,7 @@ export const ERROR_CODES = {
     remedy: "Check the PD endpoints, and that PD is running and reachable.",
   },
   "RUTILE:Client:TooManyConnections": {
-    cause: "A server had no room for the connection of a new client.",
+    cause: "A server had no room for another connection.",
     remedy: "Close unused clients, or raise the server's open-file limit or a store's limits.connections-max.",
   },
   "RUTILE:Client:PdRefused": {
@@ -316,19 +304,19 @@ export const ERROR_CODES = {
     remedy: "See PD's error in the message.",
   },
   "RUTILE:Client:ClusterMismatch": {
-    cause: "PD now belongs to a different cluster, or the addresses belong to several clusters.",
+    cause: "PD now belongs to another cluster, or the addresses belong to several.",
     remedy: "Create a new client if the cluster was replaced; otherwise check the PD endpoints.",
   },
   "RUTILE:Client:StoreUnavailable": {
-    cause: "A store was unreachable or too busy until the client ran out of retries.",
+    cause: "A store was unreachable or busy throughout all retries.",
     remedy: "Check that the store is running and that its advertised address is reachable from the client.",
   },
   "RUTILE:Client:DiskFull": {
-    cause: "A store's disk is full, or an in-memory store is at its capacity, so the store refuses writes.",
+    cause: "A store has no room for writes.",
     remedy: "Free space on the store that the message names; reads and raw deletes still work.",
   },
   "RUTILE:Client:RegionUnavailable": {
-    cause: "No store served the region before the client ran out of retries.",
+    cause: "No store served the region throughout all retries.",
     remedy: "Check that a majority of the region's stores are running; see rutile ctl region.",
   },
   "RUTILE:Client:Timeout": {
@@ -340,17 +328,15 @@ export const ERROR_CODES = {
     remedy: "Nothing to do; a write may have happened.",
   },
   "RUTILE:Client:Undetermined": {
-    cause: "The outcome of a raw write is unknown: the response was lost, and no store could report the outcome.",
+    cause: "The outcome of a raw write is unknown.",
     remedy: "Read the key to see whether the write happened.",
   },
   "RUTILE:Client:Undecodable": {
-    cause: "A key is not UTF-8, or a value belongs to a queue or is not the string or JSON that the call asked for.",
+    cause: "A key or value is not in the view's format, or belongs to a queue.",
     remedy: "Read it as bytes: without .text, .json or .values.",
   },
   "RUTILE:Client:WatchTooOld": {
-    cause:
-      "A watch cannot report all changes: GC has deleted them, they are older than the store, or a " +
-      "range deletion, a bulk load or a flashback has made them.",
+    cause: "A watch cannot report all changes, because of GC, a restore or a bulk operation.",
     remedy: "Start over with initial: true; to resume from further back, raise PD's gc.life-time.",
   },
   "RUTILE:Client:JobLost": {
@@ -358,40 +344,39 @@ export const ERROR_CODES = {
     remedy: "Let the handler return. If workers stall for a long time, raise leaseMs.",
   },
   "RUTILE:Client:WatchUnsupported": {
-    cause: "The stores have no change feed for a watch, or none for this kind of key.",
+    cause: "The stores cannot watch these keys.",
     remedy: "Use Rutile's stores; raw pairs also need API V2.",
   },
   "RUTILE:Client:LockLost": {
-    cause: "A lock acquired with lock() was released, was not renewed in time, or has another holder.",
+    cause: "A lock from lock() was released, expired or taken over.",
     remedy: "Stop the work that the lock protects, and acquire the lock again.",
   },
   "RUTILE:Client:InvalidRecord": {
-    cause: "A record does not fit the schema, the key or an index of its collection.",
+    cause: "A record does not fit its collection's schema, key or indexes.",
     remedy: "Correct the record.",
   },
   "RUTILE:Client:UniqueIndex": {
-    cause: "Two records of a collection would have the same value in a unique index.",
+    cause: "Two records would have the same value in a unique index.",
     remedy: "Use another value, or change the record that has it.",
   },
   "RUTILE:Client:CollectionMismatch": {
-    cause:
-      "A collection or an index is not stored as the program declares it, or the collection's prefix holds other keys.",
+    cause: "A stored collection differs from its declaration, or its prefix holds other keys.",
     remedy: "Follow the steps in the message; rutile ctl collection shows what is stored.",
   },
   "RUTILE:Client:NotANumber": {
-    cause: "The key of an increment or an add holds no integer, or the sum is too large.",
+    cause: "A counter holds no integer, or the sum is too large.",
     remedy: "Use another key, or put an integer there. For a sum beyond ±9,007,199,254,740,991, add a bigint.",
   },
   "RUTILE:Client:OutOfBounds": {
-    cause: "An increment or an add would take its sum below min or above max. Nothing was written.",
+    cause: "A counter would pass its min or max. Nothing was written.",
     remedy: "Add another amount, or try again when the value has changed.",
   },
   "RUTILE:Client:InvalidArgument": {
-    cause: "An argument or option has the wrong type, is out of range, is misspelt, or does not apply to the call.",
+    cause: "An argument or option is invalid, or does not apply to the call.",
     remedy: "Pass the value that the message describes.",
   },
   "RUTILE:Client:TooManyPending": {
-    cause: "Too many calls are waiting, for the memory of the process or for an option of the client.",
+    cause: "The waiting calls exceed the client's memory or limits.",
     remedy: "Await some requests before sending more, or raise the option that the message names.",
   },
   "RUTILE:Client:Refused": {
@@ -403,15 +388,15 @@ export const ERROR_CODES = {
     remedy: "Check that the client and server versions are compatible; report the error.",
   },
   "RUTILE:Client:RawRefused": {
-    cause: "A raw call could show or damage the transactional keys of a cluster of API V1.",
+    cause: "A raw call could expose or damage transactional keys in API V1.",
     remedy: "Use open() for those keys. Keep raw keys in another cluster, or in one with --api-version 2.",
   },
   "RUTILE:Client:ReadOnly": {
-    cause: "A client that was opened with readOnly was asked to write or to lock.",
+    cause: "A read-only client was asked to write or lock.",
     remedy: "Use a client without readOnly to write or lock.",
   },
   "RUTILE:Client:NoStore": {
-    cause: "The path holds no store, and readOnly or createIfMissing: false forbids creating one.",
+    cause: "The path holds no store, and the options forbid creating one.",
     remedy: "Check the path, or open it once without that option.",
   },
   "RUTILE:Client:Closed": {

@@ -11,6 +11,7 @@ export interface Query {
   readonly keyspace: Uint8Array;
   readonly pagingSize: number;
   readonly pagingSizeBytes: number;
+  /** The answer ends only after more keys than this, when TiDB fails the statement. TiKV ends it at this number. */
   readonly maxKeysRead: number;
   /** Version of the data for which the client has the answer; undefined: it keeps no answers. */
   readonly cachedVersion: number | undefined;

@@ -66,7 +66,8 @@ const EMPTY = new Uint8Array(0);
 
 /**
  * Returns the values of keys that got one above `minCommitTs` while they had one already: those above
- * it, and the one that was there before.
+ * it, and the one that was there before. It skips locks and rollbacks, and a delete hides what is older. TiKV instead
+ * fails on a key whose newest record is not a put.
  */
 export function findDuplicates(snapshot: MvccSnapshot, request: DuplicatesRequest): DuplicatesPage {
   const cursor = snapshot.cursor("write", { lower: request.startKey, upper: request.endKey });

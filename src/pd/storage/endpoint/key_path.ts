@@ -35,6 +35,7 @@ export const keyPath = {
   restoreEndedTs: (cluster: bigint) => `/pd/${cluster}/restore/ended_ts`,
   lineage: (cluster: bigint) => `/pd/${cluster}/restore/lineage`,
   restoring: (cluster: bigint) => `/pd/${cluster}/restoring`,
+  /** Decimal ms; absent while `gc.enable` is false. It wins over `keptSettings`, which older versions do not write. */
   gcLifeTime: (cluster: bigint) => `/pd/${cluster}/gc/life_time`,
   gcRestoredTs: (cluster: bigint) => `/pd/${cluster}/gc/restored_ts`,
   keepsRawHistory: (cluster: bigint) => `/pd/${cluster}/capabilities/raw-feed`,
@@ -43,6 +44,7 @@ export const keyPath = {
   backupOriginPrefix: (cluster: bigint) => `/pd/${cluster}/backup_origin/`,
   config: (cluster: bigint) => `/pd/${cluster}/config`,
   ownConfig: (cluster: bigint) => `/pd/${cluster}/config/rutile`,
+  /** JSON: `gc.life-time`, `backup.retention` and `backup.gc-hold-time`, in ms. */
   keptSettings: (cluster: bigint) => `/pd/${cluster}/config/kept`,
   temporaryConfig: (cluster: bigint) => `/pd/${cluster}/config/ttl`,
   rulePrefix: (cluster: bigint) => `/pd/${cluster}/rules/`,

@@ -23,6 +23,7 @@ import { type Message, MessageType } from "../../raft/index.js";
 import type { EnginePort } from "../types/engine_port.js";
 import type { StoreMarks } from "./marks.js";
 
+/** PERSISTED: the record's value, and the context of a message with data. An older sender leaves the context empty. */
 const SET = Uint8Array.of(1);
 const NOT_SET = Uint8Array.of(0);
 /** Raw pairs of a column family after which the search for a record gives up. */

@@ -90,6 +90,7 @@ function selectionOf(
       startTs,
       endTs,
       bypassLocks: resolvedLocks,
+      // Their values are copied as committed at the backup's timestamp. TiKV reports such a lock instead.
       accessLocks: committedLocks,
     });
   }

@@ -233,6 +233,7 @@ for (const [word, sign] of [
     return bytesOf(durationText(result, fspOfText(Math.abs(result) % 1e9)));
   });
 }
+// As in TiDB, the result has a date and a time. TiKV returns only the date.
 define("AddDateAndString", ["time", "string"], "string", () => (date, text) => {
   const change = shiftOf(text);
   return change === null ? null : pointInTimeText(shifted(date.as("datetime", 0), change));
