@@ -34,7 +34,7 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { countFields, fewerFields } from "./unknown_fields.js";
+import { countFields, fewerFields, strippedInPlace } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
@@ -218,7 +218,8 @@ export class OpenCollection extends OrderedRecords {
         given.then(undefined, () => {});
         throw invalidArgument("the change returned a promise; await what it needs before update(), in a transaction");
       }
-      const next = await this.#successor(old, given, isGiven(ttlSeconds) ? expiryAfter(ttlSeconds) : old.expiry);
+      const successor = this.#successor(old, given, isGiven(ttlSeconds) ? expiryAfter(ttlSeconds) : old.expiry);
+      const next = await (this.#schema ? writer.awaitSchema(successor) : successor);
       await writer.write([changeTo(next)]);
       return next.record;
     };
@@ -354,14 +355,21 @@ export class OpenCollection extends OrderedRecords {
     const storedFields = countFields(stored);
     const givenFields = countFields(given, storedFields);
     const output = this.#outputOf(what, await this.#applySchema(given));
-    const dropped = fewerFields(givenFields, countFields(output, storedFields));
-    if (dropped.length === 0) return output;
-    // The schema may have dropped something only because of the function, as when that appends to a list of which it
-    // keeps the end. So it is asked about the stored record too, unless it rejects that.
-    // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
-    const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
-    const lost = new Set(fewerFields(storedFields, countFields(result.issues ? output : result.value, storedFields)));
-    const field = dropped.find((path) => lost.has(path));
+    const outputFields = countFields(output, storedFields);
+    const dropped = fewerFields(givenFields, outputFields);
+    const missing = new Set(fewerFields(storedFields, outputFields));
+    const lost = dropped.filter((path) => missing.has(path));
+    const shortened = dropped.filter((path) => path.endsWith("*") && outputFields.has(path));
+    let field = lost.find((path) => !shortened.some((list) => path.startsWith(list)));
+    if (field === undefined && lost.length > 0) {
+      // These fields may have gone with their elements, as when the function appends to a list of which the schema keeps
+      // the end. So the schema is asked whether it keeps them in the stored record, unless it rejects that.
+      // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
+      const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
+      const stripped = result.issues ? lost : fewerFields(storedFields, countFields(result.value, storedFields));
+      field = lost.find((path) => stripped.includes(path));
+    }
+    field ??= strippedInPlace(given, output, storedFields);
     if (field === undefined) return output;
     throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
   }
@@ -379,7 +387,7 @@ export class OpenCollection extends OrderedRecords {
     const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>, presumesFree = false): Promise<T> =>
       CollectionWriter.run(store, open, limits, async (writer) => {
         writer.presumesFree = presumesFree;
-        const changes = await prepared;
+        const changes = isPending(prepared) ? await writer.awaitSchema(prepared) : prepared;
         await writer.loadFor(changes);
         return write(writer, changes);
       });

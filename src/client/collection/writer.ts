@@ -15,6 +15,7 @@
 import { compareBytes, equalBytes } from "../../base/index.js";
 import type { KeyPart } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
+import { beforeEnd } from "../region/backoff.js";
 import { type KeyWrite, type LatchedCall, writeAll } from "../txn/compound_writes.js";
 import { type Entry, isSameExpiry } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
@@ -101,6 +102,11 @@ export class CollectionWriter {
     work: (writer: CollectionWriter) => Promise<T>,
   ): Promise<T> {
     return open.latched(store.layout.all, options, (call) => work(new CollectionWriter(store, open, call)));
+  }
+
+  /** Awaits the program's schema, which may be asynchronous. Throws Timeout or Aborted if the call ends first. */
+  awaitSchema<T>(validated: Promise<T>): Promise<T> {
+    return beforeEnd(this.#call.view.newOp(), this.#store.context.parts.time, validated);
   }
 
   /** Reads some keys and the definition in one request, unless the call has read them before. */

@@ -166,6 +166,50 @@ test("update lets a schema sort and shorten lists, and notices what it drops in 
   assert.is(Object(await failure(refused, "InvalidRecord")).field, "plan");
 });
 
+test("no other branch, fallback or default of a schema lets an update lose a stored field", async () => {
+  await using db = await open(":memory:");
+  type Part = { kind: string; size?: number };
+  type Row = { id: number; kind: string; card?: string | undefined; parts: Part[]; tags: string[] };
+  const validate = (given: unknown) => {
+    const { card, id, kind, parts, tags } = given as Row;
+    const known = parts.map((it) => (it.kind === "box" ? { size: 1, ...it } : { kind: it.kind }));
+    const value = { id, kind, parts: known, tags: tags.includes("") ? [] : [...new Set(tags)] };
+    return { value: kind === "card" ? { ...value, card } : value };
+  };
+  const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+  const unchecked = await db.json.collection<Row>("row", { key: "id" });
+  const stored = { id: 1, kind: "card", card: "1234", parts: [], tags: ["a", "b", "c"] };
+  const refusedField = async (more: object): Promise<unknown> =>
+    Object(
+      await failure(
+        rows.update(1, (old) => ({ ...old, ...more })),
+        "InvalidRecord",
+      ),
+    ).field;
+  await rows.put(stored);
+  assert.is(await refusedField({ kind: "cash" }), "card");
+  assert.is(await refusedField({ tags: [...stored.tags, ""] }), "tags.*");
+  const paid = await rows.update(1, ({ card: _card, ...old }) => ({ ...old, kind: "cash", tags: ["d", "d"] }));
+  assert.equal(paid, { id: 1, kind: "cash", parts: [], tags: ["d"] });
+  await unchecked.put({ ...stored, parts: [{ kind: "bag", size: 5 }, { kind: "box" }] });
+  assert.is(await refusedField({}), "parts.*.size");
+});
+
+test("timeoutMs ends a write whose schema does not answer, also in a transaction", async () => {
+  await using db = await open(":memory:");
+  await (await db.json.collection("row", { key: "id" })).put({ id: 1 });
+  const schema = { "~standard": { validate: () => new Promise<never>(() => {}) } };
+  const rows = await db.json.collection<{ id: number }>("row", { key: "id", schema });
+  for (const txn of [undefined, await db.begin()]) {
+    await failure(
+      rows.update(1, (old) => old, { timeoutMs: 200, txn }),
+      "Timeout",
+    );
+    await failure(rows.put({ id: 1 }, { timeoutMs: 200, txn }), "Timeout");
+    await txn?.rollback();
+  }
+});
+
 test("a write takes its turn when it is called, though its schema is asynchronous", async () => {
   await using db = await open(":memory:");
   type Row = { id?: number; ms: number };
