@@ -33,7 +33,7 @@ import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
 import type { Place } from "./order/places.js";
-import { AttemptHold, type HeldRanges } from "./retry/range_holds.js";
+import { AttemptHold, DELAY_SHARE, endHoldAt, type HeldRanges } from "./retry/range_holds.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -86,6 +86,7 @@ interface Call {
   metMs: number;
   /** Set if it has stopped at this key because `leaseMs` was over. */
   awaited?: Uint8Array;
+  hasEndedHold?: boolean;
 }
 
 /** The response to one request. */
@@ -130,6 +131,8 @@ export class PessimisticLocks {
   /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
   #hold: AttemptHold | undefined;
+  /** The hold that has last blocked this transaction, and since when, measured by `elapsedMs`. */
+  #heldOff: { readonly by: bigint; readonly sinceMs: number } | undefined;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -432,12 +435,7 @@ export class PessimisticLocks {
       call.liveTxns = [];
       // An error on a key that was only locked ahead is ignored here. That key's own call will get it.
       if (response.errors.length > 0 && left.length > ahead.length) {
-        await this.#onErrors(
-          response.errors,
-          call,
-          { hasWaited: this.elapsedMs() - sentMs >= SERVER_WAITED_MS, liveTxns },
-          op,
-        );
+        await this.#onErrors(response.errors, call, { sentMs, liveTxns }, op);
         await this.#awaitPlace(call, op);
       }
     }
@@ -590,10 +588,11 @@ export class PessimisticLocks {
   async #onErrors(
     errors: readonly kvrpcpb.KeyError[],
     call: Call,
-    last: { readonly hasWaited: boolean; readonly liveTxns: readonly bigint[] },
+    last: { readonly sentMs: number; readonly liveTxns: readonly bigint[] },
     op: Backoffer,
   ): Promise<void> {
     const { mode } = this.#context.parts;
+    const hasWaited = this.elapsedMs() - last.sentMs >= SERVER_WAITED_MS;
     const conflict = errors.find((error) => error.conflict !== null || error.deadlock !== null);
     if (conflict !== undefined) {
       const error = errorOf(conflict, this.startTs, mode);
@@ -603,7 +602,11 @@ export class PessimisticLocks {
       // A held range blocks the call as a lock does.
       if (isInUse(conflict)) {
         const key = mode.toWire(error.key);
-        if (this.#leftMs(call) <= 0) throw this.#timeoutAt(key, error.conflictTs, call);
+        const mustEnd = this.#mustEndHold(error.conflictTs, last.sentMs, call);
+        if (this.#leftMs(call) <= 0 && (call.hasEndedHold || !mustEnd))
+          throw this.#timeoutAt(key, error.conflictTs, call);
+        if (mustEnd) await endHoldAt(key, error.conflictTs, this.#context, op);
+        call.hasEndedHold ||= mustEnd;
         this.#meet(call, key, [error.conflictTs], last.liveTxns);
       }
       await this.renew(op);
@@ -621,8 +624,18 @@ export class PessimisticLocks {
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
     // A request that waited in the store's queue is sent again at once, because the store wakes it when the lock is
     // free. So is a request that the store may have rejected only because a holder seemed dead.
-    if (last.hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
+    if (hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
     else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
+  }
+
+  /**
+   * Whether the hold of the transaction `by` would soon make someone exceed `lockWaitMs`: this call, or a transaction
+   * that waits for the locks of this one. The time counts across calls, because it does for such a waiter.
+   */
+  #mustEndHold(by: bigint, sentMs: number, { request }: Call): boolean {
+    if (this.#heldOff?.by !== by) this.#heldOff = { by, sinceMs: sentMs };
+    if (request.waitMs === Infinity && this.#heartbeat === undefined) return false;
+    return this.elapsedMs() - this.#heldOff.sinceMs >= DELAY_SHARE * this.#context.options.lockWaitMs;
   }
 
   #timeoutAt(key: Uint8Array, heldBy: bigint, { beganMs }: Call): LockTimeoutError {

@@ -34,21 +34,21 @@ import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
-import { heldRanges, isInRanges } from "./range_holds.js";
+import { DELAY_SHARE, heldRanges, isInRanges } from "./range_holds.js";
 
 const LOCKED_BYTES_MAX = MIB;
 /** The wait for the writers within a hold: half an attempt, at most `mostMs`. It grows after each conflict. */
 const DRAIN = { mostMs: 50, growth: 4, stepsMax: 4 };
 /**
  * The third attempt waits once for writers that outlast the drain: for `attempts` times the first attempt, and at most
- * `share` of the longest hold, because a writer may be awaiting this transaction. Later ones rely on a longer drain.
+ * `share` of a short hold, because a writer may be awaiting this transaction. Later ones rely on a longer drain.
  */
 const YIELD = { attempts: 8, share: 1 / 4 };
 /**
- * An attempt may delay the writers of what it only reads for this share of `lockWaitMs`, and all attempts together for
- * this share of `timeoutMs`. Beyond that, it is the transaction that fails, and not those writers.
+ * A hold outlasts its share of `lockWaitMs` only by what the attempt may need: this many times the last one. The longer
+ * a hold, the more of the keys with a TTL are exempt from it.
  */
-const DELAY_SHARE = 3 / 4;
+const LONG_HOLD_ATTEMPTS = 2;
 /** A transaction with a conflict is logged if it has taken this long in total. */
 const SLOW_MS = 1000;
 /**
@@ -215,11 +215,14 @@ export class Retries {
       const drainMs = this.#drainMs;
       const shareOf = (limit: "lockWaitMs" | "timeoutMs"): number =>
         DELAY_SHARE * Math.max(context.options[limit], options[limit] ?? 0);
-      const delayMs = Math.min(shareOf("lockWaitMs"), shareOf("timeoutMs") - this.#delayedMs);
+      const longMs = shareOf("timeoutMs") - this.#delayedMs;
+      const shortMs = Math.min(shareOf("lockWaitMs"), longMs);
       this.horizonMs = last.isSerializable ? this.#nextHorizonMs(op.leftMs()) : undefined;
-      // An attempt that would outlast its protection would delay others in vain.
-      const mayProtect = last.isSerializable && drainMs + (this.horizonMs ?? this.#workMs) < delayMs;
-      this.#choice = this.takesLocks ? await this.#choose(last, mayProtect, op) : new KeyChoice();
+      // An attempt that would outlast its protection would delay others in vain. No writer can end a shared lock, so
+      // only a short attempt takes one.
+      const neededMs = last.isSerializable ? drainMs + (this.horizonMs ?? this.#workMs) : Infinity;
+      const allowed = { mayShare: neededMs < shortMs, mayHold: neededMs < longMs };
+      this.#choice = this.takesLocks ? await this.#choose(last, allowed, op) : new KeyChoice();
       const { exclusive, ranges, shared } = this.#choice;
       if (ranges.length > 0) this.#delayedMs += drainMs;
       // Locks do not cover a key that differs in each attempt. A random pause keeps the same transactions from
@@ -228,8 +231,8 @@ export class Retries {
       if (exclusive.length === 0) return undefined;
       const { isPessimistic, firstReads: reads } = last;
       const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
-      const holdMs = Math.min(drainMs + this.#leaseMs, delayMs);
-      const yieldMs = this.runs === 2 ? Math.min(YIELD.attempts * this.#firstAttemptMs, YIELD.share * delayMs) : 0;
+      const holdMs = Math.min(drainMs + this.#leaseMs, Math.max(shortMs, LONG_HOLD_ATTEMPTS * neededMs), longMs);
+      const yieldMs = this.runs === 2 ? Math.min(YIELD.attempts * this.#firstAttemptMs, YIELD.share * shortMs) : 0;
       const wanted = {
         exclusive,
         shared,
@@ -286,7 +289,11 @@ export class Retries {
     return Math.min(ms, this.#workMs + HORIZON.share * timeoutMs);
   }
 
-  async #choose(last: OpenTransaction, protectsReads: boolean, op: Backoffer): Promise<KeyChoice> {
+  async #choose(
+    last: OpenTransaction,
+    { mayHold, mayShare }: { mayHold: boolean; mayShare: boolean },
+    op: Backoffer,
+  ): Promise<KeyChoice> {
     const choice = new KeyChoice();
     const [latest] = this.#conflictKeys;
     const { reads, written } = last.usedKeys();
@@ -311,7 +318,7 @@ export class Retries {
     const locksConflictOnly =
       isSecond && !last.isPessimistic && latest !== undefined && this.#checksAboveSnapshot(latest);
     if (!locksConflictOnly) choice.add(written, "exclusive");
-    if (reads === undefined || !(wasInterrupted || protectsReads)) return choice;
+    if (reads === undefined || !(wasInterrupted || mayHold)) return choice;
     if (wasInterrupted && !isSecond) {
       choice.add([...this.#conflictKeys, ...reads.keys], "exclusive");
       for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), "exclusive");
@@ -319,8 +326,9 @@ export class Retries {
     const unlocked = (): Uint8Array[] => reads.keys.filter((key) => !choice.has(key));
     // A lock that outlasts the life of a key would keep it from being renewed.
     const lifeMs = reads.firstExpiry && Number(tsPhysical(reads.firstExpiry.expiresTs) - tsPhysical(last.startTs));
-    if ((lifeMs ?? Infinity) > 2 * this.#workMs) choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
-    if (protectsReads && !isSecond) {
+    if (mayShare && (lifeMs ?? Infinity) > 2 * this.#workMs)
+      choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
+    if (mayHold && !isSecond) {
       const points = unlocked().map((key) => ({ start: key, end: nextKey(key) }));
       choice.ranges.push(...heldRanges([...ranges, ...points, ...this.#tables]));
     }

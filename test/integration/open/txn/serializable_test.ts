@@ -381,13 +381,28 @@ each("a report that would make writers time out holds nothing, and its error nam
   assert.equal(holds(), []);
 });
 
-each("a report that would make pessimistic writers time out holds nothing", async () => {
+each("a report that takes longer than lockWaitMs commits under the traffic of optimistic writers", async () => {
   await db.close();
-  db = (await open(target(), { ...options(), lockWaitMs: 400 })).json;
-  const holds = spyOnHolds();
-  const during = (run: number) => (run === 2 ? sleep(350) : db.put("t/late", run));
-  assert.instance(await reportWith(during, { retry: 2 }).catch((it) => it), WriteConflictError);
-  assert.equal(holds(), []);
+  db = (await open(target(), { ...options(), lockWaitMs: 200 })).json;
+  const write = (n: number) => (n % 2 ? db.put(`t/${n % 9}`, n) : db.transaction((txn) => txn.put(`t/${n % 9}`, n)));
+  const report = async (txn: Txn): Promise<void> => {
+    await Promise.all([txn.put("total", await txn.count({ prefix: "t/" })), sleep(500)]);
+  };
+  await underTraffic(3, write, () => db.transaction(report, { retry: 4 }));
+});
+
+each("a pessimistic writer ends a hold instead of timing out, and so does not fail those behind it", async () => {
+  await db.close();
+  db = (await open(target(), { ...options(), lockWaitMs: 5000 })).json;
+  const begin = () => db.begin({ pessimistic: true, isolation: "readCommitted" });
+  const [first, second] = [await begin(), await begin()];
+  await first.put("cart", 1);
+  const commit = (txn: Txn, key: string) => txn.put(key, 2).then(() => txn.commit());
+  const during = (run: number) =>
+    run < 3 ? sleep(3000) : Promise.all([commit(first, "t/order"), commit(second, "cart")]);
+  const error = await reportWith(during, { retry: 2 }).catch((it) => it);
+  assert.match(`${error}`, /WriteConflictError.*pass isolation: "snapshot"/);
+  assert.equal(await db.batchGet(["t/order", "cart"]), [2, 2]);
 });
 
 each("a hold does not delay the renewal of a key that would expire meanwhile", async () => {
