@@ -6,7 +6,7 @@ const LEVELS = ["debug", "info", "warn", "error"] as const;
 /** Takes a message, fields and an error. The methods of pino, which take the fields first, are also accepted. */
 type LogMethod = (...given: never[]) => void;
 
-/** `console`, a pino logger, or any object with these methods. */
+/** `console`, a pino logger, or any object with the methods debug, info, warn and error. */
 export type AnyLogger = Readonly<Record<(typeof LEVELS)[number], LogMethod>>;
 
 export const LOGGER: OptionKind = {

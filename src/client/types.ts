@@ -55,7 +55,10 @@ export interface KeyRange<B extends KeyLike = Bytes> {
   readonly start?: B | undefined;
   /** The exclusive end of the range. If omitted or empty, the range extends through the last key. */
   readonly end?: B | undefined;
-  /** If omitted or empty, any key matches. An array matches itself and the arrays that begin with its parts. */
+  /**
+   * Matches keys that begin with this value. If omitted or empty, any key matches. An array matches itself and the
+   * arrays that begin with its parts.
+   */
   readonly prefix?: B | undefined;
   /**
    * Matches keys in which whatever follows the prefix begins with this value. After an array prefix, it applies to the

@@ -132,7 +132,7 @@ export class PdClient {
     return agreeOnFeeds(this.caller, question);
   }
 
-  /** Returns how the continuous backup fares. Only Rutile's PD answers. */
+  /** Returns the status of the continuous backup. Only Rutile's PD answers. */
   async getBackupStatus(): Promise<
     PdReply<{ restorableTs: bigint | undefined; lagMs: number; fault: string | undefined }>
   > {

@@ -52,6 +52,7 @@ const CERTIFICATES = { hosts: ["localhost", "127.0.0.1"], clients: [], days: 30 
 
 type MutableStore = { -readonly [K in keyof ClusterStore]: ClusterStore[K] } & { labels: string };
 
+/** A local cluster into which a test can inject faults. */
 export class Cluster {
   readonly #options: ClusterOptions;
   readonly #network = new Network();

@@ -7,8 +7,8 @@ export interface ClusterOptions {
   /** Initial number of stores; default 3. */
   readonly stores?: number | undefined;
   /**
-   * With "processes", PD and each store run as separate processes, as with `rutile up`. With "inProcess", all of them
-   * run in this process; they start faster, but cannot be killed with SIGKILL or paused. Default "processes".
+   * Whether PD and each store run as separate processes, or in this one. With "inProcess", they start faster, but
+   * cannot be killed with SIGKILL or paused. Default "processes".
    */
   readonly mode?: "processes" | "inProcess" | undefined;
   /** Settings of the config file, such as { "storage.enable-ttl": true }. */

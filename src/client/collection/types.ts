@@ -130,7 +130,7 @@ export interface CollectionOptions<R, In, K, I> extends PassOptions {
 }
 
 export interface RecordOptions extends OperationOptions {
-  /** A transaction of the same client, in any view. The call becomes a part of it. */
+  /** Makes the call a part of this transaction. It must be of the same client, in any view. */
   readonly txn?: AnyTransaction | undefined;
 }
 
@@ -175,7 +175,7 @@ export interface RecordScan<R> extends AsyncGenerator<R, void> {
   toArray(): Promise<R[]>;
 }
 
-/** Records in the order of some fields, whose types are `Values`. Each call reads from one snapshot. */
+/** Records in the order of some fields. `Values` are their types. Each call reads from one snapshot. */
 export interface RecordIndex<R, Values = readonly FieldValue[]> {
   /** Yields the records of a range, by default all records. */
   scan(options?: RecordRange<Values> & RecordScanOptions): RecordScan<R>;

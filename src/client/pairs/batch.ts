@@ -10,6 +10,7 @@ import type { PairAccess } from "./access.js";
 import { toWirePair, type WirePair } from "./arguments.js";
 import type { RawPair } from "./types.js";
 
+/** Collects writes until write() sends them. */
 export class Batch<F extends Form> {
   readonly #pairs: PairAccess;
   readonly #coding: Coding<F>;

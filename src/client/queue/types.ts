@@ -3,7 +3,7 @@ import type { AnyTransaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
 
 export interface CancelOptions extends OperationOptions {
-  /** A transaction of the same client, in any view. The call takes effect only if this transaction commits. */
+  /** The call takes effect only if this transaction commits. It must be of the same client, in any view. */
   readonly txn?: AnyTransaction | undefined;
 }
 
@@ -23,7 +23,7 @@ export interface JobOptions {
    */
   readonly replace?: boolean | undefined;
   /**
-   * An integer from 0 to 100. Of the jobs that are due, workers start those with the highest priority first.
+   * An integer from 0 to 100; of the jobs that are due, the highest starts first.
    * @default 0
    */
   readonly priority?: number | undefined;

@@ -22,6 +22,7 @@ import type { LockResolver } from "./lock/resolver.js";
 import { NOTHING_WRITTEN, type ReadView } from "./own_reads.js";
 import { SnapshotReader } from "./snapshot_reader.js";
 
+/** A read-only view of the data at one timestamp. */
 export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
   /** Reads see everything that was committed up to this timestamp. */
   readonly ts: bigint;

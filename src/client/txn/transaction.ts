@@ -67,6 +67,7 @@ export let bytesViewOf: (given: unknown, parts: TxnClientContext["parts"]) => Tr
 /** Internal: returns the OpenTransaction behind a transaction. */
 export let innerOf: (txn: Transaction) => OpenTransaction;
 
+/** Reads and writes that commit atomically; the writes take `TxnPutOptions` or `LockOptions`. */
 export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   readonly startTs: bigint;
   readonly isPessimistic: boolean;

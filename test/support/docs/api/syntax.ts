@@ -1,16 +1,17 @@
-/** Declarations as a reader needs them: on one line, without bodies, with their doc comments apart. */
+/** The parts of a declaration: its name, its doc comment and the types that it mentions. */
 import * as ast from "typescript/ast";
-import { type Checker, TypeFormatFlags } from "typescript/sync";
+import { type Checker, SymbolFlags, type Symbol as TsSymbol } from "typescript/sync";
 
-/** Returns the text of a node on one line, without comments, `NoInfer` and the `readonly` of properties. */
-function lineOf(node: ast.Node): string {
-  return node
-    .getText()
-    .replace(/\/\*.*?\*\/|\s\/\/ [^\n]*|\breadonly (?=\w+\??:)/gs, "")
-    .replace(/\s+/g, " ")
-    .replace(/NoInfer<(\w+)>/g, "$1")
-    .replace(/(?<=^|\() ?\| |(?<=[(<[]) |,? (?=[)>\]])|;(?= })/g, "");
+/** The parts that the kinds of declaration have in common. */
+export interface Declaration extends ast.Node {
+  readonly name?: ast.Node;
+  readonly type?: ast.Node;
+  readonly postfixToken?: ast.Node;
+  readonly typeParameters?: readonly Declaration[];
+  readonly parameters?: readonly ast.ParameterDeclaration[];
 }
+
+export const nameOf = ({ name }: Declaration): string => name?.getText() ?? "constructor";
 
 /** Returns a node's doc comment as Markdown on one line. */
 export function commentOf(node: ast.Node): string {
@@ -25,55 +26,25 @@ export function commentOf(node: ast.Node): string {
     .replace(/`[^`]*`|[<*]/g, (text) => (text.length > 1 ? text : `\\${text}`));
 }
 
+/** Returns the first sentence of a comment, and the sentence that gives a default. */
+export function summaryOf(comment: string): string {
+  const sentences = comment.match(/(?:`[^`]*`|"[^"]*"|.)+?(?:\.(?= )|$)/g) ?? [];
+  return sentences.filter((sentence, i) => i === 0 || /^ (Default|By default|The default)/.test(sentence)).join("");
+}
+
 export function isPublic(node: ast.Node): boolean {
   const { modifierFlags = 0 } = node as Partial<ast.ModifiersBase>;
   return (modifierFlags & ast.ModifierFlags.NonPublicAccessibilityModifier) === 0;
 }
 
-/** The parts that the kinds of declaration have in common. */
-interface Declaration extends ast.Node {
-  readonly name?: ast.Node;
-  readonly type?: ast.Node;
-  readonly postfixToken?: ast.Node;
-  readonly typeParameters?: readonly ast.Node[];
-  readonly parameters?: readonly ast.ParameterDeclaration[];
-}
+export const isCallable = (node: Declaration): boolean =>
+  node.parameters !== undefined && node.kind !== ast.SyntaxKind.GetAccessor;
 
-export const nameOf = ({ name }: Declaration): string => name?.getText() ?? "constructor";
+export const targetOf = (checker: Checker, symbol: TsSymbol): TsSymbol =>
+  symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
 
-/** Returns a declaration's name with its type parameters. */
-export function genericNameOf(node: Declaration): string {
-  const parameters = node.typeParameters?.map(lineOf).join(", ");
-  return parameters ? `${nameOf(node)}<${parameters}>` : nameOf(node);
-}
-
-function typeOf(checker: Checker, node: Declaration): string {
-  if (node.type) return lineOf(node.type);
-  const inferred = checker.getTypeAtLocation(node);
-  if (!inferred) throw new Error(`${nameOf(node)} has no type`);
-  return checker.typeToString(inferred, undefined, TypeFormatFlags.NoTruncation);
-}
-
-function parameterOf(checker: Checker, node: ast.ParameterDeclaration): string {
-  const name = ast.isIdentifier(node.name) ? node.name.text : "options";
-  const mark = node.questionToken || node.initializer ? "?" : "";
-  return `${node.dotDotDotToken ? "..." : ""}${name}${mark}: ${typeOf(checker, node)}`;
-}
-
-/** Returns the signature of a function, constant, type alias or member. */
-export function signatureOf(checker: Checker, node: Declaration, isOptional = false): string {
-  const name = genericNameOf(node) + (isOptional || node.postfixToken?.getText() === "?" ? "?" : "");
-  if (ast.isTypeAliasDeclaration(node)) return `type ${name} = ${lineOf(node.type)}`;
-  if (!node.parameters || node.kind === ast.SyntaxKind.GetAccessor) return `${name}: ${typeOf(checker, node)}`;
-  const list = `(${node.parameters.map((parameter) => parameterOf(checker, parameter)).join(", ")})`;
-  if (node.kind === ast.SyntaxKind.Constructor) return `new ${nameOf(node.parent)}${list}`;
-  return node.type ? `${name}${list}: ${lineOf(node.type)}` : name + list;
-}
-
-/** Returns the nodes in the types of a signature, leaving out bodies and initial values. */
-export function typeNodesOf({ parameters = [], type, typeParameters = [] }: Declaration): ast.Node[] {
-  const nodes = [...typeParameters, ...parameters.flatMap((each) => each.type ?? [])];
-  if (type) nodes.push(type);
-  for (const node of nodes) node.forEachChild((child) => void nodes.push(child));
-  return nodes;
+/** Of overloads and accessors, returns the one with the longest comment. */
+export function declarationOf(symbol: TsSymbol | undefined): Declaration | undefined {
+  const nodes = symbol?.declarations.flatMap((handle) => handle.resolve() ?? []) ?? [];
+  return nodes.toSorted((a, b) => commentOf(b).length - commentOf(a).length)[0];
 }
