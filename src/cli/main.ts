@@ -11,7 +11,7 @@ if (problem !== undefined) {
   console.error(`rutile: ${problem}`);
   process.exitCode = 1;
 } else {
-  // Saves a sixth of a start.
+  // Saves a sixth of a start. NODE_DISABLE_COMPILE_CACHE=1 turns it off.
   module.enableCompileCache();
   const { run } = await import("./program.js");
   await run(process.argv.slice(2));

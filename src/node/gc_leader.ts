@@ -14,6 +14,12 @@
  *
  * A round writes to PD and to each store. So it is skipped while the only store says that it would find nothing.
  *
+ * PD stops leading even if it refuses the outside request. A TiDB that keeps versions for a day first asks for a safe
+ * point older than PD's; if PD continued, it would delete versions that this TiDB needs.
+ *
+ * The stores are asked for their oldest readers. A barrier for each reader would cost a write for each renewal, and
+ * would also hold back GC when another program leads it.
+ *
  * Source of the order: tidb pkg/store/gcworker/gc_worker.go.
  */
 import { setMaxListeners } from "node:events";

@@ -2,6 +2,11 @@
  * Transactions of the unmodified Go client, current and of the TiDB 8.5 line, against one node and
  * against three stores: both kinds, async commit, one phase, many Regions, clients that die, deadlocks.
  * On each binding both clients run, one of them on three stores, and batching is on and off.
+ *
+ * client-go's own integration suite is not run, because it imports TiDB. With those imports replaced, it runs with
+ * `-with-tikv`. Four of its tests can fail by their own assumptions: TestReplicaReadAdjuster expects the leader on
+ * store 1, and TestResolveTxnFallbackFromAsyncCommit, TestRollbackAsyncCommitEnforcesFallback and
+ * TestSnapshotUseResolveForRead depend on time.
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @timeout 1200

@@ -1,6 +1,11 @@
 /**
  * `npm run soak`: the simulator and a cluster of processes side by side, and then the whole matrix of tests. See
  * docs/internals/contributing.md.
+ *
+ * The cluster runs in each key mode, with lost messages, slow links and merges besides the faults of txn_soak.ts. With
+ * Go, SQL and client-go are added, whose histories porcupine checks. The soak fails if memory, files, handles or
+ * timers grow, which takes 15 rounds to judge: choose one key mode with --modes, and run it for an hour. It resumes
+ * from build/soak.jsonl. After --minutes it runs new seeds of engine/cliffs_test, and the matrix.
  */
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";

@@ -2,6 +2,11 @@
  * No handler of errors in src swallows a failed assertion. A handler passes if it throws or hands on the error
  * itself, if it guards only calls of Node and of libraries, or if a comment "Assertions: …" says what becomes
  * of one. The rule reads text, so it trusts the names of functions: see TAKERS in handlers.ts.
+ *
+ * A handler that ignores, retries or translates errors calls `rethrowAssertion` first, or is
+ * `.catch(rethrowAssertion)`, `.catch(fallbackTo(value))` or `.catch(reportedElsewhere)`. Where a throw would leave
+ * latches held or callers waiting, a server calls `raiseAssertion`, which stops it; a client's background work calls
+ * `logAssertion`.
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";

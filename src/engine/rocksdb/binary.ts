@@ -8,6 +8,8 @@
  * 22 and 24). So this module loads a copy in which these symbols are hidden, which changes one byte
  * each in the ELF symbol table: then the library's references bind to its own functions. The copy's
  * iterators and its close are corrected too (edits.ts).
+ *
+ * The patch for Latin-1 strings saves a tenth of the CPU time of gets that miss the caches.
  */
 
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";

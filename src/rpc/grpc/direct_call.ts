@@ -4,6 +4,8 @@
  *
  * grpc-js would copy each message, pass it through several promises, and send the next one only when it
  * has left: one message in a turn of the event loop.
+ *
+ * Region heartbeats need this too: with thousands of Regions, PD would otherwise learn of changes far too late.
  */
 import type { ClientHttp2Stream } from "node:http2";
 import { type Client, type ClientDuplexStream, type Metadata, type StatusObject, status } from "@grpc/grpc-js";

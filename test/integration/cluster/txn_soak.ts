@@ -5,6 +5,9 @@
  *
  * The seed chooses transactions and where faults meet; what happens in which order is up to the
  * machine.
+ *
+ * Three stores suffer kills, pauses, partitions, transfers and splits, while sums, lists, counters and a register are
+ * checked for anomalies.
  */
 import { parseArgs } from "node:util";
 import { FAKETIME, WallClock } from "../../support/time/wall_clock.js";

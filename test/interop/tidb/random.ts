@@ -1,6 +1,10 @@
 /**
  * Runs any number of random tables and queries under the laws of the relay; see docs/internals/contributing.md. Each
  * block of seeds gets a line in a ledger. The same command goes on where it has stopped.
+ *
+ * Each difference from TiDB's embedded store is printed with its seed, and `--seed N --show` prints the tables. A
+ * difference counts as TiDB's own only if further queries prove a reason of test/support/tidb/random/excuses.ts. The
+ * ledger is build/sql_random.jsonl.
  */
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";

@@ -1,4 +1,8 @@
-/** Current releases of TiDB's tools and of TiKV's PD. No script builds them: environment variables give their paths. */
+/**
+ * Current releases of TiDB's tools and of TiKV's PD. No script builds them: environment variables give their paths.
+ *
+ * The tests of BR, TiCDC, Dumpling and Lightning also need RUTILE_TIDB_SERVER, and Lightning's test needs Dumpling.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../eventually.js";
 import { type Ran, runAsync } from "../process/run_async.js";

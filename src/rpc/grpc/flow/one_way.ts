@@ -5,6 +5,8 @@
  * the kernels' buffers take, they wait for each other for ever. HTTP/2's own window fits into those
  * buffers, so the writes of one peer always end, and it reads again. The client chooses the direction:
  * it takes a large window for answers before its first call, or leaves it.
+ *
+ * Wrapping the socket in a JavaScript stream would keep Node reading, but would add overhead to every small call.
  */
 import type { Http2Session, IncomingHttpHeaders } from "node:http2";
 import { HTTP2_WINDOW_BYTES } from "./receive_windows.js";

@@ -3,6 +3,10 @@
  * a stream, on which the calls of a turn share a request. Hot path.
  *
  * Invariant: a timestamp is taken after its call has arrived, and is given to no other call.
+ *
+ * A single get takes a timestamp too. Reading the newest version would save the round trip to PD, but would leave no
+ * trace in the store, so a commit that the read did not see could still get a timestamp below that of an earlier
+ * snapshot.
  */
 import { assert, type Clock, type Timers } from "../../../base/index.js";
 import { monotonicMs, startDeadline } from "../../../base/timers/index.js";

@@ -16,6 +16,8 @@
  *   in memory before step 1. That memory lock is held until the write is applied or has failed.
  *
  * Source: tikv components/resolved_ts/src/{advance,resolver}.rs, which always ask a quorum.
+ *
+ * The locks are scanned each time. Tracking each lock, as TiKV does, would pay off only with very many locks.
  */
 import { assert, type Clock, type KeyRange, type Timers } from "../../../base/index.js";
 import type { ReadDelegate } from "../../raftstore/index.js";

@@ -97,7 +97,7 @@ export class PrewriteTxn {
 
   /**
    * Falls back to two phases: 1PC locks are written as locks, and memory locks are no longer
-   * needed.
+   * needed. This is always correct, also for a 1PC that meets its own prewritten lock, which TiKV may leave behind.
    */
   fallBack(): void {
     for (const { key, lock } of this.onePcLocks) this.mvcc.putLock(key, lock);
