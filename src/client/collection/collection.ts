@@ -34,7 +34,7 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { countFields, fewerFields, strippedInPlace } from "./unknown_fields.js";
+import { commonField, strippedFrom } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
@@ -348,28 +348,22 @@ export class OpenCollection extends OrderedRecords {
     throw new InvalidRecordError(this.name, what, [{ field: layout.shape.key.at(at), message }]);
   }
 
-  /** Returns the schema's output for `given`. Throws InvalidRecord, also if that lacks a field of `old`. */
+  /**
+   * Returns the schema's output for `given`. Throws InvalidRecord, also if the schema strips a field from both `given`
+   * and `old`. What it strips only from `given` is its answer to the function, such as the end of a list that has grown
+   * too long, or the fields of another branch of a union.
+   */
   async #withoutLoss(what: string, old: RecordVersion, given: unknown): Promise<unknown> {
-    // The function may have changed `old.record` in place, and a schema may change its input.
-    const stored = this.#store.layout.decode(old.key, old.bytes);
-    const storedFields = countFields(stored);
-    const givenFields = countFields(given, storedFields);
+    const fromGiven = strippedFrom(given);
     const output = this.#outputOf(what, await this.#applySchema(given));
-    const outputFields = countFields(output, storedFields);
-    const dropped = fewerFields(givenFields, outputFields);
-    const missing = new Set(fewerFields(storedFields, outputFields));
-    const lost = dropped.filter((path) => missing.has(path));
-    const shortened = dropped.filter((path) => path.endsWith("*") && outputFields.has(path));
-    let field = lost.find((path) => !shortened.some((list) => path.startsWith(list)));
-    if (field === undefined && lost.length > 0) {
-      // These fields may have gone with their elements, as when the function appends to a list of which the schema keeps
-      // the end. So the schema is asked whether it keeps them in the stored record, unless it rejects that.
-      // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
-      const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
-      const stripped = result.issues ? lost : fewerFields(storedFields, countFields(result.value, storedFields));
-      field = lost.find((path) => stripped.includes(path));
-    }
-    field ??= strippedInPlace(given, output, storedFields);
+    const stripped = fromGiven(output);
+    if (stripped.length === 0) return output;
+    // The function may have changed `old.record` in place.
+    const stored = this.#store.layout.decode(old.key, old.bytes);
+    const fromStored = strippedFrom(stored);
+    // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
+    const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
+    const field = commonField(fromStored(result.issues ? output : result.value), stripped);
     if (field === undefined) return output;
     throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
   }

@@ -6,8 +6,6 @@
  */
 import { isMap, isSet } from "node:util/types";
 
-export type FieldCounts = ReadonlyMap<string, number>;
-
 type Child = readonly [name: string, child: unknown];
 
 const isNested = (value: unknown): value is object => typeof value === "object" && value !== null;
@@ -19,33 +17,30 @@ function childrenOf(value: unknown): Child[] {
   return Object.entries("toJSON" in value && typeof value.toJSON === "function" ? Object(value.toJSON()) : value);
 }
 
-/** Counts only the paths of `known`, if given. A record that has not been stored needs that, as it may have cycles. */
-export function countFields(record: unknown, known?: FieldCounts): FieldCounts {
+/** A function's result may have cycles, which the schema strips. */
+function countFields(record: unknown): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
+  const above = new Set<unknown>();
   const visit = (value: unknown, prefix: string): void => {
+    above.add(value);
     for (const [name, child] of childrenOf(value)) {
       const path = prefix + name;
-      if (child === undefined || known?.has(path) === false) continue;
-      counts.set(path, (counts.get(path) ?? 0) + 1);
-      if (isNested(child)) visit(child, `${path}.`);
+      if (child !== undefined) counts.set(path, (counts.get(path) ?? 0) + 1);
+      if (isNested(child) && !above.has(child)) visit(child, `${path}.`);
     }
+    above.delete(value);
   };
   visit(record, "");
   return counts;
 }
 
-/** Returns the paths that `after` has less often than `before`. */
-export function fewerFields(before: FieldCounts, after: FieldCounts): string[] {
-  return [...before.keys().filter((path) => (before.get(path) ?? 0) > (after.get(path) ?? 0))];
-}
-
 /**
- * Returns a path of `known` that an element of a list has lost, though all its other values are the same. Counts miss
- * that if another element has gained the field as a default. An element with other values may have been moved there.
+ * Yields the paths that an element of a list has lost, though its other values are the same. Counts miss those if
+ * another element has gained the field as a default.
  */
-export function strippedInPlace(given: unknown, output: unknown, known: FieldCounts, prefix = ""): string | undefined {
-  if (given === output || !isNested(given)) return undefined;
-  const [before, after] = [childrenOf(given), childrenOf(output)];
+function* strippedInPlace(input: unknown, output: unknown, prefix = ""): Generator<string> {
+  if (input === output || !isNested(output)) return;
+  const [before, after] = [childrenOf(input), childrenOf(output)];
   const fields = new Map(after);
   const pairs = before.map(([name, child], i) => ({
     name,
@@ -56,11 +51,24 @@ export function strippedInPlace(given: unknown, output: unknown, known: FieldCou
   const isInList = prefix.includes("*");
   if (fields.has("*") ? before.length !== after.length : isInList && values.some((it) => it.child !== it.kept)) return;
   for (const { child, kept, name } of pairs) {
-    const path = prefix + name;
-    if (child === undefined || !known.has(path)) continue;
-    if (kept === undefined && isInList && values.length > 0) return path;
-    const below = strippedInPlace(child, kept, known, `${path}.`);
-    if (below !== undefined) return below;
+    if (kept !== undefined) yield* strippedInPlace(child, kept, `${prefix}${name}.`);
+    else if (child !== undefined && isInList && values.length > 0) yield prefix + name;
   }
-  return undefined;
+}
+
+/** Returns the function that lists the paths which an output lacks. Call this first: a schema may change its input. */
+export function strippedFrom(input: unknown): (output: unknown) => string[] {
+  const before = countFields(input);
+  return (output) => {
+    const after = countFields(output);
+    const fewer = before.keys().filter((path) => (before.get(path) ?? 0) > (after.get(path) ?? 0));
+    return [...fewer, ...strippedInPlace(input, output)];
+  };
+}
+
+/** Returns the first of `paths` whose field is among `others` too. The function may have moved it to another place. */
+export function commonField(paths: readonly string[], others: readonly string[]): string | undefined {
+  const nameOf = (path: string): string => path.split(".").findLast((name) => name !== "*") ?? path;
+  const names = new Set(others.map(nameOf));
+  return paths.find((path) => names.has(nameOf(path)));
 }

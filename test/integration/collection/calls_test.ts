@@ -166,33 +166,32 @@ test("update lets a schema sort and shorten lists, and notices what it drops in 
   assert.is(Object(await failure(refused, "InvalidRecord")).field, "plan");
 });
 
-test("no other branch, fallback or default of a schema lets an update lose a stored field", async () => {
+test("a schema may strip what an update has caused, but no stored field that is moved or hidden", async () => {
   await using db = await open(":memory:");
   type Part = { kind: string; size?: number };
-  type Row = { id: number; kind: string; card?: string | undefined; parts: Part[]; tags: string[] };
+  type Row = { id: number; note?: string | undefined; parts: Part[]; spare: Part[]; roles: string[] };
+  const known = (it: Part): Part => (it.kind === "box" ? { size: 1, ...it } : { kind: it.kind });
   const validate = (given: unknown) => {
-    const { card, id, kind, parts, tags } = given as Row;
-    const known = parts.map((it) => (it.kind === "box" ? { size: 1, ...it } : { kind: it.kind }));
-    const value = { id, kind, parts: known, tags: tags.includes("") ? [] : [...new Set(tags)] };
-    return { value: kind === "card" ? { ...value, card } : value };
+    const { id, note, parts, roles, spare } = given as Row;
+    const lists = { parts: parts.map(known), spare: spare.map(known), roles: roles.filter((it) => it.length < 5) };
+    return { value: { id, note: note || undefined, ...lists } };
   };
   const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
-  const unchecked = await db.json.collection<Row>("row", { key: "id" });
-  const stored = { id: 1, kind: "card", card: "1234", parts: [], tags: ["a", "b", "c"] };
-  const refusedField = async (more: object): Promise<unknown> =>
-    Object(
-      await failure(
-        rows.update(1, (old) => ({ ...old, ...more })),
-        "InvalidRecord",
-      ),
-    ).field;
-  await rows.put(stored);
-  assert.is(await refusedField({ kind: "cash" }), "card");
-  assert.is(await refusedField({ tags: [...stored.tags, ""] }), "tags.*");
-  const paid = await rows.update(1, ({ card: _card, ...old }) => ({ ...old, kind: "cash", tags: ["d", "d"] }));
-  assert.equal(paid, { id: 1, kind: "cash", parts: [], tags: ["d"] });
-  await unchecked.put({ ...stored, parts: [{ kind: "bag", size: 5 }, { kind: "box" }] });
-  assert.is(await refusedField({}), "parts.*.size");
+  const newer = await db.json.collection<Row>("row", { key: "id" });
+  const plain = { id: 1, parts: [], spare: [], roles: [] };
+  await rows.put({ ...plain, note: "old", roles: ["read"] });
+  assert.equal(await rows.update(1, (old) => ({ ...old, note: "", roles: ["nobody"] })), plain);
+  const bag = { kind: "bag", size: 5 };
+  const cases: [string, Partial<Row>, (old: Row) => Partial<Row>][] = [
+    ["parts.*.size", { parts: [bag, { kind: "box" }] }, () => ({})],
+    ["parts.*.size", { parts: [bag] }, (old) => ({ parts: [], spare: old.parts })],
+    ["roles.*", { roles: ["read", "audit"] }, (old) => ({ roles: [...old.roles, "edit"] })],
+  ];
+  for (const [field, stored, change] of cases) {
+    await newer.put({ ...plain, ...stored });
+    const refused = rows.update(1, (old) => ({ ...old, ...change(old) }));
+    assert.is(Object(await failure(refused, "InvalidRecord")).field, field);
+  }
 });
 
 test("timeoutMs ends a write whose schema does not answer, also in a transaction", async () => {
