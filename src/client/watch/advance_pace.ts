@@ -1,6 +1,9 @@
 /**
  * Decides when a watch asks its stores to advance. A store that has no writes stops sending resolved timestamps, so an
  * expiry would go unnoticed, and the checkpoint would fall behind GC. Pure; times are lease times (../lease_time.ts).
+ *
+ * So an idle watch reports an expiry within about a tick, or within `cdc.min-ts-interval` if that is longer. After the
+ * machine was suspended it can take 10 s, and the time of the suspension adds to the checkpoint's age.
  */
 import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import { DUE_LOOK_MS } from "../lease_time.js";

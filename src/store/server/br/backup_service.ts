@@ -1,5 +1,6 @@
 /**
  * backup.Backup: one request, and a response for each range that this store has backed up or could not.
+ * If S3 fails, BR 8.5 retries indefinitely, and logs the reason only when a store gives up, which can take minutes.
  * The methods for backups by disk snapshots are UNIMPLEMENTED. Source: tikv components/backup/src/service.rs.
  */
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";

@@ -1,6 +1,8 @@
 /**
  * import_sstpb.ImportSST: bulk loads, by which TiDB builds an index and Lightning imports a table, and the
  * downloads of a restore. Upload and the methods for log backups are UNIMPLEMENTED. See storage/import.
+ * Two warnings of the tools are harmless: BR's "failed to reset speed limit" after a store was down, and Lightning's
+ * EpochNotMatch after it has split a region itself.
  * Source: tikv src/import/sst_service.rs, tidb pkg/ingestor/ingestctrl/region_job.go.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
