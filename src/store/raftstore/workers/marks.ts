@@ -5,8 +5,8 @@
  * A report has a new generation unless the replicas have written nothing since the last one. In that case a copy of the
  * directory lacks no write and no vote, so PD need not tell it from the original.
  *
- * So PD cannot recognize a copy that was made within one heartbeat (10 s) before a crash, nor any copy if its own data is older or
- * rebuilt. A store on such a copy catches up or exits with RUTILE:Store:OldCopy, and it may vote until then.
+ * So PD cannot recognize a copy that was made within one heartbeat (10 s) before a crash, nor any copy if its own data
+ * is older or rebuilt. A store on such a copy catches up or exits with RUTILE:Store:OldCopy, and may vote until then.
  */
 import { type Logger, ok, type Timers } from "../../../base/index.js";
 import {

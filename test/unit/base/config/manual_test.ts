@@ -8,7 +8,7 @@ const STORE: Fields = TIKV_FIELDS;
 const PD: Fields = PD_FIELDS;
 const HEAD = "| key | default | what |\n|---|---|---|";
 
-/** Keys that few users change. The manual lists them with their defaults, and leaves their descriptions to --print-default-config. */
+/** Keys that few users change. The manual lists only their defaults; --print-default-config describes them. */
 const TUNING = [
   /^(cdc|import|pessimistic-txn)\./,
   /^backup\.(num-threads|sst-max-size)/,
@@ -20,7 +20,8 @@ const TUNING = [
   /^storage\.(flow-control\.|max-ts\.|txn-status-|enable-async-)/,
 ];
 const TUNING_INTRO =
-  "These keys rarely need a change. `rutile start --print-default-config` describes each of them, and says which defaults depend on other\n" +
+  "These keys rarely need a change. `rutile start --print-default-config` describes each of them, " +
+  "and says which defaults depend on other\n" +
   "keys or on the memory. The `schedule` keys belong to PD, and the others to a store.";
 
 const isTuning = (key: string): boolean => TUNING.some((pattern) => pattern.test(key));
