@@ -399,6 +399,10 @@ export const ERROR_CODES = {
     cause: "The path holds no store, and the options forbid creating one.",
     remedy: "Check the path, or open it once without that option.",
   },
+  "RUTILE:Client:NodeTooOld": {
+    cause: "This version of Node.js is too old.",
+    remedy: "Install the version that the message names.",
+  },
   "RUTILE:Client:Closed": {
     cause: "The client was closed.",
     remedy: "Close it only after the last operation.",

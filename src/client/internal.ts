@@ -54,6 +54,7 @@ export { connectTxnAdmin } from "./setup/admin.js";
 export { defaultKind, hasRecords, PROBED_PAIRS, RECORD_CFS } from "./setup/default_kind.js";
 export {
   checkedOptions,
+  checkNodeVersion,
   connectClient,
   connectTool,
   TOOL_OPTIONS,

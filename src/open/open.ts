@@ -5,6 +5,7 @@ import { type Client, ClientError } from "../client/index.js";
 import {
   CONNECT_OPTIONS,
   checkClientOptions,
+  checkNodeVersion,
   connectClient,
   connectOptions,
   invalidArgument,
@@ -29,6 +30,7 @@ const loadEmbedded = onceWithFiles(() => import("./embedded.js"));
  * process alive until close().
  */
 export async function open(target: OpenTarget, options: OpenOptions = {}): Promise<Client> {
+  checkNodeVersion();
   const place = placeOf(target);
   if (typeof options !== "object" || options === null) {
     throw invalidArgument(invalidValueText("the options", options, "an object"));

@@ -1,6 +1,7 @@
 /** Connects a client: finds the cluster, or reports early why it cannot be reached. */
 
 import type { ErrorCode } from "../../base/index.js";
+import { nodeProblem } from "../../base/internal.js";
 import type { Client } from "../client.js";
 import { type Connection, type Linked, newBackoffer, openConnection } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";
@@ -26,7 +27,14 @@ import { Contact } from "./contact.js";
  * responds; otherwise it fails when an operation would give up, or after connectTimeoutMs.
  */
 export async function connect(target?: ConnectTarget | ConnectOptions, options: ConnectOptions = {}): Promise<Client> {
+  checkNodeVersion();
   return connectClient(connectOptions(target, options), { kind: "raw" });
+}
+
+/** Throws NodeTooOld. npm only warns about `engines`, and an old Node would fail later with a bare TypeError. */
+export function checkNodeVersion(): void {
+  const problem = nodeProblem(process.versions);
+  if (problem !== undefined) throw new ClientError("RUTILE:Client:NodeTooOld", problem, { remedy: "" });
 }
 
 export interface ConnectSetup extends ClientSetup, Linked {

@@ -4,7 +4,7 @@
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  * @full
  */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
@@ -152,6 +152,18 @@ once("a program that opens only URLs loads no server code", async () => {
   } finally {
     await server.kill();
   }
+});
+
+once("open() and connect() refuse a Node that is too old, before they touch anything", async () => {
+  const code = `import { ClientError, connect } from "rutile";
+    Object.defineProperty(process.versions, "node", { value: "20.20.2" });
+    for (const call of [() => open(args[0]), () => open(":memory:"), () => open(args[1]), () => connect(args[1])]) {
+      await call().catch((error) => console.log(error instanceof ClientError, error.code, error.message));
+    }`;
+  const dir = tmpDir("old-node");
+  const printed = await new UserProgram(code, dir, "rutile://127.0.0.1:1").output();
+  const refusal = "true RUTILE:Client:NodeTooOld Node.js 20.20.2 is too old; install 26 or newer.";
+  assert.equal([printed.split("\n"), readdirSync(dir)], [Array(4).fill(refusal), []]);
 });
 
 test.run();

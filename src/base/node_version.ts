@@ -1,4 +1,4 @@
-/** The oldest Node.js that this program runs on; no imports, because it runs before everything else. */
+/** The oldest Node.js that this package runs on; no imports, because `rutile` asks before everything else. */
 
 const OLDEST = 26;
 
