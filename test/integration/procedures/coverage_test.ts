@@ -10,7 +10,7 @@ import { filesBelow, textOf } from "../../tidy/sources.js";
 const EXEMPT: Readonly<Record<string, string>> = {
   Tasks: "each of its rows is a procedure",
   "Cluster version": "it describes no procedure",
-  "Stores of 0.1.0": "it names faults of that version",
+  "Older versions": "it names faults of those versions, and compatibility/too_old_test.ts tries the refusal",
   "Backups and exports": "it names limits of older versions",
   "open it from elsewhere while PD listens on loopback": "ssh does the work",
 };
