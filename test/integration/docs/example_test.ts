@@ -12,6 +12,7 @@ import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { blocksOf, compileStrictly, promised } from "../../support/docs/pages.js";
+import { assertStoresSessions } from "../../support/docs/sessions.js";
 import { SMALL } from "../../support/open/owner.js";
 import { UserProgram } from "../../support/open/program.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
@@ -92,33 +93,8 @@ test(`after each of ${KILLS} kills it goes on without waiting for a lease, and b
   assert.equal([await last.output(), await db.values.get(["revenue"])], ["up", BigInt(KILLS)]);
 });
 
-test("the store keeps, prolongs and ends the sessions of express-session", async () => {
-  const code = `import session from "express-session";
-    import { createServer } from "node:http";
-    import { RutileStore } from "./docs/example/session_store.mjs";
-    const db = await open(":memory:");
-    const store = new RutileStore(db);
-    const sessions = session({ store, secret: "s", resave: false, saveUninitialized: false,
-      cookie: { maxAge: 600_000 } });
-    const server = createServer((request, response) => sessions(request, response, () => {
-      if (request.url === "/add") request.session.count = (request.session.count ?? 0) + 1;
-      if (request.url === "/out") request.session.destroy(() => response.end("out"));
-      else response.end(String(request.session.count));
-    }));
-    await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
-    let cookie = "";
-    for (const path of ["add", "add", "look", "out", "look"]) {
-      const answer = await fetch("http://127.0.0.1:" + server.address().port + "/" + path, { headers: { cookie } });
-      cookie ||= answer.headers.get("set-cookie").split(";")[0];
-      const text = await answer.text();
-      const ttls = await Promise.all((await db.scan().toArray()).map(({ key }) => db.ttl(key)));
-      console.log(text, ttls.map((ttl) => ttl > 0 && ttl <= 601).join());
-    }
-    server.close();
-    server.closeAllConnections();
-    await db.close();`;
-  assert.is(await new UserProgram(code).output(), "1 true\n2 true\n2 true\nout \nundefined");
-});
+test("the store keeps, prolongs and ends the sessions of express-session", () =>
+  assertStoresSessions(textOf("docs/example/session_store.mjs")));
 
 test("the types pass a strict check", () => {
   const folder = mkdtempSync(join(ROOT, "build/example-"));

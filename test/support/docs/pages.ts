@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { filesBelow, ROOT } from "../../tidy/sources.js";
+import { textAt } from "../history.js";
 
 /** The README and the pages below docs. */
 export const PAGES: readonly string[] = ["README.md", ...filesBelow("docs", ".md")];
@@ -20,9 +21,9 @@ export interface CodeBlock {
   readonly text: string;
 }
 
-/** Returns the fenced blocks of `page`, or those in one language. */
-export function blocksOf(page: string, language?: string): CodeBlock[] {
-  const text = readFileSync(join(ROOT, page), "utf8");
+/** Returns the fenced blocks of `page`, or those in one language. With `commit`, the page is read from history. */
+export function blocksOf(page: string, language?: string, commit?: string): CodeBlock[] {
+  const text = commit === undefined ? readFileSync(join(ROOT, page), "utf8") : textAt(commit, page);
   const blocks = [...text.matchAll(/^```(\w*)\n([\s\S]*?)^```$/gm)].map((match) => ({
     page,
     line: text.slice(0, match.index).split("\n").length + 1,

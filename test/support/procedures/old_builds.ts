@@ -1,6 +1,6 @@
 /** Programs of earlier commits, built from git's history into the cache. */
 
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -9,7 +9,7 @@ import type { connect } from "../../../src/client/index.js";
 import type { open } from "../../../src/open/index.js";
 import { ROOT, textOf } from "../../tidy/sources.js";
 import { cached } from "../cache.js";
-import { requires } from "../requires.js";
+import { commitPresent } from "../history.js";
 import type { Program } from "./host.js";
 
 const MAIN = "build/js/src/cli/main.js";
@@ -42,14 +42,9 @@ function build(commit: string, folder: string, packages: string): void {
   });
 }
 
-/**
- * Returns the program of a commit. Where the checkout lacks the commit, prints a SKIP line and returns
- * undefined. That is no failure even under RUTILE_REQUIRE_ALL, because nothing can be installed to mend a
- * shallow clone.
- */
+/** Returns the program of a commit; undefined, after a SKIP line, where the checkout lacks the commit. */
 export async function programOf(commit: string): Promise<Program | undefined> {
-  const isThere = (): boolean => spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT }).status === 0;
-  if (!requires(`commit ${commit} in git's history`, isThere, { isOptional: true })) return undefined;
+  if (!commitPresent(commit)) return undefined;
   // A copy, because the builds outlive this checkout. What only old commits import stays a devDependency.
   const packages = await cached("packages", [textOf("package-lock.json")], (into) =>
     execFileSync("cp", ["-a", join(ROOT, "node_modules"), into]),
