@@ -4,7 +4,7 @@
  * version would fail later, with an error that does not name the reason.
  */
 import module from "node:module";
-import { nodeProblem } from "../base/internal.js";
+import { nodeProblem } from "../base/os/internal.js";
 
 const problem = nodeProblem(process.versions);
 if (problem !== undefined) {

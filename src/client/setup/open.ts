@@ -1,7 +1,7 @@
 /** Connects a client: finds the cluster, or reports early why it cannot be reached. */
 
 import type { ErrorCode } from "../../base/index.js";
-import { nodeProblem } from "../../base/internal.js";
+import { nodeProblem } from "../../base/os/internal.js";
 import type { Client } from "../client.js";
 import { type Connection, type Linked, newBackoffer, openConnection } from "../connect.js";
 import { ClientError, invalidArgument } from "../errors.js";

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { NULL_LOGGER, TikvError } from "../../../src/base/index.js";
-import { nodeProblem } from "../../../src/base/internal.js";
+import { nodeProblem } from "../../../src/base/os/internal.js";
 import { PromMetrics } from "../../../src/node/metrics/registry.js";
 import { advertised, listenOn } from "../../../src/node/process/ports.js";
 import { writeReadyFile } from "../../../src/node/process/ready_file.js";
