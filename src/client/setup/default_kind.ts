@@ -62,6 +62,7 @@ async function hasTxnPair(config: ClientConfig): Promise<boolean> {
 export async function defaultKind(config: ClientConfig, mode: ApiVersionName): Promise<KeyKind> {
   if (mode === "V1TTL" || !isDefaultCf(config.cf ?? "")) return "raw";
   // In API V1, transactions cannot use every raw key as a Region's boundary, so the records are looked for instead.
+  // So there, deleted transactional keys count too.
   const hasTxn = await (mode === "V1" ? hasRecords(config, PROBED_PAIRS) : hasTxnPair(config));
   return !hasTxn && (await hasRawPair(config, { limit: 1 })) ? "raw" : "txn";
 }

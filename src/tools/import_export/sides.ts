@@ -120,7 +120,7 @@ function expiryOf(ttl: number, now = nowSeconds()): number {
 
 /**
  * Returns the pairs with their expiry. Where the scan has not told a TTL it is asked for, and a pair
- * that is gone by then is left out.
+ * that is gone by then is left out. TiKV's scans tell none, so there each pair takes a request, which is slow.
  */
 async function withExpiry(client: Pick<Client, "ttl">, pairs: readonly PairWithTtl[]): Promise<DataPair[]> {
   const now = nowSeconds();

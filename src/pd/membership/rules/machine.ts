@@ -162,7 +162,10 @@ export class HostMachine {
     return ["checking", "sole"].includes(this.phase.kind) && this.setup.join.length > 0;
   }
 
-  /** A voter knows it from etcd, and others from its last answer. Empty if it knows none. */
+  /**
+   * A voter knows it from etcd, and others from its last answer, so they trust a dead leader for SILENT_MS beyond its
+   * stretched lease. Empty if it knows none.
+   */
   leaderAddress({ monotonicMs, votersLeader }: Inputs): string {
     const { leader } = this;
     const isFresh = leader !== undefined && monotonicMs - leader.heardMs < SILENT_MS + leader.stretchedMs;

@@ -59,7 +59,7 @@ export type ServedBy = "leader" | "replica";
 
 /**
  * Checks store, peer and leader, and that the peer has data; returns the first error. Term and
- * epoch are checked after these.
+ * epoch are checked after these. Stores ignore `tikv-forwarded-host`, so a request to be forwarded gets StoreNotMatch.
  */
 export function checkPeer(
   header: RequestHeader,

@@ -78,6 +78,7 @@ function begin(importer: Importer, { context, meta }: LoadRequest<unknown>, call
 /**
  * An error in the answer of any replica ends the loader's whole job. So a changed region or leader is none:
  * the Ingest reports it, as in TiKV 7.1. Later ones refuse another epoch here, which only later loaders expect.
+ * Lightning warns of the Ingest's EpochNotMatch after its own splits, and retries.
  */
 function failedWrite(error: StorageError): import_sstpb.IWriteResponse {
   if (error.type === "key") return { error: { message: error.message } };

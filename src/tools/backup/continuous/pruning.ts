@@ -1,4 +1,7 @@
-/** Removes what the retention no longer needs. rules/retention.ts decides. An interrupted run loses nothing. */
+/**
+ * Removes what the retention no longer needs. rules/retention.ts decides. An interrupted run loses nothing, and files
+ * that a user has put at the top of the target stay.
+ */
 import { type FoundGeneration, removeGeneration } from "../log/generations.js";
 import type { SegmentHead } from "../log/segment.js";
 import { type LogTarget, tsOfBaseName } from "../log/target.js";

@@ -57,7 +57,10 @@ const PAGE = 1024;
 const EXAMPLES_MAX = 10;
 /** For this long after an undo starts, GC keeps its target time, and the same command resumes it. */
 const RESUME_SECONDS = 3600n;
-/** For this long after an undo ends, GC keeps the state before it, however long the undo took. */
+/**
+ * For this long after an undo ends, GC keeps the state before it, however long the undo took. Later, an undo is
+ * reverted without --from within gc.life-time, or from the store's own continuous backup.
+ */
 const UNDO_SECONDS = 600;
 const BARRIERS = "rutile-undo-";
 /** The default interval of a log is 5 s. */
