@@ -86,7 +86,8 @@ interface Call {
   metMs: number;
   /** Set if it has stopped at this key because `leaseMs` was over. */
   awaited?: Uint8Array;
-  hasEndedHold?: boolean;
+  /** The start_ts of the last hold that it has ended. */
+  endedHold?: bigint;
 }
 
 /** The response to one request. */
@@ -131,8 +132,8 @@ export class PessimisticLocks {
   /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
   #hold: AttemptHold | undefined;
-  /** The hold that has last blocked this transaction, and since when, measured by `elapsedMs`. */
-  #heldOff: { readonly by: bigint; readonly sinceMs: number } | undefined;
+  /** For how long the holds of others have blocked it in all calls, and so those who wait for its locks. */
+  #heldOffMs = 0;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -602,11 +603,14 @@ export class PessimisticLocks {
       // A held range blocks the call as a lock does.
       if (isInUse(conflict)) {
         const key = mode.toWire(error.key);
-        const mustEnd = this.#mustEndHold(error.conflictTs, last.sentMs, call);
-        if (this.#leftMs(call) <= 0 && (call.hasEndedHold || !mustEnd))
-          throw this.#timeoutAt(key, error.conflictTs, call);
-        if (mustEnd) await endHoldAt(key, error.conflictTs, this.#context, op);
-        call.hasEndedHold ||= mustEnd;
+        this.#heldOffMs += this.elapsedMs() - last.sentMs;
+        const isOver = this.#leftMs(call) <= 0;
+        if (this.#mustEndHolds(call, op) && !(isOver && call.endedHold === error.conflictTs)) {
+          await endHoldAt(key, error.conflictTs, this.#context, op);
+          // A further hold on the key must not be awaited either. What the request has not ended is awaited as usual.
+          if (call.endedHold !== error.conflictTs) call.storeWaitMs = 0;
+          call.endedHold = error.conflictTs;
+        } else if (isOver) throw this.#timeoutAt(key, error.conflictTs, call);
         this.#meet(call, key, [error.conflictTs], last.liveTxns);
       }
       await this.renew(op);
@@ -629,13 +633,13 @@ export class PessimisticLocks {
   }
 
   /**
-   * Whether the hold of the transaction `by` would soon make someone exceed `lockWaitMs`: this call, or a transaction
-   * that waits for the locks of this one. The time counts across calls, because it does for such a waiter.
+   * Whether a further wait for holds could make this call fail, or a transaction that waits for the locks of this one.
+   * Everyone bears a short wait, or callers with short limits would keep any report from committing.
    */
-  #mustEndHold(by: bigint, sentMs: number, { request }: Call): boolean {
-    if (this.#heldOff?.by !== by) this.#heldOff = { by, sinceMs: sentMs };
-    if (request.waitMs === Infinity && this.#heartbeat === undefined) return false;
-    return this.elapsedMs() - this.#heldOff.sinceMs >= DELAY_SHARE * this.#context.options.lockWaitMs;
+  #mustEndHolds(call: Call, op: Backoffer): boolean {
+    const waitedMs = Math.max(this.#heldOffMs, this.elapsedMs() - call.beganMs);
+    const leftMs = this.#heartbeat === undefined ? Math.min(this.#leftMs(call), op.leftMs()) : 0;
+    return waitedMs >= DELAY_SHARE * Math.max(this.#context.options.lockWaitMs, waitedMs + leftMs);
   }
 
   #timeoutAt(key: Uint8Array, heldBy: bigint, { beganMs }: Call): LockTimeoutError {

@@ -16,7 +16,7 @@ import { lockPages } from "../lock/scan.js";
 
 /**
  * Holds may delay writers for this share of their time limits, so that it is the holder that fails, and not they. The
- * holder keeps within `timeoutMs`. A writer to which `lockWaitMs` applies ends the hold (`endHoldAt`).
+ * holder keeps within `timeoutMs`. A writer that cannot wait as long ends the hold (`endHoldAt`).
  */
 export const DELAY_SHARE = 3 / 4;
 

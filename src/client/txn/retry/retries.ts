@@ -218,10 +218,10 @@ export class Retries {
       const longMs = shareOf("timeoutMs") - this.#delayedMs;
       const shortMs = Math.min(shareOf("lockWaitMs"), longMs);
       this.horizonMs = last.isSerializable ? this.#nextHorizonMs(op.leftMs()) : undefined;
-      // An attempt that would outlast its protection would delay others in vain. No writer can end a shared lock, so
-      // only a short attempt takes one.
+      // An attempt that would outlast its protection would delay others in vain. A writer can end a hold but no lock,
+      // so only a short attempt locks what it reads or adds to.
       const neededMs = last.isSerializable ? drainMs + (this.horizonMs ?? this.#workMs) : Infinity;
-      const allowed = { mayShare: neededMs < shortMs, mayHold: neededMs < longMs };
+      const allowed = { isShort: neededMs < shortMs, mayHold: neededMs < longMs };
       this.#choice = this.takesLocks ? await this.#choose(last, allowed, op) : new KeyChoice();
       const { exclusive, ranges, shared } = this.#choice;
       if (ranges.length > 0) this.#delayedMs += drainMs;
@@ -291,7 +291,7 @@ export class Retries {
 
   async #choose(
     last: OpenTransaction,
-    { mayHold, mayShare }: { mayHold: boolean; mayShare: boolean },
+    { mayHold, isShort }: { mayHold: boolean; isShort: boolean },
     op: Backoffer,
   ): Promise<KeyChoice> {
     const choice = new KeyChoice();
@@ -326,7 +326,7 @@ export class Retries {
     const unlocked = (): Uint8Array[] => reads.keys.filter((key) => !choice.has(key));
     // A lock that outlasts the life of a key would keep it from being renewed.
     const lifeMs = reads.firstExpiry && Number(tsPhysical(reads.firstExpiry.expiresTs) - tsPhysical(last.startTs));
-    if (mayShare && (lifeMs ?? Infinity) > 2 * this.#workMs)
+    if (isShort && (lifeMs ?? Infinity) > 2 * this.#workMs)
       choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
     if (mayHold && !isSecond) {
       const points = unlocked().map((key) => ({ start: key, end: nextKey(key) }));
@@ -334,7 +334,7 @@ export class Retries {
     }
     // The commit must not wait for the lock of an add: its holder may be waiting for this attempt's hold. And a shared
     // lock needs a primary, even if the transaction only adds.
-    if (choice.ranges.length > 0) choice.add(last.changedKeys(), "exclusive");
+    if (choice.ranges.length > 0 && isShort) choice.add(last.changedKeys(), "exclusive");
     else if (choice.shared.length > 0 && choice.exclusive.length === 0)
       choice.add(last.changedKeys().slice(0, 1), "exclusive");
     return choice;

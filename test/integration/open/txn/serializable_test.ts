@@ -391,18 +391,44 @@ each("a report that takes longer than lockWaitMs commits under the traffic of op
   await underTraffic(3, write, () => db.transaction(report, { retry: 4 }));
 });
 
-each("a pessimistic writer ends a hold instead of timing out, and so does not fail those behind it", async () => {
+each("writers end the holds of long reports instead of timing out, or of failing those behind them", async () => {
   await db.close();
-  db = (await open(target(), { ...options(), lockWaitMs: 5000 })).json;
+  db = (await open(target(), { ...options(), lockWaitMs: 6000 })).json;
   const begin = () => db.begin({ pessimistic: true, isolation: "readCommitted" });
+  const commit = (txn: Txn, key: string) => txn.put(key, 2).then(() => txn.commit());
   const [first, second] = [await begin(), await begin()];
   await first.put("cart", 1);
-  const commit = (txn: Txn, key: string) => txn.put(key, 2).then(() => txn.commit());
-  const during = (run: number) =>
-    run < 3 ? sleep(3000) : Promise.all([commit(first, "t/order"), commit(second, "cart")]);
-  const error = await reportWith(during, { retry: 2 }).catch((it) => it);
-  assert.match(`${error}`, /WriteConflictError.*pass isolation: "snapshot"/);
-  assert.equal(await db.batchGet(["t/order", "cart"]), [2, 2]);
+  const reportOn = (prefix: string, total: string, writers: () => Promise<unknown>) => {
+    let run = 0;
+    const report = async (txn: Txn): Promise<void> => {
+      await Promise.all([txn.put(total, await txn.count({ prefix })), txn.add("reports", 1)]);
+      await (++run < 3
+        ? sleep(2000)
+            .then(() => db.put(`${prefix}early`, run))
+            .then(() => sleep(2600))
+        : writers());
+    };
+    return db.transaction(report, { retry: 2 }).then(
+      () => "committed",
+      (error) => error.name,
+    );
+  };
+  const [bothHold, written] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
+  let holders = 0;
+  const hold = () => {
+    if (++holders === 2) bothHold.resolve();
+    return written.promise;
+  };
+  const reports = Promise.all([
+    reportOn("t/", "one", hold),
+    reportOn("t/", "other", hold),
+    reportOn("u/", "third", () => db.put("u/late", 2, { timeoutMs: 8000 })),
+  ]);
+  await bothHold.promise;
+  await db.transaction((txn) => txn.add("reports", 1), { pessimistic: true, lockWaitMs: 2000 });
+  written.resolve(Promise.all([commit(first, "t/order"), commit(second, "cart")]));
+  assert.equal(await reports, Array(3).fill("WriteConflictError"));
+  assert.equal(await db.batchGet(["t/order", "cart", "u/late"]), [2, 2, 2]);
 });
 
 each("a hold does not delay the renewal of a key that would expire meanwhile", async () => {
