@@ -141,8 +141,14 @@ export function isRawRefused(error: unknown): boolean {
   return error instanceof ClientError && error.code === RAW_REFUSED;
 }
 
+/** Returns whether `text` is a refusal by the access rules. It quotes keys, so it may match any other pattern. */
+export function isDenial(text: string): boolean {
+  return text.startsWith("permission denied");
+}
+
 /** Returns the error for a store's refusal `text` of `command`. */
 export function refusal(command: string, text: string): ClientError {
+  if (isDenial(text)) return new ClientError("RUTILE:Client:Refused", `${command}: ${text}`);
   if (text.includes("raw call refused beside transactional data")) {
     return new ClientError(RAW_REFUSED, `${command}: ${text}`, { remedy: "" });
   }

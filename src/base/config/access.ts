@@ -22,7 +22,7 @@ export interface AccessRule {
 }
 
 const EXPECTED =
-  'tables such as { name = "app", prefix = "app/", allow = "write" }, with allow "read", "write" or ' +
+  `tables such as { name = "app", prefix = '["user"]', allow = "write" }, with allow "read", "write" or ` +
   '"admin", token-sha256 (64 hex digits) in place of name for a token, and in API V2 a keyspace-id';
 const KEYS = new Set(["name", "token-sha256", "prefix", "keyspace-id", "allow"]);
 const KEYSPACE_ID = integerFrom(0, 0xff_ffff);

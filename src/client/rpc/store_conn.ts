@@ -21,6 +21,7 @@ import {
 import { HTTP2_WINDOW_BYTES } from "../../rpc/grpc/index.js";
 import { isDirectWrite, LINK_MESSAGE } from "../../rpc/link/index.js";
 import { type ClientTls, isNotAdmitted, isPortless, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
+import { isDenial } from "../errors.js";
 import {
   BatchConn,
   type BatchConnOptions,
@@ -80,7 +81,7 @@ interface UnaryCall {
 export function sendFailure({ message, status: code }: CallFailure): SendFailure {
   if (code === status.DEADLINE_EXCEEDED) return { kind: "timeout", message, sent: true };
   if (code === status.CANCELLED) return { kind: "aborted", message, sent: true };
-  if (isNotAdmitted(message)) return { message, ...NOT_ADMITTED };
+  if (isNotAdmitted(message) || isDenial(message)) return { message, ...NOT_ADMITTED };
   const refused =
     message === PORT_FULL_TEXT || /No connection established|ECONNREFUSED|shut down|before call started/.test(message);
   const text = `${status[code]}: ${message}`;

@@ -75,7 +75,8 @@ export const LINK_FORMAT: StreamFormat<Uint8Array, Uint8Array> = {
       if (kind === FRAME.message) onResponse(id, () => ok(body));
       if (kind !== FRAME.end) continue;
       const sent = !NOT_BEGUN.has(Number(label));
-      onResponse(id, () => err({ kind: "protocol", message: utf8Decode(body), sent }));
+      const code = Number(label) === status.PERMISSION_DENIED && ({ code: "RUTILE:Client:Refused" } as const);
+      onResponse(id, () => err({ kind: "protocol", message: utf8Decode(body), sent, ...code }));
     }
   },
 };

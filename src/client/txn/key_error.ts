@@ -1,7 +1,7 @@
 /** Converts a kvrpcpb.KeyError to the error that a transaction throws, or to a lock. */
 
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
-import { ClientError, refusal } from "../errors.js";
+import { ClientError, isDenial, refusal } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import {
   AssertionFailedError,
@@ -81,6 +81,7 @@ export function errorOf(error: kvrpcpb.KeyError, startTs: bigint, mode: KeyMode)
   if (error.txnLockNotFound !== null || error.retryable !== "") {
     return new TxnAbortedError(startTs, error.retryable || "its lock is gone");
   }
+  if (isDenial(error.abort)) return other(error, startTs);
   const tooEarly = TOO_EARLY.exec(error.abort);
   if (tooEarly !== null) return new GcTooEarlyError(startTs, BigInt(tooEarly[1] as string));
   if (ABORTED.test(error.abort)) return new TxnAbortedError(startTs, error.abort);

@@ -59,7 +59,7 @@ export class Authorizer {
   }
 
   private mayWrite(key: Uint8Array): boolean {
-    return this.refusal({ right: "write", keys: [single(key)] }) === undefined;
+    return this.rules.may(this.subject, { right: "write", keys: [single(key)] });
   }
 
   /**

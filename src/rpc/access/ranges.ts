@@ -1,7 +1,7 @@
 /** Which keys a rule covers, as requests carry them. PURE. */
 
 import type { AccessRule } from "../../base/config/index.js";
-import { type KeyRange, prefixNext } from "../../base/index.js";
+import { compareBytes, type KeyRange, prefixNext } from "../../base/index.js";
 import {
   API_VERSION,
   arrayPrefixRange,
@@ -14,6 +14,12 @@ import {
   parseArrayKey,
   prefixedRange,
 } from "../../format/codec/index.js";
+
+/** Returns whether the first range contains the second. */
+export function holds({ start, end }: KeyRange, { start: from, end: to }: KeyRange): boolean {
+  if (compareBytes(from, start) < 0) return false;
+  return end.length === 0 || (to.length > 0 && compareBytes(to, end) <= 0);
+}
 
 function within(keyspaceId: number, { end, start }: KeyRange): KeyRange[] {
   const kinds = ["raw", "txn"] as const;

@@ -4,8 +4,9 @@
  */
 
 import { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "../../base/config/index.js";
-import { compareBytes, EMPTY_BYTES, type KeyRange } from "../../base/index.js";
-import { rangesOf } from "./ranges.js";
+import { EMPTY_BYTES, type KeyRange } from "../../base/index.js";
+import { keysText, rulesText } from "./advice.js";
+import { holds, rangesOf } from "./ranges.js";
 
 export interface KeyNeed {
   readonly right: AccessRight;
@@ -45,11 +46,6 @@ export function single(key: Uint8Array = EMPTY_BYTES): KeyRange {
   return { start: key, end };
 }
 
-function holds({ start, end }: KeyRange, { start: from, end: to }: KeyRange): boolean {
-  if (compareBytes(from, start) < 0) return false;
-  return end.length === 0 || (to.length > 0 && compareBytes(to, end) <= 0);
-}
-
 /** Each right includes those before it. */
 function includes(given: AccessRight, needed: AccessRight): boolean {
   return ACCESS_RIGHTS.indexOf(given) >= ACCESS_RIGHTS.indexOf(needed);
@@ -68,7 +64,11 @@ export class AccessRules {
    * `members`: common names of the cluster's own members, which may do everything. `isV2`: whether keys
    * lie in keyspaces.
    */
-  constructor(rules: readonly AccessRule[], members: readonly string[], isV2 = false) {
+  constructor(
+    rules: readonly AccessRule[],
+    members: readonly string[],
+    private readonly isV2 = false,
+  ) {
     for (const rule of rules) {
       const { allow, name, tokenHash } = rule;
       const grants = rangesOf(rule, isV2).map((range) => ({ range, right: allow }));
@@ -80,7 +80,12 @@ export class AccessRules {
 
   /** Returns whether `subject` may do everything, so that its requests need no check. */
   mayAll(subject: Subject): boolean {
-    return allows(this.grantsOf(subject), onEverything("admin"));
+    return this.may(subject, onEverything("admin"));
+  }
+
+  /** As refusal(), without the cost of a text. */
+  may(subject: Subject, need: KeyNeed): boolean {
+    return allows(this.grantsOf(subject), need);
   }
 
   /** Returns whether there is any key that `subject` may write. */
@@ -99,18 +104,29 @@ export class AccessRules {
   }
 
   /**
-   * Returns why `subject` may not do what needs `need`; undefined if it may. The text is the same
-   * whether or not keys exist.
+   * Returns why `subject` may not do what needs `need`, and which rules would allow it; undefined if it may. The text
+   * is the same whether or not keys exist. It quotes keys of the request, so it must not be logged.
    */
   refusal(subject: Subject, need: Need): string | undefined {
     if (need === "nothing") return undefined;
     const grants = this.grantsOf(subject);
-    const client = describe(subject);
-    if (grants.length === 0) return `permission denied: no access rule names ${client}`;
-    if (need === "membership" || allows(grants, need)) return undefined;
-    const isAll = need.keys.some(({ start, end }) => start.length === 0 && end.length === 0);
-    const keys = isAll ? 'all keys (prefix "")' : "the keys of the request";
-    return `permission denied: ${client} lacks the right "${need.right}" for ${keys}`;
+    if (grants.length > 0 && (need === "membership" || allows(grants, need))) return undefined;
+    const [client, own] = [describe(subject), ruleSubjectOf(subject)];
+    const unknown = `permission denied: no access rule names ${client}`;
+    if (own === undefined) return unknown;
+    const { keys, right } = need === "membership" ? { keys: [], right: "read" as const } : need;
+    const lacking = keys.filter((range) => !allows(grants, { right, keys: [range] }));
+    const [first] = lacking;
+    if (first === undefined)
+      return `${unknown}; add one to security.access-rules, such as { ${own}, prefix = '["user"]', allow = "read" }`;
+    const fault =
+      grants.length === 0
+        ? unknown
+        : `permission denied: ${client} lacks the right "${right}" for ${keysText(first, this.isV2)}`;
+    const rules = rulesText(own, right, lacking, this.isV2);
+    // Calls such as increment() and deleteRange() begin with a read.
+    const hint = right === "read" ? ' (with "write" if the client also changes these keys)' : "";
+    return `${fault}; to allow the request, add to security.access-rules: ${rules}${hint}`;
   }
 
   private grantsOf({ name, tokenHash }: Subject): readonly Grant[] {
@@ -118,6 +134,12 @@ export class AccessRules {
     const byToken = tokenHash === undefined ? undefined : this.tokens.get(tokenHash);
     return [...(byName ?? []), ...(byToken ?? [])];
   }
+}
+
+/** Returns how a rule names the client. A token's hash stays out of errors, whose readers could guess the token by it. */
+function ruleSubjectOf({ name, tokenHash }: Subject): string | undefined {
+  if (tokenHash !== undefined) return 'token-sha256 = "HASH OF THE TOKEN"';
+  return name === undefined ? undefined : `name = ${JSON.stringify(name)}`;
 }
 
 function describe({ name, tokenHash }: Subject): string {

@@ -75,7 +75,7 @@ test("rules hold for each key, in batches and single calls", async () => {
         await client.put("app/a", "1");
         // Both leave in one message: one is refused, the other goes on.
         const [bad, good] = await Promise.all([refused(client.put("other", "1")), client.get("app/a")]);
-        assert.match(bad, /the certificate "app" lacks the right "write" for the keys of the request/);
+        assert.match(bad, /the certificate "app" lacks the right "write" for the key "other"; /);
         assert.is(Buffer.from(good ?? []).toString(), "1");
         assert.match(await refused(client.get("other")), /lacks the right "read"/);
         assert.match(await refused(client.get("missing")), /lacks the right "read"/);

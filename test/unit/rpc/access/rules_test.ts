@@ -59,13 +59,19 @@ test("a right holds inside of its prefix, and includes the lower ones", () => {
   assert.ok(may({ name: "app", tokenHash: TOKEN }, "read", range("t", "u"), range("app/", "app0")));
 });
 
-test("a refusal names who and what is missing, and no key", () => {
-  const need = { right: "write", keys: [range("secret", "secret0")] } as const;
+test("a refusal names who and what is missing, and the rule that would allow it", () => {
+  const need = { right: "write", keys: [range("app/", "app0"), range("secret/", "secret0")] } as const;
   assert.is(
     rules.refusal(by("app"), need),
-    'permission denied: the certificate "app" lacks the right "write" for the keys of the request',
+    'permission denied: the certificate "app" lacks the right "write" for the keys that begin with "secret/"; ' +
+      'to allow the request, add to security.access-rules: { name = "app", prefix = "secret/", allow = "write" }',
   );
-  assert.is(rules.refusal(by("x"), "membership"), 'permission denied: no access rule names the certificate "x"');
+  assert.match(
+    rules.refusal(by("x"), "membership") ?? "",
+    /no access rule names the certificate "x"; .*{ name = "x", /,
+  );
+  const ofToken = rules.refusal({ name: "app", tokenHash: TOKEN }, need) ?? "";
+  assert.equal([ofToken.includes("{ token-sha256 = "), ofToken.includes(TOKEN)], [true, false]);
   assert.match(rules.refusal({ name: undefined, tokenHash: undefined }, need) ?? "", /without a certificate/);
 });
 
