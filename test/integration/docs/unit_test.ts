@@ -24,8 +24,9 @@ function unitLines(): string[] {
   const command = (/^ExecStart=(.*)/m.exec(textOf("docs/deploy/rutile.service"))?.[1] ?? "")
     .replace(`/usr/bin/node /opt/rutile/${relative(ROOT, MAIN)}`, "rutile")
     .replace("/var/lib/rutile/", "");
-  const files = textOf(PAGE).matchAll(/^echo 'FLAGS=(.*)' > \/etc\/rutile\/host\.env$/gm);
-  return [...files].map(([, flags = ""]) => command.replace("$FLAGS", flags.replace("/etc/rutile/", "")));
+  const [, flags = ""] = /^echo 'FLAGS=(.*)' > \/etc\/rutile\/host\.env$/m.exec(textOf(PAGE)) ?? [];
+  const first = command.replace("$FLAGS", flags.replace("/etc/rutile/", ""));
+  return [1, 2, 3].map((number) => first.replace("--host 10.0.0.1", `--host 10.0.0.${number}`));
 }
 
 function answers(address: string, path: string): Promise<boolean> {
@@ -38,7 +39,8 @@ check("the unit makes three hosts, which answer their probes and restart in turn
     lines,
     [1, 2, 3].map((number) => `${sameLine(number)} --secret-file secret`),
   );
-  const [, status = "", curl = ""] = /until (.*?);.*curl (.*?) \|\|/s.exec(sectionOf(PAGE, "Restarts")) ?? [];
+  const [, status = "", curl = ""] =
+    /until (.*?);.*curl (.*?) \|\|/s.exec(sectionOf("docs/operate/cluster.md", "Rolling restart")) ?? [];
   await Machines.during(async (machines) => {
     await machines.shareSecret(1, 2, 3);
     const tolerant = () => machines.tolerant(status.replace("~/", ""));
