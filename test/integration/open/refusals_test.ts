@@ -38,7 +38,7 @@ const CALLS: readonly Call[] = [
   ['the keys that begin with ["P"]', (db, p) => db.deleteRange({ prefix: [p] }), true],
   ['the key ["P",1]', (db, p) => db.increment([p, 1]), true],
   ['the keys that begin with ["P"]', (db, p) => firstChange(db, p)],
-  ['the lock "P"', async (db, p) => (await db.lock(p)).release()],
+  ['the lock "P"', async (db, p) => (await db.lock(p)).release(), true],
 ];
 
 /** Direct calls, with raw calls in TiKV's batches; and TiKV's protocol in single calls. */
