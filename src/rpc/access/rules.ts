@@ -136,7 +136,7 @@ export class AccessRules {
   }
 }
 
-/** Returns how a rule names the client. A token's hash stays out of errors, whose readers could guess the token by it. */
+/** Returns how a rule names the client. It omits a token's hash, by which readers could guess the token. */
 function ruleSubjectOf({ name, tokenHash }: Subject): string | undefined {
   if (tokenHash !== undefined) return 'token-sha256 = "HASH OF THE TOKEN"';
   return name === undefined ? undefined : `name = ${JSON.stringify(name)}`;

@@ -73,13 +73,14 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
         const { code, error } = await runCtl(...flags, "import", rows, ...more);
         assert.is(code, 0, error);
       }
-      for (const command of [["watch"], ["get", "a"], ["stores"]]) {
-        // On a machine that stalls, the command may give up before it has found the reason.
-        await eventually(`the advice of ${command}`, async () => {
+      // On a machine that stalls, the command may give up before it has found the reason.
+      const advised = [["watch"], ["get", "a"], ["stores"]].map((command) =>
+        eventually(`the advice of ${command}`, async () => {
           const { error } = await runCtl("--pd", pd, "--timeout", "1", ...command);
           return /TLS.*: pass --secret-file/.test(error);
-        });
-      }
+        }),
+      );
+      await Promise.all(advised);
     } finally {
       await node.stop();
     }

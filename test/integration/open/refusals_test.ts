@@ -44,7 +44,7 @@ const CALLS: readonly Call[] = [
 /** Direct calls, with raw calls in TiKV's batches; and TiKV's protocol in single calls. */
 const WAYS = [{}, { batchCommands: false }];
 
-for (const mode of ["V1", "V2"] as const) {
+async function tryMode(mode: "V1" | "V2"): Promise<void> {
   const start = (rules: readonly string[]) =>
     startRutile({
       config: [
@@ -81,19 +81,21 @@ for (const mode of ["V1", "V2"] as const) {
     assert.not.match(node.output(), new RegExp(`private|${Buffer.from("private").toString("hex")}`, "i"));
   }
 
-  test(`${mode}: each refusal names its key, and a rule that then allows the call`, async () => {
-    const suggested: string[] = [];
-    await tryAll(SAMPLE, async (call, named, readsFirst) => {
-      const message = await rejection(call());
-      assert.match(message, `for ${named}${mode === "V2" ? " in keyspace 0" : ""}; `, message);
-      assert.not.match(message, /unseen/, message);
-      assert.match(message, /^RUTILE:Client:Refused/, message);
-      const rules = /security\.access-rules: ({.*})/.exec(message)?.[1] as string;
-      if (readsFirst) assert.match(message, 'with "write" if the client also changes these keys');
-      suggested.push(readsFirst ? rules.replace('"read"', '"write"') : rules);
-    });
-    await tryAll([...SAMPLE, ...suggested], (call) => call());
+  const suggested: string[] = [];
+  await tryAll(SAMPLE, async (call, named, readsFirst) => {
+    const message = await rejection(call());
+    assert.match(message, `for ${named}${mode === "V2" ? " in keyspace 0" : ""}; `, message);
+    assert.not.match(message, /unseen/, message);
+    assert.match(message, /^RUTILE:Client:Refused/, message);
+    const rules = /security\.access-rules: ({.*})/.exec(message)?.[1] as string;
+    if (readsFirst) assert.match(message, 'with "write" if the client also changes these keys');
+    suggested.push(readsFirst ? rules.replace('"read"', '"write"') : rules);
   });
+  await tryAll([...SAMPLE, ...suggested], (call) => call());
 }
+
+test("in API V1 and V2, each refusal names its key, and a rule that then allows the call", async () => {
+  await Promise.all([tryMode("V1"), tryMode("V2")]);
+});
 
 test.run();

@@ -1,5 +1,5 @@
 /**
- * "Go to production": a shell runs the page's blocks, with temporary folders for the hosts' disks and a stand-in for S3.
+ * "Go to production": a shell runs the page's blocks, with temporary folders for the hosts and a stand-in for S3.
  * The installation and the changes of owner need root and are left out. The test takes the part of systemd.
  * @full
  * @timeout 900
@@ -51,6 +51,7 @@ class Operator {
   async run(block: string, host: Machine): Promise<string> {
     const script = withinHost(this.machines.local(block))
       .replaceAll("s3://backups/", "s3://bucket/")
+      .replace("sleep 5", "sleep 0.5")
       .replace(/^chown .*\n| -o rutile/gm, "");
     assert.not.match(script, /[ "]\/|systemctl/, "nothing reaches beyond the temporary folders");
     const env = { ...this.env, HOST: host.address };

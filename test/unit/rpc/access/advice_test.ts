@@ -1,9 +1,8 @@
 /** The keys and the rules that a refusal names. */
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { parse } from "smol-toml";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { loadConfig } from "../../../../src/base/config/index.js";
+import { TIKV_FIELDS } from "../../../../src/base/config/index.js";
 import { concatBytes, EMPTY_BYTES, type KeyRange, Prng, prefixNext, utf8 } from "../../../../src/base/index.js";
 import { keyModeOf } from "../../../../src/client/key_mode.js";
 import { errorOf } from "../../../../src/client/txn/key_error.js";
@@ -20,18 +19,14 @@ import { AccessRules } from "../../../../src/rpc/access/index.js";
 import { between } from "../../../../src/rpc/access/needs.js";
 import { single } from "../../../../src/rpc/access/rules.js";
 import { seedOf } from "../../../support/seeds.js";
-import { tmpDir } from "../../../support/tmp.js";
 
 const APP = { name: "app", tokenHash: undefined };
 const OWN = '{ name = "app", prefix = "own/", allow = "write" }';
-const FILE = join(tmpDir("advice"), "store.toml");
-const TLS = ["ca", "cert", "key"].map((name) => `security.${name}-path = "f.pem"\n`).join("");
 
 function rulesOf(tables: string, isV2: boolean): AccessRules {
-  writeFileSync(FILE, `${TLS}security.access-rules = [${tables}]`);
-  const loaded = loadConfig("store", FILE, []);
-  assert.ok(loaded.ok, tables);
-  return new AccessRules(loaded.config.values["security.access-rules"], [], isV2);
+  const rules = TIKV_FIELDS["security.access-rules"].parse(parse(`rules = [${tables}]`).rules as never);
+  assert.ok(rules.ok, tables);
+  return new AccessRules(rules.value, [], isV2);
 }
 
 /** Returns the refusal, and asserts that its rules allow the request once they are pasted into a file. */
@@ -96,7 +91,7 @@ test("a refusal fits into a trailer of gRPC, however long the keys are", () => {
 
 test("a refusal does not depend on the rules of others, or on other rules of the client", () => {
   const need = { right: "read", keys: [array("user", 1)] } as const;
-  const others = `{ name = "b", prefix = '["user"]', allow = "read" }, { name = "app", prefix = '["user",2]', allow = "read" }`;
+  const others = ["b", "app"].map((name) => `{ name = "${name}", prefix = '["user",2]', allow = "read" }`);
   assert.is(rulesOf(`${OWN}, ${others}`, false).refusal(APP, need), rulesOf(OWN, false).refusal(APP, need));
 });
 
