@@ -67,11 +67,12 @@ async function tryMode(mode: "V1" | "V2"): Promise<void> {
       for (const [way, options] of WAYS.entries()) {
         await using db = await open(`rutile://${pd}`, { tls, ...PATIENT, ...options });
         await db.put(["user", 1], "the manual's rule covers this key");
-        for (const [at, [named, call, readsFirst]] of CALLS.entries()) {
+        const attempts = CALLS.map(async ([named, call, readsFirst], at) => {
           const prefix = `private${way}-${at}.`;
           await owner.put([prefix, "unseen"], "1");
           await attempt(() => call(db, prefix), named.replaceAll("P", prefix), readsFirst);
-        }
+        });
+        await Promise.all(attempts);
         await using raw = await connect(pd, { tls, ...PATIENT, ...options });
         await attempt(() => raw.get(`private-raw${way}`), `the key "private-raw${way}"`);
       }

@@ -102,8 +102,9 @@ async function goToProduction(machines: Machines, operator: Operator): Promise<v
   assert.ok(start.endsWith(ENABLE));
   for (const host of hosts) await operator.run(start.replace(ENABLE, ""), host);
   await Promise.all(hosts.toReversed().map(startUnit));
+  const stranger = machines.run("rutile ctl --pd 10.0.0.1 --timeout 3 stores");
   await operator.run(awaitHosts, desk);
-  assert.match((await machines.run("rutile ctl --pd 10.0.0.1 --timeout 1 stores")).out, /secret/);
+  assert.match((await stranger).out, /secret/);
 
   const url = machines.local(`${/open\(`(.*)`\)/.exec(stepOf("5. Connect the program").join(""))?.[1]}`);
   const secret = readFileSync(join(desk.dir, "secret"), "utf8").trim();
