@@ -33,7 +33,7 @@ import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
 import type { Place } from "./order/places.js";
-import { AttemptHold, DELAY_SHARE, endHoldAt, type HeldRanges } from "./retry/range_holds.js";
+import { AttemptHold, type HeldRanges } from "./retry/range_holds.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -86,8 +86,6 @@ interface Call {
   metMs: number;
   /** Set if it has stopped at this key because `leaseMs` was over. */
   awaited?: Uint8Array;
-  /** The start_ts of the last hold that it has ended. */
-  endedHold?: bigint;
 }
 
 /** The response to one request. */
@@ -132,8 +130,6 @@ export class PessimisticLocks {
   /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
   #hold: AttemptHold | undefined;
-  /** For how long the holds of others have blocked it in all calls, and so those who wait for its locks. */
-  #heldOffMs = 0;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -436,7 +432,12 @@ export class PessimisticLocks {
       call.liveTxns = [];
       // An error on a key that was only locked ahead is ignored here. That key's own call will get it.
       if (response.errors.length > 0 && left.length > ahead.length) {
-        await this.#onErrors(response.errors, call, { sentMs, liveTxns }, op);
+        await this.#onErrors(
+          response.errors,
+          call,
+          { hasWaited: this.elapsedMs() - sentMs >= SERVER_WAITED_MS, liveTxns },
+          op,
+        );
         await this.#awaitPlace(call, op);
       }
     }
@@ -589,11 +590,10 @@ export class PessimisticLocks {
   async #onErrors(
     errors: readonly kvrpcpb.KeyError[],
     call: Call,
-    last: { readonly sentMs: number; readonly liveTxns: readonly bigint[] },
+    last: { readonly hasWaited: boolean; readonly liveTxns: readonly bigint[] },
     op: Backoffer,
   ): Promise<void> {
     const { mode } = this.#context.parts;
-    const hasWaited = this.elapsedMs() - last.sentMs >= SERVER_WAITED_MS;
     const conflict = errors.find((error) => error.conflict !== null || error.deadlock !== null);
     if (conflict !== undefined) {
       const error = errorOf(conflict, this.startTs, mode);
@@ -603,14 +603,7 @@ export class PessimisticLocks {
       // A held range blocks the call as a lock does.
       if (isInUse(conflict)) {
         const key = mode.toWire(error.key);
-        this.#heldOffMs += this.elapsedMs() - last.sentMs;
-        const isOver = this.#leftMs(call) <= 0;
-        if (this.#mustEndHolds(call, op) && !(isOver && call.endedHold === error.conflictTs)) {
-          await endHoldAt(key, error.conflictTs, this.#context, op);
-          // A further hold on the key must not be awaited either. What the request has not ended is awaited as usual.
-          if (call.endedHold !== error.conflictTs) call.storeWaitMs = 0;
-          call.endedHold = error.conflictTs;
-        } else if (isOver) throw this.#timeoutAt(key, error.conflictTs, call);
+        if (this.#leftMs(call) <= 0) throw this.#timeoutAt(key, error.conflictTs, call);
         this.#meet(call, key, [error.conflictTs], last.liveTxns);
       }
       await this.renew(op);
@@ -628,18 +621,8 @@ export class PessimisticLocks {
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
     // A request that waited in the store's queue is sent again at once, because the store wakes it when the lock is
     // free. So is a request that the store may have rejected only because a holder seemed dead.
-    if (hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
+    if (last.hasWaited || call.liveTxns.some((ts) => !last.liveTxns.includes(ts))) op.note(reason);
     else await op.wait("txnLockFast", reason, 0, Math.min(livesMs, this.#leftMs(call)));
-  }
-
-  /**
-   * Whether a further wait for holds could make this call fail, or a transaction that waits for the locks of this one.
-   * Everyone bears a short wait, or callers with short limits would keep any report from committing.
-   */
-  #mustEndHolds(call: Call, op: Backoffer): boolean {
-    const waitedMs = Math.max(this.#heldOffMs, this.elapsedMs() - call.beganMs);
-    const leftMs = this.#heartbeat === undefined ? Math.min(this.#leftMs(call), op.leftMs()) : 0;
-    return waitedMs >= DELAY_SHARE * Math.max(this.#context.options.lockWaitMs, waitedMs + leftMs);
   }
 
   #timeoutAt(key: Uint8Array, heldBy: bigint, { beganMs }: Call): LockTimeoutError {

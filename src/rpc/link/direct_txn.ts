@@ -39,8 +39,6 @@ export interface RangeHold {
   readonly holdMs: number;
   /** Sorted and disjoint. An empty end is no bound. */
   readonly ranges: readonly KeyRange[];
-  /** A renewal has no effect once the hold has ended: writers have passed, so it would delay further ones in vain. */
-  readonly isRenewal: boolean;
 }
 
 export interface LockReadRequest {
@@ -90,26 +88,24 @@ function rangesOf(starts: Part, ends: Part): KeyRange[] {
   return listOf(starts).map((start, i) => ({ start, end: required(endKeys[i]) }));
 }
 
-export function packRangeHold({ context, holdMs, isRenewal, passing, ranges, startTs }: RangeHold): Uint8Array {
+export function packRangeHold({ context, holdMs, passing, ranges, startTs }: RangeHold): Uint8Array {
   return packParts([
     context,
     partOf(startTs),
     packParts(passing.map(partOf)),
     partOf(BigInt(Math.ceil(holdMs))),
     ...packRanges(ranges),
-    partOf(BigInt(isRenewal)),
   ]);
 }
 
 export function rangeHoldOf(bytes: Uint8Array): RangeHold {
-  const [context, start, passing, ms, starts, ends, renewal] = required(partsOf(bytes));
+  const [context, start, passing, ms, starts, ends] = required(partsOf(bytes));
   return {
     context: required(context),
     startTs: required(numberOf(start)),
     passing: listOf(passing).map((ts) => required(numberOf(ts))),
     holdMs: Number(required(numberOf(ms))),
     ranges: rangesOf(starts, ends),
-    isRenewal: required(numberOf(renewal)) !== 0n,
   };
 }
 

@@ -8,17 +8,11 @@ import {
   MIB,
   rethrowAssertion,
 } from "../../../base/index.js";
-import { DIRECT, HOLD_LATER, packRangeHold, RANGE_HOLD_MS_MAX, type RangeHold } from "../../../rpc/link/index.js";
+import { DIRECT, HOLD_LATER, packRangeHold, RANGE_HOLD_MS_MAX } from "../../../rpc/link/index.js";
 import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
 import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
 import { lockPages } from "../lock/scan.js";
-
-/**
- * Holds may delay writers for this share of their time limits, so that it is the holder that fails, and not they. The
- * holder keeps within `timeoutMs`. A writer that cannot wait as long ends the hold (`endHoldAt`).
- */
-export const DELAY_SHARE = 3 / 4;
 
 const HELD_RANGES_MAX = 1024;
 const HELD_BYTES_MAX = MIB;
@@ -29,8 +23,6 @@ const PASSING_MAX = 1024;
 const TURN_WAIT_MS = 400;
 /** A longer pause would keep the attempt, and those who wait for it, waiting after the writers have ended. */
 const POLL_MS_MAX = 25;
-
-type Outcome = "held" | "later" | "unsent";
 
 export interface HeldRanges {
   /** As `heldRanges` returns them. */
@@ -98,10 +90,10 @@ export class AttemptHold {
     let isHeld = false;
     await this.#repeat(TURN_WAIT_MS, op, async () => {
       this.#untilMs = this.#nowMs() + holdMs;
-      const outcomes = await op.join(this.#send(ranges, false));
+      const outcomes = await op.join(this.#send(ranges));
       const mustWait = outcomes.includes("later");
       // The other stores must not wait with it: two holders could each keep the other out of one store.
-      if (mustWait && outcomes.includes("held")) await op.join(this.#send([], false));
+      if (mustWait && outcomes.includes("held")) await op.join(this.#send([]));
       isHeld = !mustWait && outcomes.includes("held");
       return !mustWait;
     });
@@ -128,7 +120,7 @@ export class AttemptHold {
   async end(): Promise<void> {
     this.#cancelRenewal?.();
     this.#untilMs = 0;
-    await this.#send([], false);
+    await this.#send([]);
   }
 
   /** Repeats `step` until it returns true, for at most `mostMs`. It leaves half of the time of `op` for the rest. */
@@ -146,7 +138,7 @@ export class AttemptHold {
     this.#within = writers;
     const { size } = this.#passing;
     for (const startTs of writers) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
-    if (this.#passing.size > size && this.#untilMs > 0) await this.#renew();
+    if (this.#passing.size > size && this.#untilMs > 0) await this.#send(this.#held.ranges);
     return writers.length === 0;
   }
 
@@ -170,20 +162,20 @@ export class AttemptHold {
     if (this.#untilMs - this.#nowMs() <= RANGE_HOLD_MS_MAX) return;
     const renew = (): void => {
       this.#renewLater();
-      void this.#context.background.run("renew a hold", () => this.#renew());
+      void this.#context.background.run("renew a hold", async () => void (await this.#send(this.#held.ranges)));
     };
     this.#cancelRenewal = this.#context.parts.time.after(RANGE_HOLD_MS_MAX / 4, renew, true);
   }
 
-  async #renew(): Promise<void> {
-    await this.#send(this.#held.ranges, true);
-  }
-
-  #send(ranges: readonly KeyRange[], isRenewal: boolean): Promise<Outcome[]> {
-    const sendTo = (route: DirectRoute): Promise<Outcome> => {
+  #send(ranges: readonly KeyRange[]): Promise<("held" | "later" | "unsent")[]> {
+    const context = this.#context;
+    const sendTo = async (route: DirectRoute) => {
       const holdMs = Math.max(0, this.#untilMs - this.#nowMs());
-      const hold = { startTs: this.#startTs, passing: [...this.#passing], holdMs, ranges, isRenewal };
-      return sendHold(route, hold, this.#context);
+      const hold = { context: route.context, startTs: this.#startTs, passing: [...this.#passing], holdMs, ranges };
+      const [key, op] = [route.region.startKey, context.backgroundOp()];
+      const reply = await context.parts.sender.sendDirectNow(route, DIRECT.hold, packRangeHold(hold), key, op);
+      if (reply.ok) return equalBytes(reply.value, HOLD_LATER) ? "later" : "held";
+      return reply.error.sent ? "held" : "unsent";
     };
     const sent = this.#sent.then(() => Promise.all(this.#routes.map(sendTo)));
     this.#sent = sent;
@@ -193,28 +185,6 @@ export class AttemptHold {
   #nowMs(): number {
     return this.#context.parts.time.nowMs();
   }
-}
-
-async function sendHold(
-  route: DirectRoute,
-  hold: Omit<RangeHold, "context">,
-  context: TxnClientContext,
-): Promise<Outcome> {
-  const [request, op] = [packRangeHold({ ...hold, context: route.context }), context.backgroundOp()];
-  const reply = await context.parts.sender.sendDirectNow(route, DIRECT.hold, request, route.region.startKey, op);
-  if (reply.ok) return equalBytes(reply.value, HOLD_LATER) ? "later" : "held";
-  return reply.error.sent ? "held" : "unsent";
-}
-
-/** Ends the hold of another transaction on the store that leads `key`. */
-export async function endHoldAt(
-  key: Uint8Array,
-  startTs: bigint,
-  context: TxnClientContext,
-  op: Backoffer,
-): Promise<void> {
-  const route = context.parts.sender.directRoute(await context.parts.locator.locate(key, op));
-  if (route) await op.join(sendHold(route, { startTs, passing: [], holdMs: 0, ranges: [], isRenewal: false }, context));
 }
 
 export function isInRanges(key: Uint8Array, ranges: readonly KeyRange[]): boolean {

@@ -34,21 +34,22 @@ import type { LockResolver } from "../lock/resolver.js";
 import type { OpenTransaction } from "../open_transaction.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { type LockedStart, lockThenBegin } from "./locked_start.js";
-import { DELAY_SHARE, heldRanges, isInRanges } from "./range_holds.js";
+import { heldRanges, isInRanges } from "./range_holds.js";
 
 const LOCKED_BYTES_MAX = MIB;
 /** The wait for the writers within a hold: half an attempt, at most `mostMs`. It grows after each conflict. */
 const DRAIN = { mostMs: 50, growth: 4, stepsMax: 4 };
 /**
  * The third attempt waits once for writers that outlast the drain: for `attempts` times the first attempt, and at most
- * `share` of a short hold, because a writer may be awaiting this transaction. Later ones rely on a longer drain.
+ * `share` of the longest hold, because a writer may be awaiting this transaction. Later ones rely on a longer drain.
  */
 const YIELD = { attempts: 8, share: 1 / 4 };
 /**
- * A hold outlasts its share of `lockWaitMs` only by what the attempt may need: this many times the last one. The longer
- * a hold, the more of the keys with a TTL are exempt from it.
+ * An attempt may delay the writers of what it only reads for a share of `lockWaitMs`, and all attempts together for a
+ * share of `timeoutMs`. Beyond that, it is the transaction that fails, and not those writers. A hold cannot be left to
+ * last until a writer objects: a store knows neither a caller's signal, nor who waits behind it, nor what expires.
  */
-const LONG_HOLD_ATTEMPTS = 2;
+const DELAY_SHARE = { lockWaitMs: 9 / 10, timeoutMs: 3 / 4 };
 /** A transaction with a conflict is logged if it has taken this long in total. */
 const SLOW_MS = 1000;
 /**
@@ -213,16 +214,13 @@ export class Retries {
     this.#isMeasured ||= this.#isComplete || this.hasLeaseExpired;
     try {
       const drainMs = this.#drainMs;
-      const shareOf = (limit: "lockWaitMs" | "timeoutMs"): number =>
-        DELAY_SHARE * Math.max(context.options[limit], options[limit] ?? 0);
-      const longMs = shareOf("timeoutMs") - this.#delayedMs;
-      const shortMs = Math.min(shareOf("lockWaitMs"), longMs);
+      const shareOf = (limit: keyof typeof DELAY_SHARE): number =>
+        DELAY_SHARE[limit] * Math.max(context.options[limit], options[limit] ?? 0);
+      const delayMs = Math.min(shareOf("lockWaitMs"), shareOf("timeoutMs") - this.#delayedMs);
       this.horizonMs = last.isSerializable ? this.#nextHorizonMs(op.leftMs()) : undefined;
-      // An attempt that would outlast its protection would delay others in vain. A writer can end a hold but no lock,
-      // so only a short attempt locks what it reads or adds to.
-      const neededMs = last.isSerializable ? drainMs + (this.horizonMs ?? this.#workMs) : Infinity;
-      const allowed = { isShort: neededMs < shortMs, mayHold: neededMs < longMs };
-      this.#choice = this.takesLocks ? await this.#choose(last, allowed, op) : new KeyChoice();
+      // An attempt that would outlast its protection would delay others in vain.
+      const mayProtect = last.isSerializable && drainMs + (this.horizonMs ?? this.#workMs) < delayMs;
+      this.#choice = this.takesLocks ? await this.#choose(last, mayProtect, op) : new KeyChoice();
       const { exclusive, ranges, shared } = this.#choice;
       if (ranges.length > 0) this.#delayedMs += drainMs;
       // Locks do not cover a key that differs in each attempt. A random pause keeps the same transactions from
@@ -231,8 +229,8 @@ export class Retries {
       if (exclusive.length === 0) return undefined;
       const { isPessimistic, firstReads: reads } = last;
       const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
-      const holdMs = Math.min(drainMs + this.#leaseMs, Math.max(shortMs, LONG_HOLD_ATTEMPTS * neededMs), longMs);
-      const yieldMs = this.runs === 2 ? Math.min(YIELD.attempts * this.#firstAttemptMs, YIELD.share * shortMs) : 0;
+      const holdMs = Math.min(drainMs + this.#leaseMs, delayMs);
+      const yieldMs = this.runs === 2 ? Math.min(YIELD.attempts * this.#firstAttemptMs, YIELD.share * delayMs) : 0;
       const wanted = {
         exclusive,
         shared,
@@ -289,11 +287,7 @@ export class Retries {
     return Math.min(ms, this.#workMs + HORIZON.share * timeoutMs);
   }
 
-  async #choose(
-    last: OpenTransaction,
-    { mayHold, isShort }: { mayHold: boolean; isShort: boolean },
-    op: Backoffer,
-  ): Promise<KeyChoice> {
+  async #choose(last: OpenTransaction, protectsReads: boolean, op: Backoffer): Promise<KeyChoice> {
     const choice = new KeyChoice();
     const [latest] = this.#conflictKeys;
     const { reads, written } = last.usedKeys();
@@ -318,7 +312,7 @@ export class Retries {
     const locksConflictOnly =
       isSecond && !last.isPessimistic && latest !== undefined && this.#checksAboveSnapshot(latest);
     if (!locksConflictOnly) choice.add(written, "exclusive");
-    if (reads === undefined || !(wasInterrupted || mayHold)) return choice;
+    if (reads === undefined || !(wasInterrupted || protectsReads)) return choice;
     if (wasInterrupted && !isSecond) {
       choice.add([...this.#conflictKeys, ...reads.keys], "exclusive");
       for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), "exclusive");
@@ -326,15 +320,14 @@ export class Retries {
     const unlocked = (): Uint8Array[] => reads.keys.filter((key) => !choice.has(key));
     // A lock that outlasts the life of a key would keep it from being renewed.
     const lifeMs = reads.firstExpiry && Number(tsPhysical(reads.firstExpiry.expiresTs) - tsPhysical(last.startTs));
-    if (isShort && (lifeMs ?? Infinity) > 2 * this.#workMs)
-      choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
-    if (mayHold && !isSecond) {
+    if ((lifeMs ?? Infinity) > 2 * this.#workMs) choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
+    if (protectsReads && !isSecond) {
       const points = unlocked().map((key) => ({ start: key, end: nextKey(key) }));
       choice.ranges.push(...heldRanges([...ranges, ...points, ...this.#tables]));
     }
     // The commit must not wait for the lock of an add: its holder may be waiting for this attempt's hold. And a shared
     // lock needs a primary, even if the transaction only adds.
-    if (choice.ranges.length > 0 && isShort) choice.add(last.changedKeys(), "exclusive");
+    if (choice.ranges.length > 0) choice.add(last.changedKeys(), "exclusive");
     else if (choice.shared.length > 0 && choice.exclusive.length === 0)
       choice.add(last.changedKeys().slice(0, 1), "exclusive");
     return choice;

@@ -8,8 +8,7 @@
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
  * - A key that would expire during a hold is exempt, because a delayed renewal would lose its value.
- * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest, and a writer
- *   that can wait no longer ends it.
+ * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
 import {
   type Clock,
@@ -86,19 +85,21 @@ export class RangeHolds<Context extends Command["ctx"]> {
    * Replaces the hold of a transaction. Without ranges, it only ends that hold. Returns false if it is the turn of the
    * writers, so that the transaction should ask again.
    */
-  set({ holdMs, isRenewal, passing, ranges, startTs }: RangeHoldRequest): boolean {
+  set({ holdMs, passing, ranges, startTs }: RangeHoldRequest): boolean {
     const old = this.holds.get(startTs);
     if (ranges.length === 0) {
       if (old !== undefined) this.end(startTs, old);
       return true;
     }
-    const live = old?.isEnded ? undefined : old;
-    if (isRenewal && live === undefined) return true;
+    const isRenewal = old !== undefined && !old.isEnded;
     const { clock } = this.deps;
-    const others = live ? [] : this.delaying(ranges);
-    const delayingSinceMs = Math.min(live?.delayingSinceMs ?? Infinity, ...others.map(([, it]) => it.delayingSinceMs));
-    let joined = live?.joined;
-    if (live === undefined && clock.monotonicMs() - delayingSinceMs > TURN.afterMs) {
+    const others = isRenewal ? [] : this.delaying(ranges);
+    const delayingSinceMs = Math.min(
+      isRenewal ? old.delayingSinceMs : Infinity,
+      ...others.map(([, it]) => it.delayingSinceMs),
+    );
+    let joined = isRenewal ? old.joined : undefined;
+    if (!isRenewal && clock.monotonicMs() - delayingSinceMs > TURN.afterMs) {
       joined = others.find(([, it]) => !it.isEnded)?.[0];
       if (joined === undefined) return false;
     }

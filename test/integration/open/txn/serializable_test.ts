@@ -381,54 +381,13 @@ each("a report that would make writers time out holds nothing, and its error nam
   assert.equal(holds(), []);
 });
 
-each("a report that takes longer than lockWaitMs commits under the traffic of optimistic writers", async () => {
+each("a report that would make pessimistic writers time out holds nothing", async () => {
   await db.close();
-  db = (await open(target(), { ...options(), lockWaitMs: 200 })).json;
-  const write = (n: number) => (n % 2 ? db.put(`t/${n % 9}`, n) : db.transaction((txn) => txn.put(`t/${n % 9}`, n)));
-  const report = async (txn: Txn): Promise<void> => {
-    await Promise.all([txn.put("total", await txn.count({ prefix: "t/" })), sleep(500)]);
-  };
-  await underTraffic(3, write, () => db.transaction(report, { retry: 4 }));
-});
-
-each("writers end the holds of long reports instead of timing out, or of failing those behind them", async () => {
-  await db.close();
-  db = (await open(target(), { ...options(), lockWaitMs: 6000 })).json;
-  const begin = () => db.begin({ pessimistic: true, isolation: "readCommitted" });
-  const commit = (txn: Txn, key: string) => txn.put(key, 2).then(() => txn.commit());
-  const [first, second] = [await begin(), await begin()];
-  await first.put("cart", 1);
-  const reportOn = (prefix: string, total: string, writers: () => Promise<unknown>) => {
-    let run = 0;
-    const report = async (txn: Txn): Promise<void> => {
-      await Promise.all([txn.put(total, await txn.count({ prefix })), txn.add("reports", 1)]);
-      await (++run < 3
-        ? sleep(2000)
-            .then(() => db.put(`${prefix}early`, run))
-            .then(() => sleep(2600))
-        : writers());
-    };
-    return db.transaction(report, { retry: 2 }).then(
-      () => "committed",
-      (error) => error.name,
-    );
-  };
-  const [bothHold, written] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
-  let holders = 0;
-  const hold = () => {
-    if (++holders === 2) bothHold.resolve();
-    return written.promise;
-  };
-  const reports = Promise.all([
-    reportOn("t/", "one", hold),
-    reportOn("t/", "other", hold),
-    reportOn("u/", "third", () => db.put("u/late", 2, { timeoutMs: 8000 })),
-  ]);
-  await bothHold.promise;
-  await db.transaction((txn) => txn.add("reports", 1), { pessimistic: true, lockWaitMs: 2000 });
-  written.resolve(Promise.all([commit(first, "t/order"), commit(second, "cart")]));
-  assert.equal(await reports, Array(3).fill("WriteConflictError"));
-  assert.equal(await db.batchGet(["t/order", "cart", "u/late"]), [2, 2, 2]);
+  db = (await open(target(), { ...options(), lockWaitMs: 400 })).json;
+  const holds = spyOnHolds();
+  const during = (run: number) => (run === 2 ? sleep(370) : db.put("t/late", run));
+  assert.instance(await reportWith(during, { retry: 2 }).catch((it) => it), WriteConflictError);
+  assert.equal(holds(), []);
 });
 
 each("a hold does not delay the renewal of a key that would expire meanwhile", async () => {

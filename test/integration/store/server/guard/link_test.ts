@@ -418,12 +418,9 @@ test("a hold keeps to its cluster, its kind of keys and its bounds, and ends by 
     await servesAll(served, calls, keys);
     const startTs = timestamps(1);
     const around = range(own, `${own}z`);
-    const hold = (ranges: KeyRange[], wrong: kvrpcpb.IContext = {}, holdMs = 60_000, isRenewal = false) => {
+    const hold = (ranges: KeyRange[], wrong: kvrpcpb.IContext = {}, holdMs = 60_000) => {
       const context = kvrpcpb.Context.encode({ ...served.context, ...wrong }).finish();
-      return calls.call([
-        DIRECT.hold,
-        link.packRangeHold({ context, startTs, passing: [], holdMs, ranges, isRenewal }),
-      ]);
+      return calls.call([DIRECT.hold, link.packRangeHold({ context, startTs, passing: [], holdMs, ranges })]);
     };
     const write = (requestSource = CLIENT_SOURCE) =>
       outcomeOf(calls, DIRECT.write, requestOf("write", { ...served.context, requestSource }, keys, timestamps(2)));
@@ -434,11 +431,6 @@ test("a hold keeps to its cluster, its kind of keys and its bounds, and ends by 
       () => hold([range("r", `${own}z`)]),
       () => hold([range(`${own}z`, own)]),
       () => hold([around, range(own, own + "z".repeat(9000))]),
-      // The renewal of a hold that has ended.
-      () =>
-        hold([around])
-          .then(() => hold([]))
-          .then(() => hold([around], {}, 60_000, true)),
       // More than the memory that a store gives to all holds.
       () => hold(Array(70_000).fill(around)),
       async () => {
