@@ -17,20 +17,23 @@ function childrenOf(value: unknown): Child[] {
   return Object.entries("toJSON" in value && typeof value.toJSON === "function" ? Object(value.toJSON()) : value);
 }
 
-/** A function's result may have cycles, which the schema strips. */
+const fieldOf = (path: string): string => path.split(".").findLast((name) => name !== "*") ?? path;
+
+/** A function's result may be a graph with cycles, so an object is entered only once under each name. */
 function countFields(record: unknown): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
-  const above = new Set<unknown>();
-  const visit = (value: unknown, prefix: string): void => {
-    above.add(value);
+  const entered = new Map<string, Set<object>>();
+  const found = [{ value: record, prefix: "", field: "" }];
+  for (const { field: above, prefix, value } of found) {
     for (const [name, child] of childrenOf(value)) {
-      const path = prefix + name;
+      const [path, field] = [prefix + name, name === "*" ? above : name];
       if (child !== undefined) counts.set(path, (counts.get(path) ?? 0) + 1);
-      if (isNested(child) && !above.has(child)) visit(child, `${path}.`);
+      if (!isNested(child)) continue;
+      const objects = entered.getOrInsertComputed(field, () => new Set());
+      if (!objects.has(child)) found.push({ value: child, prefix: `${path}.`, field });
+      objects.add(child);
     }
-    above.delete(value);
-  };
-  visit(record, "");
+  }
   return counts;
 }
 
@@ -68,7 +71,6 @@ export function strippedFrom(input: unknown): (output: unknown) => string[] {
 
 /** Returns the first of `paths` whose field is among `others` too. The function may have moved it to another place. */
 export function commonField(paths: readonly string[], others: readonly string[]): string | undefined {
-  const nameOf = (path: string): string => path.split(".").findLast((name) => name !== "*") ?? path;
-  const names = new Set(others.map(nameOf));
-  return paths.find((path) => names.has(nameOf(path)));
+  const names = new Set(others.map(fieldOf));
+  return paths.find((path) => names.has(fieldOf(path)));
 }

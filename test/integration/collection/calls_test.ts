@@ -181,6 +181,10 @@ test("a schema may strip what an update has caused, but no stored field that is 
   const plain = { id: 1, parts: [], spare: [], roles: [] };
   await rows.put({ ...plain, note: "old", roles: ["read"] });
   assert.equal(await rows.update(1, (old) => ({ ...old, note: "", roles: ["nobody"] })), plain);
+  // Each of these objects has all others, as the entities of an ORM may.
+  const team: object[] = [];
+  for (let i = 0; i < 30; i++) team.push({ team, peers: [...team] });
+  assert.equal(await rows.update(1, (old) => ({ ...old, team })), plain);
   const bag = { kind: "bag", size: 5 };
   const cases: [string, Partial<Row>, (old: Row) => Partial<Row>][] = [
     ["parts.*.size", { parts: [bag, { kind: "box" }] }, () => ({})],
