@@ -1,6 +1,8 @@
 /**
  * Everything that the leading PD serves, loaded from its data. A PD alone has one term, as long as its
  * process; one of several has a new one each time that it is elected. Not here: the port.
+ *
+ * A term begins with no operators, no pauses of schedulers and no history in the heat map.
  */
 
 import type { RequestListener } from "node:http";

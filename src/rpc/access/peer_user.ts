@@ -3,7 +3,10 @@ import type { Socket } from "node:net";
 import { rethrowAssertion } from "../../base/index.js";
 import { TCP_STATE, tableEnd, tcpRowBatches } from "../../base/os/index.js";
 
-/** A user's id, or why there is none. "gone": the peer has closed its socket. "untold": the system has no table. */
+/**
+ * A user's id, or why there is none. "gone": the peer has closed its socket. "untold": the system has no table, as on
+ * macOS, Windows, WSL 1, Android and in some sandboxes.
+ */
 export type PeerUser = number | "gone" | "unlisted" | "untold";
 
 /** A read may skip a row while the table changes. */

@@ -5,6 +5,8 @@
  *
  * An interceptor takes over each stream before grpc-js wraps it in a Node stream. Earlier interceptors still see every
  * message.
+ *
+ * A bare socket would save about 30 us a call, but TLS, access rules and proxies would not treat it like other streams.
  */
 import type { EventEmitter } from "node:events";
 import {

@@ -40,7 +40,10 @@ export interface PdState {
   readonly placementRules: readonly unknown[];
   readonly regionLabels: readonly unknown[];
   readonly barriers: readonly SavedBarrier[];
-  /** Missing if the cluster has none, and in the backups of older versions. */
+  /**
+   * Names the clusters that a restore into the running cluster has replaced. Missing if there are none, and in the
+   * backups of older versions. Those versions restore the same keys, but do not stop the replaced clusters' hosts.
+   */
   readonly lineage?: readonly string[];
 }
 
