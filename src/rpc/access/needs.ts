@@ -8,7 +8,7 @@ import { compareBytes, EMPTY_BYTES, type KeyRange } from "../../base/index.js";
 import { toBigInt, type Wire64 } from "../../format/pb/index.js";
 import { GC_WORKER_SERVICE_ID, GLOBAL_SERVICE_ID } from "../../format/region/index.js";
 import { observedRange } from "./observed_range.js";
-import { type Need, onEverything, single } from "./rules.js";
+import { type KeyNeed, type Need, onEverything, single } from "./rules.js";
 
 /** The fields of requests that decide a need. Those of a method that lacks one are empty. */
 interface Fields {
@@ -45,6 +45,7 @@ interface Fields {
 
 type KeysOf = (request: Fields) => readonly KeyRange[];
 type NeedOf = (request: Fields) => Need;
+type KeyNeedOf = (request: Fields) => KeyNeed;
 
 /** Reverse scans name the higher bound first. Bounds in the wrong order both count. */
 export function between(from: Uint8Array = EMPTY_BYTES, to: Uint8Array = EMPTY_BYTES, isReverse = false): KeyRange {
@@ -74,11 +75,14 @@ const committed: KeysOf = (request) =>
   (request.primaryKey?.length ?? 0) === 0 ? keys(request) : [...keys(request), ...primary(request)];
 
 const reads =
-  (keysOf: KeysOf): NeedOf =>
+  (keysOf: KeysOf): KeyNeedOf =>
   (request) => ({ right: "read", keys: keysOf(request) });
 const writes =
-  (keysOf: KeysOf): NeedOf =>
+  (keysOf: KeysOf): KeyNeedOf =>
   (request) => ({ right: "write", keys: keysOf(request) });
+const ofLock =
+  (needOf: KeyNeedOf): NeedOf =>
+  (request) => ({ ...needOf(request), isOfLock: true });
 /** The other column families hold the records of transactions: a pair there can be any lock. */
 const writesRaw =
   (keysOf: KeysOf): NeedOf =>
@@ -90,7 +94,7 @@ const writesRaw =
  * The first flag leaves a rollback where no lock is. The second rolls back the primary of an async
  * commit, which may have been acknowledged.
  */
-const txnStatus: NeedOf = (request) =>
+const txnStatus: KeyNeedOf = (request) =>
   (request.rollbackIfNotExist || request.forceSyncCommit ? writes : reads)(primary)(request);
 
 /** rutile/client learns the API version from a get of this key in no region, which reads nothing. */
@@ -150,7 +154,7 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, NeedOf>>>> = {
     Coprocessor: reads(queried),
     CoprocessorStream: reads(queried),
     MvccGetByKey: reads(key),
-    KvCheckTxnStatus: txnStatus,
+    KvCheckTxnStatus: ofLock(txnStatus),
     RawPut: writesRaw(key),
     RawBatchPut: writesRaw(pairs),
     RawDelete: writesRaw(key),
@@ -163,11 +167,11 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, NeedOf>>>> = {
     KVPessimisticRollback: writes(resolved),
     KvTxnHeartBeat: writes(primary),
     // It rolls back each key that is not prewritten.
-    KvCheckSecondaryLocks: writes(keys),
+    KvCheckSecondaryLocks: ofLock(writes(keys)),
     KvCommit: writes(committed),
-    KvCleanup: writes(key),
+    KvCleanup: ofLock(writes(key)),
     KvBatchRollback: writes(keys),
-    KvResolveLock: writes(resolved),
+    KvResolveLock: ofLock(writes(resolved)),
     KvDeleteRange: writes(range),
   },
   "cdcpb.ChangeData": { EventFeed: eventFeed, EventFeedV2: eventFeed },

@@ -5,12 +5,14 @@
 
 import { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "../../base/config/index.js";
 import { EMPTY_BYTES, type KeyRange } from "../../base/index.js";
-import { keysText, rulesText } from "./advice.js";
+import { keysText, purposeText, rulesText } from "./advice.js";
 import { holds, rangesOf } from "./ranges.js";
 
 export interface KeyNeed {
   readonly right: AccessRight;
   readonly keys: readonly KeyRange[];
+  /** Set if the keys come from another transaction's lock. They may be another user's, so no refusal names them. */
+  readonly isOfLock?: true;
 }
 
 /**
@@ -31,6 +33,9 @@ interface Grant {
   readonly range: KeyRange;
   readonly right: AccessRight;
 }
+
+const OF_LOCK =
+  "for the keys of an unfinished transaction that it has met; retry when another client has ended that transaction";
 
 const EVERYTHING: KeyRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
 
@@ -114,6 +119,8 @@ export class AccessRules {
     const [client, own] = [describe(subject), ruleSubjectOf(subject)];
     const unknown = `permission denied: no access rule names ${client}`;
     if (own === undefined) return unknown;
+    if (need !== "membership" && need.isOfLock)
+      return `permission denied: ${client} lacks the right "${need.right}" ${OF_LOCK}`;
     const { keys, right } = need === "membership" ? { keys: [], right: "read" as const } : need;
     const lacking = keys.filter((range) => !allows(grants, { right, keys: [range] }));
     const [first] = lacking;
@@ -126,7 +133,7 @@ export class AccessRules {
     const rules = rulesText(own, right, lacking, this.isV2);
     // Calls such as increment() and deleteRange() begin with a read.
     const hint = right === "read" ? ' (with "write" if the client also changes these keys)' : "";
-    return `${fault}; to allow the request, add to security.access-rules: ${rules}${hint}`;
+    return `${fault}; ${purposeText(first, this.isV2)}, add to security.access-rules: ${rules}${hint}`;
   }
 
   private grantsOf({ name, tokenHash }: Subject): readonly Grant[] {

@@ -16,7 +16,7 @@ import {
 } from "../../../../src/format/codec/index.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { AccessRules } from "../../../../src/rpc/access/index.js";
-import { between } from "../../../../src/rpc/access/needs.js";
+import { between, needOf } from "../../../../src/rpc/access/needs.js";
 import { single } from "../../../../src/rpc/access/rules.js";
 import { seedOf } from "../../../support/seeds.js";
 
@@ -62,7 +62,11 @@ test("keys are named as their user wrote them, and the rule has their first leve
     [between(EMPTY_BYTES, utf8("a")), 'the keys before "a"', '""'],
     [between(), "all keys", '""'],
   ] as const) {
-    const advice = `; to allow the request, add to security.access-rules: { name = "app", prefix = ${prefix}`;
+    const hasOneBound = / on$|before/.test(named);
+    const purpose = hasOneBound
+      ? "give the range both bounds or a prefix; or, to allow all keys"
+      : "to allow the request";
+    const advice = `; ${purpose}, add to security.access-rules: { name = "app", prefix = ${prefix}`;
     assert.is(refusalOf([range]).split(" for ")[1], `${named}${advice}, allow = "write" }`);
     assert.is(
       refusalOf([inKeyspace(70_000, range)], true).split(" for ")[1],
@@ -119,6 +123,15 @@ test("the client does not take the words in a refused key for those of a store",
   for (const key of ["rolled back", "invalid cf", "undetermined write result"]) {
     const error = kvrpcpb.KeyError.decode(kvrpcpb.KeyError.encode({ abort: refusalOf([text(key)]) }).finish());
     assert.is(errorOf(error, 1n, keyModeOf("V1", "txn", 0)).code, "RUTILE:Client:Refused", key);
+  }
+});
+
+test("a refusal names no key that the client has only found in a lock", () => {
+  const key = utf8("tenant/ada");
+  for (const method of ["KvCheckTxnStatus", "KvCheckSecondaryLocks", "KvCleanup", "KvResolveLock"]) {
+    const text = rulesOf(OWN, false).refusal(APP, needOf("tikvpb.Tikv", method, { key, primaryKey: key, keys: [key] }));
+    assert.match(text ?? "", "unfinished transaction", method);
+    assert.not.match(text ?? "", "tenant", method);
   }
 });
 

@@ -87,14 +87,15 @@ test("methods need what they touch; unknown ones need everything", () => {
   assert.equal(needOf("tikvpb.Tikv", "RawScan", scan), { right: "read", keys: [range("a", "z")] });
   const everything = { right: "admin", keys: [range("", "")] };
   const wholeRegion = { right: "write", keys: [range("", "")] };
-  assert.equal(needOf("tikvpb.Tikv", "KvResolveLock", { keys: [] }), wholeRegion);
+  assert.equal(needOf("tikvpb.Tikv", "KvResolveLock", { keys: [] }), { ...wholeRegion, isOfLock: true });
   assert.equal(needOf("tikvpb.Tikv", "BroadcastTxnStatus", {}), everything);
   const asked = { primaryKey: key };
-  assert.equal(needOf("tikvpb.Tikv", "KvCheckTxnStatus", asked), { right: "read", keys: ranges });
+  assert.equal(needOf("tikvpb.Tikv", "KvCheckTxnStatus", asked), { right: "read", keys: ranges, isOfLock: true });
   const rolledBack = { ...asked, rollbackIfNotExist: true };
   assert.equal(needOf("tikvpb.Tikv", "KvCheckTxnStatus", rolledBack), {
     right: "write",
     keys: ranges,
+    isOfLock: true,
   });
   assert.equal(needOf("tikvpb.Tikv", "constructor", {}), everything);
   assert.equal(needOf("pdpb.PD", "PutStore", {}), everything);
