@@ -341,7 +341,7 @@ export class OpenCollection extends OrderedRecords {
   async #successor(old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
     const { layout } = this.#store;
-    const next = layout.encode(what, this.#schema ? await this.#withoutLoss(what, old, given) : given, expiry);
+    const next = this.#schema ? await this.#withoutLoss(what, old, given, expiry) : layout.encode(what, given, expiry);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
     const message = "a key cannot change; delete the record and insert another, in one transaction";
@@ -349,22 +349,25 @@ export class OpenCollection extends OrderedRecords {
   }
 
   /**
-   * Returns the schema's output for `given`. Throws InvalidRecord, also if the schema strips a field from both `given`
+   * Encodes the schema's output for `given`. Throws InvalidRecord, also if the schema strips a field from both `given`
    * and `old`. What it strips only from `given` is its answer to the function, such as the end of a list that has grown
    * too long, or the fields of another branch of a union.
    */
-  async #withoutLoss(what: string, old: RecordVersion, given: unknown): Promise<unknown> {
-    const fromGiven = strippedFrom(given);
-    const output = this.#outputOf(what, await this.#applySchema(given));
-    const stripped = fromGiven(output);
-    if (stripped.length === 0) return output;
+  async #withoutLoss(what: string, old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
+    const { layout } = this.#store;
     // The function may have changed `old.record` in place.
-    const stored = this.#store.layout.decode(old.key, old.bytes);
-    const fromStored = strippedFrom(stored);
+    const stored = layout.decode(old.key, old.bytes);
+    const fromGiven = strippedFrom(given, stored);
+    const output = this.#outputOf(what, await this.#applySchema(given));
+    // This refuses cycles, so it precedes the count.
+    const next = layout.encode(what, output, expiry);
+    const stripped = fromGiven(output);
+    if (stripped.length === 0) return next;
+    const fromStored = strippedFrom(stored, stored);
     // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
     const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
     const field = commonField(fromStored(result.issues ? output : result.value), stripped);
-    if (field === undefined) return output;
+    if (field === undefined) return next;
     throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
   }
 

@@ -6,6 +6,7 @@
  */
 import { isMap, isSet } from "node:util/types";
 
+type FieldCounts = ReadonlyMap<string, number>;
 type Child = readonly [name: string, child: unknown];
 
 const isNested = (value: unknown): value is object => typeof value === "object" && value !== null;
@@ -19,22 +20,22 @@ function childrenOf(value: unknown): Child[] {
 
 const fieldOf = (path: string): string => path.split(".").findLast((name) => name !== "*") ?? path;
 
-/** A function's result may be a graph with cycles, so an object is entered only once under each name. */
-function countFields(record: unknown): ReadonlyMap<string, number> {
+/** With `within`, it enters only those paths. A function's result needs that, as it may be a graph with cycles. */
+function countFields(record: unknown, within?: FieldCounts): FieldCounts {
   const counts = new Map<string, number>();
-  const entered = new Map<string, Set<object>>();
-  const found = [{ value: record, prefix: "", field: "" }];
-  for (const { field: above, prefix, value } of found) {
+  const visit = (value: unknown, prefix: string): void => {
     for (const [name, child] of childrenOf(value)) {
-      const [path, field] = [prefix + name, name === "*" ? above : name];
+      const path = prefix + name;
       if (child !== undefined) counts.set(path, (counts.get(path) ?? 0) + 1);
-      if (!isNested(child)) continue;
-      const objects = entered.getOrInsertComputed(field, () => new Set());
-      if (!objects.has(child)) found.push({ value: child, prefix: `${path}.`, field });
-      objects.add(child);
+      if (isNested(child) && within?.has(path) !== false) visit(child, `${path}.`);
     }
-  }
+  };
+  visit(record, "");
   return counts;
+}
+
+function fewerFields(before: FieldCounts, after: FieldCounts): string[] {
+  return [...before.keys().filter((path) => (before.get(path) ?? 0) > (after.get(path) ?? 0))];
 }
 
 /**
@@ -59,12 +60,15 @@ function* strippedInPlace(input: unknown, output: unknown, prefix = ""): Generat
   }
 }
 
-/** Returns the function that lists the paths which an output lacks. Call this first: a schema may change its input. */
-export function strippedFrom(input: unknown): (output: unknown) => string[] {
-  const before = countFields(input);
+/**
+ * Returns the function that lists the paths of `input` which an output without cycles lacks. Call this first, because a
+ * schema may change its input. Until the output is known, only the paths of the `stored` record can bound the count.
+ */
+export function strippedFrom(input: unknown, stored: unknown): (output: unknown) => string[] {
+  const early = countFields(input, countFields(stored));
   return (output) => {
     const after = countFields(output);
-    const fewer = before.keys().filter((path) => (before.get(path) ?? 0) > (after.get(path) ?? 0));
+    const fewer = [early, countFields(input, after)].flatMap((before) => fewerFields(before, after));
     return [...fewer, ...strippedInPlace(input, output)];
   };
 }
