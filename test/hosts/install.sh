@@ -51,6 +51,8 @@ recipe_windows() {
   local libraries=$PWD/root/usr/lib/x86_64-linux-gnu
   patchelf --set-interpreter "$libraries/ld-linux-x86-64.so.2" --force-rpath --set-rpath "$libraries" root/usr/lib/wine/*64
   ln -sf wineserver64 root/usr/lib/wine/wineserver
+  # Debian's server looks for its code pages in share/wine/wine/nls, and then in those of an installed Wine.
+  ln -s . root/usr/share/wine/wine
   # Wine takes a library from its own folder only with this mark.
   local zlib=$libraries/wine/x86_64-windows/zlib1.dll
   cp root/usr/x86_64-w64-mingw32/lib/zlib1.dll "$zlib"
