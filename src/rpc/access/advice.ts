@@ -126,11 +126,11 @@ export function keysText(wire: KeyRange, isV2: boolean): string {
   return `the keys from ${quote(start)} ${end.length === 0 ? "on" : `to ${quote(end)}`}${where}`;
 }
 
-/** Returns the words before the rules. Only a rule for all keys covers a range with one bound, and few mean that. */
+/** Returns the words before the rules. Only a rule for all keys covers a wide range, and few programs mean that. */
 export function purposeText(wire: KeyRange, isV2: boolean): string {
   const { end, start } = userRangeOf(wire, isV2);
-  const hasOneBound = (start.length === 0) !== (end.length === 0);
-  return hasOneBound ? "give the range both bounds or a prefix; or, to allow all keys" : "to allow the request";
+  const isWide = start.length + end.length > 0 && ruleFor(wire, "read", isV2).prefix.length === 0;
+  return isWide ? "narrow the range to one prefix; or, to allow all keys" : "to allow the request";
 }
 
 /** Returns the first few rules that give `right` for `ranges`, as entries of `security.access-rules`. */

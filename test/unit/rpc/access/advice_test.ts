@@ -60,12 +60,11 @@ test("keys are named as their user wrote them, and the rule has their first leve
     [between(utf8("log1"), utf8("log5")), 'the keys from "log1" to "log5"', '"log"'],
     [between(utf8("a")), 'the keys from "a" on', '""'],
     [between(EMPTY_BYTES, utf8("a")), 'the keys before "a"', '""'],
+    [between(utf8("a"), utf8("z")), 'the keys from "a" to "z"', '""'],
     [between(), "all keys", '""'],
   ] as const) {
-    const hasOneBound = / on$|before/.test(named);
-    const purpose = hasOneBound
-      ? "give the range both bounds or a prefix; or, to allow all keys"
-      : "to allow the request";
+    const isWide = prefix === '""' && named !== "all keys";
+    const purpose = isWide ? "narrow the range to one prefix; or, to allow all keys" : "to allow the request";
     const advice = `; ${purpose}, add to security.access-rules: { name = "app", prefix = ${prefix}`;
     assert.is(refusalOf([range]).split(" for ")[1], `${named}${advice}, allow = "write" }`);
     assert.is(
