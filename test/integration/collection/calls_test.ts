@@ -190,6 +190,7 @@ test("a schema may strip what an update has caused, but no stored field that is 
     ["parts.*.size", { parts: [bag, { kind: "box" }] }, () => ({})],
     ["parts.*.size", { parts: [bag] }, (old) => ({ parts: [], spare: old.parts })],
     ["spare.*.size", { spare: [bag] }, (old) => ({ note: { spare: old.spare } as never })],
+    ["parts.*.size", { parts: [bag] }, (old) => ({ parts: [], misspelt: { parts: old.parts } })],
     ["roles.*", { roles: ["read", "audit"] }, (old) => ({ roles: [...old.roles, "edit"] })],
   ];
   for (const [field, stored, change] of cases) {
