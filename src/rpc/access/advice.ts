@@ -26,6 +26,8 @@ const [KEY_CHARACTERS_MAX, PREFIX_BYTES_MAX, RULES_MAX] = [80, 64, 4];
 
 /** Where a level of a string key ends, as in `rutile ctl usage`. */
 const SEPARATORS = utf8("/:!");
+/** What all arrays that begin with a string have in common. */
+const ARRAYS_OF_STRINGS = Uint8Array.of(0x02);
 const LOCKS = arrayPrefixRange(LOCK_PREFIX).start;
 
 /** A range as its user wrote it, without the prefix of its keyspace. */
@@ -126,11 +128,12 @@ export function keysText(wire: KeyRange, isV2: boolean): string {
   return `the keys from ${quote(start)} ${end.length === 0 ? "on" : `to ${quote(end)}`}${where}`;
 }
 
-/** Returns the words before the rules. Only a rule for all keys covers a wide range, and few programs mean that. */
+/** Returns the words before the rules. A range across prefixes needs a rule that few operators would want. */
 export function purposeText(wire: KeyRange, isV2: boolean): string {
   const { end, start } = userRangeOf(wire, isV2);
-  const isWide = start.length + end.length > 0 && ruleFor(wire, "read", isV2).prefix.length === 0;
-  return isWide ? "narrow the range to one prefix; or, to allow all keys" : "to allow the request";
+  const { prefix } = ruleFor(wire, "read", isV2);
+  const isWide = start.length + end.length > 0 && (prefix.length === 0 || equalBytes(prefix, ARRAYS_OF_STRINGS));
+  return isWide ? "narrow the range to one prefix; or, to allow far more than the range" : "to allow the request";
 }
 
 /** Returns the first few rules that give `right` for `ranges`, as entries of `security.access-rules`. */

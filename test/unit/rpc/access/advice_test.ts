@@ -61,10 +61,13 @@ test("keys are named as their user wrote them, and the rule has their first leve
     [between(utf8("a")), 'the keys from "a" on', '""'],
     [between(EMPTY_BYTES, utf8("a")), 'the keys before "a"', '""'],
     [between(utf8("a"), utf8("z")), 'the keys from "a" to "z"', '""'],
+    [between(encodeArrayKey(["a"]), encodeArrayKey(["z"])), 'the keys from ["a"] to ["z"]', '"0x02"'],
     [between(), "all keys", '""'],
   ] as const) {
-    const isWide = prefix === '""' && named !== "all keys";
-    const purpose = isWide ? "narrow the range to one prefix; or, to allow all keys" : "to allow the request";
+    const isWide = /^"(0x02)?"$/.test(prefix) && named !== "all keys";
+    const purpose = isWide
+      ? "narrow the range to one prefix; or, to allow far more than the range"
+      : "to allow the request";
     const advice = `; ${purpose}, add to security.access-rules: { name = "app", prefix = ${prefix}`;
     assert.is(refusalOf([range]).split(" for ")[1], `${named}${advice}, allow = "write" }`);
     assert.is(
