@@ -39,8 +39,10 @@ import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
 const STRIPPED =
-  "the stored record has this field or element, and the schema leaves it out; remove it in the function, or let the " +
-  "schema keep it, as z.looseObject keeps unknown fields";
+  "the schema leaves this field or element out, so it would be lost; remove it in the function, or let the schema " +
+  "keep it, as z.looseObject keeps unknown fields";
+
+type ChangingCall = "update" | "migrate";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -218,7 +220,12 @@ export class OpenCollection extends OrderedRecords {
         given.then(undefined, () => {});
         throw invalidArgument("the change returned a promise; await what it needs before update(), in a transaction");
       }
-      const successor = this.#successor(old, given, isGiven(ttlSeconds) ? expiryAfter(ttlSeconds) : old.expiry);
+      const successor = this.#successor(
+        "update",
+        old,
+        given,
+        isGiven(ttlSeconds) ? expiryAfter(ttlSeconds) : old.expiry,
+      );
       const next = await (this.#schema ? writer.awaitSchema(successor) : successor);
       await writer.write([changeTo(next)]);
       return next.record;
@@ -272,7 +279,12 @@ export class OpenCollection extends OrderedRecords {
     checkName("the name of the migration", name);
     checkArgument("the change", change, FUNCTION);
     const pass = { ...limitsOf("pass", options), onProgress: options.onProgress };
-    await migrate(this.#store, name, async (old) => this.#successor(old, await change(old.record), old.expiry), pass);
+    await migrate(
+      this.#store,
+      name,
+      async (old) => this.#successor("migrate", old, await change(old.record), old.expiry),
+      pass,
+    );
   }
 
   /** Returns the change that deletes the record with this key. Throws InvalidArgument. */
@@ -338,10 +350,11 @@ export class OpenCollection extends OrderedRecords {
   }
 
   /** Returns the version that replaces `old`. Throws InvalidRecord. */
-  async #successor(old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
+  async #successor(call: ChangingCall, old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
     const { layout } = this.#store;
-    const next = this.#schema ? await this.#withoutLoss(what, old, given, expiry) : layout.encode(what, given, expiry);
+    const encode = (record: unknown): RecordVersion => layout.encode(what, record, expiry);
+    const next = this.#schema ? await this.#withoutLoss(call, what, old, given, encode) : encode(given);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
     const message = "a key cannot change; delete the record and insert another, in one transaction";
@@ -349,24 +362,31 @@ export class OpenCollection extends OrderedRecords {
   }
 
   /**
-   * Encodes the schema's output for `given`. Throws InvalidRecord, also if the schema strips a field from both `given`
-   * and `old`. What it strips only from `given` is its answer to the function, such as the end of a list that has grown
-   * too long, or the fields of another branch of a union.
+   * Encodes the schema's output for `given`. Throws InvalidRecord, also if the schema strips a field. An update is
+   * refused only for a field that it strips from `old` too. Any other is its answer to the function, such as the end of
+   * a list that has grown too long. A migration has no such excuse: its mistake would reach every record.
    */
-  async #withoutLoss(what: string, old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
-    const { layout } = this.#store;
+  async #withoutLoss(
+    call: ChangingCall,
+    what: string,
+    old: RecordVersion,
+    given: unknown,
+    encode: (record: unknown) => RecordVersion,
+  ): Promise<RecordVersion> {
     // The function may have changed `old.record` in place.
-    const stored = layout.decode(old.key, old.bytes);
+    const stored = this.#store.layout.decode(old.key, old.bytes);
     const fromGiven = strippedFrom(given, stored);
     const output = this.#outputOf(what, await this.#applySchema(given));
     // This refuses cycles, so it precedes the count.
-    const next = layout.encode(what, output, expiry);
+    const next = encode(output);
     const stripped = fromGiven(output);
-    if (stripped.length === 0) return next;
-    const fromStored = strippedFrom(stored, stored);
-    // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
-    const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
-    const field = commonField(fromStored(result.issues ? output : result.value), stripped);
+    let [field] = stripped;
+    if (field !== undefined && call === "update") {
+      const fromStored = strippedFrom(stored, stored);
+      // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
+      const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
+      field = commonField(fromStored(result.issues ? output : result.value), stripped);
+    }
     if (field === undefined) return next;
     throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
   }

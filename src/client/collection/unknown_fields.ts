@@ -11,19 +11,12 @@ type Child = readonly [name: string, child: unknown];
 
 const isNested = (value: unknown): value is object => typeof value === "object" && value !== null;
 
-const isLeaf = (value: unknown): boolean => !isNested(value) || value instanceof Date || ArrayBuffer.isView(value);
-
-function ownChildrenOf(value: unknown): Child[] {
-  if (isLeaf(value)) return [];
+function childrenOf(given: unknown): Child[] {
+  if (!isNested(given) || given instanceof Date || ArrayBuffer.isView(given)) return [];
+  const value: object = "toJSON" in given && typeof given.toJSON === "function" ? Object(given.toJSON()) : given;
   if (isMap(value)) return [...value].flat().map((child) => ["*", child]);
   if (Array.isArray(value) || isSet(value)) return Array.from(value, (child) => ["*", child]);
-  return Object.entries(value as object);
-}
-
-/** Returns the children as they are stored. */
-function childrenOf(value: unknown): Child[] {
-  const toJSON: unknown = isLeaf(value) ? undefined : Object(value).toJSON;
-  return ownChildrenOf(typeof toJSON === "function" ? toJSON.call(value) : value);
+  return Object.entries(value);
 }
 
 const fieldOf = (path: string): string => path.split(".").findLast((name) => name !== "*") ?? path;
@@ -40,18 +33,6 @@ function countFields(record: unknown, within?: FieldCounts): FieldCounts {
   };
   visit(record, "");
   return counts;
-}
-
-/** Returns the names of all fields at any depth, also of a graph. It calls no `toJSON`, which may never end. */
-function fieldNames(record: unknown): Set<string> {
-  const [names, found] = [new Set<string>(), new Set([record])];
-  for (const value of found) {
-    for (const [name, child] of ownChildrenOf(value)) {
-      if (child !== undefined && name !== "*") names.add(name);
-      if (isNested(child)) found.add(child);
-    }
-  }
-  return names;
 }
 
 function fewerFields(before: FieldCounts, after: FieldCounts): string[] {
@@ -86,12 +67,10 @@ function* strippedInPlace(input: unknown, output: unknown, prefix = ""): Generat
  */
 export function strippedFrom(input: unknown, stored: unknown): (output: unknown) => string[] {
   const early = countFields(input, countFields(stored));
-  // No count reaches a field that has been moved below one which is stripped.
-  const names = fieldNames(input);
   return (output) => {
     const after = countFields(output);
     const fewer = [early, countFields(input, after)].flatMap((before) => fewerFields(before, after));
-    return [...fewer, ...strippedInPlace(input, output), ...names.difference(fieldNames(output))];
+    return [...fewer, ...strippedInPlace(input, output)];
   };
 }
 

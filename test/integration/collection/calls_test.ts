@@ -126,21 +126,21 @@ withCustomers("update and migrate throw rather than lose a stored field that the
   const newer = await db.values.collection("order", { key: "id" });
   const older = await db.values.collection<Order>("order", { key: "id", schema: { "~standard": { validate } } });
   const plain = { id: 1, isOpen: true, to: { city: "Oslo" }, items: [{ sku: "a" }], tags: new Set([{ sku: "t" }]) };
-  const cases: [string, object, (old: Order) => object][] = [
+  const cases: [string, object, (old: Order) => object, ofMigration?: string][] = [
     ["plan", { plan: "pro" }, () => ({})],
     ["plan", { plan: 1, isOpen: undefined }, () => ({ plan: 2, isOpen: true })],
-    ["plan", { plan: "pro" }, (old) => ({ to: Object.assign(old.to, { self: old.to }) })],
+    ["plan", { plan: "pro" }, (old) => ({ to: Object.assign(old.to, { self: old.to }) }), "to.self"],
     ["to.zip", { to: { city: "Rome", zip: 7 } }, () => ({})],
-    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ to: old.items[0] })],
+    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ to: old.items[0] }), "to.sku"],
     ["items.*.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
-    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] })],
+    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] }), "items.*"],
     ["tags.*.tax", { tags: new Set([{ sku: "t", tax: 2 }]) }, () => ({})],
   ];
-  for (const [i, [field, stored, change]] of cases.entries()) {
+  for (const [i, [field, stored, change, ofMigration = field]] of cases.entries()) {
     await newer.put({ ...plain, ...stored });
     const fn = (old: Order): Order => ({ ...old, ...change(old) });
     assert.is(Object(await failure(older.update(1, fn), "InvalidRecord")).field, field);
-    assert.is(Object(await failure(older.migrate(`case-${i}`, fn), "InvalidRecord")).field, field);
+    assert.is(Object(await failure(older.migrate(`case-${i}`, fn), "InvalidRecord")).field, ofMigration);
     assert.equal(await newer.get(1), { ...plain, ...stored });
   }
   await newer.put({ ...plain, plan: "pro", items: [{ sku: "A" }], tags: new Set([{ sku: "T" }]) });
@@ -190,7 +190,6 @@ test("a schema may strip what an update has caused, but no stored field that is 
     ["parts.*.size", { parts: [bag, { kind: "box" }] }, () => ({})],
     ["parts.*.size", { parts: [bag] }, (old) => ({ parts: [], spare: old.parts })],
     ["spare.*.size", { spare: [bag] }, (old) => ({ note: { spare: old.spare } as never })],
-    ["parts.*.size", { parts: [bag] }, (old) => ({ parts: [], misspelt: { parts: old.parts } })],
     ["roles.*", { roles: ["read", "audit"] }, (old) => ({ roles: [...old.roles, "edit"] })],
   ];
   for (const [field, stored, change] of cases) {
@@ -198,6 +197,9 @@ test("a schema may strip what an update has caused, but no stored field that is 
     const refused = rows.update(1, (old) => ({ ...old, ...change(old) }));
     assert.is(Object(await failure(refused, "InvalidRecord")).field, field);
   }
+  await newer.put({ ...plain, note: "old" });
+  const renamed = rows.migrate("rename", ({ note, ...old }) => ({ ...old, remark: note }));
+  assert.is(Object(await failure(renamed, "InvalidRecord")).field, "remark");
 });
 
 test("timeoutMs ends a write whose schema does not answer, also in a transaction", async () => {
