@@ -148,7 +148,7 @@ export class AttemptHold {
     try {
       for (const searched of fewRanges([...ranges], SEARCHED_RANGES_MAX)) {
         for await (const { locks } of lockPages(this.#context, searched, maxTs)) {
-          for (const { key, startTs } of locks)
+          for (const { key, startTs } of locks.filter(({ isShared }) => !isShared))
             if (startTs !== this.#startTs && !writers.has(startTs) && isInRanges(key, ranges)) writers.add(startTs);
         }
       }
