@@ -50,7 +50,7 @@ export class Trial {
       hasCable: injection.hasCable === true,
       prepare(store, index) {
         if (options.sleep === "off") store.settings["raftstore.hibernate-regions"] = "false";
-        if (index === 0) store.program = { ...program, env: { ...program.env, ...injection.env } };
+        if (index === 0) store.program = { ...program, env: { ...store.program.env, ...injection.env } };
       },
     };
     this.cluster = joinedHosts === undefined ? new Cluster(plan) : new JoinedCluster(plan, joinedHosts);
