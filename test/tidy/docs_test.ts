@@ -123,6 +123,12 @@ test("the README has every page in its table, and takes its figures from the pag
   );
 });
 
+test("the manual has at most 45,000 words, as `wc -w` counts them", () => {
+  const counts = ["README.md", ...filesBelow("docs", ".md")].map((page) => textOf(page).match(/\S+/g)?.length ?? 0);
+  const words = counts.reduce((sum, count) => sum + count, 0);
+  assert.ok(words <= 45_000, `README.md and docs have ${words} words: shorten a page, or move details beside the code`);
+});
+
 test("npm scripts exist", () => {
   const pattern = /npm run (?:--silent )?([\w:]+)/g;
   assert.is(
