@@ -4,7 +4,16 @@
  * The text holds users' keys: it goes to the sender, and never to a log.
  */
 import type { AccessRight, AccessRule } from "../../base/config/index.js";
-import { EMPTY_BYTES, equalBytes, type KeyRange, nextKey, prefixNext, toHex, utf8 } from "../../base/index.js";
+import {
+  EMPTY_BYTES,
+  equalBytes,
+  type KeyRange,
+  nextKey,
+  prefixNext,
+  startsWith,
+  toHex,
+  utf8,
+} from "../../base/index.js";
 import {
   API_VERSION,
   arrayKeyText,
@@ -34,9 +43,6 @@ const LOCKS = arrayPrefixRange(LOCK_PREFIX).start;
 interface UserRange extends KeyRange {
   readonly keyspaceId?: number;
 }
-
-const startsWith = (bytes: Uint8Array, prefix: Uint8Array): boolean =>
-  equalBytes(bytes.subarray(0, prefix.length), prefix);
 
 const rangeOfPrefix = (prefix: Uint8Array): KeyRange => ({ start: prefix, end: prefixNext(prefix) });
 
