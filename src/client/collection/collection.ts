@@ -34,15 +34,13 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { commonField, strippedFrom } from "./unknown_fields.js";
+import { lostField, snapshot } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
 const STRIPPED =
   "the schema leaves this field or element out, so it would be lost; remove it in the function, or let the schema " +
   "keep it, as z.looseObject keeps unknown fields";
-
-type ChangingCall = "update" | "migrate";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -220,13 +218,12 @@ export class OpenCollection extends OrderedRecords {
         given.then(undefined, () => {});
         throw invalidArgument("the change returned a promise; await what it needs before update(), in a transaction");
       }
-      const successor = this.#successor(
-        "update",
+      const next = await this.#successor(
+        writer,
         old,
         given,
         isGiven(ttlSeconds) ? expiryAfter(ttlSeconds) : old.expiry,
       );
-      const next = await (this.#schema ? writer.awaitSchema(successor) : successor);
       await writer.write([changeTo(next)]);
       return next.record;
     };
@@ -279,12 +276,11 @@ export class OpenCollection extends OrderedRecords {
     checkName("the name of the migration", name);
     checkArgument("the change", change, FUNCTION);
     const pass = { ...limitsOf("pass", options), onProgress: options.onProgress };
-    await migrate(
-      this.#store,
-      name,
-      async (old) => this.#successor("migrate", old, await change(old.record), old.expiry),
-      pass,
-    );
+    const successor = async (writer: CollectionWriter, old: RecordVersion): Promise<RecordVersion> => {
+      const given = change(old.record);
+      return this.#successor(writer, old, isPending(given) ? await writer.awaitSchema(given) : given, old.expiry);
+    };
+    await migrate(this.#store, name, successor, pass);
   }
 
   /** Returns the change that deletes the record with this key. Throws InvalidArgument. */
@@ -349,46 +345,27 @@ export class OpenCollection extends OrderedRecords {
     throw new InvalidRecordError(this.name, what, issues);
   }
 
-  /** Returns the version that replaces `old`. Throws InvalidRecord. */
-  async #successor(call: ChangingCall, old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
+  /** Returns the version that replaces `old`. Throws InvalidRecord, also if the schema would lose stored data. */
+  async #successor(
+    writer: CollectionWriter,
+    old: RecordVersion,
+    given: unknown,
+    expiry: Expiry,
+  ): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
     const { layout } = this.#store;
-    const encode = (record: unknown): RecordVersion => layout.encode(what, record, expiry);
-    const next = this.#schema ? await this.#withoutLoss(call, what, old, given, encode) : encode(given);
+    const input = this.#schema && snapshot(given);
+    const result = this.#applySchema(given);
+    const output = this.#outputOf(what, isPending(result) ? await writer.awaitSchema(result) : result);
+    // This refuses cycles, so it precedes the comparison.
+    const next = layout.encode(what, output, expiry);
+    // The function may have changed `old.record` in place.
+    const field = lostField(input, output, () => layout.decode(old.key, old.bytes));
+    if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
     const message = "a key cannot change; delete the record and insert another, in one transaction";
     throw new InvalidRecordError(this.name, what, [{ field: layout.shape.key.at(at), message }]);
-  }
-
-  /**
-   * Encodes the schema's output for `given`. Throws InvalidRecord, also if the schema strips a field. An update is
-   * refused only for a field that it strips from `old` too. Any other is its answer to the function, such as the end of
-   * a list that has grown too long. A migration has no such excuse: its mistake would reach every record.
-   */
-  async #withoutLoss(
-    call: ChangingCall,
-    what: string,
-    old: RecordVersion,
-    given: unknown,
-    encode: (record: unknown) => RecordVersion,
-  ): Promise<RecordVersion> {
-    // The function may have changed `old.record` in place.
-    const stored = this.#store.layout.decode(old.key, old.bytes);
-    const fromGiven = strippedFrom(given, stored);
-    const output = this.#outputOf(what, await this.#applySchema(given));
-    // This refuses cycles, so it precedes the count.
-    const next = encode(output);
-    const stripped = fromGiven(output);
-    let [field] = stripped;
-    if (field !== undefined && call === "update") {
-      const fromStored = strippedFrom(stored, stored);
-      // Assertions: it is the program's own schema, whose transforms may throw at a record of an older form.
-      const result = await Promise.try(() => this.#applySchema(stored)).catch(() => ({ issues: [] }));
-      field = commonField(fromStored(result.issues ? output : result.value), stripped);
-    }
-    if (field === undefined) return next;
-    throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
   }
 
   /** Runs a write in the transaction of `options`, or in its own. `write` finds the records of its changes loaded. */

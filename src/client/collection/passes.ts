@@ -102,7 +102,7 @@ export function reporter(store: CollectionStore, name: string, options: PassOpti
 export async function migrate(
   store: CollectionStore,
   name: string,
-  change: (old: RecordVersion) => Promise<RecordVersion>,
+  change: (writer: CollectionWriter, old: RecordVersion) => Promise<RecordVersion>,
   options: PassOptions,
 ): Promise<void> {
   const [{ layout }, { time }] = [store, store.context.parts];
@@ -117,7 +117,7 @@ export async function migrate(
     const [changes, passed]: [RecordChange[], PageEntry[]] = [[], []];
     const untilMs = time.nowMs() + MIGRATION_PAGE_MS;
     for (const old of olds) {
-      const next = await change(layout.stored(old.key, old));
+      const next = await change(writer, layout.stored(old.key, old));
       if (!equalBytes(next.bytes, old.value)) changes.push(changeTo(next));
       passed.push(old);
       if (time.nowMs() >= untilMs) break;

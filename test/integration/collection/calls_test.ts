@@ -8,6 +8,8 @@ import * as assert from "uvu/assert";
 import { fromHex, toHex } from "../../../src/base/index.js";
 import { ADMISSION } from "../../../src/client/admission.js";
 import { sharedOf } from "../../../src/client/client.js";
+import { CollectionLayout } from "../../../src/client/collection/layout.js";
+import { CollectionWriter } from "../../../src/client/collection/writer.js";
 import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import { UnionStore } from "../../../src/client/txn/union_store.js";
 import { encodeArrayKey } from "../../../src/format/codec/index.js";
@@ -16,6 +18,7 @@ import {
   type Collection,
   InvalidRecordError,
   KeyExistsError,
+  type OperationOptions,
   open,
   type RecordPage,
   UniqueIndexError,
@@ -126,25 +129,27 @@ withCustomers("update and migrate throw rather than lose a stored field that the
   const newer = await db.values.collection("order", { key: "id" });
   const older = await db.values.collection<Order>("order", { key: "id", schema: { "~standard": { validate } } });
   const plain = { id: 1, isOpen: true, to: { city: "Oslo" }, items: [{ sku: "a" }], tags: new Set([{ sku: "t" }]) };
-  const cases: [string, object, (old: Order) => object, ofMigration?: string][] = [
+  const cases: [string, object, (old: Order) => object][] = [
     ["plan", { plan: "pro" }, () => ({})],
     ["plan", { plan: 1, isOpen: undefined }, () => ({ plan: 2, isOpen: true })],
-    ["plan", { plan: "pro" }, (old) => ({ to: Object.assign(old.to, { self: old.to }) }), "to.self"],
+    ["plan", { plan: "pro" }, (old) => ({ to: Object.assign(old.to, { self: old.to }) })],
     ["to.zip", { to: { city: "Rome", zip: 7 } }, () => ({})],
-    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ to: old.items[0] }), "to.sku"],
+    ["to.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ to: { tax: old.items[0]?.tax } })],
     ["items.*.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
-    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] }), "items.*"],
+    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] })],
+    ["items.*.tax", { items: [{ sku: "A", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] })],
     ["tags.*.tax", { tags: new Set([{ sku: "t", tax: 2 }]) }, () => ({})],
   ];
-  for (const [i, [field, stored, change, ofMigration = field]] of cases.entries()) {
+  for (const [i, [field, stored, change]] of cases.entries()) {
     await newer.put({ ...plain, ...stored });
     const fn = (old: Order): Order => ({ ...old, ...change(old) });
     assert.is(Object(await failure(older.update(1, fn), "InvalidRecord")).field, field);
-    assert.is(Object(await failure(older.migrate(`case-${i}`, fn), "InvalidRecord")).field, ofMigration);
+    assert.is(Object(await failure(older.migrate(`case-${i}`, fn), "InvalidRecord")).field, field);
     assert.equal(await newer.get(1), { ...plain, ...stored });
   }
   await newer.put({ ...plain, plan: "pro", items: [{ sku: "A" }], tags: new Set([{ sku: "T" }]) });
-  assert.equal(await older.update(1, ({ plan: _plan, ...old }) => ({ ...old, isAdmin: true })), plain);
+  assert.equal(await older.update(1, ({ plan: _plan, ...old }) => old), plain);
+  assert.equal(await older.update(1, (old) => ({ ...old, isAdmin: true })), plain);
   await db.deleteRange({ prefix: ["order"] });
 });
 
@@ -179,7 +184,7 @@ test("a schema may strip what an update has caused, but no stored field that is 
   const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
   const newer = await db.json.collection<Row>("row", { key: "id" });
   const plain = { id: 1, parts: [], spare: [], roles: [] };
-  await rows.put({ ...plain, note: "old", roles: ["read"] });
+  await rows.put(plain);
   assert.equal(await rows.update(1, (old) => ({ ...old, note: "", roles: ["nobody"] })), plain);
   // Each of these objects has all others, as the entities of an ORM may.
   const team: object[] = [];
@@ -188,18 +193,117 @@ test("a schema may strip what an update has caused, but no stored field that is 
   const bag = { kind: "bag", size: 5 };
   const cases: [string, Partial<Row>, (old: Row) => Partial<Row>][] = [
     ["parts.*.size", { parts: [bag, { kind: "box" }] }, () => ({})],
-    ["parts.*.size", { parts: [bag] }, (old) => ({ parts: [], spare: old.parts })],
+    ["parts.*.size", { parts: [{ kind: "box" }, { ...bag, size: 1 }] }, () => ({})],
+    ["spare.*.size", { parts: [bag] }, (old) => ({ parts: [], spare: old.parts })],
+    ["note", { note: "old" }, () => ({ note: "" })],
+    ["remark", { note: "old" }, (old) => ({ note: "new", remark: old.note })],
+    ["remark", { note: "old" }, (old) => ({ note: undefined, remark: old.note?.toUpperCase() })],
     ["spare.*.size", { spare: [bag] }, (old) => ({ note: { spare: old.spare } as never })],
-    ["roles.*", { roles: ["read", "audit"] }, (old) => ({ roles: [...old.roles, "edit"] })],
+    ["roles.*", { roles: ["read", "audit"] }, () => ({})],
   ];
-  for (const [field, stored, change] of cases) {
+  for (const [i, [field, stored, change]] of cases.entries()) {
     await newer.put({ ...plain, ...stored });
-    const refused = rows.update(1, (old) => ({ ...old, ...change(old) }));
-    assert.is(Object(await failure(refused, "InvalidRecord")).field, field);
+    const fn = (old: Row): Row => ({ ...old, ...change(old) });
+    assert.is(Object(await failure(rows.update(1, fn), "InvalidRecord")).field, field);
+    assert.is(Object(await failure(rows.migrate(`case-${i}`, fn), "InvalidRecord")).field, field);
   }
-  await newer.put({ ...plain, note: "old" });
-  const renamed = rows.migrate("rename", ({ note, ...old }) => ({ ...old, remark: note }));
-  assert.is(Object(await failure(renamed, "InvalidRecord")).field, "remark");
+});
+
+test("a schema may consume a new field, and sort elements of which only some have a field", async () => {
+  await using db = await open(":memory:");
+  type Event = { at: Date; by: { rank: number }; note?: string; unit?: string };
+  type Row = { id: number; hash: string; password?: string; byDate: Event[]; byRank: Event[] };
+  const filled = (it: Event): Event => ({ unit: "call", ...it, ...(it.note && { note: it.note.trim() }) });
+  const validate = (given: unknown) => {
+    const { byDate, byRank, hash, id, password } = given as Row;
+    const lists = {
+      byDate: byDate
+        .map(filled)
+        .sort((a, b) => +a.at - +b.at)
+        .slice(-2),
+      byRank: byRank.map(filled).sort((a, b) => a.by.rank - b.by.rank),
+    };
+    return { value: { id, hash: password ? `#${password.length}` : hash, ...lists } };
+  };
+  const first: Event = { at: new Date(1), by: { rank: 1 } };
+  const [later, lower] = [
+    { ...first, at: new Date(2), note: " a" },
+    { ...first, by: { rank: 2 }, note: "b" },
+  ];
+  const stored = { id: 1, hash: "#0", byDate: [later, first], byRank: [lower, first] };
+  await (await db.values.collection("row", { key: "id" })).put(stored);
+  const rows = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+  await rows.migrate("sort", (old) => old);
+  const sorted = { id: 1, hash: "#6", byDate: [first, later].map(filled), byRank: [first, lower].map(filled) };
+  assert.equal(await rows.update(1, (old) => ({ ...old, password: "secret" })), sorted);
+  // A new element, which gets a default, displaces the oldest. In the second round, that one has the optional field.
+  for (const at of [new Date(3), new Date(4)]) {
+    const row = await rows.update(1, (old) => ({ ...old, byDate: [...old.byDate, { ...first, at }] }));
+    assert.equal(row?.byDate[1], filled({ ...first, at }));
+  }
+});
+
+test("update notices a field that the schema deletes from its input, and refuses cycles", async () => {
+  await using db = await open(":memory:");
+  type Row = { id: number; to: { zip?: number }; team?: object[] };
+  const validate = (given: unknown) => {
+    delete (given as Row).to.zip;
+    return { value: given as Row };
+  };
+  const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+  await (await db.json.collection("row", { key: "id" })).put({ id: 1, to: { zip: 7 } });
+  assert.is(
+    Object(
+      await failure(
+        rows.update(1, (old) => old),
+        "InvalidRecord",
+      ),
+    ).field,
+    "to.zip",
+  );
+  const team: object[] = [];
+  for (let i = 0; i < 100; i++) team.push({ team, peers: [...team] });
+  await failure(
+    rows.update(1, () => ({ id: 1, to: {}, team })),
+    "InvalidArgument",
+  );
+});
+
+test("update decodes no more with a synchronous schema than without, and does not wait for it", async () => {
+  await using db = await open(":memory:");
+  const decode = mock.method(CollectionLayout.prototype, "decode");
+  const awaitSchema = mock.method(CollectionWriter.prototype, "awaitSchema");
+  using _restore = { [Symbol.dispose]: () => mock.restoreAll() };
+  const decodes: number[] = [];
+  for (const options of [
+    {},
+    { schema: { "~standard": { validate: (value: unknown) => ({ value: Object(value) }) } } },
+  ]) {
+    const rows = await db.json.collection<{ id: number }>("row", { key: "id", ...options });
+    await rows.put({ id: 1 });
+    decode.mock.resetCalls();
+    await rows.update(1, (old) => old);
+    decodes.push(decode.mock.callCount());
+  }
+  assert.equal([decodes[1], awaitSchema.mock.callCount()], [decodes[0], 0]);
+});
+
+test("timeoutMs and signal end a migration whose function or schema does not answer", async () => {
+  await using db = await open(":memory:");
+  const never = () => new Promise<never>(() => {});
+  const bare = await db.json.collection<{ id: number }>("row", { key: "id" });
+  const rows = await db.json.collection<{ id: number }>("row", {
+    key: "id",
+    schema: { "~standard": { validate: never } },
+  });
+  await bare.put({ id: 1 });
+  for (const migrate of [
+    (options: OperationOptions) => bare.migrate("function", never, options),
+    (options: OperationOptions) => rows.migrate("schema", (old) => old, options),
+  ]) {
+    await failure(migrate({ timeoutMs: 200 }), "Timeout");
+    await failure(migrate({ signal: AbortSignal.timeout(200) }), "Aborted");
+  }
 });
 
 test("timeoutMs ends a write whose schema does not answer, also in a transaction", async () => {
