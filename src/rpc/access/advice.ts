@@ -23,20 +23,19 @@ import {
   KEYSPACE_PREFIX_BYTES,
   keyModeOf,
   keysOfLock,
+  keysOfLocks,
   LOCK_PREFIX,
   parseArrayKey,
   quoteKey,
   textOrHex,
 } from "../../format/codec/index.js";
-import { holds, rangesOf } from "./ranges.js";
+import { EVERYTHING, holds, rangesOf } from "./ranges.js";
 
 /** A refusal travels percent-encoded in a trailer of gRPC, of which many clients accept only 8 KiB. */
 const [KEY_CHARACTERS_MAX, PREFIX_BYTES_MAX, RULES_MAX] = [80, 64, 4];
 
 /** Where a level of a string key ends, as in `rutile ctl usage`. */
 const SEPARATORS = utf8("/:!");
-/** What all arrays that begin with a string have in common. */
-const ARRAYS_OF_STRINGS = Uint8Array.of(0x02);
 const LOCKS = arrayPrefixRange(LOCK_PREFIX).start;
 
 /** A range as its user wrote it, without the prefix of its keyspace. */
@@ -44,7 +43,24 @@ interface UserRange extends KeyRange {
   readonly keyspaceId?: number;
 }
 
+/** A rule that allows a request for a range. */
+interface Suggestion {
+  readonly rule: AccessRule;
+  /** Whether the range lies across prefixes, so that the rule allows more than the range. */
+  readonly isWide: boolean;
+  /** Set if the rule covers all keys or all locks, unless the request is for all keys. */
+  readonly coversAll: "keys" | "locks" | undefined;
+}
+
 const rangeOfPrefix = (prefix: Uint8Array): KeyRange => ({ start: prefix, end: prefixNext(prefix) });
+const isSingle = ({ end, start }: KeyRange): boolean => equalBytes(end, nextKey(start));
+const whereText = (keyspaceId?: number): string => (keyspaceId === undefined ? "" : ` in keyspace ${keyspaceId}`);
+
+/** Returns whether a range is exactly the keys that begin with its start. */
+function isPrefix({ end, start }: KeyRange): boolean {
+  const parts = start.length === 0 ? undefined : decodeArrayKey(start);
+  return equalBytes(end, (parts === undefined ? rangeOfPrefix(start) : arrayPrefixRange(parts)).end);
+}
 
 function userRangeOf(range: KeyRange, isV2: boolean): UserRange {
   const { end, start } = range;
@@ -74,11 +90,16 @@ function lockNameOf(range: KeyRange): Uint8Array | undefined {
   return name instanceof Uint8Array && holds(keysOfLock(name), range) ? name : undefined;
 }
 
+/** Returns the first level of a string key, with its separator; undefined if the key has no levels. */
+function firstLevelOf(key: Uint8Array): Uint8Array | undefined {
+  const level = key.findIndex((byte) => SEPARATORS.includes(byte));
+  return level > 0 && isPlainText(key.subarray(0, level)) ? key.subarray(0, level + 1) : undefined;
+}
+
 /** Returns the longest prefix of bytes that covers a range, but no more than the first level of a string. */
 function bytePrefixOf(range: KeyRange): Uint8Array {
-  let prefix = range.start.subarray(0, PREFIX_BYTES_MAX);
-  const level = prefix.findIndex((byte) => SEPARATORS.includes(byte));
-  if (level > 0 && isPlainText(prefix.subarray(0, level))) prefix = prefix.subarray(0, level + 1);
+  const start = range.start.subarray(0, PREFIX_BYTES_MAX);
+  let prefix = firstLevelOf(start) ?? start;
   while (!holds(rangeOfPrefix(prefix), range)) prefix = prefix.subarray(0, -1);
   return prefix;
 }
@@ -87,7 +108,7 @@ function bytePrefixOf(range: KeyRange): Uint8Array {
  * Returns a rule that covers `wire`. It names the first part of an array, because the records and indexes of a
  * collection, and the jobs of a queue, have no more in common.
  */
-function ruleFor(wire: KeyRange, allow: AccessRight, isV2: boolean): AccessRule {
+function suggestionFor(wire: KeyRange, allow: AccessRight, isV2: boolean): Suggestion {
   const { keyspaceId, ...keys } = userRangeOf(wire, isV2);
   const ruleWith = (prefix: Uint8Array, spelling?: string): AccessRule => ({
     name: "",
@@ -98,11 +119,23 @@ function ruleFor(wire: KeyRange, allow: AccessRight, isV2: boolean): AccessRule 
     allow,
   });
   // In API V2, a rule without a keyspace covers neither arrays nor locks as they are here.
-  const name = isV2 && keyspaceId === undefined ? undefined : lockNameOf(keys);
+  const hasLocks = !isV2 || keyspaceId !== undefined;
+  const name = hasLocks ? lockNameOf(keys) : undefined;
   const range = name === undefined ? keys : { start: name, end: nextKey(name) };
   const array = arrayKeyText(firstPartOf(range.start.subarray(0, PREFIX_BYTES_MAX + 1)));
   const ofArray = array === undefined ? undefined : ruleWith(utf8(array), array);
-  return ofArray !== undefined && covers(ofArray, wire, isV2) ? ofArray : ruleWith(bytePrefixOf(range));
+  const rule = ofArray !== undefined && covers(ofArray, wire, isV2) ? ofArray : ruleWith(bytePrefixOf(range));
+  // The range lies within one first part or one first level, is one key, or is all that a prefix has.
+  const isNarrow =
+    rule === ofArray ||
+    firstLevelOf(rule.prefix) !== undefined ||
+    isSingle(range) ||
+    isPrefix(range) ||
+    holds(range, rangeOfPrefix(rule.prefix));
+  const { keyspaceId: _, ...withinKeyspace } = rule;
+  const adds = (all: KeyRange): boolean => covers(withinKeyspace, all, false) && !holds(keys, EVERYTHING);
+  const coversAll = adds(EVERYTHING) ? "keys" : hasLocks && adds(keysOfLocks(EVERYTHING)) ? "locks" : undefined;
+  return { rule, isWide: !isNarrow, coversAll };
 }
 
 function covers(rule: AccessRule, wire: KeyRange, isV2: boolean): boolean {
@@ -123,34 +156,39 @@ export function keysText(wire: KeyRange, isV2: boolean): string {
   const { keyspaceId, ...range } = userRangeOf(wire, isV2);
   const { end, start } = range;
   const quote = (key: Uint8Array): string => quoteKey(key, KEY_CHARACTERS_MAX);
-  const where = keyspaceId === undefined ? "" : ` in keyspace ${keyspaceId}`;
+  const where = whereText(keyspaceId);
   const name = lockNameOf(range);
   if (name !== undefined) return `the lock ${quote(name)}${where}`;
-  if (equalBytes(end, nextKey(start))) return `the key ${quote(start)}${where}`;
+  if (isSingle(range)) return `the key ${quote(start)}${where}`;
   if (start.length === 0) return `${end.length === 0 ? "all keys" : `the keys before ${quote(end)}`}${where}`;
-  const parts = decodeArrayKey(start);
-  const isPrefix = equalBytes(end, (parts === undefined ? rangeOfPrefix(start) : arrayPrefixRange(parts)).end);
-  if (isPrefix) return `the keys that begin with ${quote(start)}${where}`;
+  if (isPrefix(range)) return `the keys that begin with ${quote(start)}${where}`;
   return `the keys from ${quote(start)} ${end.length === 0 ? "on" : `to ${quote(end)}`}${where}`;
 }
 
-/** Returns the words before the rules. A range across prefixes needs a rule that few operators would want. */
-export function purposeText(wire: KeyRange, isV2: boolean): string {
-  const { end, start } = userRangeOf(wire, isV2);
-  const { prefix } = ruleFor(wire, "read", isV2);
-  const isWide = start.length + end.length > 0 && (prefix.length === 0 || equalBytes(prefix, ARRAYS_OF_STRINGS));
-  return isWide ? "narrow the range to one prefix; or, to allow far more than the range" : "to allow the request";
+/** Returns the words before the rules. They warn of rules that few operators would want. */
+function purposeText(suggestions: readonly Suggestion[]): string {
+  const purpose = suggestions.some(({ isWide }) => isWide)
+    ? "narrow the range to one prefix; or, to allow more than the range"
+    : "to allow the request";
+  const widest =
+    suggestions.find(({ coversAll }) => coversAll === "keys") ??
+    suggestions.find(({ coversAll }) => coversAll === "locks");
+  if (widest === undefined) return purpose;
+  return `${purpose} with a rule that covers all ${widest.coversAll}${whereText(widest.rule.keyspaceId)}`;
 }
 
-/** Returns the first few rules that give `right` for `ranges`, as entries of `security.access-rules`. */
-export function rulesText(subject: string, right: AccessRight, ranges: Iterable<KeyRange>, isV2: boolean): string {
-  const [texts, covered]: [string[], KeyRange[]] = [[], []];
+/** Returns the advice to add the first few rules that give `right` for `ranges`. */
+export function adviceText(subject: string, right: AccessRight, ranges: readonly KeyRange[], isV2: boolean): string {
+  const [suggestions, covered]: [Suggestion[], KeyRange[]] = [[], []];
+  const isLacking = (wire: KeyRange): boolean => !covered.some((range) => holds(range, wire));
   for (const wire of ranges) {
-    if (covered.some((range) => holds(range, wire))) continue;
-    if (texts.length === RULES_MAX) return `${texts.join(", ")}, and rules for the other keys of the request`;
-    const rule = ruleFor(wire, right, isV2);
-    texts.push(ruleText(subject, rule));
-    covered.push(...rangesOf(rule, isV2));
+    if (suggestions.length === RULES_MAX) break;
+    if (!isLacking(wire)) continue;
+    const suggestion = suggestionFor(wire, right, isV2);
+    suggestions.push(suggestion);
+    covered.push(...rangesOf(suggestion.rule, isV2));
   }
-  return texts.join(", ");
+  const rules = suggestions.map(({ rule }) => ruleText(subject, rule)).join(", ");
+  const rest = ranges.some(isLacking) ? ", and rules for the other keys of the request" : "";
+  return `${purposeText(suggestions)}, add to security.access-rules: ${rules}${rest}`;
 }

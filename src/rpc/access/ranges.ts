@@ -1,7 +1,7 @@
 /** Which keys a rule covers, as requests carry them. PURE. */
 
 import type { AccessRule } from "../../base/config/index.js";
-import { compareBytes, type KeyRange, prefixNext } from "../../base/index.js";
+import { compareBytes, EMPTY_BYTES, type KeyRange, prefixNext } from "../../base/index.js";
 import {
   API_VERSION,
   arrayPrefixRange,
@@ -14,6 +14,8 @@ import {
   parseArrayKey,
   prefixedRange,
 } from "../../format/codec/index.js";
+
+export const EVERYTHING: KeyRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
 
 /** Returns whether the first range contains the second. */
 export function holds({ start, end }: KeyRange, { start: from, end: to }: KeyRange): boolean {

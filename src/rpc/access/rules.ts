@@ -5,8 +5,8 @@
 
 import { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "../../base/config/index.js";
 import { EMPTY_BYTES, type KeyRange } from "../../base/index.js";
-import { keysText, purposeText, rulesText } from "./advice.js";
-import { holds, rangesOf } from "./ranges.js";
+import { adviceText, keysText } from "./advice.js";
+import { EVERYTHING, holds, rangesOf } from "./ranges.js";
 
 export interface KeyNeed {
   readonly right: AccessRight;
@@ -36,8 +36,6 @@ interface Grant {
 
 const OF_LOCK =
   "for the keys of an unfinished transaction that it has met; retry when another client has ended that transaction";
-
-const EVERYTHING: KeyRange = { start: EMPTY_BYTES, end: EMPTY_BYTES };
 
 /** Returns what a request needs that concerns the whole cluster. */
 export function onEverything(right: AccessRight): KeyNeed {
@@ -130,10 +128,9 @@ export class AccessRules {
       grants.length === 0
         ? unknown
         : `permission denied: ${client} lacks the right "${right}" for ${keysText(first, this.isV2)}`;
-    const rules = rulesText(own, right, lacking, this.isV2);
     // Calls such as increment() and deleteRange() begin with a read.
     const hint = right === "read" ? ' (with "write" if the client also changes these keys)' : "";
-    return `${fault}; ${purposeText(first, this.isV2)}, add to security.access-rules: ${rules}${hint}`;
+    return `${fault}; ${adviceText(own, right, lacking, this.isV2)}${hint}`;
   }
 
   private grantsOf({ name, tokenHash }: Subject): readonly Grant[] {

@@ -39,6 +39,7 @@ function refusalOf(keys: readonly KeyRange[], isV2 = false): string {
 }
 
 const array = (...parts: KeyPart[]): KeyRange => single(encodeArrayKey(parts));
+const arrays = (from: KeyPart[], to: KeyPart[]): KeyRange => between(encodeArrayKey(from), encodeArrayKey(to));
 const text = (key: string): KeyRange => single(utf8(key));
 const inKeyspace = (id: number, { end, start }: KeyRange): KeyRange =>
   prefixedRange(keyspacePrefix("txn", id), start, end);
@@ -57,24 +58,69 @@ test("keys are named as their user wrote them, and the rule has their first leve
     [text("0x12"), 'the key "0x12"', '"0x30783132"'],
     [text("[1]"), 'the key "[1]"', '"0x5b315d"'],
     [single(Uint8Array.of(0xfe, 0)), "the key 0xfe00", '"0xfe00"'],
-    [between(utf8("log1"), utf8("log5")), 'the keys from "log1" to "log5"', '"log"'],
-    [between(utf8("a")), 'the keys from "a" on', '""'],
-    [between(EMPTY_BYTES, utf8("a")), 'the keys before "a"', '""'],
-    [between(utf8("a"), utf8("z")), 'the keys from "a" to "z"', '""'],
-    [between(encodeArrayKey(["a"]), encodeArrayKey(["z"])), 'the keys from ["a"] to ["z"]', '"0x02"'],
+    [between(utf8("log/1"), utf8("log/5")), 'the keys from "log/1" to "log/5"', '"log/"'],
+    [between(utf8("log"), utf8("loh")), 'the keys that begin with "log"', '"log"'],
+    [arrays(["a", 1], ["a", 5]), 'the keys from ["a",1] to ["a",5]', `'["a"]'`],
     [between(), "all keys", '""'],
   ] as const) {
-    const isWide = /^"(0x02)?"$/.test(prefix) && named !== "all keys";
-    const purpose = isWide
-      ? "narrow the range to one prefix; or, to allow far more than the range"
-      : "to allow the request";
-    const advice = `; ${purpose}, add to security.access-rules: { name = "app", prefix = ${prefix}`;
+    const advice = `; to allow the request, add to security.access-rules: { name = "app", prefix = ${prefix}`;
     assert.is(refusalOf([range]).split(" for ")[1], `${named}${advice}, allow = "write" }`);
     assert.is(
       refusalOf([inKeyspace(70_000, range)], true).split(" for ")[1],
       `${named} in keyspace 70000${advice}, keyspace-id = 70000, allow = "write" }`,
     );
   }
+});
+
+const WIDE = "narrow the range to one prefix; or, to allow more than the range";
+
+/** Asserts the words before the rules, without keyspaces and in one. `all`: what a rule covers entirely. */
+function assertPurpose(keys: readonly KeyRange[], purpose: string, all?: string): void {
+  for (const [refusal, where] of [
+    [refusalOf(keys), ""],
+    [
+      refusalOf(
+        keys.map((range) => inKeyspace(7, range)),
+        true,
+      ),
+      " in keyspace 7",
+    ],
+  ] as const) {
+    const scope = all === undefined ? "" : ` with a rule that covers all ${all}${where}`;
+    assert.is(/; (.*), add to /.exec(refusal)?.[1], purpose + scope, refusal);
+  }
+}
+
+test("a range across prefixes is told that its rule allows more", () => {
+  for (const range of [
+    arrays([Uint8Array.of(1)], [Uint8Array.of(9)]),
+    arrays([1n], [9n]),
+    arrays([1], [9]),
+    arrays(["user"], ["usual"]),
+    between(utf8("apple"), utf8("azure")),
+    between(utf8("log"), utf8("log5")),
+    between(utf8("log1/a"), utf8("log2/a")),
+  ]) {
+    assertPurpose([range], WIDE);
+    assertPurpose([text("first"), range], WIDE);
+  }
+});
+
+test("a refusal says when its rule covers all keys or all locks", () => {
+  for (const [range, named] of [
+    [between(utf8("a")), 'the keys from "a" on;'],
+    [between(EMPTY_BYTES, utf8("a")), 'the keys before "a";'],
+    [between(utf8("a"), utf8("z")), 'the keys from "a" to "z";'],
+  ] as const) {
+    assert.match(refusalOf([range]), named);
+    assertPurpose([range], WIDE, "keys");
+  }
+  assertPurpose([text("")], "to allow the request", "keys");
+  assertPurpose([arrays(["a"], ["z"])], WIDE, "locks");
+  assertPurpose([array("rutile", "x")], "to allow the request", "locks");
+  assertPurpose([text("first"), array("rutile", "x")], "to allow the request", "locks");
+  // Outside a keyspace, these bytes are not the keys of locks.
+  assert.not.match(refusalOf([array("rutile", "x"), arrays(["a"], ["z"])], true), "all locks");
 });
 
 test("a request gets one rule for each prefix that it lacks, up to four", () => {
