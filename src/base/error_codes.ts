@@ -237,7 +237,7 @@ export const ERROR_CODES = {
     cause: "The client and the stores use different API versions.",
     remedy:
       "Use connect(), which asks the stores, or set the client's apiVersion to theirs. Only API V2 " +
-      "has raw pairs and transactions: start stores with --api-version 2 --ttl.",
+      "has raw pairs and transactions: start stores with --api-version 2.",
   },
   "KV:Storage:InvalidCf": {
     cause: "The store has no such column family.",

@@ -7,8 +7,7 @@ import type { ApiVersionName } from "../options/client.js";
 
 export type KeyKind = "raw pairs" | "transactions";
 
-const REMEDY =
-  "To use both, start a new cluster with --api-version 2 --ttl; rutile ctl export and import migrate the data.";
+const REMEDY = "To use both, start a new cluster with --api-version 2; rutile ctl export and import migrate the data.";
 
 export class KeyKinds {
   readonly #apiVersion: ApiVersionName;

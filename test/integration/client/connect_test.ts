@@ -35,7 +35,7 @@ for (const [mode, config] of MODES) {
       assert.is(await client.text.get("k"), "raw");
       const write = client.transaction((txn) => txn.put("k", "transactional"));
       if (mode === "V2") await write;
-      else assert.match(await rejection(write), /ApiVersionNotMatched: .*--api-version 2 --ttl/);
+      else assert.match(await rejection(write), /ApiVersionNotMatched: .*--api-version 2; /);
       assert.is(await client.text.get("k"), "raw");
       await client.close();
       if (mode === "V2") await assertStore(address);
