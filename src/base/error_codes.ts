@@ -380,8 +380,8 @@ export const ERROR_CODES = {
     remedy: "Await some requests before sending more, or raise the option that the message names.",
   },
   "RUTILE:Client:Refused": {
-    cause: "A store refused the request permanently.",
-    remedy: "See the store's error in the message.",
+    cause: "A server refused the request permanently.",
+    remedy: "See the server's error in the message.",
   },
   "RUTILE:Client:Protocol": {
     cause: "A server sent a response that violates the protocol.",

@@ -122,7 +122,7 @@ interface Approach {
 }
 
 /**
- * Connects to PD. Throws PdUnavailable, PdRefused, ClusterMismatch, InvalidArgument; then no connection
+ * Connects to PD. Throws PdUnavailable, PdRefused, Refused, ClusterMismatch, InvalidArgument; then no connection
  * stays open. `limits` are those of connecting.
  */
 export async function openConnection(

@@ -4,6 +4,7 @@
  * its answer. While the leader is silent, discovery goes on; its calls are ended once another leads.
  */
 
+import { status } from "@grpc/grpc-js";
 import { err, ok, withPortHint } from "../base/index.js";
 import { monotonicMs, pollDelayMs, sleep, startTimer, type Timer } from "../base/timers/index.js";
 import { type pdpb, toBigInt } from "../format/pb/index.js";
@@ -170,7 +171,8 @@ export class PdMembers {
       this.adopt(found);
       return ok(found);
     }
-    const mismatch = [...failures.values()].find(({ kind }) => kind === "clusterMismatch");
+    const all = [...failures.values()];
+    const mismatch = all.find(({ kind }) => kind === "clusterMismatch");
     const reasons = [...failures].map(([address, { grpcStatus, message }]) => {
       const isPd = grpcStatus === undefined || isLeaderless({ message }) || isNotAdmitted(message);
       return `${address}: ${isPd ? message : withPortHint(address, message)}`;
@@ -178,6 +180,9 @@ export class PdMembers {
     // Waiting would not help.
     if (reasons.length > 0 && reasons.every(isNotAdmitted))
       return err({ kind: "refused", message: `PD at ${reasons.join("; ")}` });
+    // Not "refused", which ends a store: a store waits until PD's rules admit it, and a client throws the denial.
+    if (all[0] !== undefined && all.every(({ grpcStatus }) => grpcStatus === status.PERMISSION_DENIED))
+      return err({ ...all[0], kind: "unavailable" });
     return err(mismatch ?? unavailable(`no PD leader: ${reasons.join("; ")}`));
   }
 

@@ -6,6 +6,7 @@ import { compareBytes } from "../../base/index.js";
 import type { errorpb } from "../../format/pb/index.js";
 import type { PdFailure, PdReply, Region } from "../../format/region/index.js";
 import { type LocatedRegion, regionInfo } from "../../pd_client/index.js";
+import { isDenial } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
 import { ABOVE_ALL_KEYS } from "../options/client.js";
 import type { PdPort } from "../ports.js";
@@ -24,6 +25,7 @@ type RegionQuery = (timeoutMs: number, signal?: AbortSignal) => Promise<PdReply<
 
 /** Waits before another attempt, or throws if another attempt cannot succeed. */
 export async function onPdFailure(op: Backoffer, failure: PdFailure): Promise<void> {
+  if (isDenial(failure.message)) throw op.error("RUTILE:Client:Refused", failure.message);
   if (failure.kind === "unavailable") return op.wait("pdRpc", failure.message);
   op.check();
   const code = failure.kind === "clusterMismatch" ? "RUTILE:Client:ClusterMismatch" : "RUTILE:Client:PdRefused";

@@ -6,6 +6,7 @@
 import { createHash } from "node:crypto";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { TikvError } from "../../../src/base/index.js";
 import { type Client, connect, type TlsOptions } from "../../../src/client/index.js";
 import { askHttp } from "../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
@@ -94,10 +95,10 @@ test("rules hold for each key, in batches and single calls", async () => {
     assert.is(Buffer.from((await client.get("app/a")) ?? []).toString(), "1");
     assert.match(await refused(client.delete("app/a")), /"reader" lacks the right "write"/);
   });
-  assert.match(
-    await refused(raw(stranger, (client) => client.get("app/a"))),
-    /no access rule names the certificate "stranger"/,
-  );
+  const denial = await raw(stranger, (client) => client.get("app/a")).catch((error: unknown) => error);
+  assert.ok(denial instanceof TikvError);
+  assert.is(denial.code, "RUTILE:Client:Refused");
+  assert.match(denial.message, /no access rule names the certificate "stranger"; add one to security.access-rules/);
   await raw({ ...stranger, token: TOKEN.replace(" ", "-") }, (client) => client.put("token/a", "1"));
 });
 
