@@ -69,7 +69,7 @@ export class AttemptHold {
   readonly #held: HeldRanges;
   readonly #context: TxnClientContext;
   readonly #passing = new Set<bigint>();
-  /** The start_ts of the writers that had locks in the ranges at the last look. */
+  /** The start_ts of the writers that had exclusive locks in the ranges at the last look. */
   #within: readonly bigint[] = [];
   #routes: readonly DirectRoute[] = [];
   #untilMs = 0;
@@ -100,7 +100,7 @@ export class AttemptHold {
     if (!isHeld) return;
     this.#renewLater();
     const maxTs = await this.#context.timestamp(op);
-    await this.#repeat(drainMs, op, () => op.join(this.#passWriters(maxTs)));
+    await this.#repeat(drainMs, op, () => op.join(this.#passLockers(maxTs)));
   }
 
   /** Whether older writers have outlasted the drain. Of two holders with locks in each other's ranges, one goes on. */
@@ -111,8 +111,8 @@ export class AttemptHold {
   /** Waits for the end of the older writers. */
   async yield(op: Backoffer): Promise<void> {
     await this.#repeat(this.#held.yieldMs, op, async () => {
-      const writers = await op.join(this.#writersWithin(this.#startTs));
-      this.#within = this.#within.filter((startTs) => writers.includes(startTs));
+      const { writers } = await op.join(this.#lockersWithin(this.#startTs));
+      this.#within = this.#within.filter((startTs) => writers.has(startTs));
       return !this.mustYield;
     });
   }
@@ -132,30 +132,40 @@ export class AttemptHold {
     }
   }
 
-  /** Lets the transactions pass that have locks in the ranges. Returns whether there are none. */
-  async #passWriters(maxTs: bigint): Promise<boolean> {
-    const writers = await this.#writersWithin(maxTs);
-    this.#within = writers;
+  /**
+   * Lets the transactions pass that have locks in the ranges. Returns whether there are none.
+   *
+   * A shared lock counts too, because the attempt may come to wait for it. Whoever passes may write, so the drain must
+   * wait for it, or a stream of such transactions would fail every attempt. But most of them only read the ranges, so
+   * the attempt does not yield to them.
+   */
+  async #passLockers(maxTs: bigint): Promise<boolean> {
+    const { all, writers } = await this.#lockersWithin(maxTs);
+    this.#within = [...writers];
     const { size } = this.#passing;
-    for (const startTs of writers) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
+    for (const startTs of all) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
     if (this.#passing.size > size && this.#untilMs > 0) await this.#send(this.#held.ranges);
-    return writers.length === 0;
+    return all.size === 0;
   }
 
-  async #writersWithin(maxTs: bigint): Promise<bigint[]> {
+  /** Returns the other transactions with locks in the ranges. A shared lock shows only its first holder. */
+  async #lockersWithin(maxTs: bigint): Promise<{ all: Set<bigint>; writers: Set<bigint> }> {
     const { ranges } = this.#held;
-    const writers = new Set<bigint>();
+    const [all, writers] = [new Set<bigint>(), new Set<bigint>()];
     try {
       for (const searched of fewRanges([...ranges], SEARCHED_RANGES_MAX)) {
         for await (const { locks } of lockPages(this.#context, searched, maxTs)) {
-          for (const { key, startTs } of locks.filter(({ isShared }) => !isShared))
-            if (startTs !== this.#startTs && !writers.has(startTs) && isInRanges(key, ranges)) writers.add(startTs);
+          for (const { isShared, key, startTs } of locks) {
+            if (startTs === this.#startTs || writers.has(startTs) || !isInRanges(key, ranges)) continue;
+            all.add(startTs);
+            if (!isShared) writers.add(startTs);
+          }
         }
       }
     } catch (error) {
       rethrowAssertion(error);
     }
-    return [...writers];
+    return { all, writers };
   }
 
   #renewLater(): void {

@@ -10,6 +10,8 @@ import * as assert from "uvu/assert";
 import { latin1 } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { scanWithExpiry } from "../../../../src/client/txn/expiry_scan.js";
+import { OpenTransaction } from "../../../../src/client/txn/open_transaction.js";
+import { AttemptHold } from "../../../../src/client/txn/retry/range_holds.js";
 import { type Client, LockLostError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DIRECT, RANGE_HOLD_MS_MAX, rangeHoldOf } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
@@ -430,6 +432,43 @@ each("a retry waits without its locks for a slow writer inside its range, instea
   const committed = eventually("the retry yields", () => sent.mock.calls.some(isEnd)).then(() => slow.commit());
   assert.is(await reportWith(async (run) => run === 3 && committed), 3);
 });
+
+/** Runs `work` while a pessimistic retry has a shared lock on "t/shared", and no other lock in "t/". */
+async function whileShared(work: (sharer: Txn) => Promise<void>): Promise<void> {
+  // On a slow machine, the lease would release the shared lock.
+  mock.method(OpenTransaction.prototype, "endLease", () => {});
+  let runs = 0;
+  const share = async (txn: Txn): Promise<void> => {
+    await txn.put("copy", (await txn.get("t/shared")) ?? 0);
+    await (++runs < 3 ? db.put("t/shared", runs) : work(txn));
+  };
+  await db.transaction(share, { pessimistic: true });
+  assert.is(runs, 3);
+}
+
+each("a retry does not yield to the shared lock of another retry inside its range", async () => {
+  const yields = mock.method(AttemptHold.prototype, "yield");
+  await whileShared(async () => assert.is(await reportWith(async () => {}), 3));
+  assert.is(yields.mock.callCount(), 0);
+});
+
+each(
+  "a retry with a shared lock inside a held range passes the hold, whose holder may wait for that lock",
+  async () => {
+    const sent = mock.method(RegionSender.prototype, "sendDirectNow");
+    const passing = () =>
+      sent.mock.calls.flatMap(({ arguments: it }) => (it[1] === DIRECT.hold ? rangeHoldOf(it[2]).passing : []));
+    await whileShared(async (sharer) => {
+      const during = async (run: number): Promise<void> => {
+        if (run !== 3) return;
+        assert.is(new Set(passing()).size, 1, "the hold names the retry with the shared lock");
+        await sharer.put("t/other", 1);
+        await sharer.rollback();
+      };
+      assert.is(await reportWith(during), 3);
+    });
+  },
+);
 
 each("writers get a turn between two long holds", async () => {
   const seen: unknown[] = [];
