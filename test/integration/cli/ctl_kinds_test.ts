@@ -211,6 +211,18 @@ test("ctl writes the keys of a directory, and tables shorten long values", async
   }
 });
 
+test("ctl page, --ttl 0 and a prefix of booleans are refused, and the prefix works in hex", () =>
+  on({}, async (ctl, cluster) => {
+    assert.match((await ctl("page")).error, "unknown command 'page'");
+    assert.match((await ctl("put", "--ttl", "0", "'tis", "1")).error, /--ttl .* '0' is invalid/);
+    succeeded(await ctl("put", "'tis", "1"));
+    const db = await cluster.client(PATIENT);
+    assert.is(await db.ttl("'tis"), Infinity);
+    await db.put([true, "a"], "2");
+    assert.match((await ctl("scan", "--prefix", "[true]")).error, /string keys lie among .* pass the prefix 0x27/);
+    assert.is((await exported(ctl, "--prefix", "0x27")).length, 2);
+  }));
+
 test("V1 with TTLs: raw keys need no flag, and transactional ones are refused with the reason", () =>
   on({ "storage.enable-ttl": true }, async (ctl) => {
     const file = join(folder, "ttl.jsonl");

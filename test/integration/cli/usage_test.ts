@@ -114,6 +114,20 @@ test("--config-check reports all problems and warnings, or that there are none",
   assert.equal([good.code, good.stdout, good.stderr], [0, "rutile: the configuration is valid\n", ""]);
 });
 
+test("--config-check finds a repeated flag, a misspelt variable of security, and a file in UTF-16", async () => {
+  const file = join(tmpDir("cli"), "rutile.toml");
+  writeFileSync(file, Buffer.from('\ufefflog.level = "info"\n', "utf16le"));
+  for (const [flags, env, why] of [
+    [["--log-level", "info", "--log-level", "warn"], {}, /--log-level/],
+    [[], { RUTILE_SECURITY_CA_PAHT: "ca.pem" }, /RUTILE_SECURITY_CA_PAHT/],
+    [["--config", file], {}, /save the file as UTF-8/],
+  ] as const) {
+    const check = new Rutile(["start", "--config-check", ...flags], { isServer: false, env });
+    assert.is.not((await check.exited).code, 0);
+    assert.match(check.stderr, why);
+  }
+});
+
 test("--print-default-config of each command passes --config-check of that command", async () => {
   const dir = tmpDir("cli");
   for (const command of ["start", "store", "pd"]) {

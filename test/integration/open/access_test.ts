@@ -65,6 +65,7 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
       const kind = mode === "V1TTL" ? "--no-txn" : "--txn";
       assert.is((await runCtl(...flags, "get", kind, '["user",1]')).out, "1");
       if (mode !== "V1") return;
+      assert.match((await runCtl(...flags, "get", '["user",1]')).error, "--txn or --no-txn names the kind");
       // The first --key is that of TLS.
       for (const more of [
         ["--key", '["user",{id}]', "--row-as-json", "--txn"],

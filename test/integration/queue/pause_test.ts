@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
@@ -512,6 +513,23 @@ test("the names of queues that do not fit into memory are read back", () => {
   assert.equal([...list.between(0, list.end)], names);
   assert.equal([...list.between(ends[99] ?? 0, ends[199] ?? 0)], names.slice(100, 200));
   list.close();
+});
+
+test("names that do not fit into memory need a usable TMPDIR", () => {
+  const spill = (): void => {
+    const list = new SpillingList(new SpillingPages(2, "names"));
+    for (let i = 0; i < 300; i++) list.push(Buffer.alloc(5000));
+    list.close();
+  };
+  const [usual, folder] = [tmpdir(), tmpDir("spill")];
+  try {
+    process.env.TMPDIR = join(folder, "missing");
+    assert.throws(spill, /set TMPDIR to a folder/);
+    process.env.TMPDIR = folder;
+    spill();
+  } finally {
+    process.env.TMPDIR = usual;
+  }
 });
 
 test.run();

@@ -111,6 +111,8 @@ if (requires("etcdctl", () => hasProgram("etcdctl"))) {
         assert.match(await ctl("alarm list"), /^$/);
       }
       // These commands send the endpoint as `:authority`, where Node's HTTP/2 refuses a URL.
+      const byUrl = ctlOf(`http://${address}`)("endpoint status");
+      assert.match(await byUrl.then(String, String), /Failed to get the status/);
       const ctl = ctlOf(address);
       assert.match(await ctl("endpoint status"), /^127[^,]*, \w+, 3\.4\.\d+, .*true/);
       assert.match(await ctl("endpoint hashkv"), /^127[^,]*, [1-9]\d*$/);

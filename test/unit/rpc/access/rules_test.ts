@@ -151,6 +151,7 @@ test("hex never spells an array, a keyspace confines a rule, and an idle rule ha
     ['prefix = "", "keyspace-id" = 1', true, "78000002", false, false],
     ['prefix = "", "keyspace-id" = 1', false, "7800000161", false, true],
     ['prefix = "[true]"', false, "272078", false, true],
+    ['prefix = "0x27"', false, "272078", true, false],
     ['prefix = "a"', true, "7800000061", false, true],
   ] as const) {
     const rule = ruleOf(rest);
