@@ -34,13 +34,13 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { lostField, snapshot } from "./unknown_fields.js";
+import { missingFrom } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
 const STRIPPED =
-  "the schema leaves this field or element out, so it would be lost; remove it in the function, or let the schema " +
-  "keep it, as z.looseObject keeps unknown fields";
+  "the schema's output has nothing in this place, so data could be lost; remove, move or sort it in the function " +
+  "instead, or let the schema keep it, as z.looseObject keeps unknown fields";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -345,7 +345,7 @@ export class OpenCollection extends OrderedRecords {
     throw new InvalidRecordError(this.name, what, issues);
   }
 
-  /** Returns the version that replaces `old`. Throws InvalidRecord, also if the schema would lose stored data. */
+  /** Returns the version that replaces `old`. Throws InvalidRecord, also if the schema removes anything. */
   async #successor(
     writer: CollectionWriter,
     old: RecordVersion,
@@ -354,13 +354,12 @@ export class OpenCollection extends OrderedRecords {
   ): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
     const { layout } = this.#store;
-    const input = this.#schema && snapshot(given);
+    const missingIn = this.#schema && missingFrom(given);
     const result = this.#applySchema(given);
     const output = this.#outputOf(what, isPending(result) ? await writer.awaitSchema(result) : result);
     // This refuses cycles, so it precedes the comparison.
     const next = layout.encode(what, output, expiry);
-    // The function may have changed `old.record` in place.
-    const field = lostField(input, output, () => layout.decode(old.key, old.bytes));
+    const field = missingIn?.(output);
     if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));

@@ -132,13 +132,13 @@ withCustomers("update and migrate throw rather than lose a stored field that the
   const cases: [string, object, (old: Order) => object][] = [
     ["plan", { plan: "pro" }, () => ({})],
     ["plan", { plan: 1, isOpen: undefined }, () => ({ plan: 2, isOpen: true })],
-    ["plan", { plan: "pro" }, (old) => ({ to: Object.assign(old.to, { self: old.to }) })],
+    ["to.self", { plan: "pro" }, (old) => ({ to: Object.assign(old.to, { self: old.to }) })],
     ["to.zip", { to: { city: "Rome", zip: 7 } }, () => ({})],
     ["to.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ to: { tax: old.items[0]?.tax } })],
-    ["items.*.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
-    ["items.*.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] })],
-    ["items.*.tax", { items: [{ sku: "A", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] })],
-    ["tags.*.tax", { tags: new Set([{ sku: "t", tax: 2 }]) }, () => ({})],
+    ["items.1.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
+    ["items.1", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ items: [{ sku: "" }, ...old.items] })],
+    ["isAdmin", {}, () => ({ isAdmin: true })],
+    ["tags.0.tax", { tags: new Set([{ sku: "t", tax: 2 }]) }, () => ({})],
   ];
   for (const [i, [field, stored, change]] of cases.entries()) {
     await newer.put({ ...plain, ...stored });
@@ -149,29 +149,10 @@ withCustomers("update and migrate throw rather than lose a stored field that the
   }
   await newer.put({ ...plain, plan: "pro", items: [{ sku: "A" }], tags: new Set([{ sku: "T" }]) });
   assert.equal(await older.update(1, ({ plan: _plan, ...old }) => old), plain);
-  assert.equal(await older.update(1, (old) => ({ ...old, isAdmin: true })), plain);
   await db.deleteRange({ prefix: ["order"] });
 });
 
-test("update lets a schema sort and shorten lists, and notices what it drops in place or as undefined", async () => {
-  await using db = await open(":memory:");
-  type Row = { id: number; log: { at: number; note?: string }[]; plan?: string | undefined };
-  const validate = (given: unknown) => {
-    const row = given as Row;
-    row.log = row.log.toSorted((a, b) => b.at - a.at).slice(0, 2);
-    if (row.plan !== "free") row.plan = undefined;
-    return { value: row };
-  };
-  const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
-  await rows.put({ id: 1, log: [{ at: 1, note: "first" }] });
-  for (const at of [2, 3]) await rows.update(1, (old) => ({ ...old, log: [...old.log, { at }] }));
-  assert.equal(await rows.get(1), { id: 1, log: [{ at: 3 }, { at: 2 }] });
-  await (await db.json.collection("row", { key: "id" })).put({ id: 1, log: [], plan: "pro" });
-  const refused = rows.update(1, (old) => old);
-  assert.is(Object(await failure(refused, "InvalidRecord")).field, "plan");
-});
-
-test("a schema may strip what an update has caused, but no stored field that is moved or hidden", async () => {
+test("a schema cannot strip a field that is moved, renamed, or hidden by a default in another element", async () => {
   await using db = await open(":memory:");
   type Part = { kind: string; size?: number };
   type Row = { id: number; note?: string | undefined; parts: Part[]; spare: Part[]; roles: string[] };
@@ -184,22 +165,20 @@ test("a schema may strip what an update has caused, but no stored field that is 
   const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
   const newer = await db.json.collection<Row>("row", { key: "id" });
   const plain = { id: 1, parts: [], spare: [], roles: [] };
-  await rows.put(plain);
-  assert.equal(await rows.update(1, (old) => ({ ...old, note: "", roles: ["nobody"] })), plain);
   // Each of these objects has all others, as the entities of an ORM may.
   const team: object[] = [];
   for (let i = 0; i < 30; i++) team.push({ team, peers: [...team] });
-  assert.equal(await rows.update(1, (old) => ({ ...old, team })), plain);
   const bag = { kind: "bag", size: 5 };
   const cases: [string, Partial<Row>, (old: Row) => Partial<Row>][] = [
-    ["parts.*.size", { parts: [bag, { kind: "box" }] }, () => ({})],
-    ["parts.*.size", { parts: [{ kind: "box" }, { ...bag, size: 1 }] }, () => ({})],
-    ["spare.*.size", { parts: [bag] }, (old) => ({ parts: [], spare: old.parts })],
+    ["parts.0.size", { parts: [bag, { kind: "box" }] }, () => ({})],
+    ["parts.1.size", { parts: [{ kind: "box" }, { ...bag, size: 1 }] }, () => ({})],
+    ["spare.0.size", { parts: [bag] }, (old) => ({ parts: [], spare: old.parts })],
     ["note", { note: "old" }, () => ({ note: "" })],
     ["remark", { note: "old" }, (old) => ({ note: "new", remark: old.note })],
     ["remark", { note: "old" }, (old) => ({ note: undefined, remark: old.note?.toUpperCase() })],
-    ["spare.*.size", { spare: [bag] }, (old) => ({ note: { spare: old.spare } as never })],
-    ["roles.*", { roles: ["read", "audit"] }, () => ({})],
+    ["spare.0.size", { spare: [bag] }, (old) => ({ note: { spare: old.spare } as never })],
+    ["roles.2", { roles: ["read", "audit"] }, (old) => ({ roles: [...old.roles, "edit"] })],
+    ["team", {}, (old) => ({ ...old, team })],
   ];
   for (const [i, [field, stored, change]] of cases.entries()) {
     await newer.put({ ...plain, ...stored });
@@ -209,38 +188,21 @@ test("a schema may strip what an update has caused, but no stored field that is 
   }
 });
 
-test("a schema may consume a new field, and sort elements of which only some have a field", async () => {
+test("a schema may change values, add fields and sort a list, unless a field leaves its place", async () => {
   await using db = await open(":memory:");
-  type Event = { at: Date; by: { rank: number }; note?: string; unit?: string };
-  type Row = { id: number; hash: string; password?: string; byDate: Event[]; byRank: Event[] };
+  type Event = { at: Date; note?: string; unit?: string };
+  type Row = { id: number; log: Event[] };
   const filled = (it: Event): Event => ({ unit: "call", ...it, ...(it.note && { note: it.note.trim() }) });
-  const validate = (given: unknown) => {
-    const { byDate, byRank, hash, id, password } = given as Row;
-    const lists = {
-      byDate: byDate
-        .map(filled)
-        .sort((a, b) => +a.at - +b.at)
-        .slice(-2),
-      byRank: byRank.map(filled).sort((a, b) => a.by.rank - b.by.rank),
-    };
-    return { value: { id, hash: password ? `#${password.length}` : hash, ...lists } };
-  };
-  const first: Event = { at: new Date(1), by: { rank: 1 } };
-  const [later, lower] = [
-    { ...first, at: new Date(2), note: " a" },
-    { ...first, by: { rank: 2 }, note: "b" },
-  ];
-  const stored = { id: 1, hash: "#0", byDate: [later, first], byRank: [lower, first] };
-  await (await db.values.collection("row", { key: "id" })).put(stored);
+  const byDate = (a: Event, b: Event): number => +a.at - +b.at;
+  const validate = (given: unknown) => ({ value: { id: 1, log: (given as Row).log.map(filled).sort(byDate) } });
   const rows = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
-  await rows.migrate("sort", (old) => old);
-  const sorted = { id: 1, hash: "#6", byDate: [first, later].map(filled), byRank: [first, lower].map(filled) };
-  assert.equal(await rows.update(1, (old) => ({ ...old, password: "secret" })), sorted);
-  // A new element, which gets a default, displaces the oldest. In the second round, that one has the optional field.
-  for (const at of [new Date(3), new Date(4)]) {
-    const row = await rows.update(1, (old) => ({ ...old, byDate: [...old.byDate, { ...first, at }] }));
-    assert.equal(row?.byDate[1], filled({ ...first, at }));
-  }
+  const [first, second, third] = [{ at: new Date(1) }, { at: new Date(2) }, { at: new Date(3), note: " a" }];
+  await rows.put({ id: 1, log: [second] });
+  await rows.update(1, (old) => ({ ...old, log: [...old.log, first] }));
+  const refused = rows.update(1, (old) => ({ ...old, log: [third, ...old.log] }));
+  assert.is(Object(await failure(refused, "InvalidRecord")).field, "log.0.note");
+  await rows.migrate<Row>("third", (old) => ({ ...old, log: [third, ...old.log].sort(byDate) }));
+  assert.equal(await rows.get(1), { id: 1, log: [first, second, third].map(filled) });
 });
 
 test("update notices a field that the schema deletes from its input, and refuses cycles", async () => {
