@@ -148,16 +148,18 @@ export class AttemptHold {
     return all.size === 0;
   }
 
-  /** Returns the other transactions with locks in the ranges. A shared lock shows only its first holder. */
+  /** Returns the other transactions with locks in the ranges. */
   async #lockersWithin(maxTs: bigint): Promise<{ all: Set<bigint>; writers: Set<bigint> }> {
     const { ranges } = this.#held;
     const [all, writers] = [new Set<bigint>(), new Set<bigint>()];
     try {
       for (const searched of fewRanges([...ranges], SEARCHED_RANGES_MAX)) {
         for await (const { locks } of lockPages(this.#context, searched, maxTs)) {
-          for (const { isShared, key, startTs } of locks) {
-            if (startTs === this.#startTs || writers.has(startTs) || !isInRanges(key, ranges)) continue;
-            all.add(startTs);
+          for (const { key, sharedBy, startTs } of locks) {
+            const isShared = sharedBy.length > 0;
+            const holders = (isShared ? sharedBy : [startTs]).filter((ts) => ts !== this.#startTs && !writers.has(ts));
+            if (holders.length === 0 || !isInRanges(key, ranges)) continue;
+            for (const ts of holders) all.add(ts);
             if (!isShared) writers.add(startTs);
           }
         }
