@@ -35,7 +35,7 @@ import type {
   SchemaResult,
 } from "./types.js";
 import { missingFrom } from "./unknown_fields.js";
-import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
+import { CollectionWriter, changeTo, isWrongGuess, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
 const STRIPPED =
@@ -375,13 +375,14 @@ export class OpenCollection extends OrderedRecords {
     write: (writer: CollectionWriter, changes: readonly RecordChange[]) => Promise<T>,
     isolation: IsolationName = "snapshot",
   ): Promise<T> {
-    const [store, { mode }] = [this.#store, this.#store.layout];
+    const store = this.#store;
     const [limits, given] = [limitsOf(call, options), joined(store, options)];
-    const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>, presumesFree = false): Promise<T> =>
+    const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>, as?: "guess" | "check"): Promise<T> =>
       CollectionWriter.run(store, open, limits, async (writer) => {
-        writer.presumesFree = presumesFree;
         const changes = isPending(prepared) ? await writer.awaitSchema(prepared) : prepared;
+        if (as === "guess") writer.presume(changes);
         await writer.loadFor(changes);
+        if (as !== undefined) store.onPut(changes.every(({ key }) => writer.get(key) === undefined));
         return write(writer, changes);
       });
     if (given !== undefined) {
@@ -392,16 +393,14 @@ export class OpenCollection extends OrderedRecords {
       });
     }
     const commit = (changes: RecordChange[]): Promise<T> => {
-      const transact = (presumesFree: boolean): Promise<T> =>
-        store.run({ isolation, ...limits }, (open) => open.change(() => runIn(open, changes, presumesFree)));
+      const transact = (as?: "guess" | "check"): Promise<T> =>
+        store.run({ isolation, ...limits }, (open) => open.change(() => runIn(open, changes, as)));
       // A record that expires must read the entries that it gives up, which are usually the ones that it takes.
-      if (changes.some(({ next }) => next === undefined || next.expiry !== undefined)) return transact(false);
-      return transact(true).catch((error: unknown) => {
+      if (changes.some(({ next }) => next === undefined || next.expiry !== undefined)) return transact();
+      return transact("guess").catch((error: unknown) => {
         rethrowAssertion(error);
-        const isEntry =
-          error instanceof KeyExistsError && !changes.some(({ key }) => equalBytes(mode.fromWire(key), error.key));
-        if (!isEntry) throw error;
-        return transact(false);
+        if (!isWrongGuess(error)) throw error;
+        return transact("check");
       });
     };
     const prepared = prepare();

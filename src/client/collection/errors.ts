@@ -57,7 +57,9 @@ export class UniqueIndexError extends ClientError {
   }
 }
 
+export const MISMATCH = "RUTILE:Client:CollectionMismatch";
+
 /** Returns the error for a call that does not fit what is stored under the name of a collection. */
 export function mismatch(collection: string, problem: string, remedy: string): ClientError {
-  return new ClientError("RUTILE:Client:CollectionMismatch", `${subjectOf(collection)}: ${problem}`, { remedy });
+  return new ClientError(MISMATCH, `${subjectOf(collection)}: ${problem}`, { remedy });
 }

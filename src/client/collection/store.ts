@@ -5,6 +5,7 @@ import type { ClientError } from "../errors.js";
 import type { TransactionOptions } from "../options/txn.js";
 import type { TxnClientContext } from "../txn/context.js";
 import { changed } from "../txn/isolation/changes.js";
+import type { Guard } from "../txn/isolation/guard.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import type { TxnPairs } from "../txn/single/pairs.js";
 import { innerOf } from "../txn/transaction.js";
@@ -32,11 +33,20 @@ export interface CollectionHost {
 
 const REOPEN = "Call collection() again.";
 
+/** After so many puts in a row have found no record, the next presumes the same. A mistake costs about three puts. */
+const NEW_PUTS_MIN = 32;
+
+/** A definition, and the guard that fails a commit unless it is the stored one. */
+export interface KnownDefinition {
+  readonly definition: Definition;
+  readonly guard: Guard;
+}
+
 export class CollectionStore {
   readonly layout: CollectionLayout;
   readonly context: TxnClientContext;
-  /** The definition that was read last. It saves decoding, and lets a write guess which keys it must read. */
-  #last: { readonly bytes: Uint8Array; readonly definition: Definition } | undefined;
+  #last: KnownDefinition | undefined;
+  #newPuts = 0;
 
   constructor(
     readonly host: CollectionHost,
@@ -47,8 +57,17 @@ export class CollectionStore {
     this.layout = new CollectionLayout(name, shape, this.context.parts.mode);
   }
 
-  get likelyIndexes(): Definition["indexes"] {
-    return this.#last?.definition.indexes ?? [];
+  /** The definition that was read last. It saves decoding, and lets a write guess which keys it must read or write. */
+  get last(): KnownDefinition | undefined {
+    return this.#last;
+  }
+
+  get expectsNewRecords(): boolean {
+    return this.#newPuts >= NEW_PUTS_MIN;
+  }
+
+  onPut(isNew: boolean): void {
+    this.#newPuts = isNew ? this.#newPuts + 1 : 0;
   }
 
   /**
@@ -57,15 +76,23 @@ export class CollectionStore {
    */
   examine(bytes: Uint8Array | undefined, needed?: IndexShape): Definition | ClientError {
     const { name, shape } = this.layout;
-    if (bytes === undefined || this.#last === undefined || !equalBytes(bytes, this.#last.bytes)) {
+    if (bytes === undefined || this.#last === undefined || !equalBytes(bytes, this.#last.guard.value)) {
       const definition = decodeDefinition(name, bytes);
       if (bytes === undefined || definition === undefined) return mismatch(name, "it has been deleted", REOPEN);
       const problem = shapeProblem(definition, shape);
       if (problem !== undefined) return mismatch(name, problem, REOPEN);
-      this.#last = { bytes: new Uint8Array(bytes), definition };
+      this.#last = { definition, guard: this.#guardOf(new Uint8Array(bytes)) };
     }
     const { definition } = this.#last;
     return (needed && this.unready(definition, needed)) ?? definition;
+  }
+
+  #guardOf(value: Uint8Array): Guard {
+    const { definitionKey: key, name } = this.layout;
+    const confirm = (found: Uint8Array | undefined): void => {
+      if (found === undefined || !equalBytes(found, value)) throw mismatch(name, "it has changed", REOPEN);
+    };
+    return { key, value, check: () => {}, confirm };
   }
 
   /** Returns an error unless an index is ready, and has these fields. */

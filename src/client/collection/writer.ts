@@ -8,22 +8,24 @@
  *
  * This holds at every isolation level, because each value on which a write relies is protected until the commit:
  * - The definition is checked at the commit. A writer that has missed a new index fails, and runs again.
- * - The old record is overwritten, and so is the entry of each unique value that was found or presumed free.
+ * - The old record is overwritten, and so is the entry of each unique value. A key that was presumed free is inserted.
  * - The build of an index writes the entry of the version that it has read. A write that makes this entry wrong
  *   overwrites or deletes it, even if it does not exist yet. So one of the two fails with a conflict.
  */
 import { compareBytes, equalBytes } from "../../base/index.js";
 import type { KeyPart } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
+import { ClientError } from "../errors.js";
 import { beforeEnd } from "../region/backoff.js";
 import { type KeyWrite, type LatchedCall, writeAll } from "../txn/compound_writes.js";
+import { KeyExistsError } from "../txn/errors.js";
 import { type Entry, isSameExpiry } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { readEntries } from "../txn/own_reads.js";
 import type { OwnPair } from "../txn/union_store.js";
 import type { OperationOptions } from "../types.js";
 import type { Definition, StoredIndex } from "./definition.js";
-import { UniqueIndexError } from "./errors.js";
+import { InvalidRecordError, MISMATCH, UniqueIndexError } from "./errors.js";
 import { type CollectionLayout, type RecordVersion, unlessInvalid } from "./layout.js";
 import type { CollectionStore } from "./store.js";
 
@@ -66,6 +68,12 @@ function isDoubtful({ index, version }: EntryUse): boolean {
   return index.unique && (index.state !== "ready" || version.expiry !== undefined);
 }
 
+/** Whether a write may have failed only because of what it has presumed. It has then written nothing. */
+export function isWrongGuess(error: unknown): boolean {
+  if (error instanceof KeyExistsError || error instanceof UniqueIndexError) return true;
+  return error instanceof InvalidRecordError || (error instanceof ClientError && error.code === MISMATCH);
+}
+
 /** By map key: what a transaction had written to a record when a read began, if it has changed the record since. */
 export type PastWrites = Map<string, OwnPair | undefined>;
 
@@ -81,11 +89,8 @@ export class CollectionWriter {
   /** What the call has read, by map key. */
   readonly #known = new Map<string, Entry | undefined>();
   #definition: Definition | undefined;
-  /**
-   * Saves the reads of the unique values that records take. The commit then throws KeyExists if a value is not free,
-   * so this is only for a call that has its own transaction.
-   */
-  presumesFree = false;
+  /** What the commit checks instead of a read; see presume(). */
+  #presumed: { readonly isNew: boolean } | undefined;
 
   private constructor(store: CollectionStore, open: OpenTransaction, call: LatchedCall) {
     this.layout = store.layout;
@@ -109,6 +114,20 @@ export class CollectionWriter {
     return beforeEnd(this.#call.view.newOp(), this.#store.context.parts.time, validated);
   }
 
+  /**
+   * Saves reads, by presuming that the definition is the one that was read last, that the unique values of these
+   * records are free, and, after many new records, that these are new too. The commit checks all three, so this is for
+   * a call that has its own transaction. If isWrongGuess() holds for its error, it must run again without presuming.
+   */
+  presume(changes: readonly RecordChange[]): void {
+    const { expectsNewRecords: isNew, last } = this.#store;
+    if (last === undefined) return;
+    this.#presumed = { isNew };
+    this.#definition = last.definition;
+    this.#open.guardBy(last.guard);
+    if (isNew) for (const { key } of changes) this.#known.set(mapKey(key), undefined);
+  }
+
   /** Reads some keys and the definition in one request, unless the call has read them before. */
   async load(keys: readonly Uint8Array[]): Promise<Definition> {
     const { locked, options, view } = this.#call;
@@ -126,7 +145,7 @@ export class CollectionWriter {
   /** Loads all that these changes are likely to need. */
   loadFor(changes: readonly RecordChange[]): Promise<Definition> {
     const keys = changes.map(({ key }) => key);
-    for (const index of this.presumesFree ? [] : this.#store.likelyIndexes) {
+    for (const index of this.#presumed ? [] : (this.#store.last?.definition.indexes ?? [])) {
       if (!index.unique || index.state === "dropping") continue;
       for (const { next } of changes) {
         const key = next && unlessInvalid(() => this.layout.entryKey(index, next));
@@ -156,7 +175,7 @@ export class CollectionWriter {
     const isLoaded = ({ key }: { readonly key: Uint8Array }): boolean => this.#known.has(mapKey(key));
     const definition = (changes.every(isLoaded) && this.#definition) || (await this.loadFor(changes));
     const { released, taken } = this.#entriesOf(changes, definition);
-    const unsure = [...released.filter(isDoubtful), ...taken.filter(({ index }) => index.unique && !this.presumesFree)];
+    const unsure = [...released.filter(isDoubtful), ...taken.filter(({ index }) => index.unique && !this.#presumed)];
     if (!unsure.every(isLoaded)) await this.load(unsure.map(({ key }) => key));
     const writes = new Map<string, KeyWrite>();
     const rivalOf = ({ key, version }: EntryUse): KeyPart[] | undefined => {
@@ -175,7 +194,10 @@ export class CollectionWriter {
       else writes.set(mapKey(key), { key, value: layout.entryValue(version), expiry: version.expiry });
     }
     if (clashes.length > 0) return clashes;
-    const records = changes.map(({ key, next }) => (next ? { key, value: next.bytes, expiry: next.expiry } : { key }));
+    for (const { key, next } of changes) {
+      writes.set(mapKey(key), next ? { key, value: next.bytes, expiry: next.expiry } : { key });
+      if (this.#presumed?.isNew) presumed.add(mapKey(key));
+    }
     for (const past of PAST_WRITES.get(this.#open) ?? []) {
       for (const { key } of changes) if (!past.has(mapKey(key))) past.set(mapKey(key), this.#call.own.get(key));
     }
@@ -185,14 +207,14 @@ export class CollectionWriter {
       this.#call.checkSize(key, value.length);
       this.#call.own.insert(key, value, false, expiry);
     }
-    await this.writeKeys([...records, ...writes.values()]);
+    await this.writeKeys([...writes.values()]);
     return [];
   }
 
   /** Writes keys of the collection, provided that the definition is still the same at the commit. */
   async writeKeys(writes: readonly KeyWrite[]): Promise<void> {
     await writeAll(this.#call, writes);
-    this.#open.checkAtCommit(this.layout.definitionKey);
+    if (!this.#presumed) this.#open.checkAtCommit(this.layout.definitionKey);
   }
 
   /** Returns the entries that differ between the old and the new records. Throws InvalidRecord. */

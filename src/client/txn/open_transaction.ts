@@ -80,7 +80,7 @@ export class OpenTransaction {
   readonly #resolver: LockResolver;
   readonly #options: BeginOptions;
   readonly #isolation: IsolationName;
-  readonly #guard: Guard | undefined;
+  #guard: Guard | undefined;
   readonly #horizon: Horizon | undefined;
   readonly #own = new UnionStore();
   readonly #adds = new PendingAdds();
@@ -245,6 +245,12 @@ export class OpenTransaction {
   checkAtCommit(key: Uint8Array): void {
     if (!this.isSerializable) this.#checked ??= new ReadSet();
     (this.#checked ?? this.#reads)?.add(key);
+  }
+
+  /** Makes the commit fail unless a key has a certain value then. The transaction need not have read the key. */
+  guardBy(guard: Guard): void {
+    assert(this.#guard === undefined, "a transaction has one guard");
+    this.#guard = guard;
   }
 
   /** Registers `step`, which runs at the start of the commit and may change the writes, using a new timestamp. */

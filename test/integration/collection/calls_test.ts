@@ -97,6 +97,52 @@ withCustomers("a write fences an undetermined commit of its record, even if it f
   assert.equal([await all.delete(1), undetermined.isEmpty], [false, true]);
 });
 
+withCustomers("after many new records a put reads nothing, and still notices one that exists", async (all) => {
+  let id = 0;
+  const addMany = async () => {
+    for (let i = 0; i < 32; i++) await all.put(customer(id++));
+  };
+  await addMany();
+  const reads = mock.method(SnapshotReader.prototype, "getEntries");
+  await all.insert(customer(id++));
+  await all.batchPut([customer(id++), customer(id++)]);
+  reads.mock.restore();
+  assert.is(reads.mock.callCount(), 0);
+  await all.put(customer(1, { email: "other@x", status: "active" }));
+  await addMany();
+  await failure(all.insert(customer(2, { email: "new@x" })), "AlreadyExist");
+  await addMany();
+  await failure(all.put(customer(id, { email: "3@x" })), "UniqueIndex");
+  await all.batchPut([customer(id++), customer(4, { email: null })]);
+  assert.equal([await all.count(), await all.index("email").count()], [id, id - 1]);
+  assert.equal(await all.get(2), customer(2));
+});
+
+test("a put obeys the stored definition, and not the one that it has read last", async () => {
+  await using db = await open(":memory:");
+  const older = await db.json.collection("row", { key: "id" });
+  let id = 0;
+  // The first round presumes only the definition. The second presumes new records too.
+  for (const earlier of [1, 32]) {
+    for (let i = 0; i < earlier; i++) await older.put({ id: id++ });
+    const newer = await db.json.collection("row", { key: "id", indexes: { tag: { on: "tag", unique: true } } });
+    await older.put({ id: id++, tag: earlier });
+    assert.equal(await newer.index("tag").get(earlier), { id: id - 1, tag: earlier });
+    for (const tags of [[{}], ["same", "same"]]) {
+      await newer.dropIndex("tag");
+      await older.batchPut(tags.map((tag, i) => ({ id: -1 - i, tag })));
+      for (const key of [-1, -2]) await older.delete(key);
+      await db.json.collection("row", { key: "id", indexes: { tag: { on: "tag", unique: true } } });
+      await older.put({ id: id++ });
+    }
+    await newer.dropIndex("tag");
+  }
+  await older.put({ id: id++ });
+  await db.deleteRange({ prefix: ["row"] });
+  assert.match((await failure(older.put({ id }), "CollectionMismatch")).message, "it has been deleted");
+  assert.is(await db.count({ prefix: ["row"] }), 0);
+});
+
 test("close() waits for the writes that were called before it", async () => {
   const db = await open(":memory:");
   const all = await customersOf(db);
@@ -485,7 +531,7 @@ withCustomers("a put reads a unique entry only after its commit has found one", 
   await failure(all.put(customer(2, { email: "1@x" })), "UniqueIndex").finally(() => spy.mock.restore());
   assert.equal(
     spy.mock.calls.map(({ arguments: [keys] }) => keys.length),
-    [2, 2, 3],
+    [2, 1, 3],
   );
 });
 

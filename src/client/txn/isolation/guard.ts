@@ -1,4 +1,4 @@
-/** The condition that the option `lock` puts on a transaction. */
+/** A value that a key must have at the commit, such as the record of the lock that the option `lock` names. */
 import { invalidValueText } from "../../../base/index.js";
 import { invalidArgument } from "../../errors.js";
 import type { Lock } from "../../options/lock.js";
@@ -9,9 +9,8 @@ import type { BeginOptions } from "../../options/txn.js";
 export interface Guard {
   /** In request form. */
   readonly key: Uint8Array;
-  /** The value that the key has while the lock is held. */
   readonly value: Uint8Array;
-  /** Throws if the client already knows that the lock is lost. */
+  /** Throws if the client already knows that the key has another value. */
   check(): void;
   /** Like check(), and also throws unless `found`, the key's value at commit_ts, is `value`. */
   confirm(found: Uint8Array | undefined): void;
