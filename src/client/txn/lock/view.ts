@@ -11,8 +11,8 @@ export interface LockView {
   readonly ttlMs: bigint;
   readonly txnSize: bigint;
   readonly isPessimistic: boolean;
-  /** The start_ts of the readers that share the lock. If there are any, the other fields describe at most the first. */
-  readonly sharedBy: readonly bigint[];
+  /** Whether readers share the lock. The other fields then describe at most the first of them. */
+  readonly isShared: boolean;
   readonly forUpdateTs: bigint;
   readonly isAsync: boolean;
   readonly minCommitTs: bigint;
@@ -28,7 +28,7 @@ export function lockView(info: kvrpcpb.LockInfo): LockView {
     ttlMs: toBigInt(info.lockTtl),
     txnSize: toBigInt(info.txnSize),
     isPessimistic: info.lockType === kvrpcpb.Op.PessimisticLock,
-    sharedBy: info.sharedLockInfos.map(({ lockVersion }) => toBigInt(lockVersion)),
+    isShared: info.sharedLockInfos.length > 0,
     forUpdateTs: toBigInt(info.lockForUpdateTs),
     isAsync: info.useAsyncCommit,
     minCommitTs: toBigInt(info.minCommitTs),

@@ -69,7 +69,7 @@ export class AttemptHold {
   readonly #held: HeldRanges;
   readonly #context: TxnClientContext;
   readonly #passing = new Set<bigint>();
-  /** The start_ts of the writers that had exclusive locks in the ranges at the last look. */
+  /** The start_ts of the writers that had locks in the ranges at the last look. */
   #within: readonly bigint[] = [];
   #routes: readonly DirectRoute[] = [];
   #untilMs = 0;
@@ -100,7 +100,7 @@ export class AttemptHold {
     if (!isHeld) return;
     this.#renewLater();
     const maxTs = await this.#context.timestamp(op);
-    await this.#repeat(drainMs, op, () => op.join(this.#passLockers(maxTs)));
+    await this.#repeat(drainMs, op, () => op.join(this.#passWriters(maxTs)));
   }
 
   /** Whether older writers have outlasted the drain. Of two holders with locks in each other's ranges, one goes on. */
@@ -111,8 +111,8 @@ export class AttemptHold {
   /** Waits for the end of the older writers. */
   async yield(op: Backoffer): Promise<void> {
     await this.#repeat(this.#held.yieldMs, op, async () => {
-      const { writers } = await op.join(this.#lockersWithin(this.#startTs));
-      this.#within = this.#within.filter((startTs) => writers.has(startTs));
+      const writers = await op.join(this.#writersWithin(this.#startTs));
+      this.#within = this.#within.filter((startTs) => writers.includes(startTs));
       return !this.mustYield;
     });
   }
@@ -132,42 +132,34 @@ export class AttemptHold {
     }
   }
 
-  /**
-   * Lets the transactions pass that have locks in the ranges. Returns whether there are none.
-   *
-   * A shared lock counts too, because the attempt may come to wait for it. Whoever passes may write, so the drain must
-   * wait for it, or a stream of such transactions would fail every attempt. But most of them only read the ranges, so
-   * the attempt does not yield to them.
-   */
-  async #passLockers(maxTs: bigint): Promise<boolean> {
-    const { all, writers } = await this.#lockersWithin(maxTs);
-    this.#within = [...writers];
+  /** Lets the transactions pass that have locks in the ranges. Returns whether there are none. */
+  async #passWriters(maxTs: bigint): Promise<boolean> {
+    const writers = await this.#writersWithin(maxTs);
+    this.#within = writers;
     const { size } = this.#passing;
-    for (const startTs of all) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
+    for (const startTs of writers) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
     if (this.#passing.size > size && this.#untilMs > 0) await this.#send(this.#held.ranges);
-    return all.size === 0;
+    return writers.length === 0;
   }
 
-  /** Returns the other transactions with locks in the ranges. */
-  async #lockersWithin(maxTs: bigint): Promise<{ all: Set<bigint>; writers: Set<bigint> }> {
+  /**
+   * The holder of a shared lock is no writer. If it were to pass, it could fail the attempt at any time. If it comes to
+   * wait for this hold while the attempt waits for its lock, its lease ends that cycle.
+   */
+  async #writersWithin(maxTs: bigint): Promise<bigint[]> {
     const { ranges } = this.#held;
-    const [all, writers] = [new Set<bigint>(), new Set<bigint>()];
+    const writers = new Set<bigint>();
     try {
       for (const searched of fewRanges([...ranges], SEARCHED_RANGES_MAX)) {
         for await (const { locks } of lockPages(this.#context, searched, maxTs)) {
-          for (const { key, sharedBy, startTs } of locks) {
-            const isShared = sharedBy.length > 0;
-            const holders = (isShared ? sharedBy : [startTs]).filter((ts) => ts !== this.#startTs && !writers.has(ts));
-            if (holders.length === 0 || !isInRanges(key, ranges)) continue;
-            for (const ts of holders) all.add(ts);
-            if (!isShared) writers.add(startTs);
-          }
+          for (const { key, startTs } of locks.filter(({ isShared }) => !isShared))
+            if (startTs !== this.#startTs && !writers.has(startTs) && isInRanges(key, ranges)) writers.add(startTs);
         }
       }
     } catch (error) {
       rethrowAssertion(error);
     }
-    return { all, writers };
+    return [...writers];
   }
 
   #renewLater(): void {

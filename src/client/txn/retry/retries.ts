@@ -213,13 +213,14 @@ export class Retries {
     if (!this.#isMeasured) this.#firstAttemptMs = Math.max(this.#firstAttemptMs, beganMs - this.#attemptBeganMs);
     this.#isMeasured ||= this.#isComplete || this.hasLeaseExpired;
     try {
-      const drainMs = this.#drainMs;
       const shareOf = (limit: keyof typeof DELAY_SHARE): number =>
         DELAY_SHARE[limit] * Math.max(context.options[limit], options[limit] ?? 0);
       const delayMs = Math.min(shareOf("lockWaitMs"), shareOf("timeoutMs") - this.#delayedMs);
       this.horizonMs = last.isSerializable ? this.#nextHorizonMs(op.leftMs()) : undefined;
       // An attempt that would outlast its protection would delay others in vain.
-      const mayProtect = last.isSerializable && drainMs + (this.horizonMs ?? this.#workMs) < delayMs;
+      const spareMs = delayMs - (this.horizonMs ?? this.#workMs);
+      const mayProtect = last.isSerializable && spareMs > 0;
+      const drainMs = Math.min(this.#drainMs, spareMs / 2);
       this.#choice = this.takesLocks ? await this.#choose(last, mayProtect, op) : new KeyChoice();
       const { exclusive, ranges, shared } = this.#choice;
       if (ranges.length > 0) this.#delayedMs += drainMs;

@@ -452,23 +452,41 @@ each("a retry does not yield to the shared lock of another retry inside its rang
   assert.is(yields.mock.callCount(), 0);
 });
 
-each(
-  "a retry with a shared lock inside a held range passes the hold, whose holder may wait for that lock",
-  async () => {
-    const sent = mock.method(RegionSender.prototype, "sendDirectNow");
-    const passing = () =>
-      sent.mock.calls.flatMap(({ arguments: it }) => (it[1] === DIRECT.hold ? rangeHoldOf(it[2]).passing : []));
-    await whileShared(async (sharer) => {
-      const during = async (run: number): Promise<void> => {
-        if (run !== 3) return;
-        assert.is(new Set(passing()).size, 1, "the hold names the retry with the shared lock");
-        await sharer.put("t/other", 1);
-        await sharer.rollback();
-      };
-      assert.is(await reportWith(during), 3);
+each("a retry that only reads inside a held range does not wait for the hold", async () => {
+  // This makes the key one on which later retries of the client take a shared lock.
+  await whileShared(async () => {});
+  const writes: Promise<unknown>[] = [];
+  const during = async (run: number): Promise<void> => {
+    if (run < 3) return;
+    let runs = 0;
+    await db.transaction(async (txn) => {
+      const values = await txn.batchGet(["t/shared", "own"]);
+      if (++runs === 1) await db.put("own", 0);
+      await txn.put("own", values.length);
     });
-  },
-);
+    // If that retry has waited for the end of the hold, this write fails the attempt.
+    writes.push(db.put("t/late", run));
+    await Promise.race([writes.at(-1), sleep(50)]);
+  };
+  await reportWith(during);
+  await Promise.all(writes);
+});
+
+test("the growing wait for slow writers leaves room for the attempt's own hold", async () => {
+  await using small = (await open(":memory:", { lockWaitMs: 700 })).json;
+  const slow = await Promise.all([0, 1].map(() => small.begin({ pessimistic: true })));
+  for (const [i, txn] of slow.entries()) await txn.put(`t/slow${i}`, 1);
+  const writes: Promise<unknown>[] = [];
+  let runs = 0;
+  await small.transaction(async (txn) => {
+    await txn.put("total", await txn.count({ prefix: "t/" }));
+    await slow[++runs - 3]?.commit();
+    writes.push(small.put("t/fast", runs));
+    await sleep(100);
+  });
+  await Promise.allSettled(writes);
+  assert.ok(runs > 4, "both slow writers have failed an attempt");
+});
 
 each("writers get a turn between two long holds", async () => {
   const seen: unknown[] = [];
