@@ -6,7 +6,7 @@ import { OWN_CALLER } from "../format/region/index.js";
 import { PdClient, type PdClientConfig } from "../pd_client/index.js";
 import type { Link } from "../rpc/link/index.js";
 import { PORT_FULL_TEXT } from "../rpc/tls/index.js";
-import { ClientError, invalidArgument } from "./errors.js";
+import { ClientError, invalidArgument, isDenial } from "./errors.js";
 import type { KeyMode } from "./key_mode.js";
 import {
   type ApiVersionName,
@@ -160,6 +160,8 @@ export async function openConnection(
   const open = async (): Promise<Connection> => {
     const clusterId = await untilAnswered(op, async () => {
       const reply = await (approach?.ask(pd) ?? pd.clusterId());
+      // Only connecting fails at once. A connected client waits, so that its workers outlive a slip in the rules.
+      if (!reply.ok && isDenial(reply.error.message)) throw op.error("RUTILE:Client:Refused", reply.error.message);
       // The message has the reason of each address. One PD that is not full may still let the client in.
       if (reply.ok || reply.error.message.split(PORT_FULL_TEXT).length <= new Set(pdEndpoints).size) return reply;
       throw op.error("RUTILE:Client:TooManyConnections", reply.error.message.replace("no PD leader:", "PD at"));

@@ -25,9 +25,9 @@ type RegionQuery = (timeoutMs: number, signal?: AbortSignal) => Promise<PdReply<
 
 /** Waits before another attempt, or throws if another attempt cannot succeed. */
 export async function onPdFailure(op: Backoffer, failure: PdFailure): Promise<void> {
-  if (isDenial(failure.message)) throw op.error("RUTILE:Client:Refused", failure.message);
   if (failure.kind === "unavailable") return op.wait("pdRpc", failure.message);
   op.check();
+  if (isDenial(failure.message)) throw op.error("RUTILE:Client:Refused", failure.message);
   const code = failure.kind === "clusterMismatch" ? "RUTILE:Client:ClusterMismatch" : "RUTILE:Client:PdRefused";
   throw op.error(code, failure.message);
 }

@@ -168,7 +168,7 @@ export function keysText(wire: KeyRange, isV2: boolean): string {
 /** Returns the words before the rules. They warn of rules that few operators would want. */
 function purposeText(suggestions: readonly Suggestion[]): string {
   const purpose = suggestions.some(({ isWide }) => isWide)
-    ? "narrow the range to one prefix; or, to allow more than the range"
+    ? "narrow the range; or, to allow more than the range"
     : "to allow the request";
   const widest =
     suggestions.find(({ coversAll }) => coversAll === "keys") ??

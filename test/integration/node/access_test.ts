@@ -8,6 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { TikvError } from "../../../src/base/index.js";
 import { type Client, connect, type TlsOptions } from "../../../src/client/index.js";
+import { onPdFailure } from "../../../src/client/region/locator.js";
 import { askHttp } from "../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
@@ -66,6 +67,14 @@ const refused = async (work: Promise<unknown>): Promise<string> =>
     () => "",
     (error: Error) => error.message,
   );
+
+test("a connected client waits while PD denies it", async () => {
+  const message = 'permission denied: no access rule names the certificate "app"';
+  const waits: string[] = [];
+  const op = { wait: async (_: string, reason: string) => void waits.push(reason) };
+  await onPdFailure(op as never, { kind: "unavailable", message });
+  assert.equal(waits, [message]);
+});
 
 test("rules hold for each key, in batches and single calls", async () => {
   node = await startRutile({ config: CONFIG });

@@ -72,7 +72,7 @@ test("keys are named as their user wrote them, and the rule has their first leve
   }
 });
 
-const WIDE = "narrow the range to one prefix; or, to allow more than the range";
+const WIDE = "narrow the range; or, to allow more than the range";
 
 /** Asserts the words before the rules, without keyspaces and in one. `all`: what a rule covers entirely. */
 function assertPurpose(keys: readonly KeyRange[], purpose: string, all?: string): void {
