@@ -26,6 +26,7 @@ import {
 import { InvalidRecordError, mismatch } from "./errors.js";
 import { SECTION, unlessInvalid } from "./layout.js";
 import {
+  PASS_START,
   type PageEntry,
   type PassStep,
   positionAfter,
@@ -126,7 +127,7 @@ export async function dropIndex(store: CollectionStore, name: string, options: O
 /** What a step of a build has come to. A number counts the records that are done. */
 type BuildOutcome = StoredIndex["state"] | number | ClientError;
 
-async function buildStep({ page, writer }: PassStep, wanted: IndexShape): Promise<BuildOutcome> {
+async function buildStep({ advance, page, writer }: PassStep, wanted: IndexShape): Promise<BuildOutcome> {
   const { layout } = writer;
   const key = layout.buildKey(wanted.name);
   const definition = await writer.load([key]);
@@ -141,13 +142,14 @@ async function buildStep({ page, writer }: PassStep, wanted: IndexShape): Promis
   }
   if (index.state !== "building") return index.state;
   const position = positionIn(layout, key, writer.get(key)?.value);
-  const records = await page(layout.records, position.after, PAGE);
+  // The index is in the definition by now, so records beyond the last one get their entries from their writers.
+  const [records, from] = await advance(layout.records, position, PAGE);
   const { errors, writes } = await missingEntries(writer, index, records);
   if (errors[0] !== undefined) {
     await setState(writer, definition, index, "dropping");
     return errors[0];
   }
-  const next = positionAfter(position, records);
+  const next = positionAfter(from, records);
   await writer.writeKeys([...writes, next.isDone ? { key } : positionWrite(layout, key, next)]);
   if (!next.isDone) return next.records;
   await setState(writer, definition, index, "ready");
@@ -212,10 +214,10 @@ export async function checkIndex(store: CollectionStore, index: StoredIndex, rep
   const findings: IndexFindings = { entries: 0, stale: 0, missing: 0, unfit: 0 };
   // Stale entries go first, because one may hold the unique value of another record.
   for (const kind of ["stale", "missing"] as const) {
-    let after: Uint8Array | undefined;
-    do {
-      const { errors, found, writes } = await runStep(store, {}, async ({ page, writer }) => {
-        const found = await page(kind === "stale" ? layout.entriesOf(index.name) : layout.records, after, PAGE);
+    const range = kind === "stale" ? layout.entriesOf(index.name) : layout.records;
+    for (let position = PASS_START; !position.isDone;) {
+      const { errors, found, from, writes } = await runStep(store, {}, async ({ advance, writer }) => {
+        const [found, from] = await advance(range, position, PAGE);
         const { errors, writes } =
           kind === "stale"
             ? { writes: await staleEntries(writer, index, found), errors: [] }
@@ -223,14 +225,14 @@ export async function checkIndex(store: CollectionStore, index: StoredIndex, rep
         const problem = store.unready(await writer.load([]), index);
         if (problem !== undefined) throw problem;
         if (repairs) await writer.writeKeys(writes);
-        return { errors, found, writes };
+        return { errors, found, from, writes };
       });
       if (kind === "stale") findings.entries += found.length;
       findings[kind] += writes.length;
       findings.unfit += errors.length;
       findings.firstError ??= errors[0];
-      after = found.at(-1)?.key;
-    } while (after !== undefined);
+      position = positionAfter(from, found);
+    }
   }
   return findings;
 }

@@ -1,9 +1,10 @@
 /**
  * Work on all records of a collection, in one transaction for each page: migrations, and what they share with the
  * builds of indexes. A page commits together with the progress. So a pass resumes after a crash, and of several
- * processes that take the same page, only one commits it.
+ * processes that take the same page, only one commits it. It ends at the key that was the last when it began, because
+ * it would never catch up with records that are added in ascending order.
  */
-import { equalBytes, fromHex, isJsonObject, nextKey, toHex } from "../../base/index.js";
+import { compareBytes, equalBytes, fromHex, isJsonObject, nextKey, toHex } from "../../base/index.js";
 import { toBigInt } from "../../format/pb/index.js";
 import type { WireRange } from "../key_mode.js";
 import { scanPages } from "../region/scan.js";
@@ -36,12 +37,19 @@ export interface PassStep {
   readonly writer: CollectionWriter;
   /** Returns the next pairs of a range, at most `limit`. It returns none only at the end of the range. */
   page(range: WireRange, after: Uint8Array | undefined, limit: number): Promise<PageEntry[]>;
+  /** Returns the next pairs of a pass over a range, and the position with the key at which the pass ends. */
+  advance(range: WireRange, from: PassPosition, limit: number): Promise<[PageEntry[], PassPosition]>;
 }
 
-async function firstPage(open: OpenTransaction, range: WireRange, limit: number): Promise<PageEntry[]> {
+async function firstPage(
+  open: OpenTransaction,
+  range: WireRange,
+  limit: number,
+  reverse = false,
+): Promise<PageEntry[]> {
   const { newOp, reader } = open.readView({});
-  const deps = (await reader(newOp())).scanDeps(false, false, newOp, { needExpiry: true });
-  for await (const page of scanPages({ range, limit, pageSize: limit, keyOnly: false }, deps, false)) {
+  const deps = (await reader(newOp())).scanDeps(false, reverse, newOp, { needExpiry: true });
+  for await (const page of scanPages({ range, limit, pageSize: limit, keyOnly: false }, deps, reverse)) {
     if (page.length === 0) continue;
     return page.map(({ expiresTs, key, value }) => ({ key, value, expiry: expiryAt(toBigInt(expiresTs ?? 0)) }));
   }
@@ -57,33 +65,44 @@ export function runStep<T>(
   return store.run({ signal, timeoutMs, retry: STEP_RETRIES }, (open) => {
     const page: PassStep["page"] = (range, after, limit) =>
       firstPage(open, after ? { ...range, start: nextKey(after) } : range, limit);
-    return CollectionWriter.run(store, open, {}, (writer) => work({ writer, page }));
+    const advance: PassStep["advance"] = async (range, from, limit) => {
+      const last = from.last ?? (await firstPage(open, range, 1, true))[0]?.key;
+      if (last === undefined || (from.after && compareBytes(from.after, last) >= 0)) return [[], from];
+      return [await page({ ...range, end: nextKey(last) }, from.after, limit), { ...from, last }];
+    };
+    return CollectionWriter.run(store, open, {}, (writer) => work({ writer, page, advance }));
   });
 }
 
-/** PERSISTED, with `after` in hex. */
+/** PERSISTED, with the keys in hex. */
 export interface PassPosition {
   /** The key of the last record that is done; undefined before the first page. */
   readonly after?: Uint8Array | undefined;
+  /** The key at which the pass ends; undefined before the first page. */
+  readonly last?: Uint8Array | undefined;
   readonly records: number;
   readonly isDone: boolean;
 }
 
+export const PASS_START: PassPosition = { records: 0, isDone: false };
+
 export function positionIn(layout: CollectionLayout, key: Uint8Array, bytes: Uint8Array | undefined): PassPosition {
   const stored = bytes && layout.decode(key, bytes);
-  if (!isJsonObject(stored)) return { records: 0, isDone: false };
-  const { after, done, records } = stored;
-  const last = typeof after === "string" ? layout.mode.toWire(fromHex(after)) : undefined;
-  return { after: last, records: Number(records), isDone: done === true };
+  if (!isJsonObject(stored)) return PASS_START;
+  const keyIn = (hex: unknown) => (typeof hex === "string" ? layout.mode.toWire(fromHex(hex)) : undefined);
+  const { after, done, last, records } = stored;
+  return { after: keyIn(after), last: keyIn(last), records: Number(records), isDone: done === true };
 }
 
-export function positionAfter({ records }: PassPosition, page: readonly PageEntry[]): PassPosition {
-  return { after: page.at(-1)?.key, records: records + page.length, isDone: page.length === 0 };
+export function positionAfter({ last, records }: PassPosition, page: readonly PageEntry[]): PassPosition {
+  if (page.length === 0) return { records, isDone: true };
+  return { after: page.at(-1)?.key, last, records: records + page.length, isDone: false };
 }
 
 export function positionWrite(layout: CollectionLayout, key: Uint8Array, position: PassPosition): KeyWrite {
-  const { after, isDone: done, records } = position;
-  const stored = { ...(after && { after: toHex(layout.mode.fromWire(after)) }), records, done };
+  const { after, isDone: done, last, records } = position;
+  const hexOf = (wire: Uint8Array): string => toHex(layout.mode.fromWire(wire));
+  const stored = { ...(after && { after: hexOf(after) }), ...(last && { last: hexOf(last) }), records, done };
   return { key, value: layout.coding.bytes("the progress", stored) };
 }
 
@@ -108,12 +127,12 @@ export async function migrate(
   const [{ layout }, { time }] = [store, store.context.parts];
   const key = layout.keyOf([SECTION.migration, name]);
   const report = reporter(store, name, options);
-  const step = async ({ page, writer }: PassStep): Promise<PassPosition> => {
+  const step = async ({ advance, writer }: PassStep): Promise<PassPosition> => {
     await writer.load([key]);
     const position = positionIn(layout, key, writer.get(key)?.value);
     if (position.isDone) return position;
     store.host.transactions.checkWritable();
-    const olds = await page(layout.records, position.after, MIGRATION_PAGE);
+    const [olds, from] = await advance(layout.records, position, MIGRATION_PAGE);
     const [changes, passed]: [RecordChange[], PageEntry[]] = [[], []];
     const untilMs = time.nowMs() + MIGRATION_PAGE_MS;
     for (const old of olds) {
@@ -123,7 +142,7 @@ export async function migrate(
       if (time.nowMs() >= untilMs) break;
     }
     await writer.write(changes);
-    const next = positionAfter(position, passed);
+    const next = positionAfter(from, passed);
     await writer.writeKeys([positionWrite(layout, key, next)]);
     return next;
   };

@@ -1,7 +1,7 @@
 /**
  * A schema may strip the fields that it does not know, such as those that a newer deploy has written. So in an update
- * or a migration, it may change values and add fields, but its output must have each field and element of the
- * function's result, in the same place. Nothing is put back, and there is no exception: from the outside, a field that
+ * or a migration, it may change values and add fields, but its output must have a value at each path at which the
+ * function's result has one. Nothing is put back, and there is no exception: from the outside, a field that
  * a transform has consumed, or an element that it has moved, looks like one that was stripped. Pure.
  */
 import { isMap, isSet } from "node:util/types";
@@ -15,7 +15,11 @@ const isNested = (value: unknown): value is object =>
 function childrenOf(given: unknown): Children {
   const value = isNested(given) && "toJSON" in given && typeof given.toJSON === "function" ? given.toJSON() : given;
   if (!isNested(value)) return new Map();
-  return new Map(Object.entries(isMap(value) || isSet(value) ? [...value] : value));
+  if (!isMap(value)) return new Map(Object.entries(isSet(value) ? [...value] : value));
+  // A key that is an object has no identity that would survive a copy.
+  return new Map(
+    Array.from(value, ([key, child], i) => (isNested(key) ? [`${i}`, [key, child]] : [String(key), child])),
+  );
 }
 
 /**

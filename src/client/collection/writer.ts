@@ -18,7 +18,7 @@ import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import { beforeEnd } from "../region/backoff.js";
 import { type KeyWrite, type LatchedCall, writeAll } from "../txn/compound_writes.js";
-import { KeyExistsError } from "../txn/errors.js";
+import { KeyExistsError, TxnTooLargeError } from "../txn/errors.js";
 import { type Entry, isSameExpiry } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { readEntries } from "../txn/own_reads.js";
@@ -70,8 +70,8 @@ function isDoubtful({ index, version }: EntryUse): boolean {
 
 /** Whether a write may have failed only because of what it has presumed. It has then written nothing. */
 export function isWrongGuess(error: unknown): boolean {
-  if (error instanceof KeyExistsError || error instanceof UniqueIndexError) return true;
-  return error instanceof InvalidRecordError || (error instanceof ClientError && error.code === MISMATCH);
+  const ofKeys = [KeyExistsError, UniqueIndexError, InvalidRecordError, TxnTooLargeError];
+  return ofKeys.some((kind) => error instanceof kind) || (error instanceof ClientError && error.code === MISMATCH);
 }
 
 /** By map key: what a transaction had written to a record when a read began, if it has changed the record since. */
@@ -111,7 +111,9 @@ export class CollectionWriter {
 
   /** Awaits the program's schema, which may be asynchronous. Throws Timeout or Aborted if the call ends first. */
   awaitSchema<T>(validated: Promise<T>): Promise<T> {
-    return beforeEnd(this.#call.view.newOp(), this.#store.context.parts.time, validated);
+    const op = this.#call.view.newOp();
+    op.note("waiting for the program's schema or function");
+    return beforeEnd(op, this.#store.context.parts.time, validated);
   }
 
   /**

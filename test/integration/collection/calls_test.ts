@@ -143,6 +143,51 @@ test("a put obeys the stored definition, and not the one that it has read last",
   assert.is(await db.count({ prefix: ["row"] }), 0);
 });
 
+test("a put is not too large for the entries of an index that has been dropped", async () => {
+  await using db = await open(":memory:", { txnBytesMax: 100_000 });
+  const older = await db.json.collection("row", { key: "id", indexes: { text: { on: "text" } } });
+  await older.put({ id: 0 });
+  await (await db.json.collection("row", { key: "id" })).dropIndex("text");
+  await older.batchPut(Array.from({ length: 60 }, (_, id) => ({ id, text: "x".repeat(1000) })));
+  assert.is(await older.count(), 60);
+});
+
+test("a build and a migration end, though a record is appended after each of their pages", async () => {
+  await using db = await open(":memory:");
+  const rows = await db.json.collection<{ id: number; tag: number }>("row", { key: "id" });
+  await rows.batchPut(Array.from({ length: 200 }, (_, id) => ({ id, tag: id })));
+  let id = 200;
+  const { scanDeps } = SnapshotReader.prototype;
+  const appended: Promise<unknown>[] = [];
+  // Each scan waits for a new record, which the next page's snapshot has.
+  const spy = mock.method(SnapshotReader.prototype, "scanDeps", function (this: SnapshotReader, ...given: unknown[]) {
+    const deps = scanDeps.apply(this, given as Parameters<typeof scanDeps>);
+    assert.ok(id < 230, "the pass follows the new records");
+    appended.push(rows.insert({ id: id++, tag: 0 }));
+    const readPage: typeof deps.readPage = (...page) => Promise.all(appended).then(() => deps.readPage(...page));
+    return { ...deps, readPage };
+  });
+  using _restore = { [Symbol.dispose]: () => spy.mock.restore() };
+  await db.json.collection("row", { key: "id", indexes: { tag: { on: "tag" } } });
+  await rows.migrate("raise", (old) => ({ id: 0, ...old, tag: -1 }));
+  spy.mock.restore();
+  assert.equal(await audit(db, "row"), { tag: "ready" });
+  assert.equal(await rows.get(199), { id: 199, tag: -1 });
+});
+
+test("update notices a key that the schema removes from a Map", async () => {
+  await using db = await open(":memory:");
+  type Row = { id: number; rates: Map<string, number> };
+  const validate = (given: unknown) => {
+    const { id, rates } = given as Row;
+    return { value: { id, rates: new Map(["eu", "us"].map((key) => [key, rates.get(key) ?? 0])) } };
+  };
+  const rows = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+  await rows.put({ id: 1, rates: new Map() });
+  const refused = rows.update(1, () => ({ id: 1, rates: new Map(Object.entries({ eu: 1, asia: 500 })) }));
+  assert.is(Object(await failure(refused, "InvalidRecord")).field, "rates.asia");
+});
+
 test("close() waits for the writes that were called before it", async () => {
   const db = await open(":memory:");
   const all = await customersOf(db);
@@ -526,12 +571,13 @@ withCustomers("a read of an index does not pass over all writes of its transacti
 );
 
 withCustomers("a put reads a unique entry only after its commit has found one", async (all) => {
+  await all.put(customer(0));
   const spy = mock.method(SnapshotReader.prototype, "getEntries");
   await all.put(customer(1));
   await failure(all.put(customer(2, { email: "1@x" })), "UniqueIndex").finally(() => spy.mock.restore());
   assert.equal(
     spy.mock.calls.map(({ arguments: [keys] }) => keys.length),
-    [2, 1, 3],
+    [1, 1, 3],
   );
 });
 
@@ -671,7 +717,8 @@ withCustomers("wrong arguments do not compile, and are refused in programs witho
 });
 
 withCustomers("the stored format stays the same, and its unfinished work is resumed", async (all, db) => {
-  const FIXTURE = "test/fixtures/collection/format_1.json";
+  // In the first, a pass does not know its last key.
+  const [EARLIER, FIXTURE] = ["test/fixtures/collection/format_1.json", "test/fixtures/collection/format_1_last.json"];
   const eventsOf = () =>
     db.values.collection("event", { key: ["sensor", "at"], indexes: { n: { on: "n", unique: true } } });
   const event = { sensor: "a", at: new Date(0), n: 7n };
@@ -697,22 +744,24 @@ withCustomers("the stored format stays the same, and its unfinished work is resu
     mkdirSync(dirname(join(ROOT, FIXTURE)), { recursive: true });
     writeFileSync(join(ROOT, FIXTURE), `${JSON.stringify(Object.fromEntries(pairs), null, 2)}\n`, { flag: "wx" });
   }
-  const stored = Object.entries<string>(JSON.parse(textOf(FIXTURE)));
-  assert.equal(pairs, stored);
-  await db.deleteRange({ start: "", end: "" });
-  await db.batchPut(stored.map(([key, value]) => ({ key: fromHex(key), value: fromHex(value) })));
-  for (const name of ["add-unit", "plural"]) await all.migrate(name, () => assert.unreachable() as never);
-  assert.equal(
-    idsOf(
-      await (await withUnit())
-        .index("unit")
-        .scan({ equal: ["calls"] })
-        .toArray(),
-    ),
-    [1, 2],
-  );
-  assert.equal(await (await eventsOf()).index("n").get(7n), event);
-  await all.dropIndex("unit");
+  const pairsIn = (file: string) => Object.entries<string>(JSON.parse(textOf(file)));
+  assert.equal(pairs, pairsIn(FIXTURE));
+  for (const stored of [EARLIER, FIXTURE].map(pairsIn)) {
+    await db.deleteRange({ start: "", end: "" });
+    await db.batchPut(stored.map(([key, value]) => ({ key: fromHex(key), value: fromHex(value) })));
+    for (const name of ["add-unit", "plural"]) await all.migrate(name, () => assert.unreachable() as never);
+    assert.equal(
+      idsOf(
+        await (await withUnit())
+          .index("unit")
+          .scan({ equal: ["calls"] })
+          .toArray(),
+      ),
+      [1, 2],
+    );
+    assert.equal(await (await eventsOf()).index("n").get(7n), event);
+    await all.dropIndex("unit");
+  }
 });
 
 test.run();
