@@ -238,8 +238,8 @@ export interface Collection<
   /**
    * Replaces each record with the result of `change`, in one transaction for each page, and resolves when all records
    * are done. A migration takes effect once for each `name`, however many processes call it and however often it is
-   * interrupted. After a conflict, `change` is called again for the records of that page. `timeoutMs` also
-   * limits each wait for `change` or the schema.
+   * interrupted. After a conflict, `change` is called again for the records of that page. `timeoutMs` limits each
+   * page, including its waits for `change` and the schema.
    */
   migrate<Old = Partial<R>>(
     name: string,

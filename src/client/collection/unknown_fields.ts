@@ -4,22 +4,21 @@
  * function's result has one. Nothing is put back, and there is no exception: from the outside, a field that
  * a transform has consumed, or an element that it has moved, looks like one that was stripped. Pure.
  */
+import { inspect } from "node:util";
 import { isMap, isSet } from "node:util/types";
 
-type Children = ReadonlyMap<string, unknown>;
+type Children = ReadonlyMap<unknown, unknown>;
 
 const isNested = (value: unknown): value is object =>
   typeof value === "object" && value !== null && !ArrayBuffer.isView(value);
 
-/** Returns the fields or elements of a value. A Date has none. */
+const textOf = (name: unknown): string => (typeof name === "string" ? name : inspect(name));
+
+/** Returns the fields, elements or entries of a value. A Date has none. The keys of a Map keep their identity. */
 function childrenOf(given: unknown): Children {
   const value = isNested(given) && "toJSON" in given && typeof given.toJSON === "function" ? given.toJSON() : given;
   if (!isNested(value)) return new Map();
-  if (!isMap(value)) return new Map(Object.entries(isSet(value) ? [...value] : value));
-  // A key that is an object has no identity that would survive a copy.
-  return new Map(
-    Array.from(value, ([key, child], i) => (isNested(key) ? [`${i}`, [key, child]] : [String(key), child])),
-  );
+  return new Map(isMap(value) ? value : Object.entries(isSet(value) ? [...value] : value));
 }
 
 /**
@@ -34,9 +33,9 @@ export function missingFrom(input: unknown): (output: unknown) => string | undef
   const missing = (given: unknown, output: unknown): string | undefined => {
     const kept = childrenOf(output);
     for (const [name, child] of before.get(given) ?? []) {
-      if (child !== undefined && kept.get(name) === undefined) return name;
+      if (child !== undefined && kept.get(name) === undefined) return textOf(name);
       const below = isNested(child) ? missing(child, kept.get(name)) : undefined;
-      if (below !== undefined) return `${name}.${below}`;
+      if (below !== undefined) return `${textOf(name)}.${below}`;
     }
     return undefined;
   };

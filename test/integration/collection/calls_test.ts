@@ -186,6 +186,15 @@ test("update notices a key that the schema removes from a Map", async () => {
   await rows.put({ id: 1, rates: new Map() });
   const refused = rows.update(1, () => ({ id: 1, rates: new Map(Object.entries({ eu: 1, asia: 500 })) }));
   assert.is(Object(await failure(refused, "InvalidRecord")).field, "rates.asia");
+  const alike = new Map<unknown, number>([
+    [["eu"], 7],
+    ["eu", 1],
+  ]);
+  await failure(
+    rows.update(1, () => ({ id: 1, rates: alike as Row["rates"] })),
+    "InvalidRecord",
+    "rates.[ 'eu' ]",
+  );
 });
 
 test("close() waits for the writes that were called before it", async () => {
