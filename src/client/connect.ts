@@ -160,7 +160,7 @@ export async function openConnection(
   const open = async (): Promise<Connection> => {
     const clusterId = await untilAnswered(op, async () => {
       const reply = await (approach?.ask(pd) ?? pd.clusterId());
-      // Only connecting fails at once. A connected client waits, so that its workers outlive a slip in the rules.
+      // Later, a denial in discovery counts as an outage, so running workers outlive a restart with wrong rules.
       if (!reply.ok && isDenial(reply.error.message)) throw op.error("RUTILE:Client:Refused", reply.error.message);
       // The message has the reason of each address. One PD that is not full may still let the client in.
       if (reply.ok || reply.error.message.split(PORT_FULL_TEXT).length <= new Set(pdEndpoints).size) return reply;

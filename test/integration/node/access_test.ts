@@ -68,7 +68,7 @@ const refused = async (work: Promise<unknown>): Promise<string> =>
     (error: Error) => error.message,
   );
 
-test("a connected client waits while PD denies it", async () => {
+test("a connected client waits while discovery is denied", async () => {
   const message = 'permission denied: no access rule names the certificate "app"';
   const waits: string[] = [];
   const op = { wait: async (_: string, reason: string) => void waits.push(reason) };

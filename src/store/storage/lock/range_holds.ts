@@ -5,7 +5,6 @@
  * - A hold only refuses commands before their snapshot. Isolation does not depend on it, so it lives in memory, and a
  *   new leader does not know it.
  * - To a writer it is like a pessimistic lock: a commit fails with a conflict, and a lock request waits.
- * - Holds and shared locks ignore each other, because both only read.
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
  * - A key that would expire during a hold is exempt, because a delayed renewal would lose its value.
@@ -130,17 +129,15 @@ export class RangeHolds<Context extends Command["ctx"]> {
   obstacle({ ctx, request }: Command & { readonly ctx: Context }, keys: readonly Uint8Array[]): Obstacle | undefined {
     const isPrewrite = request.kind === "prewrite";
     if (!ctx.isOwnClient || !(isPrewrite || request.kind === "acquirePessimisticLock")) return undefined;
-    // A lock promises that its key can be committed, and a shared lock writes nothing.
-    const passes = (i: number): boolean =>
-      isPrewrite
-        ? request.forUpdateTs > 0n && request.mutations[i]?.pessimisticAction === "doPessimisticCheck"
-        : request.keys[i]?.isShared === true;
+    // A lock promises that its key can be committed.
+    const isLocked = (i: number): boolean =>
+      isPrewrite && request.forUpdateTs > 0n && request.mutations[i]?.pessimisticAction === "doPessimisticCheck";
     for (const [startTs, hold] of this.holds) {
       if (hold.isEnded || hold.passing.has(request.startTs)) continue;
       const held = keys.filter((it, i) => {
         const range = rangeFrom(hold.ranges, it);
         // A scan passes over the keys of queues and locks.
-        return range && keyInRange(it, range.start, range.end) && !passes(i) && !mayBeInternalKey(keyToRaw(it));
+        return range && keyInRange(it, range.start, range.end) && !isLocked(i) && !mayBeInternalKey(keyToRaw(it));
       });
       const key = held.find((it) => hold.isExempt.get(latin1(it)) !== true);
       if (key === undefined) continue;
