@@ -142,10 +142,7 @@ export class AttemptHold {
     return writers.length === 0;
   }
 
-  /**
-   * The holder of a shared lock is no writer. If it were to pass, it could fail the attempt at any time. If it comes to
-   * wait for this hold while the attempt waits for its lock, its lease ends that cycle.
-   */
+  /** The holder of a shared lock is no writer. If it were to pass, it could fail the attempt at any time. */
   async #writersWithin(maxTs: bigint): Promise<bigint[]> {
     const { ranges } = this.#held;
     const writers = new Set<bigint>();

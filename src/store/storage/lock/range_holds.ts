@@ -5,6 +5,8 @@
  * - A hold only refuses commands before their snapshot. Isolation does not depend on it, so it lives in memory, and a
  *   new leader does not know it.
  * - To a writer it is like a pessimistic lock: a commit fails with a conflict, and a lock request waits.
+ * - A shared lock is refused, and its retry goes on without it. It only reads, so it must not wait. And if it were
+ *   granted, the writers that wait for the hold would then have to wait for it too.
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
  * - A key that would expire during a hold is exempt, because a delayed renewal would lose its value.
