@@ -53,6 +53,8 @@ export function decoded<T>(decode: () => T): T {
 export class DirectCommits {
   private readonly decoder: ContextDecoder;
   private readonly groups = new Map<TxnContext, GroupedCommand<"prewrite">[]>();
+  /** The contexts of the open groups that have a span: by the context that their calls name, and then by Regions. */
+  private readonly spanning = new Map<TxnContext, Map<string, TxnContext>>();
 
   constructor(
     private readonly storage: Storage,
@@ -84,7 +86,9 @@ export class DirectCommits {
     if (reads !== undefined && !request.tryOnePc) return WRITE_DECLINED;
     const attempt = () =>
       answered(reads && txn.checkOf(parsed.ctx, encodedReads(reads, startTs)), (check) =>
-        answered(txn.across(parsed.ctx, keys), (ctx) => this.prewrite(ctx, request, check)),
+        answered(txn.across(parsed.ctx, keys), (ctx) =>
+          this.prewrite(request.tryOnePc ? this.sharedContext(parsed.ctx, ctx) : ctx, request, check),
+        ),
       );
     // Other parts of this transaction may hold prewritten locks meanwhile, for which the owner of `met` may wait in
     // turn. Only the younger of two prewrites waits, so they never wait for each other. A blind write holds no lock,
@@ -148,12 +152,20 @@ export class DirectCommits {
     });
   }
 
+  /** Returns one context for all commits to the same Regions, so that they share a snapshot and a write too. */
+  private sharedContext(given: TxnContext, ctx: TxnContext): TxnContext {
+    const regions = ctx.span?.map(({ header, term }) => `${header.regionId}:${header.version}:${term}`).join();
+    if (regions === undefined) return ctx;
+    return this.spanning.getOrInsertComputed(given, () => new Map()).getOrInsert(regions, ctx);
+  }
+
   private groupOf(ctx: TxnContext): GroupedCommand<"prewrite">[] {
     const commands = this.groups.get(ctx) ?? [];
     if (commands.length > 0) return commands;
     this.groups.set(ctx, commands);
     void RESOLVED.then(() => {
       this.groups.delete(ctx);
+      if (this.groups.size === 0) this.spanning.clear();
       this.storage.txn.scheduler.runGroup(ctx, commands);
     });
     return commands;

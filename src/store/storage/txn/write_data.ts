@@ -66,8 +66,13 @@ function lockKeysOf<K extends TxnCommandKind>({ modifies, outcome }: Decided<K>)
   return outcome.records?.replaced ?? modifies.filter(({ cf }) => cf === "lock").map(({ key }) => key);
 }
 
+function isOnePhase<K extends TxnCommandKind>({ task }: Decided<K>): boolean {
+  const request: TxnRequest = task.request;
+  return request.kind === "add" || (request.kind === "prewrite" && request.tryOnePc);
+}
+
 /**
- * Writes the changes of a command to the Regions of its span. A commit in one phase is atomic. Locks and their commits
+ * Writes the changes of commands to the Regions of their span. A commit in one phase is atomic. Locks and their commits
  * need not be, so their outcome is unknown if only some Regions take them.
  */
 export async function writeAcross<K extends TxnCommandKind>(
@@ -75,15 +80,16 @@ export async function writeAcross<K extends TxnCommandKind>(
   span: RegionSpan,
   data: WriteData<K>,
 ): Promise<Reply<void>> {
-  const [member] = data.members;
-  assert(member !== undefined && data.members.length === 1, "a command has its span to itself");
+  const { members } = data;
+  const isAtomic = members.every(isOnePhase);
+  assert(isAtomic || members.length === 1, "only commits in one phase share a span");
   const parts = splitChanges(span, changesOf(data));
-  const keys = lockKeysOf(member);
+  const keys = members.flatMap(lockKeysOf);
+  const isGuarded = members.some(isOwnPrewrite);
   const replaced: (ReplacedLocks | undefined)[] = [];
   const kindOf = (part: SpanPart): WriteKind => {
     const locks = memoryLocks.replacedBy(part, keys);
     replaced.push(locks);
-    const isGuarded = isOwnPrewrite(member);
     return {
       frees: data.frees,
       isTxn: true,
@@ -92,9 +98,8 @@ export async function writeAcross<K extends TxnCommandKind>(
       ...(locks && { onProposed: locks.onProposed }),
     };
   };
-  const request: TxnRequest = member.task.request;
   const replies = await Promise.all(
-    request.kind === "add" || (request.kind === "prewrite" && request.tryOnePc)
+    isAtomic
       ? kv.writeJointly(parts, kindOf)
       : parts.map(({ changes, part }) => kv.write(part.peer, part.header, changes, kindOf(part))),
   );
