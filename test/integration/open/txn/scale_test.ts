@@ -14,6 +14,7 @@ import { TxnClientContext } from "../../../../src/client/txn/context.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { DIRECT } from "../../../../src/rpc/link/index.js";
+import { RaftKv } from "../../../../src/store/storage/region/raft_kv.js";
 import type { Cluster } from "../../../../src/testing/index.js";
 import { PATIENT } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
@@ -71,6 +72,25 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     });
     assert.equal(await clients[1]?.batchGet(keys), ["3", "3", "3"]);
     for (const [i, { id }] of (await cluster.regions()).entries()) await cluster.transferLeader(id, i % stores);
+  });
+
+  test("commits to the same Regions share their writes, and each has its own outcome", async () => {
+    const keysOf = (i: number) => [`b/${i}`, `y/${i}`];
+    const txns = await Promise.all(times(60, () => db.begin()));
+    for (const [i, txn] of txns.entries()) {
+      await txn.get(`c/${i}`);
+      await txn.batchPut(pairsOf(keysOf(i), "new"));
+    }
+    // One has read a key that changes, and one writes such a key.
+    await db.batchPut(pairsOf(["c/7", "y/9"], "other"));
+    const writes = mock.method(RaftKv.prototype, "writeJointly").mock;
+    const outcomes = await Promise.allSettled(txns.map((txn) => txn.commit()));
+    assert.ok(writes.callCount() <= 20, `${writes.callCount()} writes`);
+    for (const [i, { status }] of outcomes.entries()) {
+      const [isLost, stored] = [i === 7 || i === 9, await db.batchGet(keysOf(i))];
+      assert.is(status, isLost ? "rejected" : "fulfilled");
+      assert.is(stored.filter((value) => value === "new").length, isLost ? 0 : 2);
+    }
   });
 
   for (const options of [{}, { pessimistic: true }, SNAPSHOT, { ...SNAPSHOT, pessimistic: true }]) {
