@@ -39,7 +39,7 @@ import { CollectionWriter, changeTo, isWrongGuess, type RecordChange } from "./w
 
 const PAGE_DEFAULT = 100;
 const STRIPPED =
-  "the schema's output has nothing in this place, so data could be lost; remove, move or sort it in the function " +
+  "the schema's output has no such field or element, so data could be lost; remove, move or sort it in the function " +
   "instead, or let the schema keep it, as z.looseObject keeps unknown fields";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
@@ -357,7 +357,6 @@ export class OpenCollection extends OrderedRecords {
     const missingIn = this.#schema && missingFrom(given);
     const result = this.#applySchema(given);
     const output = this.#outputOf(what, isPending(result) ? await writer.awaitSchema(result) : result);
-    // This refuses cycles, so it precedes the comparison.
     const next = layout.encode(what, output, expiry);
     const field = missingIn?.(output);
     if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);

@@ -14,23 +14,31 @@ const isNested = (value: unknown): value is object =>
 
 const textOf = (name: unknown): string => (typeof name === "string" ? name : inspect(name));
 
-/** Returns the fields, elements or entries of a value. A Date has none. The keys of a Map keep their identity. */
-function childrenOf(given: unknown): Children {
-  const value = isNested(given) && "toJSON" in given && typeof given.toJSON === "function" ? given.toJSON() : given;
+/**
+ * Returns the fields, elements or entries of a value. The keys of a Map keep their identity. A schema reads an object's
+ * own fields, but JSON stores those of its toJSON(), so both count.
+ */
+function childrenOf(value: unknown): Children {
   if (!isNested(value)) return new Map();
-  return new Map(isMap(value) ? value : Object.entries(isSet(value) ? [...value] : value));
+  if (isMap(value)) return new Map(value);
+  const json: unknown = "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : undefined;
+  return new Map([isSet(value) ? [...value] : value, json].filter(isNested).flatMap(Object.entries));
 }
 
 /**
  * Returns the function that finds the path of a field or element of `input` which an output lacks. Call this first,
- * because a schema may change its input. `input` may have cycles, but the output must not.
+ * because a schema may change its input. Both may have cycles.
  */
 export function missingFrom(input: unknown): (output: unknown) => string | undefined {
   const before = new Map([[input, childrenOf(input)]]);
   for (const children of before.values()) {
     for (const child of children.values()) if (isNested(child)) before.getOrInsertComputed(child, childrenOf);
   }
+  const compared = new Map<unknown, Set<unknown>>();
   const missing = (given: unknown, output: unknown): string | undefined => {
+    const outputs = compared.getOrInsertComputed(given, () => new Set());
+    if (outputs.has(output)) return undefined;
+    outputs.add(output);
     const kept = childrenOf(output);
     for (const [name, child] of before.get(given) ?? []) {
       if (child !== undefined && kept.get(name) === undefined) return textOf(name);

@@ -175,6 +175,24 @@ test("a build and a migration end, though a record is appended after each of the
   assert.equal(await rows.get(199), { id: 199, tag: -1 });
 });
 
+test("toJSON hides no field from the check of an update, and may hide a cycle from JSON", async () => {
+  await using db = await open(":memory:");
+  type Row = { id: number; price: object; owner?: object };
+  const validate = (given: unknown) => ({ value: { ...(given as Row), price: { amount: 5 } } });
+  const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+  const withJson = (fields: object, json: unknown) => Object.assign(Object.create({ toJSON: () => json }), fields);
+  await rows.put({ id: 1, price: {} });
+  for (const price of [withJson({ amount: 5, tax: 1 }, "6"), withJson({ amount: 5 }, { tax: 1 })])
+    await failure(
+      rows.update(1, () => ({ id: 1, price })),
+      "InvalidRecord",
+      "price.tax",
+    );
+  const owner = withJson({}, "ada");
+  owner.self = owner;
+  assert.is((await rows.update(1, (old) => ({ ...old, owner })))?.owner, "ada");
+});
+
 test("update notices a key that the schema removes from a Map", async () => {
   await using db = await open(":memory:");
   type Row = { id: number; rates: Map<string, number> };
