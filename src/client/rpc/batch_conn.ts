@@ -8,7 +8,7 @@ import { type Client, Metadata, status } from "@grpc/grpc-js";
 import { assert, type ErrorCode, err, errorMessage, type Logger, logAssertion, type Result } from "../../base/index.js";
 import { monotonicMs, offAbort, onAbort, startDeadline, type Timer } from "../../base/timers/index.js";
 import { DirectCall } from "../../rpc/grpc/index.js";
-import { isNotAdmitted, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
+import { isNotAdmitted, NO_RULE_TEXT, PORT_FULL_TEXT } from "../../rpc/tls/index.js";
 import { LATE_CHECK_MS, MESSAGE_BYTES_MAX } from "../options/client.js";
 import type { AnyResponse } from "./commands.js";
 import type { ReceiveProgress } from "./receive_progress.js";
@@ -271,7 +271,7 @@ export class BatchConn<Q, A> {
     this.#stream = undefined;
     this.#target.onEnd?.(code, this.#hasResponded);
     // A server that lacks the method, or refuses the connection or the stream, has read none of its messages.
-    const isRefused = code === status.UNIMPLEMENTED || REFUSALS.includes(details);
+    const isRefused = code === status.UNIMPLEMENTED || REFUSALS.includes(details) || details.startsWith(NO_RULE_TEXT);
     const mayHaveRun = this.#hasResponded || !isRefused;
     const known = isNotAdmitted(details) ? NOT_ADMITTED : mayHaveRun ? {} : { sent: false };
     this.#failAll(code === status.OK ? "the store ended the stream" : details, known);

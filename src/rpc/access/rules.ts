@@ -5,6 +5,7 @@
 
 import { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "../../base/config/index.js";
 import { EMPTY_BYTES, type KeyRange } from "../../base/index.js";
+import { NO_RULE_TEXT } from "../tls/index.js";
 import { adviceText, keysText } from "./advice.js";
 import { EVERYTHING, holds, rangesOf } from "./ranges.js";
 
@@ -115,7 +116,7 @@ export class AccessRules {
     const grants = this.grantsOf(subject);
     if (grants.length > 0 && (need === "membership" || allows(grants, need))) return undefined;
     const [client, own] = [describe(subject), ruleSubjectOf(subject)];
-    const unknown = `permission denied: no access rule names ${client}`;
+    const unknown = `${NO_RULE_TEXT} ${client}`;
     if (own === undefined) return unknown;
     if (need !== "membership" && need.isOfLock)
       return `permission denied: ${client} lacks the right "${need.right}" ${OF_LOCK}`;

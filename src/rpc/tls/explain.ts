@@ -6,6 +6,9 @@ export const PORT_FULL_TEXT = "the server has reached its limit of connections";
 /** How a port begins its refusal of a user or of a caller without a certificate. It has executed no request either. */
 export const NOT_ADMITTED_TEXT = "the port does not admit this user";
 
+/** How a server begins its refusal of a client without any access rule. It has read no message of that call. */
+export const NO_RULE_TEXT = "permission denied: no access rule names";
+
 export function isNotAdmitted(message: string): boolean {
   return message.includes(NOT_ADMITTED_TEXT);
 }

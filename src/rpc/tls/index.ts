@@ -7,7 +7,14 @@ export {
   type OnSocket,
   socketAddress,
 } from "./connect.js";
-export { explainServerError, isNotAdmitted, NOT_ADMITTED_TEXT, OTHER_SECRET_TEXT, PORT_FULL_TEXT } from "./explain.js";
+export {
+  explainServerError,
+  isNotAdmitted,
+  NO_RULE_TEXT,
+  NOT_ADMITTED_TEXT,
+  OTHER_SECRET_TEXT,
+  PORT_FULL_TEXT,
+} from "./explain.js";
 export { askHttp, type HttpAnswer, type HttpRequest, openHttp } from "./http.js";
 export { type Issued, issueAuthority, issueCertificate } from "./issue.js";
 export { addOwnAddress, dialAddress } from "./own_addresses.js";

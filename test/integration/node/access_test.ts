@@ -9,6 +9,7 @@ import * as assert from "uvu/assert";
 import { TikvError } from "../../../src/base/index.js";
 import { type Client, connect, type TlsOptions } from "../../../src/client/index.js";
 import { onPdFailure } from "../../../src/client/region/locator.js";
+import { open } from "../../../src/open/index.js";
 import { askHttp } from "../../../src/rpc/tls/index.js";
 import { clientTls, TestAuthority } from "../../support/certificates.js";
 import { runCtl } from "../../support/client/ctl.js";
@@ -155,6 +156,19 @@ test("changes of the cluster and pages with keys need more", async () => {
   const shown = JSON.parse((await page("/config", ops)).text).security["access-rules"];
   assert.equal(shown[3], { token: "…", prefix: "0x746f6b656e2f", allow: "write" });
   assert.is(await node.stop(), 0);
+});
+
+test("a write is refused, and not undetermined, after a restart without the client's rule", async () => {
+  node = await startRutile({ config: CONFIG });
+  const { data_dir: dataDir, pd, store } = node.ready;
+  await using db = await open(`rutile://${pd}`, { tls: app, timeoutMs: 20_000 });
+  await db.put("app/a", "1");
+  await node.stop();
+  const args = ["start", "--addr", store, "--pd-addr", pd, "--status-addr", "127.0.0.1:0"];
+  node = await startRutile({ config: CONFIG.replace('name = "app"', 'name = "other"'), dataDir, args });
+  const error = await db.put("app/a", "2").catch((thrown) => thrown);
+  await node.stop();
+  assert.is(error.code, "RUTILE:Client:Refused", error.message);
 });
 
 test.run();
