@@ -152,7 +152,7 @@ export class DirectCommits {
     });
   }
 
-  /** Returns one context for all commits to the same Regions, so that they share a snapshot and a write too. */
+  /** Gives the commits that name one context and span the same Regions one context, so that they form a group. */
   private sharedContext(given: TxnContext, ctx: TxnContext): TxnContext {
     const regions = ctx.span?.map(({ header, term }) => `${header.regionId}:${header.version}:${term}`).join();
     if (regions === undefined) return ctx;

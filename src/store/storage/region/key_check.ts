@@ -14,7 +14,7 @@ export function keysFailure(keys: readonly Uint8Array[], peer: ReadDelegate): Fa
   return outside === undefined ? undefined : regionFailure(outside);
 }
 
-/** The same for a command that may have a span, which was found for exactly these keys. */
+/** The same for a command that may have a span, which was found for keys of the same Regions. */
 export function placeFailure(
   kv: Pick<KvEngine, "spanFailure">,
   keys: readonly Uint8Array[],
