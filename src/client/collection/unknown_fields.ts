@@ -8,44 +8,50 @@ import { inspect } from "node:util";
 import { isMap, isSet } from "node:util/types";
 
 type Children = ReadonlyMap<unknown, unknown>;
+/** Returns the path of a field or element of the input that an output lacks. */
+type Finder = (output: unknown) => string | undefined;
 
 const isNested = (value: unknown): value is object =>
   typeof value === "object" && value !== null && !ArrayBuffer.isView(value);
 
 const textOf = (name: unknown): string => (typeof name === "string" ? name : inspect(name));
 
-/**
- * Returns the fields, elements or entries of a value. The keys of a Map keep their identity. A schema reads an object's
- * own fields, but JSON stores those of its toJSON(), so both count.
- */
+const asJson = (value: unknown): unknown =>
+  isNested(value) && "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : value;
+
+/** Returns the fields, elements or entries of a value. The keys of a Map keep their identity. */
 function childrenOf(value: unknown): Children {
   if (!isNested(value)) return new Map();
-  if (isMap(value)) return new Map(value);
-  const json: unknown = "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : undefined;
-  return new Map([isSet(value) ? [...value] : value, json].filter(isNested).flatMap(Object.entries));
+  return new Map(isMap(value) ? value : Object.entries(isSet(value) ? [...value] : value));
 }
 
-/**
- * Returns the function that finds the path of a field or element of `input` which an output lacks. Call this first,
- * because a schema may change its input. Both may have cycles.
- */
-export function missingFrom(input: unknown): (output: unknown) => string | undefined {
-  const before = new Map([[input, childrenOf(input)]]);
+function finderOf(input: unknown, look: (value: unknown) => Children): Finder {
+  const before = new Map([[input, look(input)]]);
   for (const children of before.values()) {
-    for (const child of children.values()) if (isNested(child)) before.getOrInsertComputed(child, childrenOf);
+    for (const child of children.values()) if (isNested(child)) before.getOrInsertComputed(child, look);
   }
-  const compared = new Map<unknown, Set<unknown>>();
-  const missing = (given: unknown, output: unknown): string | undefined => {
-    const outputs = compared.getOrInsertComputed(given, () => new Set());
-    if (outputs.has(output)) return undefined;
-    outputs.add(output);
-    const kept = childrenOf(output);
-    for (const [name, child] of before.get(given) ?? []) {
-      if (child !== undefined && kept.get(name) === undefined) return textOf(name);
-      const below = isNested(child) ? missing(child, kept.get(name)) : undefined;
-      if (below !== undefined) return `${textOf(name)}.${below}`;
+  return (output) => {
+    const compared = new Map<object, Set<unknown>>();
+    const places = [{ prefix: "", given: input, made: output }];
+    for (const { given, made, prefix } of places) {
+      const after = look(made);
+      for (const [name, child] of before.get(given) ?? []) {
+        const kept = after.get(name);
+        if (child !== undefined && kept === undefined) return prefix + textOf(name);
+        if (!isNested(child) || compared.get(child)?.has(kept)) continue;
+        compared.getOrInsertComputed(child, () => new Set()).add(kept);
+        places.push({ prefix: `${prefix}${textOf(name)}.`, given: child, made: kept });
+      }
     }
     return undefined;
   };
-  return (output) => missing(input, output);
+}
+
+/**
+ * Call this before the schema, which may change its input. Input and output may have cycles. A schema reads an object's
+ * own fields, but JSON stores those of its toJSON(), so each of the two forms is compared.
+ */
+export function missingFrom(input: unknown): Finder {
+  const [own, json] = [finderOf(input, childrenOf), finderOf(input, (value) => childrenOf(asJson(value)))];
+  return (output) => own(output) ?? json(output);
 }

@@ -188,8 +188,15 @@ test("toJSON hides no field from the check of an update, and may hide a cycle fr
       "InvalidRecord",
       "price.tax",
     );
+  const hiding = { "~standard": { validate: (row: unknown) => ({ value: withJson(Object(row), { id: 1 }) as Row }) } };
+  const others = await db.json.collection<Row>("row", { key: "id", schema: hiding });
+  await failure(
+    others.update(1, (old) => old),
+    "InvalidRecord",
+    '"price"',
+  );
   const owner = withJson({}, "ada");
-  owner.self = owner;
+  owner.self = Array.from({ length: 20_000 }).reduce((next) => ({ next }), owner);
   assert.is((await rows.update(1, (old) => ({ ...old, owner })))?.owner, "ada");
 });
 
@@ -250,7 +257,7 @@ withCustomers("update and migrate throw rather than lose a stored field that the
   const cases: [string, object, (old: Order) => object][] = [
     ["plan", { plan: "pro" }, () => ({})],
     ["plan", { plan: 1, isOpen: undefined }, () => ({ plan: 2, isOpen: true })],
-    ["to.self", { plan: "pro" }, (old) => ({ to: Object.assign(old.to, { self: old.to }) })],
+    ["to.self", {}, (old) => ({ to: Object.assign(old.to, { self: old.to }) })],
     ["to.zip", { to: { city: "Rome", zip: 7 } }, () => ({})],
     ["to.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ to: { tax: old.items[0]?.tax } })],
     ["items.1.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],

@@ -15,7 +15,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     name: "waits_readers_in_single_file",
     what: "a retry locks the keys that it only reads exclusively",
     file: RETRIES,
-    edits: [{ find: 'this.#recentlyContended(unlocked).slice(0, 1), "shared"', replace: 'unlocked, "exclusive"' }],
+    edits: [{ find: 'this.#recentlyContended(unlocked()).slice(0, 1), "shared"', replace: 'unlocked(), "exclusive"' }],
   },
   {
     name: "waits_retry_without_heartbeat",

@@ -318,13 +318,12 @@ export class Retries {
       choice.add([...this.#conflictKeys, ...reads.keys], "exclusive");
       for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), "exclusive");
     }
-    const unlocked = reads.keys.filter((key) => !choice.has(key));
+    const unlocked = (): Uint8Array[] => reads.keys.filter((key) => !choice.has(key));
     // A lock that outlasts the life of a key would keep it from being renewed.
     const lifeMs = reads.firstExpiry && Number(tsPhysical(reads.firstExpiry.expiresTs) - tsPhysical(last.startTs));
-    if ((lifeMs ?? Infinity) > 2 * this.#workMs) choice.add(this.#recentlyContended(unlocked).slice(0, 1), "shared");
+    if ((lifeMs ?? Infinity) > 2 * this.#workMs) choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
     if (protectsReads && !isSecond) {
-      // The shared key is held too, because a store may refuse its lock.
-      const points = unlocked.map((key) => ({ start: key, end: nextKey(key) }));
+      const points = unlocked().map((key) => ({ start: key, end: nextKey(key) }));
       choice.ranges.push(...heldRanges([...ranges, ...points, ...this.#tables]));
     }
     // The commit must not wait for the lock of an add: its holder may be waiting for this attempt's hold. And a shared

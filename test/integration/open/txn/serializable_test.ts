@@ -472,13 +472,6 @@ each("a retry that only reads inside a held range does not wait for the hold", a
   await Promise.all(writes);
 });
 
-each("a third attempt also holds the key whose lock it shares, because a store may refuse that lock", async () => {
-  const sent = mock.method(RegionSender.prototype, "sendDirectNow");
-  await whileShared(async () => {});
-  const held = sent.mock.calls.flatMap(({ arguments: it }) => (it[1] === DIRECT.hold ? rangeHoldOf(it[2]).ranges : []));
-  assert.ok(held.some(({ start }) => latin1(start).endsWith("t/shared")));
-});
-
 test("the growing wait for slow writers leaves room for the attempt's own hold", async () => {
   await using small = (await open(":memory:", { lockWaitMs: 700 })).json;
   const slow = await Promise.all([0, 1].map(() => small.begin({ pessimistic: true })));
