@@ -5,9 +5,9 @@
  *     second attempt   the key on which the first attempt conflicted, if the transaction writes it
  *     later attempts   all keys that the last attempt wrote; and it holds all that it read (range_holds.ts)
  *
- * So a transaction whose keys stay the same commits by its third attempt. If its reads move, it also holds each table
- * in which it has had a conflict outside its hold. What is only read is not held earlier, because most of it rarely
- * changes, and a hold blocks its writers for as long as the function runs.
+ * So a transaction whose keys stay the same normally commits by its third attempt. If its reads move, it also holds
+ * each table in which it has had a conflict outside its hold. What is only read is not held earlier, because most of it
+ * rarely changes, and a hold blocks its writers for as long as the function runs.
  *
  * If retries of this client have recently conflicted on a key, second attempts lock it too, because they would conflict
  * again. If they only read it, that is a shared lock, which queues fairly with the key's writers. An attempt takes at
@@ -17,7 +17,7 @@
  * the client, an application lock, a mutex, a pool. No detector sees such a cycle, so the locks have a lease.
  */
 
-import { keyInRange, latin1, MIB, nextKey, prefixNext } from "../../../base/index.js";
+import { equalBytes, keyInRange, latin1, MIB, nextKey, prefixNext } from "../../../base/index.js";
 import { decodeArrayKey, encodeArrayKey, quoteKey, tsPhysical } from "../../../format/codec/index.js";
 import { LOCKED_KEYS_MAX } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
@@ -139,6 +139,8 @@ export class Retries {
   #delayedMs = 0;
   /** The conflicts within held ranges. */
   #missedWriters = 0;
+  /** Whether a shared key has changed all the same. A store refuses that lock within another retry's hold. */
+  #hasLostShared = false;
   #expiredReads = 0;
   #isLastExpired = false;
 
@@ -196,6 +198,7 @@ export class Retries {
     if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
     const { mode } = this.#context.parts;
     const key = mode.toWire(error.key);
+    this.#hasLostShared ||= this.#choice.shared.some((shared) => equalBytes(shared, key));
     if (this.runs > 2 && this.#protectsReads && !this.#isLastExpired && !this.#choice.has(key)) {
       if (isInRanges(key, this.#choice.ranges)) this.#missedWriters++;
       else this.#tables.push(tableOf(error.key, mode));
@@ -321,7 +324,8 @@ export class Retries {
     const unlocked = (): Uint8Array[] => reads.keys.filter((key) => !choice.has(key));
     // A lock that outlasts the life of a key would keep it from being renewed.
     const lifeMs = reads.firstExpiry && Number(tsPhysical(reads.firstExpiry.expiresTs) - tsPhysical(last.startTs));
-    if ((lifeMs ?? Infinity) > 2 * this.#workMs) choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
+    if (!this.#hasLostShared && (lifeMs ?? Infinity) > 2 * this.#workMs)
+      choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
     if (protectsReads && !isSecond) {
       const points = unlocked().map((key) => ({ start: key, end: nextKey(key) }));
       choice.ranges.push(...heldRanges([...ranges, ...points, ...this.#tables]));

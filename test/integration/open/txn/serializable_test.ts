@@ -11,6 +11,7 @@ import { latin1 } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { scanWithExpiry } from "../../../../src/client/txn/expiry_scan.js";
 import { OpenTransaction } from "../../../../src/client/txn/open_transaction.js";
+import { PessimisticLocks } from "../../../../src/client/txn/pessimistic.js";
 import { AttemptHold } from "../../../../src/client/txn/retry/range_holds.js";
 import { type Client, LockLostError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DIRECT, RANGE_HOLD_MS_MAX, rangeHoldOf } from "../../../../src/rpc/link/index.js";
@@ -469,6 +470,23 @@ each("a retry that only reads inside a held range does not wait for the hold", a
     await Promise.race([writes.at(-1), sleep(50)]);
   };
   await reportWith(during);
+  await Promise.all(writes);
+});
+
+each("a retry whose shared lock is refused holds that key in its next attempt", async () => {
+  await whileShared(async () => {});
+  const { lockBeforeReading } = PessimisticLocks.prototype;
+  const refusing: typeof lockBeforeReading = function (this: PessimisticLocks, request, shared, ...rest) {
+    const keys = request.keys.filter((key) => !shared.includes(key));
+    return lockBeforeReading.call(this, { ...request, keys }, [], ...rest);
+  };
+  mock.method(PessimisticLocks.prototype, "lockBeforeReading", refusing);
+  const writes: Promise<unknown>[] = [];
+  await db.transaction(async (txn) => {
+    await txn.put("copy", await txn.get("t/shared"));
+    writes.push(db.put("t/shared", writes.length));
+    await Promise.race([writes.at(-1), sleep(200)]);
+  });
   await Promise.all(writes);
 });
 
