@@ -136,7 +136,7 @@ test("errors that no retry repairs are reported at once", () =>
       ["max key size exceeded, size: 9000, limit: 8192", /^KV:Storage:KeyTooLarge: key "a": RawPut: max key/],
       ["ttl is not enabled, but get put request with ttl", /^KV:Storage:TtlNotEnabled: .*enable-ttl/],
       ["Api version in request does not match with TiKV storage", /^KV:Storage:ApiVersionNotMatched/],
-      ["something else", /^RUTILE:Client:Refused: RawPut: something else\. See the store's error/],
+      ["something else", /^RUTILE:Client:Refused: RawPut: something else\. See the server's error/],
     ];
     store.script = () => undefined;
     for (const [refusal, pattern] of texts) {
