@@ -34,7 +34,7 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { missingFrom } from "./unknown_fields.js";
+import { missingPath } from "./unknown_fields.js";
 import { CollectionWriter, changeTo, isWrongGuess, type RecordChange } from "./writer.js";
 
 const PAGE_DEFAULT = 100;
@@ -354,11 +354,14 @@ export class OpenCollection extends OrderedRecords {
   ): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
     const { layout } = this.#store;
-    const missingIn = this.#schema && missingFrom(given);
+    // A schema may change its input. If that cannot be stored, the schema's own issues say more, so they come first.
+    const encoding = this.#schema && Promise.try(() => layout.coding.bytes(what, given));
+    encoding?.catch(reportedElsewhere);
     const result = this.#applySchema(given);
     const output = this.#outputOf(what, isPending(result) ? await writer.awaitSchema(result) : result);
     const next = layout.encode(what, output, expiry);
-    const field = missingIn?.(output);
+    const input = (await encoding) ?? next.bytes;
+    const field = equalBytes(input, next.bytes) ? undefined : missingPath(layout.decode(old.key, input), next.record);
     if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));

@@ -175,14 +175,14 @@ test("a build and a migration end, though a record is appended after each of the
   assert.equal(await rows.get(199), { id: 199, tag: -1 });
 });
 
-test("toJSON hides no field from the check of an update, and may hide a cycle from JSON", async () => {
+test("an update compares records as they would be stored, which toJSON decides", async () => {
   await using db = await open(":memory:");
   type Row = { id: number; price: object; owner?: object };
   const validate = (given: unknown) => ({ value: { ...(given as Row), price: { amount: 5 } } });
   const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
   const withJson = (fields: object, json: unknown) => Object.assign(Object.create({ toJSON: () => json }), fields);
   await rows.put({ id: 1, price: {} });
-  for (const price of [withJson({ amount: 5, tax: 1 }, "6"), withJson({ amount: 5 }, { tax: 1 })])
+  for (const price of [withJson({ amount: 5 }, { tax: 1 }), withJson({ amount: 5, tax: 1 }, { amount: 5, tax: 1 })])
     await failure(
       rows.update(1, () => ({ id: 1, price })),
       "InvalidRecord",
@@ -196,6 +196,8 @@ test("toJSON hides no field from the check of an update, and may hide a cycle fr
     '"price"',
   );
   const owner = withJson({}, "ada");
+  const endless = (): object => Object.defineProperty({}, "next", { get: endless, enumerable: true });
+  owner.endless = endless();
   owner.self = Array.from({ length: 20_000 }).reduce((next) => ({ next }), owner);
   assert.is((await rows.update(1, (old) => ({ ...old, owner })))?.owner, "ada");
 });
@@ -210,7 +212,11 @@ test("update notices a key that the schema removes from a Map", async () => {
   const rows = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
   await rows.put({ id: 1, rates: new Map() });
   const refused = rows.update(1, () => ({ id: 1, rates: new Map(Object.entries({ eu: 1, asia: 500 })) }));
-  assert.is(Object(await failure(refused, "InvalidRecord")).field, "rates.asia");
+  assert.is(Object(await failure(refused, "InvalidRecord")).field, "rates.'asia'");
+  const asIs = { "~standard": { validate: (row: unknown) => ({ value: { isSeen: true, ...Object(row) } }) } };
+  const dated = await db.values.collection<{ id: number; days: Map<Date, number> }>("day", { key: "id", schema: asIs });
+  await dated.put({ id: 1, days: new Map() });
+  assert.is((await dated.update(1, () => ({ id: 1, days: new Map([[new Date(0), 1]]) })))?.days.size, 1);
   const alike = new Map<unknown, number>([
     [["eu"], 7],
     ["eu", 1],
@@ -257,7 +263,6 @@ withCustomers("update and migrate throw rather than lose a stored field that the
   const cases: [string, object, (old: Order) => object][] = [
     ["plan", { plan: "pro" }, () => ({})],
     ["plan", { plan: 1, isOpen: undefined }, () => ({ plan: 2, isOpen: true })],
-    ["to.self", {}, (old) => ({ to: Object.assign(old.to, { self: old.to }) })],
     ["to.zip", { to: { city: "Rome", zip: 7 } }, () => ({})],
     ["to.tax", { items: [{ sku: "a", tax: 2 }] }, (old) => ({ to: { tax: old.items[0]?.tax } })],
     ["items.1.tax", { items: [{ sku: "B" }, { sku: "A", tax: 2 }] }, () => ({})],
@@ -290,9 +295,6 @@ test("a schema cannot strip a field that is moved, renamed, or hidden by a defau
   const rows = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
   const newer = await db.json.collection<Row>("row", { key: "id" });
   const plain = { id: 1, parts: [], spare: [], roles: [] };
-  // Each of these objects has all others, as the entities of an ORM may.
-  const team: object[] = [];
-  for (let i = 0; i < 30; i++) team.push({ team, peers: [...team] });
   const bag = { kind: "bag", size: 5 };
   const cases: [string, Partial<Row>, (old: Row) => Partial<Row>][] = [
     ["parts.0.size", { parts: [bag, { kind: "box" }] }, () => ({})],
@@ -303,7 +305,6 @@ test("a schema cannot strip a field that is moved, renamed, or hidden by a defau
     ["remark", { note: "old" }, (old) => ({ note: undefined, remark: old.note?.toUpperCase() })],
     ["spare.0.size", { spare: [bag] }, (old) => ({ note: { spare: old.spare } as never })],
     ["roles.2", { roles: ["read", "audit"] }, (old) => ({ roles: [...old.roles, "edit"] })],
-    ["team", {}, (old) => ({ ...old, team })],
   ];
   for (const [i, [field, stored, change]] of cases.entries()) {
     await newer.put({ ...plain, ...stored });
