@@ -6,31 +6,48 @@
  *
  * Both are compared as they would be stored and read back, so they are trees of plain values.
  */
-import { inspect } from "node:util";
 import { isMap, isSet } from "node:util/types";
-
-const WHOLE = { breakLength: Infinity, depth: null, maxArrayLength: null, maxStringLength: null };
 
 const isNested = (value: unknown): value is object =>
   typeof value === "object" && value !== null && !ArrayBuffer.isView(value);
 
-/** Returns the fields, elements or entries of a value. A Date has none. */
-function childrenOf(value: unknown): [name: string, child: unknown][] {
-  if (!isNested(value)) return [];
-  if (isMap(value)) return Array.from(value, ([key, child]) => [inspect(key, WHOLE), child]);
-  return Object.entries(isSet(value) ? [...value] : value);
+/** The members of a Set have only their positions. So do the entries of a Map whose keys lose their identity. */
+function byPosition(value: unknown): unknown {
+  return isSet(value) || (isMap(value) && value.keys().some((key) => typeof key === "object")) ? [...value] : value;
 }
 
-/** Returns the path of a field or element of `input` that `output` lacks. */
+function childOf(parent: unknown, name: unknown): unknown {
+  if (isMap(parent)) return parent.get(name);
+  return isNested(parent) && Object.hasOwn(parent, name as string) ? Reflect.get(parent, name as string) : undefined;
+}
+
+/** One pair of objects on the path that is being compared. */
+interface Level {
+  readonly given: unknown;
+  readonly made: unknown;
+  readonly names: Iterator<unknown>;
+  name?: unknown;
+}
+
+function levelOf(input: object, output: unknown): Level {
+  const [given, made] = [byPosition(input), byPosition(output)];
+  const names = isMap(given) || Array.isArray(given) ? given.keys() : Object.keys(given as object).values();
+  return { given, made, names };
+}
+
+/** Returns the path of a field or element of `input` that `output` lacks. JSON may be too deep to recurse. */
 export function missingPath(input: unknown, output: unknown): string | undefined {
-  const places = [{ prefix: "", given: input, made: output }];
-  for (const { given, made, prefix } of places) {
-    const after = new Map(childrenOf(made));
-    for (const [name, child] of childrenOf(given)) {
-      const kept = after.get(name);
-      if (child !== undefined && kept === undefined) return prefix + name;
-      if (isNested(child)) places.push({ prefix: `${prefix}${name}.`, given: child, made: kept });
+  const levels = isNested(input) ? [levelOf(input, output)] : [];
+  for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
+    const { done, value: name } = level.names.next();
+    if (done) {
+      levels.pop();
+      continue;
     }
+    level.name = name;
+    const [child, kept] = [childOf(level.given, name), childOf(level.made, name)];
+    if (child !== undefined && kept === undefined) return levels.map((it) => String(it.name)).join(".");
+    if (isNested(child)) levels.push(levelOf(child, kept));
   }
   return undefined;
 }

@@ -212,7 +212,7 @@ test("update notices a key that the schema removes from a Map", async () => {
   const rows = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
   await rows.put({ id: 1, rates: new Map() });
   const refused = rows.update(1, () => ({ id: 1, rates: new Map(Object.entries({ eu: 1, asia: 500 })) }));
-  assert.is(Object(await failure(refused, "InvalidRecord")).field, "rates.'asia'");
+  assert.is(Object(await failure(refused, "InvalidRecord")).field, "rates.asia");
   const asIs = { "~standard": { validate: (row: unknown) => ({ value: { isSeen: true, ...Object(row) } }) } };
   const dated = await db.values.collection<{ id: number; days: Map<Date, number> }>("day", { key: "id", schema: asIs });
   await dated.put({ id: 1, days: new Map() });
@@ -224,7 +224,7 @@ test("update notices a key that the schema removes from a Map", async () => {
   await failure(
     rows.update(1, () => ({ id: 1, rates: alike as Row["rates"] })),
     "InvalidRecord",
-    "rates.[ 'eu' ]",
+    "rates.0",
   );
 });
 
