@@ -2,7 +2,7 @@
  * A schema may strip the fields that it does not know, such as those that a newer deploy has written. So in an update
  * or a migration, it may change values and add fields, but its output must have a value at each path at which the
  * function's result has one. Nothing is put back, and there is no exception: from the outside, a field that a transform
- * has consumed, or an element that it has moved, looks like one that was stripped. Pure.
+ * has consumed looks like one that was stripped, and an element that it has moved like one that it has changed. Pure.
  *
  * Both are compared as they would be stored and read back, so they are trees of plain values.
  */
@@ -35,7 +35,7 @@ function levelOf(input: object, output: unknown): Level {
   return { given, made, names };
 }
 
-/** Returns the path of a field or element of `input` that `output` lacks. JSON may be too deep to recurse. */
+/** Returns a path that is undefined in `output`, but not in `input`. JSON may be too deep to recurse. */
 export function missingPath(input: unknown, output: unknown): string | undefined {
   const levels = isNested(input) ? [levelOf(input, output)] : [];
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
