@@ -184,8 +184,8 @@ export class OpenWatch {
     const { context } = this.#deps;
     const askedMs = this.#nowMs();
     this.#isAsking = true;
-    context
-      .timestamp(context.newOp({ signal: this.#ended.signal }))
+    // newOp() throws if the process stalls for its whole timeout, and a timer has no caller to throw to.
+    Promise.try(() => context.timestamp(context.newOp({ signal: this.#ended.signal })))
       .then((ts) => {
         this.#pace.onTimestamp(ts, askedMs);
         this.hurry(ts);
