@@ -33,7 +33,7 @@ export interface CollectionHost {
 
 const REOPEN = "Call collection() again.";
 
-/** After so many puts in a row have found no record, the next presumes the same. A mistake costs about three puts. */
+/** After so many puts in a row have found no record, the next presumes the same. After a mistake, it runs again. */
 const NEW_PUTS_MIN = 32;
 
 /** A definition, and the guard that fails a commit unless it is the stored one. */

@@ -277,7 +277,7 @@ withCustomers("update and migrate throw rather than lose a stored field that the
     assert.is(Object(await failure(older.migrate(`case-${i}`, fn), "InvalidRecord")).field, field);
     assert.equal(await newer.get(1), { ...plain, ...stored });
   }
-  await newer.put({ ...plain, plan: "pro", items: [{ sku: "A" }], tags: new Set([{ sku: "T" }]) });
+  await newer.put({ ...plain, plan: "pro" });
   assert.equal(await older.update(1, ({ plan: _plan, ...old }) => old), plain);
   await db.deleteRange({ prefix: ["order"] });
 });
@@ -329,6 +329,42 @@ test("a schema may change values, add fields and sort a list, unless a field lea
   assert.is(Object(await failure(refused, "InvalidRecord")).field, "log.0.note");
   await rows.migrate<Row>("third", (old) => ({ ...old, log: [third, ...old.log].sort(byDate) }));
   assert.equal(await rows.get(1), { id: 1, log: [first, second, third].map(filled) });
+});
+
+test("a schema changes no value of a stored record that it does not keep as it is", async () => {
+  await using db = await open(":memory:");
+  type Row = { id: number; plan: string; roles: string[]; at: object; rates: Map<string, unknown>; count?: number };
+  const validate = (given: unknown) => {
+    const { at, id, plan, rates, roles } = given as Row;
+    const known = new Set([...roles.filter((it) => it !== "billing"), "user"]);
+    const lists = { roles: [...known], rates: new Map([...rates].filter(([name]) => name !== "asia")) };
+    return { value: { id, plan: plan === "pro" ? "free" : plan.trim(), at: { ...at }, ...lists, count: known.size } };
+  };
+  const older = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+  const newer = await db.values.collection("row", { key: "id" });
+  const plain = { id: 1, plan: "free", roles: ["user"], at: {}, rates: new Map(), count: 1 };
+  const cases: [string, object][] = [
+    ["plan", { plan: "pro" }],
+    ["roles.1", { roles: ["admin", "billing"], count: 2 }],
+    ["at", { at: new Date(5) }],
+    ["rates.asia", { rates: new Map([["asia", undefined]]) }],
+  ];
+  for (const [i, [field, stored]] of cases.entries()) {
+    await newer.put({ ...plain, ...stored });
+    const same = (old: Row): Row => old;
+    assert.is(Object(await failure(older.update(1, same), "InvalidRecord")).field, field);
+    assert.is(Object(await failure(older.migrate(`case-${i}`, same), "InvalidRecord")).field, field);
+    assert.equal(await newer.get(1), { ...plain, ...stored });
+  }
+  await newer.put({ id: 1 });
+  await failure(
+    older.update(1, () => ({ ...plain, plan: " team" })),
+    "InvalidRecord",
+    "return the final value",
+  );
+  assert.equal(await older.update(1, () => plain), plain);
+  const derived = await older.update(1, (old) => ({ ...old, plan: " team", roles: ["admin"] }));
+  assert.equal(derived, { ...plain, plan: "team", roles: ["admin", "user"], count: 2 });
 });
 
 test("update notices a field that the schema deletes from its input, and refuses cycles", async () => {
