@@ -23,7 +23,7 @@ import { dropIndex } from "./indexes.js";
 import type { RecordVersion } from "./layout.js";
 import { migrate } from "./passes.js";
 import { countRecords, type RangeRead, recordPages } from "./reads.js";
-import { schemaChange } from "./schema_changes.js";
+import { lossOf } from "./schema_loss.js";
 import type { CollectionStore } from "./store.js";
 import type {
   PassOptions,
@@ -42,8 +42,8 @@ const STRIPPED =
   "the schema's output has no such field or element, so data could be lost; remove, move or sort it in the function " +
   "instead, or let the schema keep it, as z.looseObject keeps unknown fields";
 const REPLACED =
-  "the schema replaces this value, and does not accept the stored record as it is, so data could be lost; return the " +
-  "final value from the function instead, or let the schema keep it";
+  "the schema replaces a value that the stored record has, so data could be lost; convert or sort it in the function " +
+  "instead, leave the field out if the schema computes it, or let the schema keep the value";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -348,23 +348,7 @@ export class OpenCollection extends OrderedRecords {
     throw new InvalidRecordError(this.name, what, issues);
   }
 
-  /** Whether the schema accepts a stored record, and at most adds to it. */
-  async #keeps(writer: CollectionWriter, { bytes, key }: RecordVersion): Promise<boolean> {
-    const { layout } = this.#store;
-    const keeps = async (): Promise<boolean> => {
-      const output = this.#outputOf("the record", await this.#applySchema(layout.decode(key, bytes)));
-      return !schemaChange(layout.decode(key, bytes), layout.decode(key, layout.coding.bytes("the record", output)));
-    };
-    // Assertions: it is the program's schema that throws, at a record that it was not written for.
-    return writer.awaitSchema(keeps().catch(() => false));
-  }
-
-  /**
-   * Returns the version that replaces `old`. Throws InvalidRecord, also if the schema could lose data, such as what a
-   * newer deploy has written. It may never remove anything: from the outside, a field that a transform has consumed
-   * looks like one that was stripped. It may change values only if it keeps `old` as it is, because a change is then
-   * its response to the function, and not to something stored that it does not know.
-   */
+  /** Returns the version that replaces `old`. Throws InvalidRecord, also if the schema could lose data. */
   async #successor(
     writer: CollectionWriter,
     old: RecordVersion,
@@ -380,11 +364,13 @@ export class OpenCollection extends OrderedRecords {
     const output = this.#outputOf(what, isPending(result) ? await writer.awaitSchema(result) : result);
     const next = layout.encode(what, output, expiry);
     const input = (await encoding) ?? next.bytes;
-    const change = equalBytes(input, next.bytes) ? undefined : schemaChange(layout.decode(old.key, input), next.record);
-    if (change !== undefined && (change.isRemoved || !(await this.#keeps(writer, old)))) {
-      const { field, isRemoved } = change;
-      throw new InvalidRecordError(this.name, what, [{ field, message: isRemoved ? STRIPPED : REPLACED }]);
-    }
+    // The function may have changed `old.record`.
+    const stored = (): unknown => layout.decode(old.key, old.bytes);
+    const loss = equalBytes(input, next.bytes) ? undefined : lossOf(layout.decode(old.key, input), next.record, stored);
+    if (loss !== undefined)
+      throw new InvalidRecordError(this.name, what, [
+        { field: loss.field, message: loss.isRemoved ? STRIPPED : REPLACED },
+      ]);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
     const message = "a key cannot change; delete the record and insert another, in one transaction";

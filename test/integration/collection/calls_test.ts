@@ -314,7 +314,7 @@ test("a schema cannot strip a field that is moved, renamed, or hidden by a defau
   }
 });
 
-test("a schema may change values, add fields and sort a list, unless a field leaves its place", async () => {
+test("a schema may trim values and add fields in a list that the function has sorted", async () => {
   await using db = await open(":memory:");
   type Event = { at: Date; note?: string; unit?: string };
   type Row = { id: number; log: Event[] };
@@ -324,16 +324,16 @@ test("a schema may change values, add fields and sort a list, unless a field lea
   const rows = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
   const [first, second, third] = [{ at: new Date(1) }, { at: new Date(2) }, { at: new Date(3), note: " a" }];
   await rows.put({ id: 1, log: [second] });
-  await rows.update(1, (old) => ({ ...old, log: [...old.log, first] }));
+  await rows.update(1, (old) => ({ ...old, log: [first, ...old.log] }));
   const refused = rows.update(1, (old) => ({ ...old, log: [third, ...old.log] }));
   assert.is(Object(await failure(refused, "InvalidRecord")).field, "log.0.note");
   await rows.migrate<Row>("third", (old) => ({ ...old, log: [third, ...old.log].sort(byDate) }));
   assert.equal(await rows.get(1), { id: 1, log: [first, second, third].map(filled) });
 });
 
-test("a schema changes no value of a stored record that it does not keep as it is", async () => {
+test("a schema converts new values, but replaces none that is stored", async () => {
   await using db = await open(":memory:");
-  type Row = { id: number; plan: string; roles: string[]; at: object; rates: Map<string, unknown>; count?: number };
+  type Row = { id: number; plan: string; roles: string[]; at: object; rates: Map<string, unknown>; count?: unknown };
   const validate = (given: unknown) => {
     const { at, id, plan, rates, roles } = given as Row;
     const known = new Set([...roles.filter((it) => it !== "billing"), "user"]);
@@ -343,27 +343,22 @@ test("a schema changes no value of a stored record that it does not keep as it i
   const older = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
   const newer = await db.values.collection("row", { key: "id" });
   const plain = { id: 1, plan: "free", roles: ["user"], at: {}, rates: new Map(), count: 1 };
-  const cases: [string, object][] = [
+  const cases: [string, object, ((old: Row) => object)?][] = [
     ["plan", { plan: "pro" }],
+    ["plan", { rates: new Map([["next", "pro"]]) }, ({ rates }) => ({ plan: rates.get("next"), rates: new Map() })],
     ["roles.1", { roles: ["admin", "billing"], count: 2 }],
     ["at", { at: new Date(5) }],
     ["rates.asia", { rates: new Map([["asia", undefined]]) }],
+    ["count", {}, () => ({ roles: ["user", "admin"] })],
   ];
-  for (const [i, [field, stored]] of cases.entries()) {
+  for (const [i, [field, stored, change]] of cases.entries()) {
     await newer.put({ ...plain, ...stored });
-    const same = (old: Row): Row => old;
-    assert.is(Object(await failure(older.update(1, same), "InvalidRecord")).field, field);
-    assert.is(Object(await failure(older.migrate(`case-${i}`, same), "InvalidRecord")).field, field);
+    const fn = (old: Row): Row => Object.assign(old, change?.(old));
+    assert.is(Object(await failure(older.update(1, fn), "InvalidRecord")).field, field);
+    assert.is(Object(await failure(older.migrate(`case-${i}`, fn), "InvalidRecord")).field, field);
     assert.equal(await newer.get(1), { ...plain, ...stored });
   }
-  await newer.put({ id: 1 });
-  await failure(
-    older.update(1, () => ({ ...plain, plan: " team" })),
-    "InvalidRecord",
-    "return the final value",
-  );
-  assert.equal(await older.update(1, () => plain), plain);
-  const derived = await older.update(1, (old) => ({ ...old, plan: " team", roles: ["admin"] }));
+  const derived = await older.update(1, (old) => ({ ...old, plan: " team", roles: ["admin"], count: undefined }));
   assert.equal(derived, { ...plain, plan: "team", roles: ["admin", "user"], count: 2 });
 });
 
