@@ -42,8 +42,8 @@ const STRIPPED =
   "the schema's output has no such field or element, so data could be lost; remove, move or sort it in the function " +
   "instead, or let the schema keep it, as z.looseObject keeps unknown fields";
 const REPLACED =
-  "the schema replaces a value that the stored record has, so data could be lost; convert or sort it in the function " +
-  "instead, leave the field out if the schema computes it, or let the schema keep the value";
+  "the schema's output has another value there, so data could be lost; return the final value from the function " +
+  "instead, or leave the field out if the schema computes it";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -364,9 +364,7 @@ export class OpenCollection extends OrderedRecords {
     const output = this.#outputOf(what, isPending(result) ? await writer.awaitSchema(result) : result);
     const next = layout.encode(what, output, expiry);
     const input = (await encoding) ?? next.bytes;
-    // The function may have changed `old.record`.
-    const stored = (): unknown => layout.decode(old.key, old.bytes);
-    const loss = equalBytes(input, next.bytes) ? undefined : lossOf(layout.decode(old.key, input), next.record, stored);
+    const loss = equalBytes(input, next.bytes) ? undefined : lossOf(layout.decode(old.key, input), next.record);
     if (loss !== undefined)
       throw new InvalidRecordError(this.name, what, [
         { field: loss.field, message: loss.isRemoved ? STRIPPED : REPLACED },

@@ -224,7 +224,8 @@ export interface Collection<
   insert(record: In, options?: RecordPutOptions): Promise<R>;
   /**
    * Replaces a record with the result of `change`, and returns the new record; undefined if there is no such record.
-   * `change` is synchronous, must keep the key, and is called again after a conflict. Throws what put() throws.
+   * `change` is synchronous, must keep the key, and is called again after a conflict. Throws what put() throws, and
+   * InvalidRecord if the schema does more than add to that result, trim its text or change its case.
    */
   update(key: KeyOf<R, K>, change: (old: R) => In, options?: RecordPutOptions): Promise<R | undefined>;
   /** Deletes a record, and returns whether it existed. */

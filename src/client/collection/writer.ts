@@ -112,7 +112,7 @@ export class CollectionWriter {
   /** Awaits the program's schema, which may be asynchronous. Throws Timeout or Aborted if the call ends first. */
   awaitSchema<T>(validated: Promise<T>): Promise<T> {
     const op = this.#call.view.newOp();
-    op.note("waiting for the program's schema or function");
+    op.note("waiting for the program's schema or function, which must not use this collection through `txn`");
     return beforeEnd(op, this.#store.context.parts.time, validated);
   }
 

@@ -331,7 +331,7 @@ test("a schema may trim values and add fields in a list that the function has so
   assert.equal(await rows.get(1), { id: 1, log: [first, second, third].map(filled) });
 });
 
-test("a schema converts new values, but replaces none that is stored", async () => {
+test("in an update, a schema may normalize text and add fields, but replaces no value", async () => {
   await using db = await open(":memory:");
   type Row = { id: number; plan: string; roles: string[]; at: object; rates: Map<string, unknown>; count?: unknown };
   const validate = (given: unknown) => {
@@ -349,6 +349,7 @@ test("a schema converts new values, but replaces none that is stored", async () 
     ["roles.1", { roles: ["admin", "billing"], count: 2 }],
     ["at", { at: new Date(5) }],
     ["rates.asia", { rates: new Map([["asia", undefined]]) }],
+    ["plan", { plan: "p" }, ({ plan }) => ({ plan: `${plan}ro` })],
     ["count", {}, () => ({ roles: ["user", "admin"] })],
   ];
   for (const [i, [field, stored, change]] of cases.entries()) {
