@@ -42,8 +42,8 @@ const STRIPPED =
   "the schema's output has no such field or element, so data could be lost; remove, move or sort it in the function " +
   "instead, or let the schema keep it, as z.looseObject keeps unknown fields";
 const REPLACED =
-  "the schema's output has another value there, so data could be lost; return the final value from the function " +
-  "instead, or leave the field out if the schema computes it";
+  "the schema replaces it, so data could be lost; return the final value from the function and let the schema accept " +
+  "that, as z.coerce.date accepts a Date, or leave out a field that the schema computes";
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {

@@ -10,8 +10,8 @@ import { isDeepStrictEqual } from "node:util";
 import { isDate, isMap, isSet, isUint8Array } from "node:util/types";
 
 export interface Loss {
-  /** Such as "items.2.tax". */
-  readonly field: string;
+  /** Such as "items.2.tax"; undefined for the record as a whole. */
+  readonly field: string | undefined;
   /** Otherwise the output has another value there. */
   readonly isRemoved: boolean;
 }
@@ -22,12 +22,15 @@ const isNested = (value: unknown): value is object =>
   typeof value === "object" && value !== null && !isUint8Array(value) && !isDate(value);
 
 const kindOf = (value: unknown): string => Object.prototype.toString.call(value);
-const normalized = (text: string): string => text.trim().toUpperCase().toLowerCase();
+
+function isNormalized(given: string, made: string): boolean {
+  return [given, given.trim()].some((it) => [it, it.toLowerCase(), it.toUpperCase()].includes(made));
+}
 
 /** Of nested values it compares only the kinds. */
 function isSame(given: unknown, made: unknown): boolean {
   if (Object.is(given, made)) return true;
-  if (typeof given === "string" && typeof made === "string") return normalized(given) === normalized(made);
+  if (typeof given === "string" && typeof made === "string") return isNormalized(given, made);
   return isNested(given) ? kindOf(given) === kindOf(made) : isDeepStrictEqual(given, made);
 }
 
@@ -60,7 +63,8 @@ function levelOf(input: object, output: unknown): Level {
 
 /** Returns the first removal, or else the first replacement. JSON may be too deep to recurse. */
 export function lossOf(input: unknown, output: unknown): Loss | undefined {
-  const levels = isNested(input) ? [levelOf(input, output)] : [];
+  if (!isNested(input) || !isSame(input, output)) return { field: undefined, isRemoved: false };
+  const levels = [levelOf(input, output)];
   const here = (isRemoved: boolean): Loss => ({ field: levels.map((it) => String(it.name)).join("."), isRemoved });
   let replaced: Loss | undefined;
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {

@@ -363,6 +363,21 @@ test("in an update, a schema may normalize text and add fields, but replaces no 
   assert.equal(derived, { ...plain, plan: "team", roles: ["admin", "user"], count: 2 });
 });
 
+test("a schema's fallback does not replace the record if the function returns none", async () => {
+  await using db = await open(":memory:");
+  const validate = (given: unknown) => ({ value: { id: 1, theme: Object(given).theme ?? "light" } });
+  const rows = await db.values.collection("row", { key: "id", schema: { "~standard": { validate } } });
+  await rows.put({ id: 1, theme: "dark" });
+  for (const result of [undefined, null, "dark", []]) {
+    await failure(
+      rows.update(1, () => result as never),
+      "InvalidRecord",
+      "the schema replaces it",
+    );
+  }
+  assert.equal(await rows.get(1), { id: 1, theme: "dark" });
+});
+
 test("update notices a field that the schema deletes from its input, and refuses cycles", async () => {
   await using db = await open(":memory:");
   type Row = { id: number; to: { zip?: number }; team?: object[] };
