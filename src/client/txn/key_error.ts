@@ -39,10 +39,18 @@ export function locksOf(errors: readonly kvrpcpb.KeyError[], startTs: bigint, mo
   });
 }
 
+function isUnwritten({ conflict }: kvrpcpb.KeyError, reason: kvrpcpb.WriteConflict.Reason): boolean {
+  return conflict?.reason === reason && toBigInt(conflict.conflictCommitTs) === 0n;
+}
+
+/** Whether a lock request has waited in vain for the end of a range's hold. */
+export function isStillHeld(error: kvrpcpb.KeyError): boolean {
+  return isUnwritten(error, kvrpcpb.WriteConflict.Reason.NotLockedKeyConflict);
+}
+
 /** Whether the error is a conflict on a key that nobody has written, but that is locked or held. */
-export function isInUse({ conflict }: kvrpcpb.KeyError): boolean {
-  const { PessimisticRetry } = kvrpcpb.WriteConflict.Reason;
-  return conflict?.reason === PessimisticRetry && toBigInt(conflict.conflictCommitTs) === 0n;
+export function isInUse(error: kvrpcpb.KeyError): boolean {
+  return isUnwritten(error, kvrpcpb.WriteConflict.Reason.PessimisticRetry) || isStillHeld(error);
 }
 
 /** Returns the key at which a held range or a shared lock has stopped a write, if that is the error. */

@@ -11,7 +11,7 @@ import { KeyExistsError } from "./errors.js";
 import type { Entry } from "./expiry.js";
 import { changed, checkKeys } from "./isolation/changes.js";
 import type { ReadSet } from "./isolation/read_set.js";
-import type { LockedValues, LockRequest, PessimisticLocks } from "./pessimistic.js";
+import { type LockedValues, type LockRequest, outlastsHolds, type PessimisticLocks } from "./pessimistic.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
 import type { UnionStore } from "./union_store.js";
 
@@ -29,6 +29,8 @@ export interface LockedKeysDeps {
   readonly isSerializable: boolean;
   /** The default for calls without their own `lockWaitMs`. */
   readonly lockWaitMs: number;
+  /** Whether a conflict is followed by another attempt, which waits for the key without other locks. */
+  readonly mayRetry: boolean;
 }
 
 /** The options of a call in a group of lock calls. `waitedMs` is how long the call has already waited in the group. */
@@ -135,10 +137,12 @@ export class LockedKeys {
     mustBeAbsent: boolean,
     op: Backoffer,
   ): Promise<LockedValues> {
-    const { isSerializable, lockWaitMs, reads } = this.#deps;
-    const request = {
+    const { isSerializable, mayRetry, reads } = this.#deps;
+    const lockWaitMs = options.lockWaitMs ?? this.#deps.lockWaitMs;
+    const request: LockRequest = {
       keys,
-      waitMs: Math.max(0, (options.lockWaitMs ?? lockWaitMs) - (options.waitedMs ?? 0)),
+      waitMs: Math.max(0, lockWaitMs - (options.waitedMs ?? 0)),
+      atHold: mayRetry && outlastsHolds(lockWaitMs) ? "conflict" : undefined,
       returnValues: options.returnValues ?? false,
       mustBeAbsent,
       ahead: options.ahead,

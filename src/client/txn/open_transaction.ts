@@ -161,6 +161,7 @@ export class OpenTransaction {
       startTs,
       readerAt: (ts) => this.#readerAt(ts),
       isSerializable,
+      mayRetry,
       lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
     });
   }

@@ -18,7 +18,13 @@ import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js"
 import { DIRECT, LOCKED_KEYS_MAX, lockResponseOf, type Part, packLockRead } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
-import { RETRY_LOCK_TTL_MS, STORE_WAIT_MS, TXN_BATCH_BYTES_MAX, UNDO_WAIT_MS } from "../options/txn.js";
+import {
+  RETRY_LOCK_TTL_MS,
+  STORE_WAIT_MS,
+  TXN_BATCH_BYTES_MAX,
+  TXN_CLIENT_DEFAULTS,
+  UNDO_WAIT_MS,
+} from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import { RELOAD } from "../region/request.js";
 import { Heartbeat } from "./commit/heartbeat.js";
@@ -28,12 +34,12 @@ import { withContext } from "./direct/prewrite_bytes.js";
 import { hasDirectCalls, leadingPart } from "./direct/routes.js";
 import { LockTimeoutError, TxnAbortedError, WriteConflictError } from "./errors.js";
 import type { OnExpiry } from "./isolation/read_set.js";
-import { errorOf, isInUse, locksOf } from "./key_error.js";
+import { errorOf, isInUse, isStillHeld, locksOf } from "./key_error.js";
 import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
 import type { Place } from "./order/places.js";
-import { AttemptHold, type HeldRanges } from "./retry/range_holds.js";
+import { AttemptHold, type HoldRound } from "./retry/range_holds.js";
 
 /** The keys to lock, and how. */
 export interface LockRequest {
@@ -47,10 +53,17 @@ export interface LockRequest {
   readonly primary?: Uint8Array | undefined;
   readonly waitMs: number;
   /**
+   * Keeps the hold of another transaction's range from causing LockTimeout. With "conflict", the call throws
+   * WriteConflict at once; with "wait", `waitMs` no longer applies.
+   */
+  readonly atHold?: "conflict" | "wait" | undefined;
+  /**
    * How long the transaction keeps its locks while one holder blocks a later key. Then it releases them and takes them
    * again. If it has locks from an earlier call, it cannot do that, and the call throws LockTimeout.
    */
   readonly leaseMs?: number | undefined;
+  /** Only with `leaseMs`: a much shorter lease for the first try, which the stores measure. */
+  readonly firstLeaseMs?: number | undefined;
   /** Only with `leaseMs`: one of `keys` that is known to be taken. The call first waits for that key alone. */
   readonly awaited?: Uint8Array | undefined;
   readonly returnValues?: boolean;
@@ -59,6 +72,9 @@ export interface LockRequest {
   readonly isPushable?: boolean;
   readonly onExpiry?: OnExpiry | undefined;
 }
+
+/** Nobody has asked for a hold, so it fails only the writers that have chosen to wait less than the default. */
+export const outlastsHolds = (lockWaitMs: number): boolean => lockWaitMs >= TXN_CLIENT_DEFAULTS.lockWaitMs;
 
 /** Newest values by map key, undefined for missing keys; empty unless `returnValues` was set. */
 export type LockedValues = Map<string, Uint8Array | undefined>;
@@ -86,6 +102,8 @@ interface Call {
   metMs: number;
   /** Set if it has stopped at this key because `leaseMs` was over. */
   awaited?: Uint8Array;
+  /** Whether its last request has ended at a held range. */
+  isHeld?: boolean;
 }
 
 /** The response to one request. */
@@ -97,6 +115,8 @@ interface Step {
 
 /** A response that took longer than this is assumed to have waited in the store's lock queue. */
 const SERVER_WAITED_MS = 100;
+/** How long a request waits before it learns that a range is held. Most holds end within that time. */
+const RANGE_WAIT_MS = 25;
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
 
@@ -130,6 +150,7 @@ export class PessimisticLocks {
   /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
   #hold: AttemptHold | undefined;
+  #hasMetHold = false;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -252,13 +273,14 @@ export class PessimisticLocks {
    * The holder of a later key may be waiting for an earlier one, where no detector sees it. So if one holder blocks the
    * call for `request.leaseMs`, the call releases its locks and waits for that key alone. It then takes the other keys
    * only if they are free, because a wait out of key order could deadlock. Otherwise it begins again with twice the
-   * lease. It keeps its start_ts, and so its position in every queue. Returns the call that has taken all locks.
+   * lease. It keeps its start_ts, and so its position in every queue. A held range ends the lease at once, because it
+   * would otherwise delay the writers of the other keys too. Returns the call that has taken all locks.
    */
   async #lockWithLease(first: Call, op: Backoffer): Promise<Call> {
     const { request } = first;
     const hadLocks = this.#primary !== undefined;
-    const lock = async (keys: readonly Uint8Array[], leaseMs: number): Promise<Call> => {
-      const call: Call = { ...first, request: { ...request, keys }, leaseMs };
+    const lock = async (keys: readonly Uint8Array[], leaseMs: number, firstLeaseMs?: number): Promise<Call> => {
+      const call: Call = { ...first, request: { ...request, keys, firstLeaseMs }, leaseMs };
       await this.#lockAll(call, op);
       this.#pending = [];
       if (call.awaited === undefined) return call;
@@ -266,13 +288,14 @@ export class PessimisticLocks {
       await this.#giveBack(request.keys, op);
       return call;
     };
-    for (let { awaited, leaseMs = Infinity } = request; ; awaited = undefined, leaseMs *= 2) {
-      let call = awaited ? { ...first, awaited } : await lock(request.keys, leaseMs);
+    for (let { awaited, firstLeaseMs, leaseMs = Infinity } = request; ; awaited = firstLeaseMs = undefined) {
+      let call = awaited ? { ...first, awaited } : await lock(request.keys, leaseMs, firstLeaseMs);
       if (call.awaited !== undefined) {
         await lock([call.awaited], Infinity);
         call = await lock(request.keys, 0);
       }
       if (call.awaited === undefined) return call;
+      if (firstLeaseMs === undefined) leaseMs *= 2;
     }
   }
 
@@ -287,8 +310,8 @@ export class PessimisticLocks {
   }
 
   /** Keeps writers out of ranges until the locks are released. Call it after them, and `release` if it throws. */
-  async hold(held: HeldRanges, op: Backoffer): Promise<AttemptHold> {
-    const hold = new AttemptHold(this.startTs, held, this.#context);
+  async hold(round: HoldRound, op: Backoffer): Promise<AttemptHold> {
+    const hold = new AttemptHold(this.startTs, round, this.#context);
     this.#hold = hold;
     await hold.begin(op);
     await this.renew(op);
@@ -430,8 +453,12 @@ export class PessimisticLocks {
       const { liveTxns } = call;
       call.storeWaitMs = STORE_WAIT_MS;
       call.liveTxns = [];
+      call.isHeld = false;
       // An error on a key that was only locked ahead is ignored here. That key's own call will get it.
-      if (response.errors.length > 0 && left.length > ahead.length) {
+      if (response.errors.length === 0 || left.length <= ahead.length) continue;
+      // A reader must not wait for a hold, nor be ahead of the writers that do. So it goes on without its shared lock.
+      if (response.errors.some(isStillHeld) && this.shares(left[0] as Uint8Array)) left = left.slice(1);
+      else {
         await this.#onErrors(
           response.errors,
           call,
@@ -546,6 +573,7 @@ export class PessimisticLocks {
   }
 
   #leftMs({ beganMs, request }: Call): number {
+    if (this.#hasMetHold && request.atHold === "wait") return Infinity;
     return Math.max(0, request.waitMs - (this.elapsedMs() - beganMs));
   }
 
@@ -559,7 +587,7 @@ export class PessimisticLocks {
   }
 
   #body(
-    { liveTxns, primary, request }: Call,
+    { isHeld, liveTxns, primary, request }: Call,
     keys: readonly Uint8Array[],
     waitMs: number,
   ): kvrpcpb.IPessimisticLockRequest {
@@ -580,6 +608,8 @@ export class PessimisticLocks {
       isFirstLock: this.#heartbeat === undefined,
       waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
       currentMs: fromMs(Number(tsPhysical(this.startTs)) + this.elapsedMs()),
+      holderWaitMs: fromMs(request.firstLeaseMs ?? 0),
+      rangeWaitMs: fromMs(isHeld ? 0 : RANGE_WAIT_MS),
       liveTxns: liveTxns.map((ts) => fromBigInt(ts)),
       returnValues: request.returnValues ?? false,
       minCommitTs: fromBigInt(request.isPushable ? this.#forUpdateTs + 1n : 0n),
@@ -602,9 +632,14 @@ export class PessimisticLocks {
       op.note(error.message);
       // A held range blocks the call as a lock does.
       if (isInUse(conflict)) {
-        const key = mode.toWire(error.key);
+        const [key, isHeld] = [mode.toWire(error.key), isStillHeld(conflict)];
+        call.isHeld = isHeld;
+        if (isHeld && call.request.atHold === "conflict") throw error;
+        this.#hasMetHold ||= isHeld;
         if (this.#leftMs(call) <= 0) throw this.#timeoutAt(key, error.conflictTs, call);
         this.#meet(call, key, [error.conflictTs], last.liveTxns);
+        const mayGiveBack = this.#primary === undefined || call.leaseMs < Infinity;
+        if (isHeld && mayGiveBack && this.#heartbeat !== undefined) call.awaited = key;
       }
       await this.renew(op);
       return;
@@ -617,6 +652,7 @@ export class PessimisticLocks {
     const livesMs = Math.min(...live.values());
     if (this.#leftMs(call) <= 0) throw this.#timeoutAt(first.key, first.startTs, call);
     this.#meet(call, first.key, [...live.keys()], last.liveTxns);
+    if (call.request.firstLeaseMs !== undefined && this.#heartbeat !== undefined) call.awaited = first.key;
     if (call.awaited !== undefined) return;
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));
     // A request that waited in the store's queue is sent again at once, because the store wakes it when the lock is

@@ -37,6 +37,8 @@ export interface RangeHold {
   /** The start_ts of the other transactions that may write. */
   readonly passing: readonly bigint[];
   readonly holdMs: number;
+  /** When the transaction expects to end the hold itself. */
+  readonly expectedMs: number;
   /** Sorted and disjoint. An empty end is no bound. */
   readonly ranges: readonly KeyRange[];
 }
@@ -88,23 +90,24 @@ function rangesOf(starts: Part, ends: Part): KeyRange[] {
   return listOf(starts).map((start, i) => ({ start, end: required(endKeys[i]) }));
 }
 
-export function packRangeHold({ context, holdMs, passing, ranges, startTs }: RangeHold): Uint8Array {
+export function packRangeHold({ context, expectedMs, holdMs, passing, ranges, startTs }: RangeHold): Uint8Array {
   return packParts([
     context,
     partOf(startTs),
     packParts(passing.map(partOf)),
-    partOf(BigInt(Math.ceil(holdMs))),
+    ...[holdMs, expectedMs].map((ms) => partOf(BigInt(Math.ceil(ms)))),
     ...packRanges(ranges),
   ]);
 }
 
 export function rangeHoldOf(bytes: Uint8Array): RangeHold {
-  const [context, start, passing, ms, starts, ends] = required(partsOf(bytes));
+  const [context, start, passing, ms, expected, starts, ends] = required(partsOf(bytes));
   return {
     context: required(context),
     startTs: required(numberOf(start)),
     passing: listOf(passing).map((ts) => required(numberOf(ts))),
     holdMs: Number(required(numberOf(ms))),
+    expectedMs: Number(required(numberOf(expected))),
     ranges: rangesOf(starts, ends),
   };
 }

@@ -43,7 +43,7 @@ import { CommitDelay } from "./lock/commit_delay.js";
 import { CommitWaits, finishingIn } from "./lock/commit_waits.js";
 import { ContendedKeys } from "./lock/contended_keys.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
-import { KeyHolds } from "./lock/key_holds.js";
+import { heldError, KeyHolds } from "./lock/key_holds.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
 import { type RangeHoldRequest, RangeHolds } from "./lock/range_holds.js";
 import type { OnCommand, StorageMetrics } from "./metrics.js";
@@ -340,7 +340,16 @@ export class RaftTxnStorage implements TxnStorage {
       (refuseRange(this.readDeps, "hold", ctx, start, end) ??
         checkTxnKeySize([start, end], this.options.maxKeySizeBytes)) !== undefined;
     // The context of another cluster names no Region.
-    return ctx.regionId === 0 || request.ranges.some(isRefused) || this.rangeHolds.set(request);
+    if (ctx.regionId === 0 || request.ranges.some(isRefused)) return true;
+    const isSet = this.rangeHolds.set(request);
+    // Writers that wait for a lock there must learn of the hold too.
+    if (isSet && request.ranges.length > 0) {
+      this.waits.interrupt((blocked) => {
+        const hold = this.rangeHolds.obstacle(blocked, [blocked.wait.key]);
+        return hold && heldError(blocked.request, hold);
+      });
+    }
+    return isSet;
   }
 
   readRanges<T>(

@@ -223,6 +223,10 @@ export interface AcquirePessimisticLockRequest {
   readonly currentMs?: number | undefined;
   /** Transactions whose primaries the client has found alive. The TTLs of their other locks mean nothing. */
   readonly liveTxns?: readonly bigint[];
+  /** Unless it is for a first lock, the wait ends when one holder has kept the key for so long. */
+  readonly holderWaitMs?: number | undefined;
+  /** The longest wait for a range that a retry holds. */
+  readonly rangeWaitMs?: number | undefined;
   readonly returnValues: boolean;
   readonly checkExistence: boolean;
   readonly minCommitTs: bigint;

@@ -47,7 +47,14 @@ export function requestOf(
       }),
     checkedWrite: () => checkedRequestOf(wireContext, first, { keys: [key] }, startTs),
     hold: () =>
-      link.packRangeHold({ context, startTs: id, passing: [id + 1n], holdMs: 0, ranges: [{ start: first, end: key }] }),
+      link.packRangeHold({
+        context,
+        startTs: id,
+        passing: [id + 1n],
+        holdMs: 0,
+        expectedMs: 0,
+        ranges: [{ start: first, end: key }],
+      }),
     update: () =>
       link.packUpdate(startTs, {
         context,

@@ -17,10 +17,16 @@ import type { TxnClientContext } from "../context.js";
 import { shareOf, storeParts } from "../direct/routes.js";
 import { DeadlockError, isRetryable, WriteConflictError } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { PessimisticLocks } from "../pessimistic.js";
+import { outlastsHolds, PessimisticLocks } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
 import type { UnionStore } from "../union_store.js";
-import type { AttemptHold, HeldRanges } from "./range_holds.js";
+import { type AttemptHold, type HeldRanges, Patience } from "./range_holds.js";
+
+/**
+ * A holder that keeps a key for longer is running its function. The attempt's other keys are usually still free after
+ * that, so it does not keep their writers waiting meanwhile.
+ */
+const FIRST_LEASE_MS = 70;
 
 export interface WantedLocks {
   /** Not empty. No key is in both lists, or twice in one. */
@@ -46,6 +52,7 @@ export interface LockedStart {
   readonly locks: PessimisticLocks;
   /** The values of `reads` that a store has returned, at the locks' for_update_ts. */
   readonly known: KnownValues | undefined;
+  readonly hold?: AttemptHold;
 }
 
 /** Waits for the locks. After an error, no lock is held and no request is left waiting. */
@@ -60,15 +67,13 @@ export async function lockThenBegin(
   // exclusive key, because the primary is locked first and cannot be shared. After a deadlock, the lowest key becomes
   // the primary.
   let primary = wanted.exclusive.reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
-  for (let mayYield = true; ;) {
+  const patience = wanted.held && new Patience(wanted.held, context, op);
+  for (;;) {
     try {
-      const { hold, ...start } = await attempt(primary, all, wanted, { context, resolver, op });
-      if (!mayYield || !hold?.mustYield) return start;
-      // A writer that commits during the attempt makes it fail. That writer may be waiting for these locks, and no
-      // deadlock detector knows of a drain, so the longer wait is without them.
+      const start = await attempt(primary, all, wanted, { context, patience, resolver, op });
+      if (!(start.hold && patience?.mustYield(start.hold))) return start;
       await start.locks.release();
-      await hold.yield(op);
-      mayYield = false;
+      await patience.yield(start.hold, resolver);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       if (!isRetryable(error)) throw explained(error, primary, all.length, context);
@@ -93,21 +98,20 @@ function explained(error: ClientError, first: Uint8Array, count: number, { parts
   });
 }
 
+interface Surroundings {
+  readonly context: TxnClientContext;
+  readonly resolver: LockResolver;
+  readonly op: Backoffer;
+  /** Only with held ranges. */
+  readonly patience: Patience | undefined;
+}
+
 async function attempt(
   primary: Uint8Array,
   all: readonly Uint8Array[],
-  {
-    held,
-    isPessimistic,
-    leaseMs = Infinity,
-    queuesHere,
-    reads: likelyReads,
-    shared,
-    ttlMinMs = 0,
-    waitMs,
-  }: WantedLocks,
-  { context, op, resolver }: { context: TxnClientContext; resolver: LockResolver; op: Backoffer },
-): Promise<LockedStart & { readonly hold?: AttemptHold }> {
+  { isPessimistic, leaseMs = Infinity, queuesHere, reads: likelyReads, shared, ttlMinMs = 0, waitMs }: WantedLocks,
+  { context, op, patience, resolver }: Surroundings,
+): Promise<LockedStart> {
   const { managedTtlMs } = context.options;
   const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, Math.max(RETRY_LOCK_TTL_MS, ttlMinMs));
   const locks = new PessimisticLocks(await context.timestamp(op), context, resolver, ttlMs);
@@ -115,11 +119,13 @@ async function attempt(
   const keys = [primary, ...all.filter((key) => key !== primary)];
   try {
     if (queuesHere) await locks.queueAsRetry(primary, op);
-    const reads = held ? [] : readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
+    const reads = patience ? [] : readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
-    const read = await locks.lockBeforeReading({ keys, leaseMs, waitMs }, sharedKeys, reads, op);
-    if (held === undefined) return { locks, known: read && knownValues(reads, read) };
-    return { locks, known: undefined, hold: await locks.hold(held, op) };
+    const firstLeaseMs = leaseMs < Infinity ? FIRST_LEASE_MS : undefined;
+    const atHold = outlastsHolds(waitMs) ? "wait" : undefined;
+    const read = await locks.lockBeforeReading({ keys, leaseMs, firstLeaseMs, waitMs, atHold }, sharedKeys, reads, op);
+    if (patience === undefined) return { locks, known: read && knownValues(reads, read) };
+    return { locks, known: undefined, hold: await locks.hold(patience.nextRound(), op) };
   } catch (error) {
     await locks.release();
     throw error;

@@ -12,7 +12,9 @@ import { DIRECT, HOLD_LATER, packRangeHold, RANGE_HOLD_MS_MAX } from "../../../r
 import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
 import type { DirectRoute } from "../../region/request.js";
 import type { TxnClientContext } from "../context.js";
+import type { LockResolver } from "../lock/resolver.js";
 import { lockPages } from "../lock/scan.js";
+import type { LockView } from "../lock/view.js";
 
 const HELD_RANGES_MAX = 1024;
 const HELD_BYTES_MAX = MIB;
@@ -24,15 +26,68 @@ const TURN_WAIT_MS = 400;
 /** A longer pause would keep the attempt, and those who wait for it, waiting after the writers have ended. */
 const POLL_MS_MAX = 25;
 
+/** An ordinary commit ends within this time, and a writer that waits for the attempt's locks hardly notices it. */
+const SHORT_DRAIN = { ms: 40, rounds: 4 };
+
 export interface HeldRanges {
   /** As `heldRanges` returns them. */
   readonly ranges: readonly KeyRange[];
+  /** How long the attempt is expected to take. */
+  readonly workMs: number;
+  /** The longest hold after the drain. */
+  readonly leaseMs: number;
+  /** The longest hold with the drain. It exceeds `workMs`. */
+  readonly mostMs: number;
   /** The longest wait for the writers that already have locks there. A commit after the snapshot is a conflict. */
+  readonly patienceMs: number;
+}
+
+export interface HoldRound extends HeldRanges {
+  /** The longest wait for those writers under the hold. */
   readonly drainMs: number;
-  /** Includes `drainMs`. */
-  readonly holdMs: number;
-  /** The longest wait for writers that outlast the drain. The attempt has neither locks nor a hold meanwhile. */
-  readonly yieldMs: number;
+}
+
+/**
+ * Waits in rounds for a moment at which no writer has a lock in the ranges. Such a writer may be waiting for the
+ * attempt's locks or hold, and no deadlock detector knows of a drain. So a drain is short, and the attempt yields to the
+ * writers that outlast it: it releases everything, waits for their end, and begins again. Only if new ones keep coming
+ * does a drain last as long as they do. A writer may also be idle, or awaiting this transaction, so patience ends.
+ */
+export class Patience {
+  readonly #held: HeldRanges;
+  readonly #context: TxnClientContext;
+  readonly #op: Backoffer;
+  #leftMs: number;
+  #rounds = 0;
+  #longestMs = 0;
+
+  constructor(held: HeldRanges, context: TxnClientContext, op: Backoffer) {
+    this.#held = held;
+    this.#context = context;
+    this.#op = op;
+    this.#leftMs = held.patienceMs;
+  }
+
+  nextRound(): HoldRound {
+    const { mostMs, patienceMs, workMs } = this.#held;
+    const isShort = this.#rounds < SHORT_DRAIN.rounds && this.#leftMs > patienceMs / 2;
+    const longMs = isShort ? 0 : Math.min(2 * this.#longestMs, this.#leftMs);
+    return { ...this.#held, drainMs: Math.min(Math.max(SHORT_DRAIN.ms, longMs), (mostMs - workMs) / 2) };
+  }
+
+  mustYield(hold: AttemptHold): boolean {
+    return hold.hasWriters && Math.min(this.#leftMs, this.#op.leftMs() / 4) > hold.drainedMs;
+  }
+
+  async yield(hold: AttemptHold, resolver: LockResolver): Promise<void> {
+    const { time } = this.#context.parts;
+    const beganMs = time.nowMs() - hold.drainedMs;
+    await hold.awaitWriters(this.#leftMs - hold.drainedMs, resolver, this.#op);
+    const ms = time.nowMs() - beganMs;
+    this.#rounds++;
+    this.#longestMs = Math.max(this.#longestMs, ms);
+    this.#leftMs = hold.hasWriters ? 0 : this.#leftMs - Math.max(ms, SHORT_DRAIN.ms);
+  }
 }
 
 /** Returns sorted, disjoint ranges that cover `all`, and no more unless they are too many for one request. */
@@ -65,19 +120,22 @@ function fewRanges(sorted: KeyRange[], most: number): KeyRange[] {
 
 /** The hold of one attempt. Failures are ignored: a store that holds nothing only lets a conflict happen. */
 export class AttemptHold {
+  /** How long it has waited for the writers within. */
+  drainedMs = 0;
   readonly #startTs: bigint;
-  readonly #held: HeldRanges;
+  readonly #held: HoldRound;
   readonly #context: TxnClientContext;
   readonly #passing = new Set<bigint>();
   /** The start_ts of the writers that had locks in the ranges at the last look. */
   #within: readonly bigint[] = [];
   #routes: readonly DirectRoute[] = [];
   #untilMs = 0;
+  #expectedEndMs = 0;
   /** The last request. Each waits for the one before, so that none overtakes the end. */
   #sent: Promise<unknown> = Promise.resolve();
   #cancelRenewal: (() => void) | undefined;
 
-  constructor(startTs: bigint, held: HeldRanges, context: TxnClientContext) {
+  constructor(startTs: bigint, held: HoldRound, context: TxnClientContext) {
     this.#startTs = startTs;
     this.#held = held;
     this.#context = context;
@@ -85,11 +143,12 @@ export class AttemptHold {
 
   /** Holds the ranges on the stores that lead them, and waits for the writers within. Call `end` also if it throws. */
   async begin(op: Backoffer): Promise<void> {
-    const { drainMs, holdMs, ranges } = this.#held;
+    const { drainMs, leaseMs, mostMs, ranges, workMs } = this.#held;
     this.#routes = await leadersOf(ranges, this.#context, op);
     let isHeld = false;
     await this.#repeat(TURN_WAIT_MS, op, async () => {
-      this.#untilMs = this.#nowMs() + holdMs;
+      this.#untilMs = this.#nowMs() + Math.min(drainMs + leaseMs, mostMs);
+      this.#expectedEndMs = this.#nowMs() + workMs;
       const outcomes = await op.join(this.#send(ranges));
       const mustWait = outcomes.includes("later");
       // The other stores must not wait with it: two holders could each keep the other out of one store.
@@ -100,20 +159,27 @@ export class AttemptHold {
     if (!isHeld) return;
     this.#renewLater();
     const maxTs = await this.#context.timestamp(op);
-    await this.#repeat(drainMs, op, () => op.join(this.#passWriters(maxTs)));
+    const beganMs = this.#nowMs();
+    // Of two holders with locks in each other's ranges, the younger gives up first.
+    const isOver = (): boolean =>
+      this.#nowMs() - beganMs > drainMs - SHORT_DRAIN.ms / 2 && this.#within.some((ts) => ts < this.#startTs);
+    await this.#repeat(drainMs, op, async () => (await op.join(this.#passWriters(maxTs))) || isOver());
+    this.drainedMs = this.#nowMs() - beganMs;
   }
 
-  /** Whether older writers have outlasted the drain. Of two holders with locks in each other's ranges, one goes on. */
-  get mustYield(): boolean {
-    return this.#held.yieldMs > 0 && this.#within.some((startTs) => startTs < this.#startTs);
+  /** Whether writers have outlasted the last wait for them. */
+  get hasWriters(): boolean {
+    return this.#within.length > 0;
   }
 
-  /** Waits for the end of the older writers. */
-  async yield(op: Backoffer): Promise<void> {
-    await this.#repeat(this.#held.yieldMs, op, async () => {
-      const writers = await op.join(this.#writersWithin(this.#startTs));
-      this.#within = this.#within.filter((startTs) => writers.includes(startTs));
-      return !this.mustYield;
+  /** Waits for the end of the writers that have outlasted the drain, and removes the locks of dead ones. */
+  async awaitWriters(mostMs: number, resolver: LockResolver, op: Backoffer): Promise<void> {
+    const maxTs = this.#within.reduce((a, b) => (a > b ? a : b));
+    await this.#repeat(mostMs, op, async () => {
+      const awaited = new Set(this.#within);
+      const locks = (await op.join(this.#locksWithin(maxTs))).filter(({ startTs }) => awaited.has(startTs));
+      this.#within = [...(await resolver.liveAmong(locks, op)).keys()];
+      return !this.hasWriters;
     });
   }
 
@@ -134,29 +200,30 @@ export class AttemptHold {
 
   /** Lets the transactions pass that have locks in the ranges. Returns whether there are none. */
   async #passWriters(maxTs: bigint): Promise<boolean> {
-    const writers = await this.#writersWithin(maxTs);
+    const writers = (await this.#locksWithin(maxTs)).map(({ startTs }) => startTs);
     this.#within = writers;
     const { size } = this.#passing;
     for (const startTs of writers) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
+    this.#expectedEndMs = this.#nowMs() + this.#held.workMs;
     if (this.#passing.size > size && this.#untilMs > 0) await this.#send(this.#held.ranges);
     return writers.length === 0;
   }
 
-  /** The holder of a shared lock is no writer. If it were to pass, it could fail the attempt at any time. */
-  async #writersWithin(maxTs: bigint): Promise<bigint[]> {
+  /** Returns one lock of each writer. The holder of a shared lock is none: if it passed, it could fail the attempt. */
+  async #locksWithin(maxTs: bigint): Promise<LockView[]> {
     const { ranges } = this.#held;
-    const writers = new Set<bigint>();
+    const found = new Map<bigint, LockView>();
     try {
       for (const searched of fewRanges([...ranges], SEARCHED_RANGES_MAX)) {
         for await (const { locks } of lockPages(this.#context, searched, maxTs)) {
-          for (const { key, startTs } of locks.filter(({ isShared }) => !isShared))
-            if (startTs !== this.#startTs && !writers.has(startTs) && isInRanges(key, ranges)) writers.add(startTs);
+          for (const lock of locks.filter(({ isShared, startTs }) => !isShared && startTs !== this.#startTs))
+            if (!found.has(lock.startTs) && isInRanges(lock.key, ranges)) found.set(lock.startTs, lock);
         }
       }
     } catch (error) {
       rethrowAssertion(error);
     }
-    return [...writers];
+    return [...found.values()];
   }
 
   #renewLater(): void {
@@ -171,8 +238,9 @@ export class AttemptHold {
   #send(ranges: readonly KeyRange[]): Promise<("held" | "later" | "unsent")[]> {
     const context = this.#context;
     const sendTo = async (route: DirectRoute) => {
-      const holdMs = Math.max(0, this.#untilMs - this.#nowMs());
-      const hold = { context: route.context, startTs: this.#startTs, passing: [...this.#passing], holdMs, ranges };
+      const leftMs = (endMs: number): number => Math.max(0, endMs - this.#nowMs());
+      const times = { holdMs: leftMs(this.#untilMs), expectedMs: leftMs(this.#expectedEndMs) };
+      const hold = { context: route.context, startTs: this.#startTs, passing: [...this.#passing], ranges, ...times };
       const [key, op] = [route.region.startKey, context.backgroundOp()];
       const reply = await context.parts.sender.sendDirectNow(route, DIRECT.hold, packRangeHold(hold), key, op);
       if (reply.ok) return equalBytes(reply.value, HOLD_LATER) ? "later" : "held";

@@ -10,14 +10,15 @@
  * rarely changes, and a hold blocks its writers for as long as the function runs.
  *
  * If retries of this client have recently conflicted on a key, second attempts lock it too, because they would conflict
- * again. If they only read it, that is a shared lock, which queues fairly with the key's writers. An attempt takes at
- * most one: with two, it would deadlock writers that lock them in the other order. Isolation depends on none of this.
+ * again. If they only read it and are short, that is a shared lock, which queues fairly with the key's writers and
+ * costs much less than a hold. An attempt takes at most one: with two, it would deadlock writers that lock them in the
+ * other order. Isolation depends on none of this.
  *
  * The program has not asked for these locks, and its function may wait for something that waits for them: a write on
  * the client, an application lock, a mutex, a pool. No detector sees such a cycle, so the locks have a lease.
  */
 
-import { equalBytes, keyInRange, latin1, MIB, nextKey, prefixNext } from "../../../base/index.js";
+import { keyInRange, latin1, MIB, nextKey, prefixNext } from "../../../base/index.js";
 import { decodeArrayKey, encodeArrayKey, quoteKey, tsPhysical } from "../../../format/codec/index.js";
 import { LOCKED_KEYS_MAX } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
@@ -37,19 +38,11 @@ import { type LockedStart, lockThenBegin } from "./locked_start.js";
 import { heldRanges, isInRanges } from "./range_holds.js";
 
 const LOCKED_BYTES_MAX = MIB;
-/** The wait for the writers within a hold: half an attempt, at most `mostMs`. It grows after each conflict. */
-const DRAIN = { mostMs: 50, growth: 4, stepsMax: 4 };
 /**
- * The third attempt waits once for writers that outlast the drain: for `attempts` times the first attempt, and at most
- * `share` of the longest hold, because a writer may be awaiting this transaction. Later ones rely on a longer drain.
+ * The attempts together may delay the writers of what they only read for this share of `timeoutMs`. Beyond that, it is
+ * the transaction that fails, and not those writers.
  */
-const YIELD = { attempts: 8, share: 1 / 4 };
-/**
- * An attempt may delay the writers of what it only reads for a share of `lockWaitMs`, and all attempts together for a
- * share of `timeoutMs`. Beyond that, it is the transaction that fails, and not those writers. A hold cannot be left to
- * last until a writer objects: a store knows neither a caller's signal, nor who waits behind it, nor what expires.
- */
-const DELAY_SHARE = { lockWaitMs: 9 / 10, timeoutMs: 3 / 4 };
+const DELAY_SHARE = 3 / 4;
 /** A transaction with a conflict is logged if it has taken this long in total. */
 const SLOW_MS = 1000;
 /**
@@ -137,10 +130,8 @@ export class Retries {
   readonly #tables: WireRange[] = [];
   /** For how long attempts have protected their reads. */
   #delayedMs = 0;
-  /** The conflicts within held ranges. */
+  /** The conflicts within held ranges. Each doubles the wait for writers there. */
   #missedWriters = 0;
-  /** Whether a shared key has changed all the same. A store refuses that lock within another retry's hold. */
-  #hasLostShared = false;
   #expiredReads = 0;
   #isLastExpired = false;
 
@@ -159,19 +150,12 @@ export class Retries {
     return this.#expiries < LEASE.expiriesMax;
   }
 
-  get #protectsReads(): boolean {
-    return this.#choice.shared.length > 0 || this.#choice.ranges.length > 0;
+  get #holds(): boolean {
+    return this.#choice.ranges.length > 0;
   }
 
   get #leaseMs(): number {
     return Math.max(LEASE.leastMs, LEASE.attempts * this.#firstAttemptMs) * 2 ** this.#expiries;
-  }
-
-  /** A long attempt loses more by a conflict than by a wait, and each conflict shows that the wait was too short. */
-  get #drainMs(): number {
-    return (
-      Math.min(this.#firstAttemptMs / 2, DRAIN.mostMs) * DRAIN.growth ** Math.min(this.#missedWriters, DRAIN.stepsMax)
-    );
   }
 
   /** Runs the function for one attempt. */
@@ -187,7 +171,7 @@ export class Retries {
     } finally {
       stopLease?.();
       this.#workMs = this.#nowMs() - this.#attemptBeganMs;
-      if (this.#protectsReads) this.#delayedMs += Math.max(this.#workMs, this.horizonMs ?? 0);
+      if (this.#holds) this.#delayedMs += Math.max(this.#workMs, this.horizonMs ?? 0);
     }
   }
 
@@ -198,8 +182,7 @@ export class Retries {
     if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
     const { mode } = this.#context.parts;
     const key = mode.toWire(error.key);
-    this.#hasLostShared ||= this.#choice.shared.some((shared) => equalBytes(shared, key));
-    if (this.runs > 2 && this.#protectsReads && !this.#isLastExpired && !this.#choice.has(key)) {
+    if (this.#holds && !this.#isLastExpired && !this.#choice.has(key)) {
       if (isInRanges(key, this.#choice.ranges)) this.#missedWriters++;
       else this.#tables.push(tableOf(error.key, mode));
     }
@@ -216,30 +199,26 @@ export class Retries {
     if (!this.#isMeasured) this.#firstAttemptMs = Math.max(this.#firstAttemptMs, beganMs - this.#attemptBeganMs);
     this.#isMeasured ||= this.#isComplete || this.hasLeaseExpired;
     try {
-      const shareOf = (limit: keyof typeof DELAY_SHARE): number =>
-        DELAY_SHARE[limit] * Math.max(context.options[limit], options[limit] ?? 0);
-      const delayMs = Math.min(shareOf("lockWaitMs"), shareOf("timeoutMs") - this.#delayedMs);
+      const mostMs = DELAY_SHARE * Math.max(context.options.timeoutMs, options.timeoutMs ?? 0) - this.#delayedMs;
       this.horizonMs = last.isSerializable ? this.#nextHorizonMs(op.leftMs()) : undefined;
+      const workMs = this.horizonMs ?? this.#workMs;
       // An attempt that would outlast its protection would delay others in vain.
-      const spareMs = delayMs - (this.horizonMs ?? this.#workMs);
-      const mayProtect = last.isSerializable && spareMs > 0;
-      const drainMs = Math.min(this.#drainMs, spareMs / 2);
+      const mayProtect = last.isSerializable && mostMs > workMs;
       this.#choice = this.takesLocks ? await this.#choose(last, mayProtect, op) : new KeyChoice();
       const { exclusive, ranges, shared } = this.#choice;
-      if (ranges.length > 0) this.#delayedMs += drainMs;
       // Locks do not cover a key that differs in each attempt. A random pause keeps the same transactions from
       // conflicting again.
       if (this.runs > 2 || this.#conflictKeys.length < this.runs) await this.#pause(op);
       if (exclusive.length === 0) return undefined;
       const { isPessimistic, firstReads: reads } = last;
       const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
-      const holdMs = Math.min(drainMs + this.#leaseMs, delayMs);
-      const yieldMs = this.runs === 2 ? Math.min(YIELD.attempts * this.#firstAttemptMs, YIELD.share * delayMs) : 0;
+      const leaseMs = this.#leaseMs;
+      const patienceMs = leaseMs * 2 ** (1 + this.#missedWriters);
       const wanted = {
         exclusive,
         shared,
-        held: ranges.length === 0 ? undefined : { ranges, drainMs, holdMs, yieldMs },
-        leaseMs: this.#leaseMs,
+        held: ranges.length === 0 ? undefined : { ranges, workMs, leaseMs, mostMs, patienceMs },
+        leaseMs,
         reads,
         isPessimistic,
         waitMs,
@@ -248,7 +227,9 @@ export class Retries {
         ttlMinMs: this.runs > 1 ? this.#leaseMs : 0,
         queuesHere: !isPessimistic,
       };
-      return await lockThenBegin(wanted, context, this.#resolver, op);
+      const start = await lockThenBegin(wanted, context, this.#resolver, op);
+      this.#delayedMs += start.hold?.drainedMs ?? 0;
+      return start;
     } finally {
       this.waitedMs += this.#nowMs() - beganMs;
     }
@@ -322,11 +303,13 @@ export class Retries {
       for (const range of ranges) choice.add(await this.#keysIn(range, choice.room, op), "exclusive");
     }
     const unlocked = (): Uint8Array[] => reads.keys.filter((key) => !choice.has(key));
-    // A lock that outlasts the life of a key would keep it from being renewed.
-    const lifeMs = reads.firstExpiry && Number(tsPhysical(reads.firstExpiry.expiresTs) - tsPhysical(last.startTs));
-    if (!this.#hasLostShared && (lifeMs ?? Infinity) > 2 * this.#workMs)
-      choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
-    if (protectsReads && !isSecond) {
+    if (!protectsReads) return choice;
+    if (isSecond) {
+      // A lock that outlasts the life of a key would keep it from being renewed.
+      const lifeMs = reads.firstExpiry && Number(tsPhysical(reads.firstExpiry.expiresTs) - tsPhysical(last.startTs));
+      if (this.#leaseMs === LEASE.leastMs && (lifeMs ?? Infinity) > 2 * this.#workMs)
+        choice.add(this.#recentlyContended(unlocked()).slice(0, 1), "shared");
+    } else {
       const points = unlocked().map((key) => ({ start: key, end: nextKey(key) }));
       choice.ranges.push(...heldRanges([...ranges, ...points, ...this.#tables]));
     }

@@ -227,6 +227,8 @@ export function pessimisticLockRequest(
     forUpdateTs: toBigInt(request.forUpdateTs),
     waitTimeoutMs: toNumberSaturating(request.waitTimeout),
     currentMs: toNumberSaturating(request.currentMs) || undefined,
+    holderWaitMs: toNumberSaturating(request.holderWaitMs) || undefined,
+    rangeWaitMs: toNumberSaturating(request.rangeWaitMs) || undefined,
     liveTxns: request.liveTxns.map((ts) => toBigInt(ts)),
     returnValues: request.returnValues,
     checkExistence: request.checkExistence,

@@ -48,6 +48,8 @@ export interface Obstacle {
   readonly startTs: bigint;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: Set<() => void>;
+  /** Only for a held range: the time until it releases the key, unless it ends before. */
+  readonly rangeLeftMs?: number;
 }
 
 interface Hold extends Obstacle {
@@ -56,10 +58,15 @@ interface Hold extends Obstacle {
   readonly cancelTimer: () => void;
 }
 
-/** Returns the conflict of a request with a hold. */
-export function heldError({ primary, startTs }: Pick<LockRequest, "primary" | "startTs">, hold: Obstacle): TxnError {
+/** Returns the conflict of a request with a hold. Neither reason has another use without a commit_ts. */
+export function heldError(
+  { primary, startTs }: Pick<LockRequest, "primary" | "startTs">,
+  hold: Obstacle,
+  isRangeStillHeld = false,
+): TxnError {
   const conflict = { conflictStartTs: hold.startTs, conflictCommitTs: 0n, key: keyToRaw(hold.key) };
-  return { kind: "writeConflict", reason: "pessimisticRetry", primary, startTs, ...conflict };
+  const reason = isRangeStillHeld ? "notLockedKeyConflict" : "pessimisticRetry";
+  return { kind: "writeConflict", reason, primary, startTs, ...conflict };
 }
 
 /** Returns the request, if it is for a lock, and another client has made it without fair locking. */
@@ -160,12 +167,14 @@ export class KeyHolds {
   delay(hold: Obstacle, request: LockRequest, deadlineMs: number | undefined, answer: (error: TxnError) => void): void {
     const { clock, timers } = this.deps;
     const waitMs = deadlineMs === undefined ? request.waitTimeoutMs || Infinity : deadlineMs - clock.monotonicMs();
-    const end = (): void => {
+    const end = (isRangeStillHeld = false): void => {
       cancel();
       hold.delayed.delete(end);
-      answer(heldError(request, hold));
+      answer(heldError(request, hold, isRangeStillHeld));
     };
-    const cancel = timers.after(Math.max(DELAY_MIN_MS, Math.min(waitMs, this.options.waitForLockTimeoutMs)), end);
+    const rangeMs = hold.rangeLeftMs && Math.min(hold.rangeLeftMs, request.rangeWaitMs ?? Infinity);
+    const mostMs = Math.min(waitMs, this.options.waitForLockTimeoutMs, rangeMs ?? Infinity);
+    const cancel = timers.after(Math.max(DELAY_MIN_MS, mostMs), () => end(rangeMs !== undefined));
     hold.delayed.add(end);
   }
 

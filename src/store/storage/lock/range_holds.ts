@@ -5,11 +5,10 @@
  * - A hold only refuses commands before their snapshot. Isolation does not depend on it, so it lives in memory, and a
  *   new leader does not know it.
  * - To a writer it is like a pessimistic lock: a commit fails with a conflict, and a lock request waits.
- * - A shared lock is refused, and its retry goes on without it. It only reads, so it must not wait. And if it were
- *   granted, the writers that wait for the hold would then have to wait for it too.
+ * - A lock request may ask to learn of the hold soon, so that it can give up the locks that others are waiting for.
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
- * - A key that would expire during a hold is exempt, because a delayed renewal would lose its value.
+ * - A key is released before it expires, because a delayed renewal would lose its value.
  * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
 import {
@@ -29,11 +28,12 @@ import type { Command, Obstacle } from "./key_holds.js";
 /** Each write is looked up in every hold. Beyond these bounds, no further hold is taken. */
 const HOLDS_MAX = 256;
 const BYTES_MAX = 16 * MIB;
+const REFUSED_MAX = 256;
 /** About the memory of a range without its keys, and of a transaction that passes. */
 const ENTRY_BYTES = 256;
 /** The keys whose expiry one refusal looks up, and one hold remembers. */
 const LOOKUPS = { atOnce: 64, inAll: 4096 };
-/** Allows for the writer's next request, and for a clock that differs from PD's. */
+/** Allows for the writer's next request, and for a clock that differs from PD's. At most half of a key's life counts. */
 const EXPIRY_MARGIN_MS = 1000;
 /**
  * Once holds have delayed writers for `afterMs`, a further one there ends with one of them. Then none begins for `ms`.
@@ -48,14 +48,17 @@ interface Hold {
   readonly passing: ReadonlySet<bigint>;
   readonly bytes: number;
   readonly delayed: Set<() => void>;
-  /** By the wall clock. */
-  readonly endsMs: number;
-  /** By encoded key, for the keys at which it has refused writers: whether they expire before it ends. */
-  readonly isExempt: Map<string, boolean>;
+  /** By the wall clock, as is the next. */
+  readonly expectedEndMs: number;
+  /** By encoded key, for the keys at which it has refused writers: when it releases them. */
+  readonly releasesMs: Map<string, number>;
   /** The start_ts of the hold with which it ends at the latest. */
   readonly joined: bigint | undefined;
   /** When it first refused a writer, or one of the holds that it has followed did. */
   delayingSinceMs: number;
+  lastRefusalMs: number;
+  /** The start_ts of the lock requests that it has refused. Their turn ends early once all have asked again. */
+  readonly refused: Set<bigint>;
   /** An ended hold stays for the writers' turn. */
   readonly isEnded: boolean;
   readonly cancelTimer: () => void;
@@ -87,7 +90,7 @@ export class RangeHolds<Context extends Command["ctx"]> {
    * Replaces the hold of a transaction. Without ranges, it only ends that hold. Returns false if it is the turn of the
    * writers, so that the transaction should ask again.
    */
-  set({ holdMs, passing, ranges, startTs }: RangeHoldRequest): boolean {
+  set({ expectedMs, holdMs, passing, ranges, startTs }: RangeHoldRequest): boolean {
     const old = this.holds.get(startTs);
     if (ranges.length === 0) {
       if (old !== undefined) this.end(startTs, old);
@@ -116,10 +119,12 @@ export class RangeHolds<Context extends Command["ctx"]> {
       passing: new Set([startTs, ...passing]),
       bytes,
       delayed: new Set(),
-      endsMs: clock.nowMs() + holdMs,
-      isExempt: new Map(),
+      expectedEndMs: clock.nowMs() + expectedMs,
+      releasesMs: new Map(),
       joined,
       delayingSinceMs,
+      lastRefusalMs: isRenewal ? old.lastRefusalMs : -Infinity,
+      refused: isRenewal ? old.refused : new Set(),
       isEnded: false,
       cancelTimer,
     };
@@ -135,18 +140,25 @@ export class RangeHolds<Context extends Command["ctx"]> {
     const isLocked = (i: number): boolean =>
       isPrewrite && request.forUpdateTs > 0n && request.mutations[i]?.pessimisticAction === "doPessimisticCheck";
     for (const [startTs, hold] of this.holds) {
+      if (hold.isEnded && hold.refused.delete(request.startTs) && hold.refused.size === 0) this.remove(startTs);
       if (hold.isEnded || hold.passing.has(request.startTs)) continue;
       const held = keys.filter((it, i) => {
         const range = rangeFrom(hold.ranges, it);
         // A scan passes over the keys of queues and locks.
         return range && keyInRange(it, range.start, range.end) && !isLocked(i) && !mayBeInternalKey(keyToRaw(it));
       });
-      const key = held.find((it) => hold.isExempt.get(latin1(it)) !== true);
+      if (held.length === 0) continue;
+      const { clock } = this.deps;
+      const nowMs = clock.nowMs();
+      const leftMs = (it: Uint8Array): number => (hold.releasesMs.get(latin1(it)) ?? Infinity) - nowMs;
+      const key = held.find((it) => leftMs(it) > 0);
       if (key === undefined) continue;
-      const unknown = held.filter((it) => !hold.isExempt.has(latin1(it)));
+      const unknown = held.filter((it) => !hold.releasesMs.has(latin1(it)));
       for (const it of unknown.slice(0, LOOKUPS.atOnce)) void this.lookUp(hold, ctx, it);
-      hold.delayingSinceMs = Math.min(hold.delayingSinceMs, this.deps.clock.monotonicMs());
-      return { key, startTs, delayed: hold.delayed };
+      if (!isPrewrite && hold.refused.size < REFUSED_MAX) hold.refused.add(request.startTs);
+      hold.lastRefusalMs = clock.monotonicMs();
+      hold.delayingSinceMs = Math.min(hold.delayingSinceMs, hold.lastRefusalMs);
+      return { key, startTs, delayed: hold.delayed, rangeLeftMs: leftMs(key) };
     }
     return undefined;
   }
@@ -155,16 +167,19 @@ export class RangeHolds<Context extends Command["ctx"]> {
     for (const startTs of this.holds.keys()) this.remove(startTs);
   }
 
-  /** If a key expires before the hold ends, exempts it, and lets the delayed writers ask again. */
-  private async lookUp({ delayed, endsMs, isExempt }: Hold, ctx: Context, key: Uint8Array): Promise<void> {
+  /** Learns when to release a key. If the holder would lose anyway, that is now, and its writers ask again. */
+  private async lookUp({ delayed, expectedEndMs, releasesMs }: Hold, ctx: Context, key: Uint8Array): Promise<void> {
     const name = latin1(key);
-    if (isExempt.size >= LOOKUPS.inAll) isExempt.clear();
-    isExempt.set(name, false);
+    if (releasesMs.size >= LOOKUPS.inAll) releasesMs.clear();
+    releasesMs.set(name, Infinity);
     const expiresTs = await this.deps.expiryOf(ctx, new Uint8Array(key));
-    if (expiresTs === undefined) isExempt.delete(name);
-    if (!expiresTs || Number(tsPhysical(expiresTs)) > endsMs + EXPIRY_MARGIN_MS) return;
-    isExempt.set(name, true);
-    for (const answer of delayed) answer();
+    if (expiresTs === undefined) releasesMs.delete(name);
+    if (!expiresTs) return;
+    const nowMs = this.deps.clock.nowMs();
+    const lifeMs = Number(tsPhysical(expiresTs)) - nowMs;
+    const releaseMs = nowMs + lifeMs - Math.min(EXPIRY_MARGIN_MS, lifeMs / 2);
+    releasesMs.set(name, releaseMs > expectedEndMs ? releaseMs : -Infinity);
+    if (releaseMs <= Math.max(expectedEndMs, nowMs + EXPIRY_MARGIN_MS)) for (const answer of delayed) answer();
   }
 
   /** Returns the holds that overlap `ranges` and have delayed writers. */
@@ -180,9 +195,10 @@ export class RangeHolds<Context extends Command["ctx"]> {
 
   private end(startTs: bigint, hold: Hold): void {
     if (hold.isEnded) return;
+    const hasWriters = hold.delayed.size > 0 || this.deps.clock.monotonicMs() - hold.lastRefusalMs < TURN.ms;
     this.remove(startTs);
     for (const [otherTs, other] of [...this.holds]) if (other.joined === startTs) this.end(otherTs, other);
-    if (hold.delayingSinceMs === Infinity) return;
+    if (!hasWriters) return;
     const cancelTimer = this.deps.timers.after(TURN.ms, () => this.remove(startTs));
     this.holds.set(startTs, { ...hold, isEnded: true, cancelTimer });
   }

@@ -49,7 +49,7 @@
  *   outside the rules is a bug, which this argument does not cover.
  */
 
-import { assert, equalBytes, ok } from "../../../base/index.js";
+import { assert, ok } from "../../../base/index.js";
 import { Miss } from "../../../engine/index.js";
 import { keyFromRaw, parseLock } from "../../../format/codec/index.js";
 import { KEY_IS_HELD } from "../../../format/region/index.js";
@@ -100,7 +100,6 @@ const GROUP_COMMANDS_MAX = 256;
 
 const UNCHANGED: Reply<void> = ok(undefined);
 const LOCKS_HANDED_OVER = invalidRequest("the Region has stored its locks during the check of reads");
-const NOT_SHARED = invalidRequest("a key in a held range cannot be shared");
 const noLatches = (): void => {};
 
 export class TxnScheduler {
@@ -286,9 +285,7 @@ export class TxnScheduler {
     const hold = ofRange ?? holds.obstacle(task, keys);
     if (hold === undefined) return true;
     if (request.kind === "acquirePessimisticLock") {
-      if (request.keys.some(({ isShared, key }) => isShared && ofRange && equalBytes(key, ofRange.key)))
-        this.answer(task, NOT_SHARED);
-      else holds.delay(hold, request, lockDeadlineMs, (error) => this.answer(task, txnFailure(error, ctx.regionId)));
+      holds.delay(hold, request, lockDeadlineMs, (error) => this.answer(task, txnFailure(error, ctx.regionId)));
       this.passWakeUp(task);
     } else if (ofRange !== undefined && request.kind === "prewrite") {
       this.end(task, txnFailure(heldError(request, ofRange), ctx.regionId));

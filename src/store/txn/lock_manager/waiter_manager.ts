@@ -64,6 +64,15 @@ function compareDue(a: Due, b: Due): number {
   return a.atMs - b.atMs || ("waiter" in a ? 1 : 0) - ("waiter" in b ? 1 : 0);
 }
 
+/** Returns when a wait ends unless its lock changes hands. */
+function dueMsOf({ contested, deadlineMs, sinceMs, wait: { lock, request } }: Waiter): number {
+  const { currentMs, holderWaitMs, isFirstLock } = request;
+  if (isFirstLock || holderWaitMs === undefined) return deadlineMs;
+  const { forUpdateTs } = lock.lock;
+  const ageMs = currentMs && forUpdateTs ? Math.max(0, currentMs - Number(tsPhysical(forUpdateTs))) : 0;
+  return Math.min(deadlineMs, (contested.takenMs || sinceMs - ageMs) + holderWaitMs);
+}
+
 /** Waits that one tick ends: a few milliseconds of work, even if thousands are due together. */
 const TICK_EFFECTS_MAX = 512;
 
@@ -228,8 +237,13 @@ export class LockManager {
           effects.push(this.wake(nowMs, woken));
         }
       } else if (this.waiters.get(due.waiter.token) === due.waiter) {
-        this.end(nowMs, due.waiter);
-        effects.push(answer(due.waiter.token, timedOut(nowMs, due.waiter)));
+        const { waiter } = due;
+        const atMs = dueMsOf(waiter);
+        if (atMs > nowMs) this.dues.push({ atMs, waiter });
+        else {
+          this.end(nowMs, waiter);
+          effects.push(answer(waiter.token, timedOut(nowMs, waiter)));
+        }
       }
     }
     return effects;
@@ -280,7 +294,7 @@ export class LockManager {
     this.digests.set(digest(waiter.keyHash, waiter.startTs), waiter);
     this.queues.push(waiter);
     const { dues } = this;
-    dues.push({ atMs: deadlineMs, waiter });
+    dues.push({ atMs: dueMsOf(waiter), waiter });
     if (dues.length > STALE_DUE_MAX + 3 * this.waiters.size) {
       dues.init(dues.toArray().filter((due) => "queueId" in due || this.waiters.has(due.waiter.token)));
     }

@@ -182,46 +182,40 @@ each("a retry that waits for an application lock lets the holder of that lock wr
   }
 });
 
-for (const [waitsFor, pessimistic, isShared] of [
-  ["an exclusive lock", false, false],
-  ["a shared lock", true, true],
-] as const)
-  each(`a retry that waits for ${waitsFor} lets the holder write the keys that the retry has locked`, async () => {
-    const [holder, count] = [await other.begin({ pessimistic: true }), lockCalls()];
-    let [runs, isHeld] = [0, false];
-    const retry = stepped(
-      db,
-      async (txn) => {
-        await txn.put("first", (await txn.get("second")) ?? 0);
-        if (!isShared) await txn.put("second", "retry");
-        const contended = isShared ? "second" : "third";
-        await txn.get(contended);
-        if (runs++ < 2) await other.put(contended, runs);
-      },
-      { pessimistic, isolation: "serializable", retry: 2 },
-    );
-    await retry.reaches(1);
-    retry.next();
-    await retry.reaches(2);
-    const { sendDirect } = RegionSender.prototype;
-    async function lockFirst(this: RegionSender, ...given: Parameters<typeof sendDirect>) {
-      if (given[1] === DIRECT.lockRead && !isHeld) await holder.put("second", "holder");
-      isHeld ||= given[1] === DIRECT.lockRead;
-      return sendDirect.apply(this, given);
-    }
-    const before = count();
-    mock.method(RegionSender.prototype, "sendDirect", lockFirst);
-    retry.next();
-    await eventually("the retry has one key, and asks again for the other", () => count() > before + 1);
-    await other.put("first", 1);
-    await other.put("first", 2, NO_WAIT);
-    await holder.commit();
-    await retry.reaches(3);
-    assert.is((await failure(other.put("first", 3, NO_WAIT))).code, "RUTILE:Client:LockTimeout");
-    retry.next();
-    await retry.result;
-    assert.is(await db.get("first"), "holder");
-  });
+each("a retry that waits for a lock lets the holder write the keys that the retry has locked", async () => {
+  const [holder, count] = [await other.begin({ pessimistic: true }), lockCalls()];
+  let [runs, isHeld] = [0, false];
+  const retry = stepped(
+    db,
+    async (txn) => {
+      await txn.put("first", (await txn.get("second")) ?? 0);
+      await txn.put("second", "retry");
+      await txn.get("third");
+      if (runs++ < 2) await other.put("third", runs);
+    },
+    { retry: 2 },
+  );
+  await retry.reaches(1);
+  retry.next();
+  await retry.reaches(2);
+  const { sendDirect } = RegionSender.prototype;
+  async function lockFirst(this: RegionSender, ...given: Parameters<typeof sendDirect>) {
+    if (given[1] === DIRECT.lockRead && !isHeld) await holder.put("second", "holder");
+    isHeld ||= given[1] === DIRECT.lockRead;
+    return sendDirect.apply(this, given);
+  }
+  const before = count();
+  mock.method(RegionSender.prototype, "sendDirect", lockFirst);
+  retry.next();
+  await eventually("the retry asks again for the other key", () => count() > before + 1);
+  await other.put("first", 2, NO_WAIT);
+  await holder.commit();
+  await retry.reaches(3);
+  assert.is((await failure(other.put("first", 3, NO_WAIT))).code, "RUTILE:Client:LockTimeout");
+  retry.next();
+  await retry.result;
+  assert.is(await db.get("first"), "holder");
+});
 
 each("the lease is four times the first attempt, doubles at each expiry, and ends locking after three", async () => {
   const [{ leases, pause }, count] = [await holdLeases(), lockCalls()];
@@ -268,7 +262,7 @@ each("a retry whose lease has ended commits, unless its keys have changed since 
   }
 });
 
-each("a serializable retry that has given its shared locks up still checks its reads", async () => {
+each("a serializable retry that has given its hold up still checks its reads", async () => {
   const { leases } = await holdLeases();
   let runs = 0;
   const work = async (txn: Txn) => {
@@ -286,7 +280,7 @@ each("a retry can write a key whose shared lock is slow to be released", async (
   const { send } = RegionSender.prototype;
   let [runs, isDelayed, deliver] = [0, false, () => {}];
   mock.method(RegionSender.prototype, "send", async function (this: RegionSender, ...given: Parameters<typeof send>) {
-    if (given[1] === "PessimisticRollback" && runs === 3 && !isDelayed) {
+    if (given[1] === "PessimisticRollback" && runs === 5 && !isDelayed) {
       isDelayed = true;
       await new Promise<void>((go) => {
         deliver = go;
@@ -296,12 +290,15 @@ each("a retry can write a key whose shared lock is slow to be released", async (
   });
   const work = async (txn: Txn) => {
     await txn.put("delayed copy", (await txn.get("delayed")) ?? 0);
-    if (++runs < 3) return other.put("delayed", runs);
+    // After the conflict of a second attempt, that of the next transaction shares the key.
+    if (++runs === 3) return;
+    if (runs < 5) return other.put("delayed", runs);
     leases.pop()?.end();
     await txn.put("delayed", "taken");
   };
-  await db.transaction(work, { isolation: "serializable", retry: 2 }).finally(() => deliver());
-  assert.equal(await db.batchGet(["delayed copy", "delayed"]), [2, "taken"]);
+  await db.transaction(work);
+  await db.transaction(work, { retry: 1 }).finally(() => deliver());
+  assert.equal(await db.batchGet(["delayed copy", "delayed"]), [4, "taken"]);
 });
 
 each("after its lease, a retry does not conflict on a key that only the attempt before has written", async () => {

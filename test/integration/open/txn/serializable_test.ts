@@ -8,15 +8,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { latin1 } from "../../../../src/base/index.js";
+import { TXN_CLIENT_DEFAULTS } from "../../../../src/client/options/txn.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
 import { scanWithExpiry } from "../../../../src/client/txn/expiry_scan.js";
 import { OpenTransaction } from "../../../../src/client/txn/open_transaction.js";
-import { PessimisticLocks } from "../../../../src/client/txn/pessimistic.js";
 import { AttemptHold } from "../../../../src/client/txn/retry/range_holds.js";
 import { type Client, LockLostError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DIRECT, RANGE_HOLD_MS_MAX, rangeHoldOf } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { usePlace } from "../../../support/open/places.js";
+import { failure } from "../../../support/txn/cluster.js";
 
 type Db = Client["json"];
 type Txn = Awaited<ReturnType<Db["begin"]>>;
@@ -247,18 +248,12 @@ function reportWith(during: (run: number) => Promise<unknown>, given: Parameters
   }, given);
 }
 
-each("writers without retries wait for a held range or a shared lock instead of failing", async () => {
+each("writers without retries wait for a held range instead of failing", async () => {
   const manual = async (): Promise<void> => {
     const txn = await db.begin({ isolation: "snapshot" });
     await txn.put("rate", 1);
     await txn.commit();
   };
-  // After two conflicts on the rate, retries share its lock.
-  let runs = 0;
-  await db.transaction(async (txn) => {
-    await txn.put("copy", (await txn.get("rate")) ?? 0);
-    if (++runs < 3) await db.put("rate", runs);
-  });
   const sent = mock.method(RegionSender.prototype, "sendDirectNow");
   const writes = () => sent.mock.calls.filter((it) => it.arguments[1] === DIRECT.write).length;
   let writers: Promise<unknown> | undefined;
@@ -371,7 +366,7 @@ each("a hold is renewed while its function runs", async () => {
     const before = holds().length;
     await eventually("the hold is requested again", () => holds().length > before);
   };
-  assert.is(await reportWith(during, { lockWaitMs: 60_000 }), 3);
+  assert.is(await reportWith(during), 3);
 });
 
 each("a report that would make writers time out holds nothing, and its error names the remedy", async () => {
@@ -384,20 +379,48 @@ each("a report that would make writers time out holds nothing, and its error nam
   assert.equal(holds(), []);
 });
 
-each("a report that would make pessimistic writers time out holds nothing", async () => {
-  await db.close();
-  db = (await open(target(), { ...options(), lockWaitMs: 400 })).json;
-  const holds = spyOnHolds();
-  const during = (run: number) => (run === 2 ? sleep(370) : db.put("t/late", run));
-  assert.instance(await reportWith(during, { retry: 2 }).catch((it) => it), WriteConflictError);
-  assert.equal(holds(), []);
+each("a report that outlasts lockWaitMs commits, and fails neither its writers nor those behind them", async () => {
+  const book = (n: number) =>
+    db.transaction(
+      async (txn) => {
+        await txn.increment("booked");
+        await txn.put(`t/booking${n}`, 1);
+      },
+      { pessimistic: true },
+    );
+  let writers: Promise<unknown> | undefined;
+  const during = async (run: number): Promise<void> => {
+    if (run === 1) await sleep(3000);
+    if (run !== 3) return;
+    writers = Promise.all([...times(20, book), db.batchPut(["a/free", "t/held"].map((key) => ({ key, value: 1 })))]);
+    await Promise.race([writers, sleep(TXN_CLIENT_DEFAULTS.lockWaitMs + 300)]);
+    const outside = await db.begin({ pessimistic: true, lockWaitMs: 0 });
+    await outside.lockKeys(["a/free", "booked"]);
+    await outside.rollback();
+    const hasty = db.transaction((txn) => txn.put("t/hasty", 1), { pessimistic: true, lockWaitMs: 50 });
+    assert.is((await failure(hasty)).code, "RUTILE:Client:LockTimeout");
+  };
+  assert.is(await reportWith(during), 3);
+  await writers;
+  assert.is(await db.get("booked"), 20);
+});
+
+each("a hold keeps an expiring key for as long as its renewal can wait", async () => {
+  await reportWith(async (run) => {
+    if (run === 1) await sleep(1000);
+    if (run === 2) await db.put("t/session", 1, { ttlSeconds: 3 });
+    if (run !== 3) return;
+    const renewal = db.transaction((txn) => txn.expire("t/session", 600), { pessimistic: true });
+    assert.is(await Promise.race([renewal, sleep(200, "waits")]), "waits");
+    assert.is(await renewal, true);
+  });
 });
 
 each("a hold does not delay the renewal of a key that would expire meanwhile", async () => {
   const renewed: unknown[] = [];
   await reportWith(async (run) => {
-    if (run === 1) await sleep(1000);
-    if (run === 2) await db.put("t/session", 1, { ttlSeconds: 3 });
+    if (run < 3) await sleep(1500);
+    if (run === 2) await db.put("t/session", 1, { ttlSeconds: 2 });
     if (run !== 3) return;
     renewed.push(await db.transaction((txn) => txn.expire("t/session", 600), { pessimistic: true }));
     await db.put("t/session", 2, { signal: AbortSignal.timeout(2000) });
@@ -438,17 +461,21 @@ each("a retry waits without its locks for a slow writer inside its range, instea
 async function whileShared(work: (sharer: Txn) => Promise<void>): Promise<void> {
   // On a slow machine, the lease would release the shared lock.
   mock.method(OpenTransaction.prototype, "endLease", () => {});
-  let runs = 0;
-  const share = async (txn: Txn): Promise<void> => {
-    await txn.put("copy", (await txn.get("t/shared")) ?? 0);
-    await (++runs < 3 ? db.put("t/shared", runs) : work(txn));
-  };
-  await db.transaction(share, { pessimistic: true });
-  assert.is(runs, 3);
+  const share = (conflicts: number, last: typeof work): Promise<void> =>
+    db.transaction(
+      async (txn) => {
+        await txn.put("copy", (await txn.get("t/shared")) ?? 0);
+        await (conflicts-- > 0 ? db.put("t/shared", conflicts) : last(txn));
+      },
+      { pessimistic: true, retry: conflicts },
+    );
+  // After the conflict of a second attempt, that of the next transaction shares the key.
+  await share(2, async () => {});
+  await share(1, work);
 }
 
 each("a retry does not yield to the shared lock of another retry inside its range", async () => {
-  const yields = mock.method(AttemptHold.prototype, "yield");
+  const yields = mock.method(AttemptHold.prototype, "awaitWriters");
   await whileShared(async () => assert.is(await reportWith(async () => {}), 3));
   assert.is(yields.mock.callCount(), 0);
 });
@@ -473,37 +500,40 @@ each("a retry that only reads inside a held range does not wait for the hold", a
   await Promise.all(writes);
 });
 
-each("a retry whose shared lock is refused holds that key in its next attempt", async () => {
+each("the third attempt holds the key that the second has shared", async () => {
   await whileShared(async () => {});
-  const { lockBeforeReading } = PessimisticLocks.prototype;
-  const refusing: typeof lockBeforeReading = function (this: PessimisticLocks, request, shared, ...rest) {
-    const keys = request.keys.filter((key) => !shared.includes(key));
-    return lockBeforeReading.call(this, { ...request, keys }, [], ...rest);
-  };
-  mock.method(PessimisticLocks.prototype, "lockBeforeReading", refusing);
-  const writes: Promise<unknown>[] = [];
+  let [runs, write] = [0, Promise.resolve()];
   await db.transaction(async (txn) => {
-    await txn.put("copy", await txn.get("t/shared"));
-    writes.push(db.put("t/shared", writes.length));
-    await Promise.race([writes.at(-1), sleep(200)]);
+    await txn.batchGet(["t/shared", "other"]);
+    await txn.put("copy", 1);
+    if (++runs < 3) return db.put("other", runs);
+    write = db.put("t/shared", 0);
+    await Promise.race([write, sleep(200)]);
   });
-  await Promise.all(writes);
+  await write;
+  assert.is(runs, 3);
 });
 
-test("the growing wait for slow writers leaves room for the attempt's own hold", async () => {
-  await using small = (await open(":memory:", { lockWaitMs: 700 })).json;
-  const slow = await Promise.all([0, 1].map(() => small.begin({ pessimistic: true })));
-  for (const [i, txn] of slow.entries()) await txn.put(`t/slow${i}`, 1);
-  const writes: Promise<unknown>[] = [];
-  let runs = 0;
-  await small.transaction(async (txn) => {
-    await txn.put("total", await txn.count({ prefix: "t/" }));
-    await slow[++runs - 3]?.commit();
-    writes.push(small.put("t/fast", runs));
-    await sleep(100);
+each("a retry waits for one slow writer after another, also for those that are younger", async () => {
+  const { begin } = AttemptHold.prototype;
+  const commits: Promise<unknown>[] = [];
+  mock.method(AttemptHold.prototype, "begin", async function (this: AttemptHold, ...given: Parameters<typeof begin>) {
+    if (commits.length < 3) {
+      const slow = await db.begin({ pessimistic: true });
+      await slow.put(`t/slow${commits.length}`, 1);
+      commits.push(sleep(150).then(() => slow.commit()));
+    }
+    return begin.apply(this, given);
   });
-  await Promise.allSettled(writes);
-  assert.ok(runs > 4, "both slow writers have failed an attempt");
+  assert.is(await reportWith((run) => (run === 1 ? sleep(500) : Promise.all(commits))), 3);
+  assert.is(await db.get("total"), await db.count({ prefix: "t/" }));
+});
+
+each("an idle lock in its range does not keep a retry from committing", async () => {
+  const idle = await db.begin({ pessimistic: true });
+  await idle.put("t/idle", 1);
+  assert.is(await reportWith(async () => {}, { timeoutMs: 1500 }), 3);
+  await idle.commit();
 });
 
 each("writers get a turn between two long holds", async () => {

@@ -122,7 +122,7 @@ test("a checked write needs to read each key, range and pair that it checks, and
 
 test("a hold needs to write each of its ranges, and its end needs a rule", () => {
   const holds = (name: string, ...ranges: KeyRange[]): boolean => {
-    const hold = { context: utf8(""), startTs: 1n, passing: [], holdMs: 1, ranges };
+    const hold = { context: utf8(""), startTs: 1n, passing: [], holdMs: 1, expectedMs: 1, ranges };
     return may(MIXED, name, link.DIRECT.hold, link.packRangeHold(hold));
   };
   const own = range("app/", "app0");

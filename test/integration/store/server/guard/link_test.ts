@@ -420,7 +420,10 @@ test("a hold keeps to its cluster, its kind of keys and its bounds, and ends by 
     const around = range(own, `${own}z`);
     const hold = (ranges: KeyRange[], wrong: kvrpcpb.IContext = {}, holdMs = 60_000) => {
       const context = kvrpcpb.Context.encode({ ...served.context, ...wrong }).finish();
-      return calls.call([DIRECT.hold, link.packRangeHold({ context, startTs, passing: [], holdMs, ranges })]);
+      return calls.call([
+        DIRECT.hold,
+        link.packRangeHold({ context, startTs, passing: [], holdMs, expectedMs: holdMs, ranges }),
+      ]);
     };
     const write = (requestSource = CLIENT_SOURCE) =>
       outcomeOf(calls, DIRECT.write, requestOf("write", { ...served.context, requestSource }, keys, timestamps(2)));
