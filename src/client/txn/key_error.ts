@@ -43,14 +43,14 @@ function isUnwritten({ conflict }: kvrpcpb.KeyError, reason: kvrpcpb.WriteConfli
   return conflict?.reason === reason && toBigInt(conflict.conflictCommitTs) === 0n;
 }
 
-/** Whether a lock request has waited in vain for the end of a range's hold. */
-export function isStillHeld(error: kvrpcpb.KeyError): boolean {
+/** Whether a lock request has met a held range that is long by its `longHoldMs`. */
+export function isLongHold(error: kvrpcpb.KeyError): boolean {
   return isUnwritten(error, kvrpcpb.WriteConflict.Reason.NotLockedKeyConflict);
 }
 
 /** Whether the error is a conflict on a key that nobody has written, but that is locked or held. */
 export function isInUse(error: kvrpcpb.KeyError): boolean {
-  return isUnwritten(error, kvrpcpb.WriteConflict.Reason.PessimisticRetry) || isStillHeld(error);
+  return isUnwritten(error, kvrpcpb.WriteConflict.Reason.PessimisticRetry) || isLongHold(error);
 }
 
 /** Returns the key at which a held range or a shared lock has stopped a write, if that is the error. */

@@ -139,10 +139,12 @@ export class LockedKeys {
   ): Promise<LockedValues> {
     const { isSerializable, mayRetry, reads } = this.#deps;
     const lockWaitMs = options.lockWaitMs ?? this.#deps.lockWaitMs;
+    // The next attempt would not know the limits of this call.
+    const hasOwnLimit = (options.lockWaitMs ?? options.timeoutMs ?? options.signal) !== undefined;
     const request: LockRequest = {
       keys,
       waitMs: Math.max(0, lockWaitMs - (options.waitedMs ?? 0)),
-      atHold: mayRetry && outlastsHolds(lockWaitMs) ? "conflict" : undefined,
+      atHold: mayRetry && !hasOwnLimit && outlastsHolds(lockWaitMs) ? "conflict" : undefined,
       returnValues: options.returnValues ?? false,
       mustBeAbsent,
       ahead: options.ahead,

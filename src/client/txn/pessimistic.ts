@@ -34,7 +34,7 @@ import { withContext } from "./direct/prewrite_bytes.js";
 import { hasDirectCalls, leadingPart } from "./direct/routes.js";
 import { LockTimeoutError, TxnAbortedError, WriteConflictError } from "./errors.js";
 import type { OnExpiry } from "./isolation/read_set.js";
-import { errorOf, isInUse, isStillHeld, locksOf } from "./key_error.js";
+import { errorOf, isInUse, isLongHold, locksOf } from "./key_error.js";
 import { rollbackPessimistic } from "./lock/pessimistic_rollback.js";
 import type { LockResolver } from "./lock/resolver.js";
 import type { LockView } from "./lock/view.js";
@@ -53,8 +53,8 @@ export interface LockRequest {
   readonly primary?: Uint8Array | undefined;
   readonly waitMs: number;
   /**
-   * Keeps the hold of another transaction's range from causing LockTimeout. With "conflict", the call throws
-   * WriteConflict at once; with "wait", `waitMs` no longer applies.
+   * Keeps a range that another transaction holds from causing LockTimeout. With "conflict", the call throws
+   * WriteConflict if the hold is long; with "wait", `waitMs` counts from its end.
    */
   readonly atHold?: "conflict" | "wait" | undefined;
   /**
@@ -115,8 +115,11 @@ interface Step {
 
 /** A response that took longer than this is assumed to have waited in the store's lock queue. */
 const SERVER_WAITED_MS = 100;
-/** How long a request waits before it learns that a range is held. Most holds end within that time. */
-const RANGE_WAIT_MS = 25;
+/**
+ * The longest hold of a range for which a call waits with its other locks: one that can give them back, and one whose
+ * function would have to run again. The waiters for those locks have the other half of lockWaitMs.
+ */
+const LONG_HOLD_MS = { giveBack: 25, conflict: TXN_CLIENT_DEFAULTS.lockWaitMs / 2 };
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
 
@@ -150,7 +153,8 @@ export class PessimisticLocks {
   /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
   #hold: AttemptHold | undefined;
-  #hasMetHold = false;
+  /** When a request last ended at a held range, measured by `elapsedMs`. */
+  #heldMs = 0;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -457,7 +461,7 @@ export class PessimisticLocks {
       // An error on a key that was only locked ahead is ignored here. That key's own call will get it.
       if (response.errors.length === 0 || left.length <= ahead.length) continue;
       // A reader must not wait for a hold, nor be ahead of the writers that do. So it goes on without its shared lock.
-      if (response.errors.some(isStillHeld) && this.shares(left[0] as Uint8Array)) left = left.slice(1);
+      if (response.errors.some(isLongHold) && this.shares(left[0] as Uint8Array)) left = left.slice(1);
       else {
         await this.#onErrors(
           response.errors,
@@ -477,7 +481,8 @@ export class PessimisticLocks {
   async #awaitPlace(call: Call, op: Backoffer): Promise<void> {
     const place = this.#place;
     if (place?.ready === undefined) return;
-    const cancel = this.#context.parts.time.after(this.#leftMs(call), place.leave);
+    // Behind a hold it asks earlier, or the hold could end just before the wait does.
+    const cancel = this.#context.parts.time.after(this.#leftMs(call) / (call.isHeld ? 2 : 1), place.leave);
     await op.join(place.ready).finally(cancel);
     this.#checkNotEnded();
   }
@@ -573,8 +578,8 @@ export class PessimisticLocks {
   }
 
   #leftMs({ beganMs, request }: Call): number {
-    if (this.#hasMetHold && request.atHold === "wait") return Infinity;
-    return Math.max(0, request.waitMs - (this.elapsedMs() - beganMs));
+    const sinceMs = request.atHold === "wait" ? Math.max(beganMs, this.#heldMs) : beganMs;
+    return Math.max(0, request.waitMs - (this.elapsedMs() - sinceMs));
   }
 
   #waitMs(call: Call, op: Backoffer): number {
@@ -609,7 +614,7 @@ export class PessimisticLocks {
       waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
       currentMs: fromMs(Number(tsPhysical(this.startTs)) + this.elapsedMs()),
       holderWaitMs: fromMs(request.firstLeaseMs ?? 0),
-      rangeWaitMs: fromMs(isHeld ? 0 : RANGE_WAIT_MS),
+      longHoldMs: fromMs(isHeld ? 0 : LONG_HOLD_MS[request.atHold === "conflict" ? "conflict" : "giveBack"]),
       liveTxns: liveTxns.map((ts) => fromBigInt(ts)),
       returnValues: request.returnValues ?? false,
       minCommitTs: fromBigInt(request.isPushable ? this.#forUpdateTs + 1n : 0n),
@@ -632,13 +637,13 @@ export class PessimisticLocks {
       op.note(error.message);
       // A held range blocks the call as a lock does.
       if (isInUse(conflict)) {
-        const [key, isHeld] = [mode.toWire(error.key), isStillHeld(conflict)];
+        const [key, isHeld] = [mode.toWire(error.key), isLongHold(conflict)];
         call.isHeld = isHeld;
         if (isHeld && call.request.atHold === "conflict") throw error;
-        this.#hasMetHold ||= isHeld;
+        if (isHeld) this.#heldMs = this.elapsedMs();
         if (this.#leftMs(call) <= 0) throw this.#timeoutAt(key, error.conflictTs, call);
         this.#meet(call, key, [error.conflictTs], last.liveTxns);
-        const mayGiveBack = this.#primary === undefined || call.leaseMs < Infinity;
+        const mayGiveBack = call.reads !== undefined || call.leaseMs < Infinity;
         if (isHeld && mayGiveBack && this.#heartbeat !== undefined) call.awaited = key;
       }
       await this.renew(op);
@@ -647,6 +652,11 @@ export class PessimisticLocks {
     const locks = locksOf(errors, this.startTs, mode);
     const [first] = locks as [LockView];
     const reason = `locked by transaction ${first.startTs}`;
+    // On a hot key, each holder has ended by the time that it is checked, so a call that cannot queue would never end.
+    if (this.#leaseMs(call) === 0) {
+      call.awaited = first.key;
+      return;
+    }
     const live = await this.#resolver.liveAmong(locks, op);
     if (live.size === 0) return;
     const livesMs = Math.min(...live.values());

@@ -225,8 +225,8 @@ export interface AcquirePessimisticLockRequest {
   readonly liveTxns?: readonly bigint[];
   /** Unless it is for a first lock, the wait ends when one holder has kept the key for so long. */
   readonly holderWaitMs?: number | undefined;
-  /** The longest wait for a range that a retry holds. */
-  readonly rangeWaitMs?: number | undefined;
+  /** It does not wait for a retry that holds a range for longer than this in all. */
+  readonly longHoldMs?: number | undefined;
   readonly returnValues: boolean;
   readonly checkExistence: boolean;
   readonly minCommitTs: bigint;

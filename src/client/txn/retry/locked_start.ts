@@ -20,7 +20,7 @@ import type { LockResolver } from "../lock/resolver.js";
 import { outlastsHolds, PessimisticLocks } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
 import type { UnionStore } from "../union_store.js";
-import { type AttemptHold, type HeldRanges, Patience } from "./range_holds.js";
+import { type AttemptHold, DrainRounds, type HeldRanges } from "./range_holds.js";
 
 /**
  * A holder that keeps a key for longer is running its function. The attempt's other keys are usually still free after
@@ -67,13 +67,13 @@ export async function lockThenBegin(
   // exclusive key, because the primary is locked first and cannot be shared. After a deadlock, the lowest key becomes
   // the primary.
   let primary = wanted.exclusive.reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
-  const patience = wanted.held && new Patience(wanted.held, context, op);
+  const rounds = wanted.held && new DrainRounds(wanted.held, context, op);
   for (;;) {
     try {
-      const start = await attempt(primary, all, wanted, { context, patience, resolver, op });
-      if (!(start.hold && patience?.mustYield(start.hold))) return start;
+      const start = await attempt(primary, all, wanted, { context, rounds, resolver, op });
+      if (!(start.hold && rounds?.mustYield(start.hold))) return start;
       await start.locks.release();
-      await patience.yield(start.hold, resolver);
+      await rounds.yield(start.hold, resolver);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       if (!isRetryable(error)) throw explained(error, primary, all.length, context);
@@ -103,14 +103,14 @@ interface Surroundings {
   readonly resolver: LockResolver;
   readonly op: Backoffer;
   /** Only with held ranges. */
-  readonly patience: Patience | undefined;
+  readonly rounds: DrainRounds | undefined;
 }
 
 async function attempt(
   primary: Uint8Array,
   all: readonly Uint8Array[],
   { isPessimistic, leaseMs = Infinity, queuesHere, reads: likelyReads, shared, ttlMinMs = 0, waitMs }: WantedLocks,
-  { context, op, patience, resolver }: Surroundings,
+  { context, op, rounds, resolver }: Surroundings,
 ): Promise<LockedStart> {
   const { managedTtlMs } = context.options;
   const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, Math.max(RETRY_LOCK_TTL_MS, ttlMinMs));
@@ -119,13 +119,13 @@ async function attempt(
   const keys = [primary, ...all.filter((key) => key !== primary)];
   try {
     if (queuesHere) await locks.queueAsRetry(primary, op);
-    const reads = patience ? [] : readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
+    const reads = rounds ? [] : readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
     const firstLeaseMs = leaseMs < Infinity ? FIRST_LEASE_MS : undefined;
     const atHold = outlastsHolds(waitMs) ? "wait" : undefined;
     const read = await locks.lockBeforeReading({ keys, leaseMs, firstLeaseMs, waitMs, atHold }, sharedKeys, reads, op);
-    if (patience === undefined) return { locks, known: read && knownValues(reads, read) };
-    return { locks, known: undefined, hold: await locks.hold(patience.nextRound(), op) };
+    if (rounds === undefined) return { locks, known: read && knownValues(reads, read) };
+    return { locks, known: undefined, hold: await locks.hold(rounds.next(), op) };
   } catch (error) {
     await locks.release();
     throw error;

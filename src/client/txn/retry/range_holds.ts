@@ -8,6 +8,7 @@ import {
   MIB,
   rethrowAssertion,
 } from "../../../base/index.js";
+import { tsPhysical } from "../../../format/codec/index.js";
 import { DIRECT, HOLD_LATER, packRangeHold, RANGE_HOLD_MS_MAX } from "../../../rpc/link/index.js";
 import { BACKOFFS, type Backoffer, backoffMs } from "../../region/backoff.js";
 import type { DirectRoute } from "../../region/request.js";
@@ -27,7 +28,13 @@ const TURN_WAIT_MS = 400;
 const POLL_MS_MAX = 25;
 
 /** An ordinary commit ends within this time, and a writer that waits for the attempt's locks hardly notices it. */
-const SHORT_DRAIN = { ms: 40, rounds: 4 };
+const SHORT_DRAIN_MS = 40;
+/** After each miss, the shortest drain is `factor` times as long. */
+const GROWTH = { factor: 4, stepsMax: 4 };
+/** How many drains of an attempt are short, and how many there are in all. */
+const ROUNDS = { short: 4, all: 8 };
+/** The waits for writers leave half of the timeout for the locks. That of a longer timeout is not needed. */
+const RESERVE_MS_MAX = 30_000;
 
 export interface HeldRanges {
   /** As `heldRanges` returns them. */
@@ -38,55 +45,62 @@ export interface HeldRanges {
   readonly leaseMs: number;
   /** The longest hold with the drain. It exceeds `workMs`. */
   readonly mostMs: number;
-  /** The longest wait for the writers that already have locks there. A commit after the snapshot is a conflict. */
-  readonly patienceMs: number;
+  /** A writer whose locks there are older may be idle, or awaiting this transaction. Nothing waits for it. */
+  readonly idleMs: number;
+  /** How many attempts such writers have failed. Each shows that the waits were too short. */
+  readonly misses: number;
 }
 
 export interface HoldRound extends HeldRanges {
-  /** The longest wait for those writers under the hold. */
+  /** The longest wait under the hold for the writers that already have locks there. */
   readonly drainMs: number;
+  /** The time of the operation that its waits must leave for the rest. */
+  readonly reserveMs: number;
 }
 
 /**
  * Waits in rounds for a moment at which no writer has a lock in the ranges. Such a writer may be waiting for the
  * attempt's locks or hold, and no deadlock detector knows of a drain. So a drain is short, and the attempt yields to the
  * writers that outlast it: it releases everything, waits for their end, and begins again. Only if new ones keep coming
- * does a drain last as long as they do. A writer may also be idle, or awaiting this transaction, so patience ends.
+ * does a drain last as long as they do.
  */
-export class Patience {
+export class DrainRounds {
   readonly #held: HeldRanges;
   readonly #context: TxnClientContext;
   readonly #op: Backoffer;
-  #leftMs: number;
-  #rounds = 0;
+  readonly #timeoutMs: number;
+  #count = 0;
   #longestMs = 0;
 
   constructor(held: HeldRanges, context: TxnClientContext, op: Backoffer) {
     this.#held = held;
     this.#context = context;
     this.#op = op;
-    this.#leftMs = held.patienceMs;
+    this.#timeoutMs = op.leftMs();
   }
 
-  nextRound(): HoldRound {
-    const { mostMs, patienceMs, workMs } = this.#held;
-    const isShort = this.#rounds < SHORT_DRAIN.rounds && this.#leftMs > patienceMs / 2;
-    const longMs = isShort ? 0 : Math.min(2 * this.#longestMs, this.#leftMs);
-    return { ...this.#held, drainMs: Math.min(Math.max(SHORT_DRAIN.ms, longMs), (mostMs - workMs) / 2) };
+  get #reserveMs(): number {
+    return Math.min(this.#timeoutMs / 2, RESERVE_MS_MAX);
+  }
+
+  next(): HoldRound {
+    const { misses, mostMs, workMs } = this.#held;
+    const isShort = this.#count < ROUNDS.short && this.#op.leftMs() >= (3 / 4) * this.#timeoutMs;
+    const leastMs = SHORT_DRAIN_MS * GROWTH.factor ** Math.min(misses, GROWTH.stepsMax);
+    const drainMs = Math.min(Math.max(leastMs, isShort ? 0 : 2 * this.#longestMs), (mostMs - workMs) / 2);
+    return { ...this.#held, drainMs, reserveMs: this.#reserveMs };
   }
 
   mustYield(hold: AttemptHold): boolean {
-    return hold.hasWriters && Math.min(this.#leftMs, this.#op.leftMs() / 4) > hold.drainedMs;
+    return hold.hasWriters && this.#count + 1 < ROUNDS.all && this.#op.leftMs() > this.#reserveMs;
   }
 
   async yield(hold: AttemptHold, resolver: LockResolver): Promise<void> {
     const { time } = this.#context.parts;
     const beganMs = time.nowMs() - hold.drainedMs;
-    await hold.awaitWriters(this.#leftMs - hold.drainedMs, resolver, this.#op);
-    const ms = time.nowMs() - beganMs;
-    this.#rounds++;
-    this.#longestMs = Math.max(this.#longestMs, ms);
-    this.#leftMs = hold.hasWriters ? 0 : this.#leftMs - Math.max(ms, SHORT_DRAIN.ms);
+    await hold.awaitWriters(resolver, this.#op);
+    this.#count++;
+    this.#longestMs = Math.max(this.#longestMs, time.nowMs() - beganMs);
   }
 }
 
@@ -122,15 +136,19 @@ function fewRanges(sorted: KeyRange[], most: number): KeyRange[] {
 export class AttemptHold {
   /** How long it has waited for the writers within. */
   drainedMs = 0;
+  /** Whether a store has accepted it. */
+  isHeld = false;
   readonly #startTs: bigint;
   readonly #held: HoldRound;
   readonly #context: TxnClientContext;
   readonly #passing = new Set<bigint>();
-  /** The start_ts of the writers that had locks in the ranges at the last look. */
+  /** The start_ts of the writers that had locks in the ranges at the last look, and were not idle. */
   #within: readonly bigint[] = [];
   #routes: readonly DirectRoute[] = [];
   #untilMs = 0;
   #expectedEndMs = 0;
+  /** PD's time less the client's. */
+  #pdAheadMs = 0;
   /** The last request. Each waits for the one before, so that none overtakes the end. */
   #sent: Promise<unknown> = Promise.resolve();
   #cancelRenewal: (() => void) | undefined;
@@ -145,7 +163,6 @@ export class AttemptHold {
   async begin(op: Backoffer): Promise<void> {
     const { drainMs, leaseMs, mostMs, ranges, workMs } = this.#held;
     this.#routes = await leadersOf(ranges, this.#context, op);
-    let isHeld = false;
     await this.#repeat(TURN_WAIT_MS, op, async () => {
       this.#untilMs = this.#nowMs() + Math.min(drainMs + leaseMs, mostMs);
       this.#expectedEndMs = this.#nowMs() + workMs;
@@ -153,16 +170,17 @@ export class AttemptHold {
       const mustWait = outcomes.includes("later");
       // The other stores must not wait with it: two holders could each keep the other out of one store.
       if (mustWait && outcomes.includes("held")) await op.join(this.#send([]));
-      isHeld = !mustWait && outcomes.includes("held");
+      this.isHeld = !mustWait && outcomes.includes("held");
       return !mustWait;
     });
-    if (!isHeld) return;
+    if (!this.isHeld) return;
     this.#renewLater();
     const maxTs = await this.#context.timestamp(op);
     const beganMs = this.#nowMs();
+    this.#pdAheadMs = Number(tsPhysical(maxTs)) - beganMs;
     // Of two holders with locks in each other's ranges, the younger gives up first.
     const isOver = (): boolean =>
-      this.#nowMs() - beganMs > drainMs - SHORT_DRAIN.ms / 2 && this.#within.some((ts) => ts < this.#startTs);
+      this.#nowMs() - beganMs > drainMs - SHORT_DRAIN_MS / 2 && this.#within.some((ts) => ts < this.#startTs);
     await this.#repeat(drainMs, op, async () => (await op.join(this.#passWriters(maxTs))) || isOver());
     this.drainedMs = this.#nowMs() - beganMs;
   }
@@ -173,11 +191,13 @@ export class AttemptHold {
   }
 
   /** Waits for the end of the writers that have outlasted the drain, and removes the locks of dead ones. */
-  async awaitWriters(mostMs: number, resolver: LockResolver, op: Backoffer): Promise<void> {
+  async awaitWriters(resolver: LockResolver, op: Backoffer): Promise<void> {
     const maxTs = this.#within.reduce((a, b) => (a > b ? a : b));
-    await this.#repeat(mostMs, op, async () => {
+    await this.#repeat(this.#held.idleMs, op, async () => {
       const awaited = new Set(this.#within);
-      const locks = (await op.join(this.#locksWithin(maxTs))).filter(({ startTs }) => awaited.has(startTs));
+      const locks = (await op.join(this.#locksWithin(maxTs))).filter(
+        (it) => awaited.has(it.startTs) && this.#isActive(it),
+      );
       this.#within = [...(await resolver.liveAmong(locks, op)).keys()];
       return !this.hasWriters;
     });
@@ -189,27 +209,31 @@ export class AttemptHold {
     await this.#send([]);
   }
 
-  /** Repeats `step` until it returns true, for at most `mostMs`. It leaves half of the time of `op` for the rest. */
+  /** Repeats `step` until it returns true, for at most `mostMs`. */
   async #repeat(mostMs: number, op: Backoffer, step: () => Promise<boolean>): Promise<void> {
-    const untilMs = this.#nowMs() + Math.min(mostMs, op.leftMs() / 2);
+    const untilMs = this.#nowMs() + Math.min(mostMs, op.leftMs() - this.#held.reserveMs);
     for (let tries = 0; !(await step()) && this.#nowMs() < untilMs; tries++) {
       const pauseMs = backoffMs(BACKOFFS.txnLockFast, tries, this.#context.parts.time.random());
       await this.#context.sleep(Math.min(pauseMs, POLL_MS_MAX, untilMs - this.#nowMs()), op);
     }
   }
 
-  /** Lets the transactions pass that have locks in the ranges. Returns whether there are none. */
+  /** Lets the transactions pass that have locks in the ranges. Returns whether all of them are idle. */
   async #passWriters(maxTs: bigint): Promise<boolean> {
-    const writers = (await this.#locksWithin(maxTs)).map(({ startTs }) => startTs);
-    this.#within = writers;
+    const locks = await this.#locksWithin(maxTs);
+    this.#within = locks.filter((it) => this.#isActive(it)).map(({ startTs }) => startTs);
     const { size } = this.#passing;
-    for (const startTs of writers) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
+    for (const { startTs } of locks) if (this.#passing.size < PASSING_MAX) this.#passing.add(startTs);
     this.#expectedEndMs = this.#nowMs() + this.#held.workMs;
     if (this.#passing.size > size && this.#untilMs > 0) await this.#send(this.#held.ranges);
-    return writers.length === 0;
+    return !this.hasWriters;
   }
 
-  /** Returns one lock of each writer. The holder of a shared lock is none: if it passed, it could fail the attempt. */
+  #isActive({ forUpdateTs, isPessimistic }: LockView): boolean {
+    return !isPessimistic || this.#pdAheadMs + this.#nowMs() - Number(tsPhysical(forUpdateTs)) < this.#held.idleMs;
+  }
+
+  /** Returns the newest lock of each writer. The holder of a shared lock is none: if it passed, it could fail the attempt. */
   async #locksWithin(maxTs: bigint): Promise<LockView[]> {
     const { ranges } = this.#held;
     const found = new Map<bigint, LockView>();
@@ -217,7 +241,8 @@ export class AttemptHold {
       for (const searched of fewRanges([...ranges], SEARCHED_RANGES_MAX)) {
         for await (const { locks } of lockPages(this.#context, searched, maxTs)) {
           for (const lock of locks.filter(({ isShared, startTs }) => !isShared && startTs !== this.#startTs))
-            if (!found.has(lock.startTs) && isInRanges(lock.key, ranges)) found.set(lock.startTs, lock);
+            if (lock.forUpdateTs > (found.get(lock.startTs)?.forUpdateTs ?? -1n) && isInRanges(lock.key, ranges))
+              found.set(lock.startTs, lock);
         }
       }
     } catch (error) {

@@ -43,6 +43,8 @@ const LOCKED_BYTES_MAX = MIB;
  * the transaction that fails, and not those writers.
  */
 const DELAY_SHARE = 3 / 4;
+/** A writer within a hold counts as idle after the attempt's lease, but not before a short retry has given up its own. */
+const IDLE_LEAST_MS = 2000;
 /** A transaction with a conflict is logged if it has taken this long in total. */
 const SLOW_MS = 1000;
 /**
@@ -130,7 +132,9 @@ export class Retries {
   readonly #tables: WireRange[] = [];
   /** For how long attempts have protected their reads. */
   #delayedMs = 0;
-  /** The conflicts within held ranges. Each doubles the wait for writers there. */
+  /** Whether a store has accepted the hold of the running attempt. */
+  #isHeld = false;
+  /** The conflicts within held ranges. Each doubles the age at which a writer there counts as idle. */
   #missedWriters = 0;
   #expiredReads = 0;
   #isLastExpired = false;
@@ -150,10 +154,6 @@ export class Retries {
     return this.#expiries < LEASE.expiriesMax;
   }
 
-  get #holds(): boolean {
-    return this.#choice.ranges.length > 0;
-  }
-
   get #leaseMs(): number {
     return Math.max(LEASE.leastMs, LEASE.attempts * this.#firstAttemptMs) * 2 ** this.#expiries;
   }
@@ -171,7 +171,8 @@ export class Retries {
     } finally {
       stopLease?.();
       this.#workMs = this.#nowMs() - this.#attemptBeganMs;
-      if (this.#holds) this.#delayedMs += Math.max(this.#workMs, this.horizonMs ?? 0);
+      if (this.#isHeld) this.#delayedMs += Math.max(this.#workMs, this.horizonMs ?? 0);
+      this.#isHeld = false;
     }
   }
 
@@ -182,7 +183,7 @@ export class Retries {
     if (!(error instanceof WriteConflictError || error instanceof DeadlockError)) return;
     const { mode } = this.#context.parts;
     const key = mode.toWire(error.key);
-    if (this.#holds && !this.#isLastExpired && !this.#choice.has(key)) {
+    if (this.#choice.ranges.length > 0 && !this.#isLastExpired && !this.#choice.has(key)) {
       if (isInRanges(key, this.#choice.ranges)) this.#missedWriters++;
       else this.#tables.push(tableOf(error.key, mode));
     }
@@ -213,11 +214,12 @@ export class Retries {
       const { isPessimistic, firstReads: reads } = last;
       const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
       const leaseMs = this.#leaseMs;
-      const patienceMs = leaseMs * 2 ** (1 + this.#missedWriters);
+      const misses = this.#missedWriters;
+      const idleMs = Math.max(IDLE_LEAST_MS, leaseMs) * 2 ** misses;
       const wanted = {
         exclusive,
         shared,
-        held: ranges.length === 0 ? undefined : { ranges, workMs, leaseMs, mostMs, patienceMs },
+        held: ranges.length === 0 ? undefined : { ranges, workMs, leaseMs, mostMs, idleMs, misses },
         leaseMs,
         reads,
         isPessimistic,
@@ -228,6 +230,7 @@ export class Retries {
         queuesHere: !isPessimistic,
       };
       const start = await lockThenBegin(wanted, context, this.#resolver, op);
+      this.#isHeld = start.hold?.isHeld === true;
       this.#delayedMs += start.hold?.drainedMs ?? 0;
       return start;
     } finally {
@@ -351,7 +354,7 @@ export class Retries {
 
   #pause(op: Backoffer): Promise<void> {
     const ms = backoffMs(BACKOFFS.txnLockFast, this.runs - 1, this.#context.parts.time.random());
-    return this.#context.sleep(Math.min(ms, op.leftMs()), op);
+    return this.#context.sleep(Math.min(ms, op.leftMs() / 4), op);
   }
 
   #nowMs(): number {

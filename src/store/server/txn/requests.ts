@@ -228,7 +228,7 @@ export function pessimisticLockRequest(
     waitTimeoutMs: toNumberSaturating(request.waitTimeout),
     currentMs: toNumberSaturating(request.currentMs) || undefined,
     holderWaitMs: toNumberSaturating(request.holderWaitMs) || undefined,
-    rangeWaitMs: toNumberSaturating(request.rangeWaitMs) || undefined,
+    longHoldMs: toNumberSaturating(request.longHoldMs) || undefined,
     liveTxns: request.liveTxns.map((ts) => toBigInt(ts)),
     returnValues: request.returnValues,
     checkExistence: request.checkExistence,

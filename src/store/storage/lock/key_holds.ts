@@ -48,8 +48,8 @@ export interface Obstacle {
   readonly startTs: bigint;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: Set<() => void>;
-  /** Only for a held range: the time until it releases the key, unless it ends before. */
-  readonly rangeLeftMs?: number;
+  /** Only for a held range: how long a lock request may wait, and whether it must then learn of the hold. */
+  readonly range?: { readonly waitMs: number; readonly isLong: boolean };
 }
 
 interface Hold extends Obstacle {
@@ -62,10 +62,10 @@ interface Hold extends Obstacle {
 export function heldError(
   { primary, startTs }: Pick<LockRequest, "primary" | "startTs">,
   hold: Obstacle,
-  isRangeStillHeld = false,
+  isLongHold = false,
 ): TxnError {
   const conflict = { conflictStartTs: hold.startTs, conflictCommitTs: 0n, key: keyToRaw(hold.key) };
-  const reason = isRangeStillHeld ? "notLockedKeyConflict" : "pessimisticRetry";
+  const reason = isLongHold ? "notLockedKeyConflict" : "pessimisticRetry";
   return { kind: "writeConflict", reason, primary, startTs, ...conflict };
 }
 
@@ -167,14 +167,13 @@ export class KeyHolds {
   delay(hold: Obstacle, request: LockRequest, deadlineMs: number | undefined, answer: (error: TxnError) => void): void {
     const { clock, timers } = this.deps;
     const waitMs = deadlineMs === undefined ? request.waitTimeoutMs || Infinity : deadlineMs - clock.monotonicMs();
-    const end = (isRangeStillHeld = false): void => {
+    const end = (isLongHold = false): void => {
       cancel();
       hold.delayed.delete(end);
-      answer(heldError(request, hold, isRangeStillHeld));
+      answer(heldError(request, hold, isLongHold));
     };
-    const rangeMs = hold.rangeLeftMs && Math.min(hold.rangeLeftMs, request.rangeWaitMs ?? Infinity);
-    const mostMs = Math.min(waitMs, this.options.waitForLockTimeoutMs, rangeMs ?? Infinity);
-    const cancel = timers.after(Math.max(DELAY_MIN_MS, mostMs), () => end(rangeMs !== undefined));
+    const mostMs = Math.min(waitMs, this.options.waitForLockTimeoutMs, hold.range?.waitMs ?? Infinity);
+    const cancel = timers.after(Math.max(DELAY_MIN_MS, mostMs), () => end(hold.range?.isLong));
     hold.delayed.add(end);
   }
 

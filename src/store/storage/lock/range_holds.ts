@@ -5,10 +5,11 @@
  * - A hold only refuses commands before their snapshot. Isolation does not depend on it, so it lives in memory, and a
  *   new leader does not know it.
  * - To a writer it is like a pessimistic lock: a commit fails with a conflict, and a lock request waits.
- * - A lock request may ask to learn of the hold soon, so that it can give up the locks that others are waiting for.
+ * - A lock request may ask to learn of a long hold at once, so that it can give up the locks that others are waiting for.
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
- * - A key is released before it expires, because a delayed renewal would lose its value.
+ * - Before a key expires whose writer waits, all expiring keys are released. A delayed renewal would lose its value, and
+ *   so would the renewals that follow it.
  * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
 import {
@@ -36,24 +37,33 @@ const LOOKUPS = { atOnce: 64, inAll: 4096 };
 /** Allows for the writer's next request, and for a clock that differs from PD's. At most half of a key's life counts. */
 const EXPIRY_MARGIN_MS = 1000;
 /**
- * Once holds have delayed writers for `afterMs`, a further one there ends with one of them. Then none begins for `ms`.
+ * Once holds have delayed writers for `afterMs`, the time of a further one there counts from the start of that delay.
+ * If too little is left, it ends with one of them, or must wait. After them, none begins for `ms`.
  */
 const TURN = { afterMs: 1000, ms: 100 };
 
 /** Its ranges are encoded. */
 export type RangeHoldRequest = Omit<RangeHold, "context">;
 
+/** What the holds before it impose on a hold. It ends with `joined`, a start_ts, or at `endMs` at the latest. */
+interface Limit {
+  readonly joined?: bigint;
+  readonly endMs?: number;
+}
+
 interface Hold {
   readonly ranges: readonly KeyRange[];
   readonly passing: ReadonlySet<bigint>;
   readonly bytes: number;
   readonly delayed: Set<() => void>;
-  /** By the wall clock, as is the next. */
+  /** By the wall clock, as are the next two. */
+  readonly beganMs: number;
   readonly expectedEndMs: number;
-  /** By encoded key, for the keys at which it has refused writers: when it releases them. */
-  readonly releasesMs: Map<string, number>;
-  /** The start_ts of the hold with which it ends at the latest. */
-  readonly joined: bigint | undefined;
+  /** When it releases the keys that expire. */
+  releaseMs: number;
+  /** By encoded key, for the keys at which it has refused writers. */
+  readonly isExpiring: Map<string, boolean>;
+  readonly limit: Limit;
   /** When it first refused a writer, or one of the holds that it has followed did. */
   delayingSinceMs: number;
   lastRefusalMs: number;
@@ -90,7 +100,8 @@ export class RangeHolds<Context extends Command["ctx"]> {
    * Replaces the hold of a transaction. Without ranges, it only ends that hold. Returns false if it is the turn of the
    * writers, so that the transaction should ask again.
    */
-  set({ expectedMs, holdMs, passing, ranges, startTs }: RangeHoldRequest): boolean {
+  set(request: RangeHoldRequest): boolean {
+    const { expectedMs, holdMs, passing, ranges, startTs } = request;
     const old = this.holds.get(startTs);
     if (ranges.length === 0) {
       if (old !== undefined) this.end(startTs, old);
@@ -103,25 +114,25 @@ export class RangeHolds<Context extends Command["ctx"]> {
       isRenewal ? old.delayingSinceMs : Infinity,
       ...others.map(([, it]) => it.delayingSinceMs),
     );
-    let joined = isRenewal ? old.joined : undefined;
-    if (!isRenewal && clock.monotonicMs() - delayingSinceMs > TURN.afterMs) {
-      joined = others.find(([, it]) => !it.isEnded)?.[0];
-      if (joined === undefined) return false;
-    }
+    const limit = isRenewal ? old.limit : this.limitOf(request, others, delayingSinceMs);
+    if (limit === undefined) return false;
     this.remove(startTs);
     const keyBytes = ranges.reduce((sum, { end, start }) => sum + start.length + end.length, 0);
     const bytes = keyBytes + ENTRY_BYTES * (ranges.length + passing.length);
     const allBytes = [...this.holds.values()].reduce((sum, other) => sum + other.bytes, bytes);
     if (this.holds.size >= HOLDS_MAX || allBytes > BYTES_MAX) return true;
-    const cancelTimer = this.deps.timers.after(Math.min(holdMs, RANGE_HOLD_MS_MAX), () => this.end(startTs, hold));
+    const leftMs = Math.max(0, Math.min(holdMs, RANGE_HOLD_MS_MAX, (limit.endMs ?? Infinity) - clock.monotonicMs()));
+    const cancelTimer = this.deps.timers.after(leftMs, () => this.end(startTs, hold));
     const hold: Hold = {
       ranges,
       passing: new Set([startTs, ...passing]),
       bytes,
       delayed: new Set(),
       expectedEndMs: clock.nowMs() + expectedMs,
-      releasesMs: new Map(),
-      joined,
+      beganMs: isRenewal ? old.beganMs : clock.nowMs(),
+      releaseMs: Infinity,
+      isExpiring: new Map(),
+      limit,
       delayingSinceMs,
       lastRefusalMs: isRenewal ? old.lastRefusalMs : -Infinity,
       refused: isRenewal ? old.refused : new Set(),
@@ -150,15 +161,19 @@ export class RangeHolds<Context extends Command["ctx"]> {
       if (held.length === 0) continue;
       const { clock } = this.deps;
       const nowMs = clock.nowMs();
-      const leftMs = (it: Uint8Array): number => (hold.releasesMs.get(latin1(it)) ?? Infinity) - nowMs;
-      const key = held.find((it) => leftMs(it) > 0);
+      const key = held.find((it) => nowMs < hold.releaseMs || !hold.isExpiring.get(latin1(it)));
       if (key === undefined) continue;
-      const unknown = held.filter((it) => !hold.releasesMs.has(latin1(it)));
+      const unknown = held.filter((it) => !hold.isExpiring.has(latin1(it)));
       for (const it of unknown.slice(0, LOOKUPS.atOnce)) void this.lookUp(hold, ctx, it);
       if (!isPrewrite && hold.refused.size < REFUSED_MAX) hold.refused.add(request.startTs);
       hold.lastRefusalMs = clock.monotonicMs();
       hold.delayingSinceMs = Math.min(hold.delayingSinceMs, hold.lastRefusalMs);
-      return { key, startTs, delayed: hold.delayed, rangeLeftMs: leftMs(key) };
+      const longMs = isPrewrite ? undefined : request.longHoldMs;
+      const isLong = Math.max(nowMs, hold.expectedEndMs) - hold.beganMs >= (longMs ?? 0);
+      const untilLongMs = isLong ? 0 : hold.beganMs + (longMs ?? 0) - nowMs;
+      const untilReleaseMs = nowMs < hold.releaseMs ? hold.releaseMs - nowMs : Infinity;
+      const waitMs = Math.min(untilReleaseMs, longMs === undefined ? Infinity : untilLongMs);
+      return { key, startTs, delayed: hold.delayed, range: { waitMs, isLong } };
     }
     return undefined;
   }
@@ -167,19 +182,31 @@ export class RangeHolds<Context extends Command["ctx"]> {
     for (const startTs of this.holds.keys()) this.remove(startTs);
   }
 
-  /** Learns when to release a key. If the holder would lose anyway, that is now, and its writers ask again. */
-  private async lookUp({ delayed, expectedEndMs, releasesMs }: Hold, ctx: Context, key: Uint8Array): Promise<void> {
-    const name = latin1(key);
-    if (releasesMs.size >= LOOKUPS.inAll) releasesMs.clear();
-    releasesMs.set(name, Infinity);
+  /** Learns when a key must be released. If that is before the holder's end, it would lose anyway, so it is now. */
+  private async lookUp(hold: Hold, ctx: Context, key: Uint8Array): Promise<void> {
+    const [{ delayed, expectedEndMs, isExpiring }, name] = [hold, latin1(key)];
+    if (isExpiring.size >= LOOKUPS.inAll) isExpiring.clear();
+    isExpiring.set(name, false);
     const expiresTs = await this.deps.expiryOf(ctx, new Uint8Array(key));
-    if (expiresTs === undefined) releasesMs.delete(name);
+    if (expiresTs === undefined) isExpiring.delete(name);
     if (!expiresTs) return;
+    isExpiring.set(name, true);
     const nowMs = this.deps.clock.nowMs();
     const lifeMs = Number(tsPhysical(expiresTs)) - nowMs;
-    const releaseMs = nowMs + lifeMs - Math.min(EXPIRY_MARGIN_MS, lifeMs / 2);
-    releasesMs.set(name, releaseMs > expectedEndMs ? releaseMs : -Infinity);
-    if (releaseMs <= Math.max(expectedEndMs, nowMs + EXPIRY_MARGIN_MS)) for (const answer of delayed) answer();
+    const dueMs = nowMs + lifeMs - Math.min(EXPIRY_MARGIN_MS, lifeMs / 2);
+    hold.releaseMs = Math.min(hold.releaseMs, dueMs > expectedEndMs ? dueMs : nowMs);
+    if (hold.releaseMs <= nowMs + EXPIRY_MARGIN_MS) for (const answer of delayed) answer();
+  }
+
+  /** Returns undefined if the hold must wait for the turn of the writers, whom `others` have delayed. */
+  private limitOf(request: RangeHoldRequest, others: readonly [bigint, Hold][], sinceMs: number): Limit | undefined {
+    const [{ clock }, { expectedMs, holdMs }] = [this.deps, request];
+    const delayMs = clock.monotonicMs() - sinceMs;
+    if (delayMs <= TURN.afterMs) return {};
+    if (delayMs + expectedMs < holdMs && others.every(([, it]) => !it.isEnded)) return { endMs: sinceMs + holdMs };
+    const lasts = (it: Hold): boolean => expectedMs <= Math.max(TURN.afterMs, it.expectedEndMs - clock.nowMs());
+    const joined = others.find(([, it]) => !it.isEnded && lasts(it))?.[0];
+    return joined === undefined ? undefined : { joined };
   }
 
   /** Returns the holds that overlap `ranges` and have delayed writers. */
@@ -197,7 +224,7 @@ export class RangeHolds<Context extends Command["ctx"]> {
     if (hold.isEnded) return;
     const hasWriters = hold.delayed.size > 0 || this.deps.clock.monotonicMs() - hold.lastRefusalMs < TURN.ms;
     this.remove(startTs);
-    for (const [otherTs, other] of [...this.holds]) if (other.joined === startTs) this.end(otherTs, other);
+    for (const [otherTs, other] of [...this.holds]) if (other.limit.joined === startTs) this.end(otherTs, other);
     if (!hasWriters) return;
     const cancelTimer = this.deps.timers.after(TURN.ms, () => this.remove(startTs));
     this.holds.set(startTs, { ...hold, isEnded: true, cancelTimer });

@@ -70,7 +70,9 @@ function dueMsOf({ contested, deadlineMs, sinceMs, wait: { lock, request } }: Wa
   if (isFirstLock || holderWaitMs === undefined) return deadlineMs;
   const { forUpdateTs } = lock.lock;
   const ageMs = currentMs && forUpdateTs ? Math.max(0, currentMs - Number(tsPhysical(forUpdateTs))) : 0;
-  return Math.min(deadlineMs, (contested.takenMs || sinceMs - ageMs) + holderWaitMs);
+  // The holder may have spent that time in a queue itself, so it counts only in part.
+  const takenMs = contested.takenMs || sinceMs - Math.min(ageMs, holderWaitMs / 2);
+  return Math.min(deadlineMs, takenMs + holderWaitMs);
 }
 
 /** Waits that one tick ends: a few milliseconds of work, even if thousands are due together. */

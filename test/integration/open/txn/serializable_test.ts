@@ -397,6 +397,8 @@ each("a report that outlasts lockWaitMs commits, and fails neither its writers n
     const outside = await db.begin({ pessimistic: true, lockWaitMs: 0 });
     await outside.lockKeys(["a/free", "booked"]);
     await outside.rollback();
+    const limited = db.transaction((txn) => txn.put("t/limited", 1, { timeoutMs: 50 }), { pessimistic: true });
+    assert.is((await failure(limited)).code, "RUTILE:Client:Timeout");
     const hasty = db.transaction((txn) => txn.put("t/hasty", 1), { pessimistic: true, lockWaitMs: 50 });
     assert.is((await failure(hasty)).code, "RUTILE:Client:LockTimeout");
   };
@@ -405,12 +407,17 @@ each("a report that outlasts lockWaitMs commits, and fails neither its writers n
   assert.is(await db.get("booked"), 20);
 });
 
-each("a hold keeps an expiring key for as long as its renewal can wait", async () => {
+each("a hold keeps an expiring key for as long as its renewal can wait, and then releases all such keys", async () => {
+  const sessions = times(20, (i) => `t/session${i}`);
+  const renewAll = async (txn: Txn): Promise<boolean> => {
+    for (const key of sessions) if (!(await txn.expire(key, 600))) return false;
+    return true;
+  };
   await reportWith(async (run) => {
     if (run === 1) await sleep(1000);
-    if (run === 2) await db.put("t/session", 1, { ttlSeconds: 3 });
+    if (run === 2) for (const key of sessions) await db.put(key, 1, { ttlSeconds: 3 });
     if (run !== 3) return;
-    const renewal = db.transaction((txn) => txn.expire("t/session", 600), { pessimistic: true });
+    const renewal = db.transaction(renewAll, { pessimistic: true });
     assert.is(await Promise.race([renewal, sleep(200, "waits")]), "waits");
     assert.is(await renewal, true);
   });
@@ -527,6 +534,49 @@ each("a retry waits for one slow writer after another, also for those that are y
   });
   assert.is(await reportWith((run) => (run === 1 ? sleep(500) : Promise.all(commits))), 3);
   assert.is(await db.get("total"), await db.count({ prefix: "t/" }));
+});
+
+each("a short hold does not make a pessimistic function run again", async () => {
+  let runs = 0;
+  let writer: Promise<unknown> | undefined;
+  await reportWith(async (run) => {
+    if (run !== 3) return;
+    writer = db.transaction((txn) => txn.put("t/once", ++runs), { pessimistic: true });
+    await sleep(300);
+  });
+  await writer;
+  assert.is(runs, 1);
+});
+
+each("a report commits beside an idle lock and slow writers that keep coming", async () => {
+  const idle = await db.begin({ pessimistic: true });
+  await idle.put("t/idle", 1);
+  const write = (n: number) =>
+    db.transaction((txn) => Promise.all([txn.put(`t/slow${n}`, 1), sleep(150 + 30 * (n % 3))]), { pessimistic: true });
+  await underTraffic(3, write, () => reportWith(() => sleep(250), { retry: 4 }));
+  await idle.rollback();
+});
+
+each("a report that begins late in another's hold keeps its own after that", async () => {
+  const writers: Promise<unknown>[] = [];
+  const report = (name: string, third: () => Promise<unknown>, second = Promise.resolve()): Promise<number> => {
+    let run = 0;
+    return db.transaction(async (txn) => {
+      await Promise.all([txn.count({ prefix: "both/" }), txn.get(`${name}/own`), txn.put(name, 1)]);
+      if (++run < 3) await Promise.all([db.put(`${name}/own`, run), run === 1 ? sleep(1500) : second]);
+      else await third();
+      return run;
+    });
+  };
+  const delayed = Promise.withResolvers<void>();
+  const early = report("early", async () => {
+    writers.push(db.put("both/row", 1));
+    await sleep(1200);
+    delayed.resolve();
+    await sleep(400);
+  });
+  assert.equal(await Promise.all([early, report("late", () => sleep(1200), delayed.promise)]), [3, 3]);
+  await Promise.all(writers);
 });
 
 each("an idle lock in its range does not keep a retry from committing", async () => {
