@@ -141,10 +141,11 @@ export class LockedKeys {
     const lockWaitMs = options.lockWaitMs ?? this.#deps.lockWaitMs;
     // The next attempt would not know the limits of this call.
     const hasOwnLimit = (options.lockWaitMs ?? options.timeoutMs ?? options.signal) !== undefined;
+    const atHold = mayRetry ? (hasOwnLimit ? "wait" : "conflict") : undefined;
     const request: LockRequest = {
       keys,
       waitMs: Math.max(0, lockWaitMs - (options.waitedMs ?? 0)),
-      atHold: mayRetry && !hasOwnLimit && outlastsHolds(lockWaitMs) ? "conflict" : undefined,
+      atHold: outlastsHolds(lockWaitMs) ? atHold : undefined,
       returnValues: options.returnValues ?? false,
       mustBeAbsent,
       ahead: options.ahead,

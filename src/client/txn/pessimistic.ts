@@ -15,7 +15,14 @@
 import { assert, keyInRange } from "../../base/index.js";
 import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
-import { DIRECT, LOCKED_KEYS_MAX, lockResponseOf, type Part, packLockRead } from "../../rpc/link/index.js";
+import {
+  DIRECT,
+  LOCKED_KEYS_MAX,
+  LONG_HOLD_MS,
+  lockResponseOf,
+  type Part,
+  packLockRead,
+} from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
 import {
@@ -115,11 +122,8 @@ interface Step {
 
 /** A response that took longer than this is assumed to have waited in the store's lock queue. */
 const SERVER_WAITED_MS = 100;
-/**
- * The longest hold of a range for which a call waits with its other locks: one that can give them back, and one whose
- * function would have to run again. The waiters for those locks have the other half of lockWaitMs.
- */
-const LONG_HOLD_MS = { giveBack: 25, conflict: TXN_CLIENT_DEFAULTS.lockWaitMs / 2 };
+/** How long a call that can give its other locks back waits for a held range with them. */
+const GIVE_BACK_MS = 25;
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
 
@@ -481,8 +485,7 @@ export class PessimisticLocks {
   async #awaitPlace(call: Call, op: Backoffer): Promise<void> {
     const place = this.#place;
     if (place?.ready === undefined) return;
-    // Behind a hold it asks earlier, or the hold could end just before the wait does.
-    const cancel = this.#context.parts.time.after(this.#leftMs(call) / (call.isHeld ? 2 : 1), place.leave);
+    const cancel = this.#context.parts.time.after(this.#leftMs(call), place.leave);
     await op.join(place.ready).finally(cancel);
     this.#checkNotEnded();
   }
@@ -577,8 +580,10 @@ export class PessimisticLocks {
     return expiresTs <= this.#forUpdateTs;
   }
 
-  #leftMs({ beganMs, request }: Call): number {
-    const sinceMs = request.atHold === "wait" ? Math.max(beganMs, this.#heldMs) : beganMs;
+  #leftMs({ beganMs, metMs, reads, request }: Call): number {
+    // The locks before a read are a retry's, and other retries make up their queue. So each holder counts on its own.
+    const holderMs = reads === undefined ? 0 : metMs;
+    const sinceMs = request.atHold === "wait" ? Math.max(beganMs, this.#heldMs, holderMs) : beganMs;
     return Math.max(0, request.waitMs - (this.elapsedMs() - sinceMs));
   }
 
@@ -592,12 +597,13 @@ export class PessimisticLocks {
   }
 
   #body(
-    { isHeld, liveTxns, primary, request }: Call,
+    { beganMs, isHeld, liveTxns, primary, request }: Call,
     keys: readonly Uint8Array[],
     waitMs: number,
   ): kvrpcpb.IPessimisticLockRequest {
     const { NotExist, None } = kvrpcpb.Assertion;
     const { PessimisticLock, SharedPessimisticLock } = kvrpcpb.Op;
+    const untilConflictMs = request.atHold === "conflict" ? LONG_HOLD_MS - (this.elapsedMs() - beganMs) : 0;
     const assertion = request.mustBeAbsent ? NotExist : None;
     return {
       mutations: keys.map((key) => ({
@@ -614,7 +620,7 @@ export class PessimisticLocks {
       waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
       currentMs: fromMs(Number(tsPhysical(this.startTs)) + this.elapsedMs()),
       holderWaitMs: fromMs(request.firstLeaseMs ?? 0),
-      longHoldMs: fromMs(isHeld ? 0 : LONG_HOLD_MS[request.atHold === "conflict" ? "conflict" : "giveBack"]),
+      longHoldMs: fromMs(isHeld ? 0 : Math.max(GIVE_BACK_MS, untilConflictMs)),
       liveTxns: liveTxns.map((ts) => fromBigInt(ts)),
       returnValues: request.returnValues ?? false,
       minCommitTs: fromBigInt(request.isPushable ? this.#forUpdateTs + 1n : 0n),
@@ -641,8 +647,8 @@ export class PessimisticLocks {
         call.isHeld = isHeld;
         if (isHeld && call.request.atHold === "conflict") throw error;
         if (isHeld) this.#heldMs = this.elapsedMs();
-        if (this.#leftMs(call) <= 0) throw this.#timeoutAt(key, error.conflictTs, call);
         this.#meet(call, key, [error.conflictTs], last.liveTxns);
+        if (this.#leftMs(call) <= 0) throw this.#timeoutAt(key, error.conflictTs, call);
         const mayGiveBack = call.reads !== undefined || call.leaseMs < Infinity;
         if (isHeld && mayGiveBack && this.#heartbeat !== undefined) call.awaited = key;
       }
@@ -660,8 +666,8 @@ export class PessimisticLocks {
     const live = await this.#resolver.liveAmong(locks, op);
     if (live.size === 0) return;
     const livesMs = Math.min(...live.values());
-    if (this.#leftMs(call) <= 0) throw this.#timeoutAt(first.key, first.startTs, call);
     this.#meet(call, first.key, [...live.keys()], last.liveTxns);
+    if (this.#leftMs(call) <= 0) throw this.#timeoutAt(first.key, first.startTs, call);
     if (call.request.firstLeaseMs !== undefined && this.#heartbeat !== undefined) call.awaited = first.key;
     if (call.awaited !== undefined) return;
     call.storeWaitMs = Math.min(STORE_WAIT_MS, Math.max(livesMs, SERVER_WAITED_MS));

@@ -225,7 +225,7 @@ export interface AcquirePessimisticLockRequest {
   readonly liveTxns?: readonly bigint[];
   /** Unless it is for a first lock, the wait ends when one holder has kept the key for so long. */
   readonly holderWaitMs?: number | undefined;
-  /** It does not wait for a retry that holds a range for longer than this in all. */
+  /** The longest wait for a range that a retry holds. If that will not suffice, it does not wait. */
   readonly longHoldMs?: number | undefined;
   readonly returnValues: boolean;
   readonly checkExistence: boolean;

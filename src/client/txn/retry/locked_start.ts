@@ -122,7 +122,7 @@ async function attempt(
     const reads = rounds ? [] : readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
     const firstLeaseMs = leaseMs < Infinity ? FIRST_LEASE_MS : undefined;
-    const atHold = outlastsHolds(waitMs) ? "wait" : undefined;
+    const atHold = isPessimistic && outlastsHolds(waitMs) ? "wait" : undefined;
     const read = await locks.lockBeforeReading({ keys, leaseMs, firstLeaseMs, waitMs, atHold }, sharedKeys, reads, op);
     if (rounds === undefined) return { locks, known: read && knownValues(reads, read) };
     return { locks, known: undefined, hold: await locks.hold(rounds.next(), op) };

@@ -31,8 +31,8 @@ const POLL_MS_MAX = 25;
 const SHORT_DRAIN_MS = 40;
 /** After each miss, the shortest drain is `factor` times as long. */
 const GROWTH = { factor: 4, stepsMax: 4 };
-/** How many drains of an attempt are short, and how many there are in all. */
-const ROUNDS = { short: 4, all: 8 };
+/** At most so many drains of an attempt are short. */
+const SHORT_ROUNDS_MAX = 4;
 /** The waits for writers leave half of the timeout for the locks. That of a longer timeout is not needed. */
 const RESERVE_MS_MAX = 30_000;
 
@@ -54,15 +54,17 @@ export interface HeldRanges {
 export interface HoldRound extends HeldRanges {
   /** The longest wait under the hold for the writers that already have locks there. */
   readonly drainMs: number;
+  /** The longest wait for them in all, also after the hold. */
+  readonly yieldMs: number;
   /** The time of the operation that its waits must leave for the rest. */
   readonly reserveMs: number;
 }
 
 /**
  * Waits in rounds for a moment at which no writer has a lock in the ranges. Such a writer may be waiting for the
- * attempt's locks or hold, and no deadlock detector knows of a drain. So a drain is short, and the attempt yields to the
- * writers that outlast it: it releases everything, waits for their end, and begins again. Only if new ones keep coming
- * does a drain last as long as they do.
+ * attempt's locks or hold, and no deadlock detector knows of a drain. So a drain is short, and the attempt yields to
+ * the writers that outlast it: it releases everything, waits for their end, and begins again. Only if new ones keep
+ * coming does a drain last as long as they do. All rounds take at most twice `idleMs`; then a lost attempt is cheaper.
  */
 export class DrainRounds {
   readonly #held: HeldRanges;
@@ -71,12 +73,14 @@ export class DrainRounds {
   readonly #timeoutMs: number;
   #count = 0;
   #longestMs = 0;
+  #leftMs: number;
 
   constructor(held: HeldRanges, context: TxnClientContext, op: Backoffer) {
     this.#held = held;
     this.#context = context;
     this.#op = op;
     this.#timeoutMs = op.leftMs();
+    this.#leftMs = 2 * held.idleMs;
   }
 
   get #reserveMs(): number {
@@ -84,23 +88,26 @@ export class DrainRounds {
   }
 
   next(): HoldRound {
-    const { misses, mostMs, workMs } = this.#held;
-    const isShort = this.#count < ROUNDS.short && this.#op.leftMs() >= (3 / 4) * this.#timeoutMs;
+    const { idleMs, misses, mostMs, workMs } = this.#held;
+    const hasTime = this.#leftMs > idleMs && this.#op.leftMs() >= (3 / 4) * this.#timeoutMs;
+    const longMs = hasTime && this.#count < SHORT_ROUNDS_MAX ? 0 : Math.min(2 * this.#longestMs, this.#leftMs);
     const leastMs = SHORT_DRAIN_MS * GROWTH.factor ** Math.min(misses, GROWTH.stepsMax);
-    const drainMs = Math.min(Math.max(leastMs, isShort ? 0 : 2 * this.#longestMs), (mostMs - workMs) / 2);
-    return { ...this.#held, drainMs, reserveMs: this.#reserveMs };
+    const drainMs = Math.min(Math.max(leastMs, longMs), (mostMs - workMs) / 2);
+    return { ...this.#held, drainMs, yieldMs: Math.min(idleMs, this.#leftMs), reserveMs: this.#reserveMs };
   }
 
   mustYield(hold: AttemptHold): boolean {
-    return hold.hasWriters && this.#count + 1 < ROUNDS.all && this.#op.leftMs() > this.#reserveMs;
+    return hold.hasWriters && this.#leftMs > hold.drainedMs && this.#op.leftMs() > this.#reserveMs;
   }
 
   async yield(hold: AttemptHold, resolver: LockResolver): Promise<void> {
     const { time } = this.#context.parts;
     const beganMs = time.nowMs() - hold.drainedMs;
     await hold.awaitWriters(resolver, this.#op);
+    const ms = Math.max(time.nowMs() - beganMs, SHORT_DRAIN_MS);
     this.#count++;
-    this.#longestMs = Math.max(this.#longestMs, time.nowMs() - beganMs);
+    this.#longestMs = Math.max(this.#longestMs, ms);
+    this.#leftMs -= ms;
   }
 }
 
@@ -193,7 +200,7 @@ export class AttemptHold {
   /** Waits for the end of the writers that have outlasted the drain, and removes the locks of dead ones. */
   async awaitWriters(resolver: LockResolver, op: Backoffer): Promise<void> {
     const maxTs = this.#within.reduce((a, b) => (a > b ? a : b));
-    await this.#repeat(this.#held.idleMs, op, async () => {
+    await this.#repeat(this.#held.yieldMs - this.drainedMs, op, async () => {
       const awaited = new Set(this.#within);
       const locks = (await op.join(this.#locksWithin(maxTs))).filter(
         (it) => awaited.has(it.startTs) && this.#isActive(it),
@@ -233,7 +240,7 @@ export class AttemptHold {
     return !isPessimistic || this.#pdAheadMs + this.#nowMs() - Number(tsPhysical(forUpdateTs)) < this.#held.idleMs;
   }
 
-  /** Returns the newest lock of each writer. The holder of a shared lock is none: if it passed, it could fail the attempt. */
+  /** Returns the newest lock of each writer. A shared lock is a reader's, which must not pass if it writes later. */
   async #locksWithin(maxTs: bigint): Promise<LockView[]> {
     const { ranges } = this.#held;
     const found = new Map<bigint, LockView>();

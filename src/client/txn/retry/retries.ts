@@ -43,7 +43,7 @@ const LOCKED_BYTES_MAX = MIB;
  * the transaction that fails, and not those writers.
  */
 const DELAY_SHARE = 3 / 4;
-/** A writer within a hold counts as idle after the attempt's lease, but not before a short retry has given up its own. */
+/** A writer within a hold counts as idle after the attempt's lease. This minimum outlasts a short retry's own. */
 const IDLE_LEAST_MS = 2000;
 /** A transaction with a conflict is logged if it has taken this long in total. */
 const SLOW_MS = 1000;

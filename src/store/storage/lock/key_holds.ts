@@ -48,8 +48,8 @@ export interface Obstacle {
   readonly startTs: bigint;
   /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
   readonly delayed: Set<() => void>;
-  /** Only for a held range: how long a lock request may wait, and whether it must then learn of the hold. */
-  readonly range?: { readonly waitMs: number; readonly isLong: boolean };
+  /** Only for a held range: how long a lock request may wait. */
+  readonly rangeWaitMs?: number;
 }
 
 interface Hold extends Obstacle {
@@ -172,8 +172,10 @@ export class KeyHolds {
       hold.delayed.delete(end);
       answer(heldError(request, hold, isLongHold));
     };
-    const mostMs = Math.min(waitMs, this.options.waitForLockTimeoutMs, hold.range?.waitMs ?? Infinity);
-    const cancel = timers.after(Math.max(DELAY_MIN_MS, mostMs), () => end(hold.range?.isLong));
+    const mostMs = Math.min(waitMs, this.options.waitForLockTimeoutMs, hold.rangeWaitMs ?? Infinity);
+    // A request whose wait has been cut short by another limit has more time for this hold.
+    const isLong = hold.rangeWaitMs === mostMs || hold.rangeWaitMs === Infinity;
+    const cancel = timers.after(Math.max(DELAY_MIN_MS, mostMs), () => end(isLong));
     hold.delayed.add(end);
   }
 

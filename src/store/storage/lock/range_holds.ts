@@ -5,11 +5,10 @@
  * - A hold only refuses commands before their snapshot. Isolation does not depend on it, so it lives in memory, and a
  *   new leader does not know it.
  * - To a writer it is like a pessimistic lock: a commit fails with a conflict, and a lock request waits.
- * - A lock request may ask to learn of a long hold at once, so that it can give up the locks that others are waiting for.
+ * - A lock request may ask to learn of a long hold at once, so that it can give up its other locks.
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
- * - Before a key expires whose writer waits, all expiring keys are released. A delayed renewal would lose its value, and
- *   so would the renewals that follow it.
+ * - It ends before a key expires at which it has refused a writer, because a delayed renewal would lose its value.
  * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
 import {
@@ -23,7 +22,7 @@ import {
   type Timers,
 } from "../../../base/index.js";
 import { keyToRaw, mayBeInternalKey, tsPhysical } from "../../../format/codec/index.js";
-import { RANGE_HOLD_MS_MAX, type RangeHold } from "../../../rpc/link/index.js";
+import { LONG_HOLD_MS, RANGE_HOLD_MS_MAX, type RangeHold } from "../../../rpc/link/index.js";
 import type { Command, Obstacle } from "./key_holds.js";
 
 /** Each write is looked up in every hold. Beyond these bounds, no further hold is taken. */
@@ -34,7 +33,7 @@ const REFUSED_MAX = 256;
 const ENTRY_BYTES = 256;
 /** The keys whose expiry one refusal looks up, and one hold remembers. */
 const LOOKUPS = { atOnce: 64, inAll: 4096 };
-/** Allows for the writer's next request, and for a clock that differs from PD's. At most half of a key's life counts. */
+/** Allows for the writer's next request, and for a clock that differs from PD's. It is at most half the key's life. */
 const EXPIRY_MARGIN_MS = 1000;
 /**
  * Once holds have delayed writers for `afterMs`, the time of a further one there counts from the start of that delay.
@@ -45,7 +44,7 @@ const TURN = { afterMs: 1000, ms: 100 };
 /** Its ranges are encoded. */
 export type RangeHoldRequest = Omit<RangeHold, "context">;
 
-/** What the holds before it impose on a hold. It ends with `joined`, a start_ts, or at `endMs` at the latest. */
+/** A hold ends with `joined`, a start_ts, or at `endMs` at the latest. */
 interface Limit {
   readonly joined?: bigint;
   readonly endMs?: number;
@@ -56,14 +55,12 @@ interface Hold {
   readonly passing: ReadonlySet<bigint>;
   readonly bytes: number;
   readonly delayed: Set<() => void>;
-  /** By the wall clock, as are the next two. */
-  readonly beganMs: number;
   readonly expectedEndMs: number;
-  /** When it releases the keys that expire. */
-  releaseMs: number;
-  /** By encoded key, for the keys at which it has refused writers. */
-  readonly isExpiring: Map<string, boolean>;
-  readonly limit: Limit;
+  /** When its timer ends it. */
+  endMs: number;
+  /** The encoded keys whose expiry it has looked up. */
+  readonly known: Set<string>;
+  limit: Limit;
   /** When it first refused a writer, or one of the holds that it has followed did. */
   delayingSinceMs: number;
   lastRefusalMs: number;
@@ -71,7 +68,7 @@ interface Hold {
   readonly refused: Set<bigint>;
   /** An ended hold stays for the writers' turn. */
   readonly isEnded: boolean;
-  readonly cancelTimer: () => void;
+  cancelTimer: () => void;
 }
 
 interface RangeHoldsDeps<Context> {
@@ -128,10 +125,9 @@ export class RangeHolds<Context extends Command["ctx"]> {
       passing: new Set([startTs, ...passing]),
       bytes,
       delayed: new Set(),
-      expectedEndMs: clock.nowMs() + expectedMs,
-      beganMs: isRenewal ? old.beganMs : clock.nowMs(),
-      releaseMs: Infinity,
-      isExpiring: new Map(),
+      expectedEndMs: clock.monotonicMs() + expectedMs,
+      endMs: clock.monotonicMs() + leftMs,
+      known: new Set(),
       limit,
       delayingSinceMs,
       lastRefusalMs: isRenewal ? old.lastRefusalMs : -Infinity,
@@ -158,22 +154,18 @@ export class RangeHolds<Context extends Command["ctx"]> {
         // A scan passes over the keys of queues and locks.
         return range && keyInRange(it, range.start, range.end) && !isLocked(i) && !mayBeInternalKey(keyToRaw(it));
       });
-      if (held.length === 0) continue;
-      const { clock } = this.deps;
-      const nowMs = clock.nowMs();
-      const key = held.find((it) => nowMs < hold.releaseMs || !hold.isExpiring.get(latin1(it)));
+      const [key] = held;
       if (key === undefined) continue;
-      const unknown = held.filter((it) => !hold.isExpiring.has(latin1(it)));
-      for (const it of unknown.slice(0, LOOKUPS.atOnce)) void this.lookUp(hold, ctx, it);
+      const unknown = held.filter((it) => !hold.known.has(latin1(it)));
+      for (const it of unknown.slice(0, LOOKUPS.atOnce)) void this.lookUp(startTs, hold.known, ctx, it);
       if (!isPrewrite && hold.refused.size < REFUSED_MAX) hold.refused.add(request.startTs);
-      hold.lastRefusalMs = clock.monotonicMs();
-      hold.delayingSinceMs = Math.min(hold.delayingSinceMs, hold.lastRefusalMs);
-      const longMs = isPrewrite ? undefined : request.longHoldMs;
-      const isLong = Math.max(nowMs, hold.expectedEndMs) - hold.beganMs >= (longMs ?? 0);
-      const untilLongMs = isLong ? 0 : hold.beganMs + (longMs ?? 0) - nowMs;
-      const untilReleaseMs = nowMs < hold.releaseMs ? hold.releaseMs - nowMs : Infinity;
-      const waitMs = Math.min(untilReleaseMs, longMs === undefined ? Infinity : untilLongMs);
-      return { key, startTs, delayed: hold.delayed, range: { waitMs, isLong } };
+      const nowMs = this.deps.clock.monotonicMs();
+      hold.lastRefusalMs = nowMs;
+      hold.delayingSinceMs = Math.min(hold.delayingSinceMs, nowMs);
+      const mostMs = (isPrewrite ? undefined : request.longHoldMs) ?? Infinity;
+      // The writer may have queued behind others that have waited here, so their time counts too.
+      const isLong = hold.expectedEndMs - nowMs > mostMs || nowMs - hold.delayingSinceMs > LONG_HOLD_MS;
+      return { key, startTs, delayed: hold.delayed, rangeWaitMs: isLong && mostMs < Infinity ? 0 : mostMs };
     }
     return undefined;
   }
@@ -182,20 +174,23 @@ export class RangeHolds<Context extends Command["ctx"]> {
     for (const startTs of this.holds.keys()) this.remove(startTs);
   }
 
-  /** Learns when a key must be released. If that is before the holder's end, it would lose anyway, so it is now. */
-  private async lookUp(hold: Hold, ctx: Context, key: Uint8Array): Promise<void> {
-    const [{ delayed, expectedEndMs, isExpiring }, name] = [hold, latin1(key)];
-    if (isExpiring.size >= LOOKUPS.inAll) isExpiring.clear();
-    isExpiring.set(name, false);
-    const expiresTs = await this.deps.expiryOf(ctx, new Uint8Array(key));
-    if (expiresTs === undefined) isExpiring.delete(name);
-    if (!expiresTs) return;
-    isExpiring.set(name, true);
-    const nowMs = this.deps.clock.nowMs();
-    const lifeMs = Number(tsPhysical(expiresTs)) - nowMs;
+  /** Ends the hold in time for the renewal of a key. If its holder would lose anyway, that is now. */
+  private async lookUp(startTs: bigint, known: Set<string>, ctx: Context, key: Uint8Array): Promise<void> {
+    const [{ clock, expiryOf, timers }, name] = [this.deps, latin1(key)];
+    if (known.size >= LOOKUPS.inAll) known.clear();
+    known.add(name);
+    const expiresTs = await expiryOf(ctx, new Uint8Array(key));
+    if (expiresTs === undefined) known.delete(name);
+    const lifeMs = Number(tsPhysical(expiresTs ?? 0n)) - clock.nowMs();
+    const [hold, nowMs] = [this.holds.get(startTs), clock.monotonicMs()];
+    if (hold === undefined || hold.isEnded || lifeMs <= 0) return;
     const dueMs = nowMs + lifeMs - Math.min(EXPIRY_MARGIN_MS, lifeMs / 2);
-    hold.releaseMs = Math.min(hold.releaseMs, dueMs > expectedEndMs ? dueMs : nowMs);
-    if (hold.releaseMs <= nowMs + EXPIRY_MARGIN_MS) for (const answer of delayed) answer();
+    const endMs = Math.min(hold.limit.endMs ?? Infinity, dueMs > hold.expectedEndMs ? dueMs : nowMs);
+    hold.limit = { ...hold.limit, endMs };
+    if (endMs >= hold.endMs) return;
+    hold.endMs = endMs;
+    hold.cancelTimer();
+    hold.cancelTimer = timers.after(endMs - nowMs, () => this.end(startTs, hold));
   }
 
   /** Returns undefined if the hold must wait for the turn of the writers, whom `others` have delayed. */
@@ -204,7 +199,7 @@ export class RangeHolds<Context extends Command["ctx"]> {
     const delayMs = clock.monotonicMs() - sinceMs;
     if (delayMs <= TURN.afterMs) return {};
     if (delayMs + expectedMs < holdMs && others.every(([, it]) => !it.isEnded)) return { endMs: sinceMs + holdMs };
-    const lasts = (it: Hold): boolean => expectedMs <= Math.max(TURN.afterMs, it.expectedEndMs - clock.nowMs());
+    const lasts = (it: Hold): boolean => expectedMs <= Math.max(TURN.afterMs, it.expectedEndMs - clock.monotonicMs());
     const joined = others.find(([, it]) => !it.isEnded && lasts(it))?.[0];
     return joined === undefined ? undefined : { joined };
   }

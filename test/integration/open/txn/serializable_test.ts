@@ -392,7 +392,13 @@ each("a report that outlasts lockWaitMs commits, and fails neither its writers n
   const during = async (run: number): Promise<void> => {
     if (run === 1) await sleep(3000);
     if (run !== 3) return;
-    writers = Promise.all([...times(20, book), db.batchPut(["a/free", "t/held"].map((key) => ({ key, value: 1 })))]);
+    const { signal } = new AbortController();
+    const signalled = db.transaction((txn) => txn.put("t/signalled", 1, { signal }), { pessimistic: true });
+    writers = Promise.all([
+      signalled,
+      ...times(20, book),
+      db.batchPut(["a/free", "t/held"].map((key) => ({ key, value: 1 }))),
+    ]);
     await Promise.race([writers, sleep(TXN_CLIENT_DEFAULTS.lockWaitMs + 300)]);
     const outside = await db.begin({ pessimistic: true, lockWaitMs: 0 });
     await outside.lockKeys(["a/free", "booked"]);
@@ -407,7 +413,7 @@ each("a report that outlasts lockWaitMs commits, and fails neither its writers n
   assert.is(await db.get("booked"), 20);
 });
 
-each("a hold keeps an expiring key for as long as its renewal can wait, and then releases all such keys", async () => {
+each("a hold keeps an expiring key for as long as its renewal can wait, and no further", async () => {
   const sessions = times(20, (i) => `t/session${i}`);
   const renewAll = async (txn: Txn): Promise<boolean> => {
     for (const key of sessions) if (!(await txn.expire(key, 600))) return false;
@@ -421,6 +427,17 @@ each("a hold keeps an expiring key for as long as its renewal can wait, and then
     assert.is(await Promise.race([renewal, sleep(200, "waits")]), "waits");
     assert.is(await renewal, true);
   });
+});
+
+each("a hold ends in time for a large renewal that also writes a permanent key", async () => {
+  const pairs = times(2000, (i) => ({ key: named("t/renewed", i), value: 1 }));
+  const renew = (txn: Txn) => Promise.all([txn.put("t/permanent", 1), txn.batchPut(pairs, { ttlSeconds: 600 })]);
+  await reportWith(async (run) => {
+    if (run === 1) await sleep(2000);
+    if (run === 2) await db.batchPut(pairs, { ttlSeconds: 3 });
+    if (run === 3) await db.transaction(renew, { signal: AbortSignal.timeout(6000) });
+  });
+  await db.deleteRange({ prefix: "t/renewed" });
 });
 
 each("a hold does not delay the renewal of a key that would expire meanwhile", async () => {
