@@ -3,11 +3,12 @@
  * would overwrite another transaction's change unseen. One call runs at a time. The requests are in pessimistic.ts.
  */
 
+import { LONG_HOLD_MS } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import type { LockKeysOptions, LockOptions } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { TxnClientContext } from "./context.js";
-import { KeyExistsError } from "./errors.js";
+import { KeyExistsError, WriteConflictError } from "./errors.js";
 import type { Entry } from "./expiry.js";
 import { changed, checkKeys } from "./isolation/changes.js";
 import type { ReadSet } from "./isolation/read_set.js";
@@ -36,7 +37,16 @@ export interface LockedKeysDeps {
 /** The options of a call in a group of lock calls. `waitedMs` is how long the call has already waited in the group. */
 type GroupedOptions = LockKeysOptions & Pick<LockRequest, "ahead"> & { readonly waitedMs?: number };
 
+/** A call that has given up at a long hold. The wait for the next attempt takes its place, within its limits. */
+export interface HeldCall {
+  readonly error: WriteConflictError;
+  readonly lockWaitMs: number;
+  /** Only if the call has a deadline or a signal of its own. */
+  readonly op: Backoffer | undefined;
+}
+
 export class LockedKeys {
+  heldCall: HeldCall | undefined;
   readonly locks: PessimisticLocks;
   readonly #deps: LockedKeysDeps;
   readonly #unchanged = new Map<string, Uint8Array>();
@@ -139,20 +149,24 @@ export class LockedKeys {
   ): Promise<LockedValues> {
     const { isSerializable, mayRetry, reads } = this.#deps;
     const lockWaitMs = options.lockWaitMs ?? this.#deps.lockWaitMs;
-    // The next attempt would not know the limits of this call.
-    const hasOwnLimit = (options.lockWaitMs ?? options.timeoutMs ?? options.signal) !== undefined;
-    const atHold = mayRetry ? (hasOwnLimit ? "wait" : "conflict") : undefined;
+    // A call that ends soon anyway may as well wait, so that its function sees the Timeout.
+    const mayGiveUp = mayRetry && outlastsHolds(lockWaitMs) && op.leftMs() > LONG_HOLD_MS;
     const request: LockRequest = {
       keys,
       waitMs: Math.max(0, lockWaitMs - (options.waitedMs ?? 0)),
-      atHold: outlastsHolds(lockWaitMs) ? atHold : undefined,
+      atHold: mayGiveUp ? "conflict" : undefined,
       returnValues: options.returnValues ?? false,
       mustBeAbsent,
       ahead: options.ahead,
       isPushable: !isSerializable,
       onExpiry: reads?.onExpiry,
     };
-    return this.locks.lock(request, op);
+    return this.locks.lock(request, op).catch((error: unknown) => {
+      const hasOwnLimit = (options.timeoutMs ?? options.signal) !== undefined;
+      // A lock call answers every other conflict by asking again.
+      if (error instanceof WriteConflictError) this.heldCall = { error, lockWaitMs, op: hasOwnLimit ? op : undefined };
+      throw error;
+    });
   }
 
   /**

@@ -61,7 +61,8 @@ export interface LockRequest {
   readonly waitMs: number;
   /**
    * Keeps a range that another transaction holds from causing LockTimeout. With "conflict", the call throws
-   * WriteConflict if the hold is long; with "wait", `waitMs` counts from its end.
+   * WriteConflict if the hold is long; with "wait", `waitMs` counts from its end, and anew for each holder of the key,
+   * because other retries make up the queue.
    */
   readonly atHold?: "conflict" | "wait" | undefined;
   /**
@@ -157,8 +158,6 @@ export class PessimisticLocks {
   /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
   #hold: AttemptHold | undefined;
-  /** When a request last ended at a held range, measured by `elapsedMs`. */
-  #heldMs = 0;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -580,10 +579,8 @@ export class PessimisticLocks {
     return expiresTs <= this.#forUpdateTs;
   }
 
-  #leftMs({ beganMs, metMs, reads, request }: Call): number {
-    // The locks before a read are a retry's, and other retries make up their queue. So each holder counts on its own.
-    const holderMs = reads === undefined ? 0 : metMs;
-    const sinceMs = request.atHold === "wait" ? Math.max(beganMs, this.#heldMs, holderMs) : beganMs;
+  #leftMs({ beganMs, metMs, request }: Call): number {
+    const sinceMs = request.atHold === "wait" ? Math.max(beganMs, metMs) : beganMs;
     return Math.max(0, request.waitMs - (this.elapsedMs() - sinceMs));
   }
 
@@ -646,8 +643,8 @@ export class PessimisticLocks {
         const [key, isHeld] = [mode.toWire(error.key), isLongHold(conflict)];
         call.isHeld = isHeld;
         if (isHeld && call.request.atHold === "conflict") throw error;
-        if (isHeld) this.#heldMs = this.elapsedMs();
         this.#meet(call, key, [error.conflictTs], last.liveTxns);
+        if (isHeld) call.metMs = this.elapsedMs();
         if (this.#leftMs(call) <= 0) throw this.#timeoutAt(key, error.conflictTs, call);
         const mayGiveBack = call.reads !== undefined || call.leaseMs < Infinity;
         if (isHeld && mayGiveBack && this.#heartbeat !== undefined) call.awaited = key;

@@ -198,7 +198,7 @@ export class RangeHolds<Context extends Command["ctx"]> {
     const [{ clock }, { expectedMs, holdMs }] = [this.deps, request];
     const delayMs = clock.monotonicMs() - sinceMs;
     if (delayMs <= TURN.afterMs) return {};
-    if (delayMs + expectedMs < holdMs && others.every(([, it]) => !it.isEnded)) return { endMs: sinceMs + holdMs };
+    if (delayMs + expectedMs < holdMs && others.some(([, it]) => !it.isEnded)) return { endMs: sinceMs + holdMs };
     const lasts = (it: Hold): boolean => expectedMs <= Math.max(TURN.afterMs, it.expectedEndMs - clock.monotonicMs());
     const joined = others.find(([, it]) => !it.isEnded && lasts(it))?.[0];
     return joined === undefined ? undefined : { joined };

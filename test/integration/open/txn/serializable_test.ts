@@ -390,27 +390,31 @@ each("a report that outlasts lockWaitMs commits, and fails neither its writers n
     );
   let writers: Promise<unknown> | undefined;
   const during = async (run: number): Promise<void> => {
-    if (run === 1) await sleep(3000);
+    if (run === 1) await sleep(4500);
     if (run !== 3) return;
     const { signal } = new AbortController();
-    const signalled = db.transaction((txn) => txn.put("t/signalled", 1, { signal }), { pessimistic: true });
+    const swallow = (txn: Txn) =>
+      Promise.allSettled([txn.increment("booked", 0), txn.put("t/signalled", 1, { signal })]);
+    const signalled = db.transaction(swallow, { pessimistic: true });
     writers = Promise.all([
       signalled,
       ...times(20, book),
       db.batchPut(["a/free", "t/held"].map((key) => ({ key, value: 1 }))),
     ]);
     await Promise.race([writers, sleep(TXN_CLIENT_DEFAULTS.lockWaitMs + 300)]);
-    const outside = await db.begin({ pessimistic: true, lockWaitMs: 0 });
+    const outside = await db.begin({ pessimistic: true, lockWaitMs: 4000 });
     await outside.lockKeys(["a/free", "booked"]);
     await outside.rollback();
     const limited = db.transaction((txn) => txn.put("t/limited", 1, { timeoutMs: 50 }), { pessimistic: true });
     assert.is((await failure(limited)).code, "RUTILE:Client:Timeout");
+    const aborted = (txn: Txn) => txn.put("t/aborted", 1, { signal: AbortSignal.timeout(200) });
+    assert.is((await failure(db.transaction(aborted, { pessimistic: true, retry: 1 }))).code, "RUTILE:Client:Aborted");
     const hasty = db.transaction((txn) => txn.put("t/hasty", 1), { pessimistic: true, lockWaitMs: 50 });
     assert.is((await failure(hasty)).code, "RUTILE:Client:LockTimeout");
   };
   assert.is(await reportWith(during), 3);
   await writers;
-  assert.is(await db.get("booked"), 20);
+  assert.equal(await db.batchGet(["booked", "t/signalled"]), [20, 1]);
 });
 
 each("a hold keeps an expiring key for as long as its renewal can wait, and no further", async () => {
