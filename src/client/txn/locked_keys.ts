@@ -3,16 +3,15 @@
  * would overwrite another transaction's change unseen. One call runs at a time. The requests are in pessimistic.ts.
  */
 
-import { LONG_HOLD_MS } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import type { LockKeysOptions, LockOptions } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { TxnClientContext } from "./context.js";
-import { KeyExistsError, WriteConflictError } from "./errors.js";
+import { KeyExistsError } from "./errors.js";
 import type { Entry } from "./expiry.js";
 import { changed, checkKeys } from "./isolation/changes.js";
 import type { ReadSet } from "./isolation/read_set.js";
-import { type LockedValues, type LockRequest, outlastsHolds, type PessimisticLocks } from "./pessimistic.js";
+import type { LockedValues, LockRequest, PessimisticLocks } from "./pessimistic.js";
 import type { SnapshotReader } from "./snapshot_reader.js";
 import type { UnionStore } from "./union_store.js";
 
@@ -30,23 +29,12 @@ export interface LockedKeysDeps {
   readonly isSerializable: boolean;
   /** The default for calls without their own `lockWaitMs`. */
   readonly lockWaitMs: number;
-  /** Whether a conflict is followed by another attempt, which waits for the key without other locks. */
-  readonly mayRetry: boolean;
 }
 
 /** The options of a call in a group of lock calls. `waitedMs` is how long the call has already waited in the group. */
 type GroupedOptions = LockKeysOptions & Pick<LockRequest, "ahead"> & { readonly waitedMs?: number };
 
-/** A call that has given up at a long hold. The wait for the next attempt takes its place, within its limits. */
-export interface HeldCall {
-  readonly error: WriteConflictError;
-  readonly lockWaitMs: number;
-  /** Only if the call has a deadline or a signal of its own. */
-  readonly op: Backoffer | undefined;
-}
-
 export class LockedKeys {
-  heldCall: HeldCall | undefined;
   readonly locks: PessimisticLocks;
   readonly #deps: LockedKeysDeps;
   readonly #unchanged = new Map<string, Uint8Array>();
@@ -147,26 +135,17 @@ export class LockedKeys {
     mustBeAbsent: boolean,
     op: Backoffer,
   ): Promise<LockedValues> {
-    const { isSerializable, mayRetry, reads } = this.#deps;
-    const lockWaitMs = options.lockWaitMs ?? this.#deps.lockWaitMs;
-    // A call that ends soon anyway may as well wait, so that its function sees the Timeout.
-    const mayGiveUp = mayRetry && outlastsHolds(lockWaitMs) && op.leftMs() > LONG_HOLD_MS;
-    const request: LockRequest = {
+    const { isSerializable, lockWaitMs, reads } = this.#deps;
+    const request = {
       keys,
-      waitMs: Math.max(0, lockWaitMs - (options.waitedMs ?? 0)),
-      atHold: mayGiveUp ? "conflict" : undefined,
+      waitMs: Math.max(0, (options.lockWaitMs ?? lockWaitMs) - (options.waitedMs ?? 0)),
       returnValues: options.returnValues ?? false,
       mustBeAbsent,
       ahead: options.ahead,
       isPushable: !isSerializable,
       onExpiry: reads?.onExpiry,
     };
-    return this.locks.lock(request, op).catch((error: unknown) => {
-      const hasOwnLimit = (options.timeoutMs ?? options.signal) !== undefined;
-      // A lock call answers every other conflict by asking again.
-      if (error instanceof WriteConflictError) this.heldCall = { error, lockWaitMs, op: hasOwnLimit ? op : undefined };
-      throw error;
-    });
+    return this.locks.lock(request, op);
   }
 
   /**

@@ -30,7 +30,7 @@ import { Horizon } from "./isolation/horizon.js";
 import { ReadSet, type UnlockedReads } from "./isolation/read_set.js";
 import { SerialCheck } from "./isolation/serial_check.js";
 import type { LockResolver } from "./lock/resolver.js";
-import { type HeldCall, LockedKeys } from "./locked_keys.js";
+import { LockedKeys } from "./locked_keys.js";
 import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
 import { PessimisticLocks } from "./pessimistic.js";
@@ -161,7 +161,6 @@ export class OpenTransaction {
       startTs,
       readerAt: (ts) => this.#readerAt(ts),
       isSerializable,
-      mayRetry,
       lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
     });
   }
@@ -202,17 +201,9 @@ export class OpenTransaction {
     return this.#leaseError;
   }
 
-  /** Set once a lock call has given up at a long hold. The attempt then fails, even if its function catches that. */
-  get heldCall(): HeldCall | undefined {
-    return this.#locked?.heldCall;
-  }
-
-  /**
-   * Set if the function has missed a key that has not expired yet, or has been refused a lock by a hold. Unless it
-   * commits, its outcome does not count.
-   */
-  get hiddenConflict(): WriteConflictError | undefined {
-    return this.heldCall?.error ?? this.#horizon?.conflict(this.#context.parts.mode);
+  /** Set if the function has missed a key that has not expired yet. Unless it commits, its outcome does not count. */
+  get horizonError(): WriteConflictError | undefined {
+    return this.#horizon?.conflict(this.#context.parts.mode);
   }
 
   /**
@@ -443,7 +434,6 @@ export class OpenTransaction {
     let committed: readonly CommitMutation[] = [];
     try {
       if (this.#changes.size > 0 || this.#atCommit || !this.#latches.isIdle) await this.#completeWrites(op);
-      if (this.heldCall) throw this.heldCall.error;
       if (!this.#adds.isEmpty) await this.#applyUsedAdds(op);
       this.#adds.checkCommit();
       const hasAdds = !this.#adds.isEmpty;
@@ -457,7 +447,7 @@ export class OpenTransaction {
       const absent = [...inserted, ...this.#own.keepLocksOfUndoneInserts()];
       if (absent.length > 0) await this.#checkAbsent(absent, op);
       const input = this.#commitInput(options, isSingleCall);
-      if (this.#horizon?.hasHidden && !input?.mutations.some(leavesLock)) throw this.hiddenConflict;
+      if (this.#horizon?.hasHidden && !input?.mutations.some(leavesLock)) throw this.horizonError;
       if (input === undefined) {
         this.#guard?.check();
         this.#state = "committed";

@@ -17,21 +17,15 @@ import { TS_MAX, tsPhysical } from "../../format/codec/index.js";
 import { fromBigInt, fromMs, kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import {
   DIRECT,
+  HOLD_PATIENCE_MS,
   LOCKED_KEYS_MAX,
-  LONG_HOLD_MS,
   lockResponseOf,
   type Part,
   packLockRead,
 } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
-import {
-  RETRY_LOCK_TTL_MS,
-  STORE_WAIT_MS,
-  TXN_BATCH_BYTES_MAX,
-  TXN_CLIENT_DEFAULTS,
-  UNDO_WAIT_MS,
-} from "../options/txn.js";
+import { RETRY_LOCK_TTL_MS, STORE_WAIT_MS, TXN_BATCH_BYTES_MAX, UNDO_WAIT_MS } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import { RELOAD } from "../region/request.js";
 import { Heartbeat } from "./commit/heartbeat.js";
@@ -59,12 +53,8 @@ export interface LockRequest {
   /** A primary other than the first key. While it has no lock, no heartbeat can prolong the others. */
   readonly primary?: Uint8Array | undefined;
   readonly waitMs: number;
-  /**
-   * Keeps a range that another transaction holds from causing LockTimeout. With "conflict", the call throws
-   * WriteConflict if the hold is long; with "wait", `waitMs` counts from its end, and anew for each holder of the key,
-   * because other retries make up the queue.
-   */
-  readonly atHold?: "conflict" | "wait" | undefined;
+  /** Whether `waitMs` counts anew for each holder of a key, and from the end of a range's hold. */
+  readonly isPerHolder?: boolean;
   /**
    * How long the transaction keeps its locks while one holder blocks a later key. Then it releases them and takes them
    * again. If it has locks from an earlier call, it cannot do that, and the call throws LockTimeout.
@@ -80,9 +70,6 @@ export interface LockRequest {
   readonly isPushable?: boolean;
   readonly onExpiry?: OnExpiry | undefined;
 }
-
-/** Nobody has asked for a hold, so it fails only the writers that have chosen to wait less than the default. */
-export const outlastsHolds = (lockWaitMs: number): boolean => lockWaitMs >= TXN_CLIENT_DEFAULTS.lockWaitMs;
 
 /** Newest values by map key, undefined for missing keys; empty unless `returnValues` was set. */
 export type LockedValues = Map<string, Uint8Array | undefined>;
@@ -123,8 +110,13 @@ interface Step {
 
 /** A response that took longer than this is assumed to have waited in the store's lock queue. */
 const SERVER_WAITED_MS = 100;
-/** How long a call that can give its other locks back waits for a held range with them. */
-const GIVE_BACK_MS = 25;
+/**
+ * How long a call that can give its other locks back waits for a held range with them, and how often it does so. Several
+ * ranges may never be free at once.
+ */
+const GIVE_BACK = { afterMs: 25, times: 2 };
+/** Longer than any hold. */
+const PATIENT_MS = 2 ** 31;
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
 
@@ -158,6 +150,8 @@ export class PessimisticLocks {
   /** Resolves when the locks that abandoned direct calls may have taken are released. */
   #abandoned: Promise<unknown> | undefined;
   #hold: AttemptHold | undefined;
+  /** How often it has given its locks back at a held range. */
+  #givenBack = 0;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -580,7 +574,7 @@ export class PessimisticLocks {
   }
 
   #leftMs({ beganMs, metMs, request }: Call): number {
-    const sinceMs = request.atHold === "wait" ? Math.max(beganMs, metMs) : beganMs;
+    const sinceMs = request.isPerHolder ? Math.max(beganMs, metMs) : beganMs;
     return Math.max(0, request.waitMs - (this.elapsedMs() - sinceMs));
   }
 
@@ -593,14 +587,18 @@ export class PessimisticLocks {
     return this.#heartbeat === undefined ? Infinity : leaseMs;
   }
 
-  #body(
-    { beganMs, isHeld, liveTxns, primary, request }: Call,
-    keys: readonly Uint8Array[],
-    waitMs: number,
-  ): kvrpcpb.IPessimisticLockRequest {
+  /** Whether the call waits for a held range without other locks. Those that the program has asked for must stay. */
+  #waitsAlone({ reads, request }: Call): boolean {
+    const isUnasked = reads !== undefined || request.leaseMs !== undefined;
+    return isUnasked && (request.keys.length === 1 || this.#givenBack < GIVE_BACK.times);
+  }
+
+  #body(call: Call, keys: readonly Uint8Array[], waitMs: number): kvrpcpb.IPessimisticLockRequest {
     const { NotExist, None } = kvrpcpb.Assertion;
     const { PessimisticLock, SharedPessimisticLock } = kvrpcpb.Op;
-    const untilConflictMs = request.atHold === "conflict" ? LONG_HOLD_MS - (this.elapsedMs() - beganMs) : 0;
+    const { beganMs, isHeld, liveTxns, primary, request } = call;
+    const waitsAlone = this.#waitsAlone(call);
+    const patienceMs = waitsAlone ? PATIENT_MS : HOLD_PATIENCE_MS - (this.elapsedMs() - beganMs);
     const assertion = request.mustBeAbsent ? NotExist : None;
     return {
       mutations: keys.map((key) => ({
@@ -617,7 +615,8 @@ export class PessimisticLocks {
       waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
       currentMs: fromMs(Number(tsPhysical(this.startTs)) + this.elapsedMs()),
       holderWaitMs: fromMs(request.firstLeaseMs ?? 0),
-      longHoldMs: fromMs(isHeld ? 0 : Math.max(GIVE_BACK_MS, untilConflictMs)),
+      longHoldMs: fromMs(waitsAlone && !isHeld ? GIVE_BACK.afterMs : 0),
+      patienceMs: fromMs(Math.max(1, patienceMs)),
       liveTxns: liveTxns.map((ts) => fromBigInt(ts)),
       returnValues: request.returnValues ?? false,
       minCommitTs: fromBigInt(request.isPushable ? this.#forUpdateTs + 1n : 0n),
@@ -642,12 +641,13 @@ export class PessimisticLocks {
       if (isInUse(conflict)) {
         const [key, isHeld] = [mode.toWire(error.key), isLongHold(conflict)];
         call.isHeld = isHeld;
-        if (isHeld && call.request.atHold === "conflict") throw error;
         this.#meet(call, key, [error.conflictTs], last.liveTxns);
         if (isHeld) call.metMs = this.elapsedMs();
         if (this.#leftMs(call) <= 0) throw this.#timeoutAt(key, error.conflictTs, call);
-        const mayGiveBack = call.reads !== undefined || call.leaseMs < Infinity;
-        if (isHeld && mayGiveBack && this.#heartbeat !== undefined) call.awaited = key;
+        if (isHeld && this.#waitsAlone(call) && this.#heartbeat !== undefined) {
+          call.awaited = key;
+          this.#givenBack++;
+        }
       }
       await this.renew(op);
       return;

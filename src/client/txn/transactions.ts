@@ -155,12 +155,12 @@ export class Transactions {
         try {
           const result = await retries.follow(open, () => work(txn));
           await (txn.state === "active" ? txn.commit() : open.awaitCommit());
-          if (txn.state === "rolledBack" && open.hiddenConflict) throw open.hiddenConflict;
+          if (txn.state === "rolledBack" && open.horizonError) throw open.horizonError;
           return result;
         } catch (thrown) {
           await txn.rollback();
           rethrowAssertion(thrown);
-          const error = (txn.state === "rolledBack" && !isRetryable(thrown) && open.hiddenConflict) || thrown;
+          const error = (txn.state === "rolledBack" && !isRetryable(thrown) && open.horizonError) || thrown;
           explainFailure(error, open.lockTs, retries.hasLeaseExpired);
           retries.onFailure(error);
           if (txn.state !== "rolledBack" || !isRetryable(error)) throw error;

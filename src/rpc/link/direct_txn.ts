@@ -74,8 +74,8 @@ export const LOCKED_KEYS_MAX = 4096;
 export const CHECKED_READS_MAX = 1024;
 /** How long a hold outlives its client. A longer one must be requested again. */
 export const RANGE_HOLD_MS_MAX = 20_000;
-/** How long a writer waits for holds with its other locks. The waiters for those have the other half of lockWaitMs. */
-export const LONG_HOLD_MS = 5000;
+/** How long holds may delay a pessimistic transaction, or a writer that keeps other locks: 90% of lockWaitMs. */
+export const HOLD_PATIENCE_MS = 9000;
 /** The response to a hold while it is the turn of the writers. Any other response is empty. */
 export const HOLD_LATER = Uint8Array.of(1);
 /** The maximum number of keys that one LockRead reads. */

@@ -227,6 +227,8 @@ export interface AcquirePessimisticLockRequest {
   readonly holderWaitMs?: number | undefined;
   /** The longest wait for a range that a retry holds. If that will not suffice, it does not wait. */
   readonly longHoldMs?: number | undefined;
+  /** A hold ends if it would keep the request waiting for longer. */
+  readonly patienceMs?: number | undefined;
   readonly returnValues: boolean;
   readonly checkExistence: boolean;
   readonly minCommitTs: bigint;

@@ -21,7 +21,6 @@ test("every wait has a cause and ends in time, and the seeds have each case", as
 
 for (const [seed, rule] of [
   [81, "a reader does not wait for a lock that is gone, whose rollback has left no record at the primary"],
-  [25, "a writer that waits for a lock learns of a hold that begins meanwhile"],
   [214, "a function of 15 s commits by its third run"],
   [286, "a retry does not keep its first locks behind a slow holder"],
   [314, "a third run waits for younger writers in what it reads"],

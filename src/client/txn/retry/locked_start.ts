@@ -11,13 +11,13 @@ import { quoteKey } from "../../../format/codec/index.js";
 import { readResponseOf } from "../../../rpc/link/index.js";
 import { mapKey } from "../../arguments.js";
 import { ClientError } from "../../errors.js";
-import { RETRY_LOCK_TTL_MS } from "../../options/txn.js";
+import { RETRY_LOCK_TTL_MS, TXN_CLIENT_DEFAULTS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
 import { shareOf, storeParts } from "../direct/routes.js";
 import { DeadlockError, isRetryable, WriteConflictError } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { outlastsHolds, PessimisticLocks } from "../pessimistic.js";
+import { PessimisticLocks } from "../pessimistic.js";
 import type { KnownValues } from "../snapshot_reader.js";
 import type { UnionStore } from "../union_store.js";
 import { type AttemptHold, DrainRounds, type HeldRanges } from "./range_holds.js";
@@ -122,8 +122,14 @@ async function attempt(
     const reads = rounds ? [] : readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     const sharedKeys = shared.filter((key) => key !== primary);
     const firstLeaseMs = leaseMs < Infinity ? FIRST_LEASE_MS : undefined;
-    const atHold = isPessimistic && outlastsHolds(waitMs) ? "wait" : undefined;
-    const read = await locks.lockBeforeReading({ keys, leaseMs, firstLeaseMs, waitMs, atHold }, sharedKeys, reads, op);
+    // Other retries make up the queue, so it must fail only a program that has chosen to wait less than the default.
+    const isPerHolder = isPessimistic && waitMs >= TXN_CLIENT_DEFAULTS.lockWaitMs;
+    const read = await locks.lockBeforeReading(
+      { keys, leaseMs, firstLeaseMs, waitMs, isPerHolder },
+      sharedKeys,
+      reads,
+      op,
+    );
     if (rounds === undefined) return { locks, known: read && knownValues(reads, read) };
     return { locks, known: undefined, hold: await locks.hold(rounds.next(), op) };
   } catch (error) {

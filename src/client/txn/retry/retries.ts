@@ -196,7 +196,7 @@ export class Retries {
    */
   async next(last: OpenTransaction, options: TransactionOptions): Promise<LockedStart | undefined> {
     const context = this.#context;
-    const [op, beganMs] = [last.heldCall?.op ?? context.newOp(options), this.#nowMs()];
+    const [op, beganMs] = [context.newOp(options), this.#nowMs()];
     if (!this.#isMeasured) this.#firstAttemptMs = Math.max(this.#firstAttemptMs, beganMs - this.#attemptBeganMs);
     this.#isMeasured ||= this.#isComplete || this.hasLeaseExpired;
     try {
@@ -212,8 +212,7 @@ export class Retries {
       if (this.runs > 2 || this.#conflictKeys.length < this.runs) await this.#pause(op);
       if (exclusive.length === 0) return undefined;
       const { isPessimistic, firstReads: reads } = last;
-      const lockWaitMs = last.heldCall?.lockWaitMs ?? options.lockWaitMs ?? context.options.lockWaitMs;
-      const waitMs = isPessimistic ? lockWaitMs : Infinity;
+      const waitMs = isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity;
       const leaseMs = this.#leaseMs;
       const misses = this.#missedWriters;
       const idleMs = Math.max(IDLE_LEAST_MS, leaseMs) * 2 ** misses;

@@ -229,6 +229,7 @@ export function pessimisticLockRequest(
     currentMs: toNumberSaturating(request.currentMs) || undefined,
     holderWaitMs: toNumberSaturating(request.holderWaitMs) || undefined,
     longHoldMs: toNumberSaturating(request.longHoldMs) || undefined,
+    patienceMs: toNumberSaturating(request.patienceMs) || undefined,
     liveTxns: request.liveTxns.map((ts) => toBigInt(ts)),
     returnValues: request.returnValues,
     checkExistence: request.checkExistence,

@@ -9,6 +9,7 @@
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
  * - It ends before a key expires at which it has refused a writer, because a delayed renewal would lose its value.
+ * - It also ends before a pessimistic transaction would exceed lockWaitMs, at the hold or behind a writer that waits.
  * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
 import {
@@ -22,7 +23,7 @@ import {
   type Timers,
 } from "../../../base/index.js";
 import { keyToRaw, mayBeInternalKey, tsPhysical } from "../../../format/codec/index.js";
-import { LONG_HOLD_MS, RANGE_HOLD_MS_MAX, type RangeHold } from "../../../rpc/link/index.js";
+import { HOLD_PATIENCE_MS, RANGE_HOLD_MS_MAX, type RangeHold } from "../../../rpc/link/index.js";
 import type { Command, Obstacle } from "./key_holds.js";
 
 /** Each write is looked up in every hold. Beyond these bounds, no further hold is taken. */
@@ -162,10 +163,11 @@ export class RangeHolds<Context extends Command["ctx"]> {
       const nowMs = this.deps.clock.monotonicMs();
       hold.lastRefusalMs = nowMs;
       hold.delayingSinceMs = Math.min(hold.delayingSinceMs, nowMs);
-      const mostMs = (isPrewrite ? undefined : request.longHoldMs) ?? Infinity;
-      // The writer may have queued behind others that have waited here, so their time counts too.
-      const isLong = hold.expectedEndMs - nowMs > mostMs || nowMs - hold.delayingSinceMs > LONG_HOLD_MS;
-      return { key, startTs, delayed: hold.delayed, rangeWaitMs: isLong && mostMs < Infinity ? 0 : mostMs };
+      if (isPrewrite) return { key, startTs, delayed: hold.delayed };
+      const { longHoldMs = Infinity, patienceMs = HOLD_PATIENCE_MS } = request;
+      this.endWithin(startTs, hold, patienceMs);
+      const rangeWaitMs = hold.expectedEndMs - nowMs > longHoldMs ? 0 : longHoldMs;
+      return { key, startTs, delayed: hold.delayed, rangeWaitMs };
     }
     return undefined;
   }
@@ -174,18 +176,24 @@ export class RangeHolds<Context extends Command["ctx"]> {
     for (const startTs of this.holds.keys()) this.remove(startTs);
   }
 
-  /** Ends the hold in time for the renewal of a key. If its holder would lose anyway, that is now. */
+  /** Ends the hold in time for the renewal of a key. */
   private async lookUp(startTs: bigint, known: Set<string>, ctx: Context, key: Uint8Array): Promise<void> {
-    const [{ clock, expiryOf, timers }, name] = [this.deps, latin1(key)];
+    const [{ clock, expiryOf }, name] = [this.deps, latin1(key)];
     if (known.size >= LOOKUPS.inAll) known.clear();
     known.add(name);
     const expiresTs = await expiryOf(ctx, new Uint8Array(key));
     if (expiresTs === undefined) known.delete(name);
     const lifeMs = Number(tsPhysical(expiresTs ?? 0n)) - clock.nowMs();
-    const [hold, nowMs] = [this.holds.get(startTs), clock.monotonicMs()];
+    const hold = this.holds.get(startTs);
     if (hold === undefined || hold.isEnded || lifeMs <= 0) return;
-    const dueMs = nowMs + lifeMs - Math.min(EXPIRY_MARGIN_MS, lifeMs / 2);
-    const endMs = Math.min(hold.limit.endMs ?? Infinity, dueMs > hold.expectedEndMs ? dueMs : nowMs);
+    this.endWithin(startTs, hold, lifeMs - Math.min(EXPIRY_MARGIN_MS, lifeMs / 2));
+  }
+
+  /** If the holder expects to need more than `ms`, it would lose anyway, so its hold ends now. */
+  private endWithin(startTs: bigint, hold: Hold, ms: number): void {
+    const { clock, timers } = this.deps;
+    const nowMs = clock.monotonicMs();
+    const endMs = Math.min(hold.limit.endMs ?? Infinity, nowMs + ms > hold.expectedEndMs ? nowMs + ms : nowMs);
     hold.limit = { ...hold.limit, endMs };
     if (endMs >= hold.endMs) return;
     hold.endMs = endMs;

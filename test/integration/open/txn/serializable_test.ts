@@ -17,7 +17,6 @@ import { type Client, LockLostError, open, WriteConflictError } from "../../../.
 import { DIRECT, RANGE_HOLD_MS_MAX, rangeHoldOf } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
 import { usePlace } from "../../../support/open/places.js";
-import { failure } from "../../../support/txn/cluster.js";
 
 type Db = Client["json"];
 type Txn = Awaited<ReturnType<Db["begin"]>>;
@@ -379,42 +378,40 @@ each("a report that would make writers time out holds nothing, and its error nam
   assert.equal(holds(), []);
 });
 
-each("a report that outlasts lockWaitMs commits, and fails neither its writers nor those behind them", async () => {
+each("a report that outlasts lockWaitMs commits, and its writers keep no other key locked meanwhile", async () => {
   const book = (n: number) =>
-    db.transaction(
-      async (txn) => {
-        await txn.increment("booked");
-        await txn.put(`t/booking${n}`, 1);
-      },
-      { pessimistic: true },
-    );
+    db.transaction(async (txn) => {
+      await txn.increment("booked");
+      await txn.put(`t/booking${n}`, 1);
+    });
   let writers: Promise<unknown> | undefined;
   const during = async (run: number): Promise<void> => {
     if (run === 1) await sleep(4500);
     if (run !== 3) return;
-    const { signal } = new AbortController();
-    const swallow = (txn: Txn) =>
-      Promise.allSettled([txn.increment("booked", 0), txn.put("t/signalled", 1, { signal })]);
-    const signalled = db.transaction(swallow, { pessimistic: true });
-    writers = Promise.all([
-      signalled,
-      ...times(20, book),
-      db.batchPut(["a/free", "t/held"].map((key) => ({ key, value: 1 }))),
-    ]);
+    writers = Promise.all([...times(20, book), db.batchPut(["a/free", "t/held"].map((key) => ({ key, value: 1 })))]);
     await Promise.race([writers, sleep(TXN_CLIENT_DEFAULTS.lockWaitMs + 300)]);
     const outside = await db.begin({ pessimistic: true, lockWaitMs: 4000 });
     await outside.lockKeys(["a/free", "booked"]);
     await outside.rollback();
-    const limited = db.transaction((txn) => txn.put("t/limited", 1, { timeoutMs: 50 }), { pessimistic: true });
-    assert.is((await failure(limited)).code, "RUTILE:Client:Timeout");
-    const aborted = (txn: Txn) => txn.put("t/aborted", 1, { signal: AbortSignal.timeout(200) });
-    assert.is((await failure(db.transaction(aborted, { pessimistic: true, retry: 1 }))).code, "RUTILE:Client:Aborted");
-    const hasty = db.transaction((txn) => txn.put("t/hasty", 1), { pessimistic: true, lockWaitMs: 50 });
-    assert.is((await failure(hasty)).code, "RUTILE:Client:LockTimeout");
   };
   assert.is(await reportWith(during), 3);
   await writers;
-  assert.equal(await db.batchGet(["booked", "t/signalled"]), [20, 1]);
+  assert.is(await db.get("booked"), 20);
+});
+
+each("a hold ends before pessimistic writers, or those behind them, exceed lockWaitMs", async () => {
+  const order = async (n: number): Promise<void> => {
+    const txn = await db.begin({ pessimistic: true });
+    await txn.increment("ordered");
+    await txn.put(`t/order${n}`, 1);
+    await txn.commit();
+  };
+  const during = async (run: number): Promise<void> => {
+    if (run === 1) await sleep(3500);
+    if (run === 3) await Promise.all(times(2, order));
+  };
+  assert.is(await reportWith(during), 4);
+  assert.is(await db.get("ordered"), 2);
 });
 
 each("a hold keeps an expiring key for as long as its renewal can wait, and no further", async () => {
@@ -555,18 +552,6 @@ each("a retry waits for one slow writer after another, also for those that are y
   });
   assert.is(await reportWith((run) => (run === 1 ? sleep(500) : Promise.all(commits))), 3);
   assert.is(await db.get("total"), await db.count({ prefix: "t/" }));
-});
-
-each("a short hold does not make a pessimistic function run again", async () => {
-  let runs = 0;
-  let writer: Promise<unknown> | undefined;
-  await reportWith(async (run) => {
-    if (run !== 3) return;
-    writer = db.transaction((txn) => txn.put("t/once", ++runs), { pessimistic: true });
-    await sleep(300);
-  });
-  await writer;
-  assert.is(runs, 1);
 });
 
 each("a report commits beside an idle lock and slow writers that keep coming", async () => {

@@ -346,6 +346,7 @@ test("KvPessimisticLock: values and flags in normal mode, one result in force-lo
       currentMs: undefined,
       holderWaitMs: undefined,
       longHoldMs: undefined,
+      patienceMs: undefined,
       liveTxns: [],
     });
   });
