@@ -111,8 +111,8 @@ interface Step {
 /** A response that took longer than this is assumed to have waited in the store's lock queue. */
 const SERVER_WAITED_MS = 100;
 /**
- * How long a call that can give its other locks back waits for a held range with them, and how often it does so. Several
- * ranges may never be free at once.
+ * How long a call that can give its other locks back waits for a held range with them, and how often it does so.
+ * Several ranges may never be free at once.
  */
 const GIVE_BACK = { afterMs: 25, times: 2 };
 /** Longer than any hold. */
@@ -152,6 +152,8 @@ export class PessimisticLocks {
   #hold: AttemptHold | undefined;
   /** How often it has given its locks back at a held range. */
   #givenBack = 0;
+  /** How long all its calls have waited for held ranges. */
+  #heldForMs = 0;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -457,6 +459,7 @@ export class PessimisticLocks {
       call.isHeld = false;
       // An error on a key that was only locked ahead is ignored here. That key's own call will get it.
       if (response.errors.length === 0 || left.length <= ahead.length) continue;
+      if (response.errors.some(isInUse) && !this.#waitsAlone(call)) this.#heldForMs += this.elapsedMs() - sentMs;
       // A reader must not wait for a hold, nor be ahead of the writers that do. So it goes on without its shared lock.
       if (response.errors.some(isLongHold) && this.shares(left[0] as Uint8Array)) left = left.slice(1);
       else {
@@ -477,7 +480,8 @@ export class PessimisticLocks {
    */
   async #awaitPlace(call: Call, op: Backoffer): Promise<void> {
     const place = this.#place;
-    if (place?.ready === undefined) return;
+    // A store must know how long the call can still wait for a hold.
+    if (place?.ready === undefined || (call.isHeld && !this.#waitsAlone(call))) return;
     const cancel = this.#context.parts.time.after(this.#leftMs(call), place.leave);
     await op.join(place.ready).finally(cancel);
     this.#checkNotEnded();
@@ -598,7 +602,8 @@ export class PessimisticLocks {
     const { PessimisticLock, SharedPessimisticLock } = kvrpcpb.Op;
     const { beganMs, isHeld, liveTxns, primary, request } = call;
     const waitsAlone = this.#waitsAlone(call);
-    const patienceMs = waitsAlone ? PATIENT_MS : HOLD_PATIENCE_MS - (this.elapsedMs() - beganMs);
+    const waitedMs = Math.max(this.elapsedMs() - beganMs, this.#heldForMs);
+    const patienceMs = waitsAlone ? PATIENT_MS : HOLD_PATIENCE_MS - waitedMs;
     const assertion = request.mustBeAbsent ? NotExist : None;
     return {
       mutations: keys.map((key) => ({

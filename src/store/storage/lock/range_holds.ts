@@ -20,6 +20,7 @@ import {
   latin1,
   lowerBound,
   MIB,
+  RecentMap,
   type Timers,
 } from "../../../base/index.js";
 import { keyToRaw, mayBeInternalKey, tsPhysical } from "../../../format/codec/index.js";
@@ -41,6 +42,9 @@ const EXPIRY_MARGIN_MS = 1000;
  * If too little is left, it ends with one of them, or must wait. After them, none begins for `ms`.
  */
 const TURN = { afterMs: 1000, ms: 100 };
+
+/** A refused prewrite does not wait here. */
+const PREWRITE_WAITS = { longHoldMs: Infinity, patienceMs: Infinity };
 
 /** Its ranges are encoded. */
 export type RangeHoldRequest = Omit<RangeHold, "context">;
@@ -87,6 +91,8 @@ function rangeFrom(ranges: readonly KeyRange[], key: Uint8Array): KeyRange | und
 export class RangeHolds<Context extends Command["ctx"]> {
   /** By start_ts. */
   private readonly holds = new Map<bigint, Hold>();
+  /** For the holds that writers have ended, how many transactions passed. Their clients still renew them. */
+  private readonly ended = new RecentMap<bigint, number>(HOLDS_MAX);
 
   constructor(private readonly deps: RangeHoldsDeps<Context>) {}
 
@@ -105,6 +111,8 @@ export class RangeHolds<Context extends Command["ctx"]> {
       if (old !== undefined) this.end(startTs, old);
       return true;
     }
+    // A hold that names a further writer may have been ended by that one, and so begins again.
+    if (this.ended.get(startTs) === passing.length + 1) return true;
     const isRenewal = old !== undefined && !old.isEnded;
     const { clock } = this.deps;
     const others = isRenewal ? [] : this.delaying(ranges);
@@ -147,6 +155,8 @@ export class RangeHolds<Context extends Command["ctx"]> {
     // A lock promises that its key can be committed.
     const isLocked = (i: number): boolean =>
       isPrewrite && request.forUpdateTs > 0n && request.mutations[i]?.pessimisticAction === "doPessimisticCheck";
+    let first: Obstacle | undefined;
+    // Each hold in its way must learn how long the writer can wait.
     for (const [startTs, hold] of this.holds) {
       if (hold.isEnded && hold.refused.delete(request.startTs) && hold.refused.size === 0) this.remove(startTs);
       if (hold.isEnded || hold.passing.has(request.startTs)) continue;
@@ -163,13 +173,12 @@ export class RangeHolds<Context extends Command["ctx"]> {
       const nowMs = this.deps.clock.monotonicMs();
       hold.lastRefusalMs = nowMs;
       hold.delayingSinceMs = Math.min(hold.delayingSinceMs, nowMs);
-      if (isPrewrite) return { key, startTs, delayed: hold.delayed };
-      const { longHoldMs = Infinity, patienceMs = HOLD_PATIENCE_MS } = request;
+      const { longHoldMs = Infinity, patienceMs = HOLD_PATIENCE_MS } = isPrewrite ? PREWRITE_WAITS : request;
       this.endWithin(startTs, hold, patienceMs);
       const rangeWaitMs = hold.expectedEndMs - nowMs > longHoldMs ? 0 : longHoldMs;
-      return { key, startTs, delayed: hold.delayed, rangeWaitMs };
+      first ??= { key, startTs, delayed: hold.delayed, rangeWaitMs };
     }
-    return undefined;
+    return first;
   }
 
   close(): void {
@@ -198,7 +207,10 @@ export class RangeHolds<Context extends Command["ctx"]> {
     if (endMs >= hold.endMs) return;
     hold.endMs = endMs;
     hold.cancelTimer();
-    hold.cancelTimer = timers.after(endMs - nowMs, () => this.end(startTs, hold));
+    hold.cancelTimer = timers.after(endMs - nowMs, () => {
+      this.ended.set(startTs, hold.passing.size);
+      this.end(startTs, hold);
+    });
   }
 
   /** Returns undefined if the hold must wait for the turn of the writers, whom `others` have delayed. */

@@ -399,7 +399,8 @@ each("a report that outlasts lockWaitMs commits, and its writers keep no other k
   assert.is(await db.get("booked"), 20);
 });
 
-each("a hold ends before pessimistic writers, or those behind them, exceed lockWaitMs", async () => {
+each("a hold ends before pessimistic writers, or those behind them, exceed lockWaitMs, and stays ended", async () => {
+  const holds = spyOnHolds();
   const order = async (n: number): Promise<void> => {
     const txn = await db.begin({ pessimistic: true });
     await txn.increment("ordered");
@@ -407,11 +408,36 @@ each("a hold ends before pessimistic writers, or those behind them, exceed lockW
     await txn.commit();
   };
   const during = async (run: number): Promise<void> => {
-    if (run === 1) await sleep(3500);
-    if (run === 3) await Promise.all(times(2, order));
+    if (run === 1) await sleep(RANGE_HOLD_MS_MAX / 4);
+    if (run !== 3) return;
+    await Promise.all(times(2, order));
+    const before = holds().length;
+    await eventually("the client renews its hold", () => holds().length > before);
+    await sleep(100);
+    await db.put("t/after", 1, { timeoutMs: 3000 });
   };
   assert.is(await reportWith(during), 4);
   assert.is(await db.get("ordered"), 2);
+});
+
+each("two long holds both end for a pessimistic writer whose client has other waiters at that key", async () => {
+  const holding = times(2, () => Promise.withResolvers<void>());
+  const writers = Promise.all(holding.map((it) => it.promise)).then(async () => {
+    const write = (pessimistic: boolean) => db.transaction((txn) => txn.put("two/hot", 1), { pessimistic });
+    const patient = times(10, () => write(false));
+    await sleep(300);
+    await Promise.all([write(true), ...patient]);
+  });
+  const report = (i: number): Promise<void> => {
+    let run = 0;
+    return db.transaction(async (txn) => {
+      await Promise.all([txn.count({ prefix: "two/" }), txn.get(`own${i}`), txn.put(`report${i}`, 1)]);
+      if (++run < 3) return void (await Promise.all([db.put(`own${i}`, run), sleep(run === 1 ? 3500 : 0)]));
+      holding[i]?.resolve();
+      await writers;
+    });
+  };
+  await Promise.all(times(2, report));
 });
 
 each("a hold keeps an expiring key for as long as its renewal can wait, and no further", async () => {
