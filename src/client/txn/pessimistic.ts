@@ -116,7 +116,7 @@ const SERVER_WAITED_MS = 100;
  */
 const GIVE_BACK = { afterMs: 25, times: 2 };
 /** Longer than any hold. */
-const PATIENT_MS = 2 ** 31;
+const PATIENT_MS = 2 ** 30;
 /** wait_timeout of a request that does not wait. */
 const NO_WAIT = -1;
 
@@ -152,8 +152,8 @@ export class PessimisticLocks {
   #hold: AttemptHold | undefined;
   /** How often it has given its locks back at a held range. */
   #givenBack = 0;
-  /** How long all its calls have waited for held ranges. */
-  #heldForMs = 0;
+  /** How long its earlier calls have taken. Those who wait for its locks may have waited as long. */
+  #waitedMs = 0;
   #isEnded = false;
 
   /** PD has issued `startTs` `ageMs` ago. If the client dies, the locks expire within `ttlMs`. */
@@ -247,6 +247,7 @@ export class PessimisticLocks {
       throw error;
     } finally {
       this.#pending = [];
+      this.#waitedMs += this.elapsedMs() - call.beganMs;
     }
     return call.values;
   }
@@ -459,7 +460,6 @@ export class PessimisticLocks {
       call.isHeld = false;
       // An error on a key that was only locked ahead is ignored here. That key's own call will get it.
       if (response.errors.length === 0 || left.length <= ahead.length) continue;
-      if (response.errors.some(isInUse) && !this.#waitsAlone(call)) this.#heldForMs += this.elapsedMs() - sentMs;
       // A reader must not wait for a hold, nor be ahead of the writers that do. So it goes on without its shared lock.
       if (response.errors.some(isLongHold) && this.shares(left[0] as Uint8Array)) left = left.slice(1);
       else {
@@ -476,14 +476,17 @@ export class PessimisticLocks {
 
   /**
    * Waits for the call's turn in the client. When its lock wait ends, it sends one more request, to learn who holds the
-   * lock.
+   * lock. It also sends one when its patience ends, in case that must end a hold.
    */
   async #awaitPlace(call: Call, op: Backoffer): Promise<void> {
     const place = this.#place;
-    // A store must know how long the call can still wait for a hold.
-    if (place?.ready === undefined || (call.isHeld && !this.#waitsAlone(call))) return;
-    const cancel = this.#context.parts.time.after(this.#leftMs(call), place.leave);
-    await op.join(place.ready).finally(cancel);
+    if (place?.ready === undefined) return;
+    const [leftMs, patienceMs] = [this.#leftMs(call), this.#patienceMs(call)];
+    const impatient = Promise.withResolvers<void>();
+    const { time } = this.#context.parts;
+    const asksEarly = patienceMs > 1 && patienceMs < leftMs;
+    const cancel = asksEarly ? time.after(patienceMs, impatient.resolve) : time.after(leftMs, place.leave);
+    await op.join(Promise.race([place.ready, impatient.promise])).finally(cancel);
     this.#checkNotEnded();
   }
 
@@ -597,13 +600,16 @@ export class PessimisticLocks {
     return isUnasked && (request.keys.length === 1 || this.#givenBack < GIVE_BACK.times);
   }
 
+  /** Returns how long holds may still keep the call waiting. */
+  #patienceMs(call: Call): number {
+    if (this.#waitsAlone(call)) return PATIENT_MS;
+    return Math.max(1, HOLD_PATIENCE_MS - this.#waitedMs - (this.elapsedMs() - call.beganMs));
+  }
+
   #body(call: Call, keys: readonly Uint8Array[], waitMs: number): kvrpcpb.IPessimisticLockRequest {
     const { NotExist, None } = kvrpcpb.Assertion;
     const { PessimisticLock, SharedPessimisticLock } = kvrpcpb.Op;
-    const { beganMs, isHeld, liveTxns, primary, request } = call;
-    const waitsAlone = this.#waitsAlone(call);
-    const waitedMs = Math.max(this.elapsedMs() - beganMs, this.#heldForMs);
-    const patienceMs = waitsAlone ? PATIENT_MS : HOLD_PATIENCE_MS - waitedMs;
+    const { isHeld, liveTxns, primary, request } = call;
     const assertion = request.mustBeAbsent ? NotExist : None;
     return {
       mutations: keys.map((key) => ({
@@ -620,8 +626,8 @@ export class PessimisticLocks {
       waitTimeout: waitMs === 0 ? NO_WAIT : fromMs(waitMs),
       currentMs: fromMs(Number(tsPhysical(this.startTs)) + this.elapsedMs()),
       holderWaitMs: fromMs(request.firstLeaseMs ?? 0),
-      longHoldMs: fromMs(waitsAlone && !isHeld ? GIVE_BACK.afterMs : 0),
-      patienceMs: fromMs(Math.max(1, patienceMs)),
+      longHoldMs: fromMs(this.#waitsAlone(call) && !isHeld ? GIVE_BACK.afterMs : 0),
+      patienceMs: fromMs(this.#patienceMs(call)),
       liveTxns: liveTxns.map((ts) => fromBigInt(ts)),
       returnValues: request.returnValues ?? false,
       minCommitTs: fromBigInt(request.isPushable ? this.#forUpdateTs + 1n : 0n),
