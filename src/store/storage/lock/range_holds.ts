@@ -9,7 +9,7 @@
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
  * - It ends before a key expires at which it has refused a writer, because a delayed renewal would lose its value.
- * - It also ends before a pessimistic transaction would exceed lockWaitMs, at the hold or behind a writer that waits.
+ * - Once it has refused a pessimistic function, it lasts at most HOLD_PATIENCE_MS in all, which is below lockWaitMs.
  * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
 import {
@@ -60,6 +60,7 @@ interface Hold {
   readonly passing: ReadonlySet<bigint>;
   readonly bytes: number;
   readonly delayed: Set<() => void>;
+  readonly beganMs: number;
   readonly expectedEndMs: number;
   /** When its timer ends it. */
   endMs: number;
@@ -134,6 +135,7 @@ export class RangeHolds<Context extends Command["ctx"]> {
       passing: new Set([startTs, ...passing]),
       bytes,
       delayed: new Set(),
+      beganMs: isRenewal ? old.beganMs : Math.min(clock.monotonicMs(), delayingSinceMs),
       expectedEndMs: clock.monotonicMs() + expectedMs,
       endMs: clock.monotonicMs() + leftMs,
       known: new Set(),
@@ -174,7 +176,9 @@ export class RangeHolds<Context extends Command["ctx"]> {
       hold.lastRefusalMs = nowMs;
       hold.delayingSinceMs = Math.min(hold.delayingSinceMs, nowMs);
       const { longHoldMs = Infinity, patienceMs = HOLD_PATIENCE_MS } = isPrewrite ? PREWRITE_WAITS : request;
-      this.endWithin(startTs, hold, patienceMs);
+      // Others may have waited for that writer's locks since the hold began.
+      const allowedMs = patienceMs > HOLD_PATIENCE_MS ? Infinity : hold.beganMs + HOLD_PATIENCE_MS - nowMs;
+      this.endWithin(startTs, hold, Math.min(patienceMs, allowedMs));
       const rangeWaitMs = hold.expectedEndMs - nowMs > longHoldMs ? 0 : longHoldMs;
       first ??= { key, startTs, delayed: hold.delayed, rangeWaitMs };
     }
@@ -202,7 +206,10 @@ export class RangeHolds<Context extends Command["ctx"]> {
   private endWithin(startTs: bigint, hold: Hold, ms: number): void {
     const { clock, timers } = this.deps;
     const nowMs = clock.monotonicMs();
-    const endMs = Math.min(hold.limit.endMs ?? Infinity, nowMs + ms > hold.expectedEndMs ? nowMs + ms : nowMs);
+    const endMs = Math.min(
+      hold.limit.endMs ?? Infinity,
+      nowMs + ms > Math.max(nowMs, hold.expectedEndMs) ? nowMs + ms : nowMs,
+    );
     hold.limit = { ...hold.limit, endMs };
     if (endMs >= hold.endMs) return;
     hold.endMs = endMs;

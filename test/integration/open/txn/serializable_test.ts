@@ -404,6 +404,7 @@ each("a hold ends before pessimistic writers, or those behind them, exceed lockW
   const order = async (n: number): Promise<void> => {
     const txn = await db.begin({ pessimistic: true });
     await txn.increment("ordered");
+    await sleep(n === 0 ? 2000 : 0);
     await txn.put(`t/order${n}`, 1);
     await txn.commit();
   };
