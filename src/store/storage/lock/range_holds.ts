@@ -9,7 +9,7 @@
  * - The holder names the transactions that pass: those that had a lock in its ranges, and for whose end it waits.
  * - Holds that follow or overlap each other must give their writers a turn.
  * - It ends before a key expires at which it has refused a writer, because a delayed renewal would lose its value.
- * - Once it has refused a pessimistic function, it lasts at most HOLD_PATIENCE_MS in all, which is below lockWaitMs.
+ * - Once it has refused a pessimistic function, it ends by the age of HOLD_PATIENCE_MS, which is below lockWaitMs.
  * - The deadlock detector does not see these waits. A hold ends with the lease of its retry at the latest.
  */
 import {
@@ -92,7 +92,7 @@ function rangeFrom(ranges: readonly KeyRange[], key: Uint8Array): KeyRange | und
 export class RangeHolds<Context extends Command["ctx"]> {
   /** By start_ts. */
   private readonly holds = new Map<bigint, Hold>();
-  /** For the holds that writers have ended, how many transactions passed. Their clients still renew them. */
+  /** For the holds whose time has run out, how many transactions passed. Their clients still renew them. */
   private readonly ended = new RecentMap<bigint, number>(HOLDS_MAX);
 
   constructor(private readonly deps: RangeHoldsDeps<Context>) {}
@@ -129,13 +129,13 @@ export class RangeHolds<Context extends Command["ctx"]> {
     const allBytes = [...this.holds.values()].reduce((sum, other) => sum + other.bytes, bytes);
     if (this.holds.size >= HOLDS_MAX || allBytes > BYTES_MAX) return true;
     const leftMs = Math.max(0, Math.min(holdMs, RANGE_HOLD_MS_MAX, (limit.endMs ?? Infinity) - clock.monotonicMs()));
-    const cancelTimer = this.deps.timers.after(leftMs, () => this.end(startTs, hold));
+    const cancelTimer = this.deps.timers.after(leftMs, () => this.expire(startTs, hold));
     const hold: Hold = {
       ranges,
       passing: new Set([startTs, ...passing]),
       bytes,
       delayed: new Set(),
-      beganMs: isRenewal ? old.beganMs : Math.min(clock.monotonicMs(), delayingSinceMs),
+      beganMs: isRenewal ? old.beganMs : clock.monotonicMs(),
       expectedEndMs: clock.monotonicMs() + expectedMs,
       endMs: clock.monotonicMs() + leftMs,
       known: new Set(),
@@ -214,10 +214,12 @@ export class RangeHolds<Context extends Command["ctx"]> {
     if (endMs >= hold.endMs) return;
     hold.endMs = endMs;
     hold.cancelTimer();
-    hold.cancelTimer = timers.after(endMs - nowMs, () => {
-      this.ended.set(startTs, hold.passing.size);
-      this.end(startTs, hold);
-    });
+    hold.cancelTimer = timers.after(endMs - nowMs, () => this.expire(startTs, hold));
+  }
+
+  private expire(startTs: bigint, hold: Hold): void {
+    this.ended.set(startTs, hold.passing.size);
+    this.end(startTs, hold);
   }
 
   /** Returns undefined if the hold must wait for the turn of the writers, whom `others` have delayed. */
