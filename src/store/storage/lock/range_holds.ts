@@ -248,7 +248,7 @@ export class RangeHolds<Context extends Command["ctx"]> {
     if (hold.isEnded) return;
     const hasWriters = hold.delayed.size > 0 || this.deps.clock.monotonicMs() - hold.lastRefusalMs < TURN.ms;
     this.remove(startTs);
-    for (const [otherTs, other] of [...this.holds]) if (other.limit.joined === startTs) this.end(otherTs, other);
+    for (const [otherTs, other] of [...this.holds]) if (other.limit.joined === startTs) this.expire(otherTs, other);
     if (!hasWriters) return;
     const cancelTimer = this.deps.timers.after(TURN.ms, () => this.remove(startTs));
     this.holds.set(startTs, { ...hold, isEnded: true, cancelTimer });
