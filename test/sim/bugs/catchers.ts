@@ -31,6 +31,9 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   ...inFile("integration/client/txn/mixed_locks", {
     second_phase_without_fence: "a reader has committed the async locks",
   }),
+  ...inFile("unit/client/txn/resolver", {
+    retries_gc_tears_commit: "a void pessimistic lock says nothing about a prewritten lock",
+  }),
   ...inFile("integration/queue/calls", {
     queue_claims_taken_job: "a job that a worker has read ahead",
     queue_finishes_lost_job: "a job is finished once",
