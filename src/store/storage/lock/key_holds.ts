@@ -58,7 +58,7 @@ interface Hold extends Obstacle {
   readonly cancelTimer: () => void;
 }
 
-/** Returns the conflict of a request with a hold. Neither reason has another use without a commit_ts. */
+/** Returns the conflict of a request with a hold. Without a commit_ts, notLockedKeyConflict has no other use. */
 export function heldError(
   { primary, startTs }: Pick<LockRequest, "primary" | "startTs">,
   hold: Obstacle,
