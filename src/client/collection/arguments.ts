@@ -48,7 +48,8 @@ const OBJECT: OptionKind = { expected: 'an object such as { email: { on: "email"
 const { signal, timeoutMs, ttlSeconds } = CALL_KINDS;
 const CALL = { txn: LATER, timeoutMs, signal };
 const RANGE = { equal: LATER, start: LATER, end: LATER };
-const COUNT = { ...RANGE, limit: CALL_KINDS.limit, ...CALL };
+const READ = { ...CALL, snapshot: LATER };
+const COUNT = { ...RANGE, limit: CALL_KINDS.limit, ...READ };
 const SCAN = { ...COUNT, reverse: BOOLEAN, cursor: TEXT };
 const PASS = { onProgress: FUNCTION, timeoutMs, signal };
 
@@ -56,6 +57,7 @@ const PASS = { onProgress: FUNCTION, timeoutMs, signal };
 const KINDS = {
   open: { key: FIELDS, schema: SCHEMA, indexes: OBJECT, ...PASS },
   call: CALL,
+  get: READ,
   put: { ttlSeconds, ...CALL },
   count: COUNT,
   scan: SCAN,

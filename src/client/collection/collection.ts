@@ -1,19 +1,16 @@
 /** The objects that programs get. types.ts describes their methods, and gives them the types of a schema. */
 import { equalBytes, FUNCTION, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
-import { limitOf, mapKey, readList } from "../arguments.js";
+import { mapKey, readList } from "../arguments.js";
 import type { Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import { isGiven } from "../options/rules.js";
 import type { IsolationName } from "../options/txn.js";
-import { itemsOfPages } from "../pairs/page_items.js";
 import { beforeEnd } from "../region/backoff.js";
-import type { PagePair } from "../region/scan.js";
 import { KeyExistsError } from "../txn/errors.js";
 import { type Expiry, expiryAfter } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { readMany } from "../txn/own_reads.js";
-import { bytesViewOf, innerOf } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
 import { beginWatch, type Watch } from "../watch/watch.js";
 import { checkArgument, checkName, type GivenRange, limitsOf, RecordOrder, toParts } from "./arguments.js";
@@ -21,113 +18,27 @@ import type { IndexShape } from "./definition.js";
 import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
 import { dropIndex } from "./indexes.js";
 import type { RecordVersion } from "./layout.js";
+import { joined, OpenIndex, OrderedRecords, snapshotOf } from "./ordered.js";
 import { migrate } from "./passes.js";
-import { countRecords, type RangeRead, recordPages } from "./reads.js";
 import { lossOf } from "./schema_loss.js";
 import type { CollectionStore } from "./store.js";
 import type {
   PassOptions,
   RecordOptions,
-  RecordPage,
   RecordPutOptions,
-  RecordScan,
+  RecordReadOptions,
   RecordSchema,
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
 import { CollectionWriter, changeTo, isWrongGuess, type RecordChange } from "./writer.js";
 
-const PAGE_DEFAULT = 100;
 const STRIPPED =
   "the schema's output has no such field or element, so data could be lost; remove, move or sort it in the function " +
   "instead, or let the schema keep it, as z.looseObject keeps unknown fields";
 const REPLACED =
   "the schema replaces it, so data could be lost; return the final value from the function and let the schema accept " +
   "that, as z.coerce.date accepts a Date, or leave out a field that the schema computes";
-
-/** Returns the transaction of the option `txn`. Throws InvalidArgument. */
-function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
-  if (!isGiven(txn)) return undefined;
-  const own = bytesViewOf(txn, context.parts);
-  checkArgument("txn", txn, {
-    expected: "a transaction of the client that opened this collection",
-    accepts: () => !!own,
-  });
-  return own && innerOf(own);
-}
-
-class OrderedRecords {
-  readonly #store: CollectionStore;
-  readonly #order: RecordOrder;
-
-  constructor(store: CollectionStore, order: RecordOrder) {
-    this.#store = store;
-    this.#order = order;
-  }
-
-  scan(options: GivenRange = {}): RecordScan<unknown> {
-    let read: RangeRead | undefined;
-    let failure: unknown;
-    try {
-      read = this.#readOf("scan", options);
-    } catch (error) {
-      // Assertions: as in the scans of a client, the reader of the first record gets the error.
-      failure = error;
-    }
-    return itemsOfPages(() => {
-      if (read === undefined) throw failure;
-      return { pages: recordPages(this.#store, read), convert: this.#decode };
-    });
-  }
-
-  async page(options: GivenRange = {}): Promise<RecordPage<unknown>> {
-    const read = { ...this.#readOf("page", options), limit: options.limit ?? PAGE_DEFAULT };
-    let cursor: string | undefined;
-    const onMore = (lastKey: Uint8Array): void => {
-      cursor = this.#order.cursorOf(lastKey, read.reverse);
-    };
-    const records: unknown[] = [];
-    for await (const page of recordPages(this.#store, read, onMore)) records.push(...page.map(this.#decode));
-    return { records, cursor };
-  }
-
-  async count(options: GivenRange = {}): Promise<number> {
-    return countRecords(this.#store, this.#readOf("count", options));
-  }
-
-  readonly #decode = ({ key, value }: PagePair): unknown => this.#store.layout.decode(key, value);
-
-  #readOf(call: "scan" | "page" | "count", given: GivenRange): RangeRead {
-    const [options, order] = [limitsOf(call, given), this.#order];
-    const open = joined(this.#store, given);
-    return {
-      order,
-      range: order.rangeOf(given),
-      limit: limitOf({ limit: given.limit }),
-      reverse: given.reverse === true,
-      open,
-      options,
-    };
-  }
-}
-
-class OpenIndex extends OrderedRecords {
-  readonly #index: IndexShape;
-
-  constructor(store: CollectionStore, index: IndexShape) {
-    super(store, new RecordOrder(store.layout, index));
-    this.#index = index;
-  }
-
-  async get(value: unknown, options: RecordOptions = {}): Promise<unknown> {
-    const { name, on, unique } = this.#index;
-    if (!unique)
-      throw invalidArgument(`the index ${JSON.stringify(name)} is not unique; use scan() or page() with equal`);
-    const equal = toParts("the value", value, on);
-    limitsOf("call", options);
-    return (await this.scan({ ...options, equal, limit: 1 }).toArray())[0];
-  }
-}
 
 /** Most schemas are synchronous. Their calls then copy their arguments and take their turn before they return. */
 type Soon<T> = T | Promise<T>;
@@ -163,15 +74,15 @@ export class OpenCollection extends OrderedRecords {
     this.#indexes = new Map(indexes.map((index) => [index.name, new OpenIndex(store, index)]));
   }
 
-  async get(key: unknown, options: RecordOptions = {}): Promise<unknown> {
+  async get(key: unknown, options: RecordReadOptions = {}): Promise<unknown> {
     const { host, layout } = this.#store;
-    const [limits, wire] = [limitsOf("call", options), this.#place("the key", key).key];
-    if (isGiven(options.txn)) return (await this.#getAll([wire], options))[0];
+    const [limits, wire] = [limitsOf("get", options), this.#place("the key", key).key];
+    if (isGiven(options.txn ?? options.snapshot)) return (await this.#getAll([wire], options))[0];
     const value = await ADMISSION.run("read", () => host.pairs.get(wire, limits));
     return value && layout.decode(wire, value);
   }
 
-  async batchGet(keys: readonly unknown[], options: RecordOptions = {}): Promise<unknown[]> {
+  async batchGet(keys: readonly unknown[], options: RecordReadOptions = {}): Promise<unknown[]> {
     return this.#getAll(
       readList("keys", keys, (key, i) => this.#place(`keys[${i}]`, key).key),
       options,
@@ -293,11 +204,13 @@ export class OpenCollection extends OrderedRecords {
     return { key: layout.recordKey(parts), parts, next: undefined };
   }
 
-  async #getAll(keys: readonly Uint8Array[], options: RecordOptions): Promise<unknown[]> {
+  async #getAll(keys: readonly Uint8Array[], options: RecordReadOptions): Promise<unknown[]> {
     const { host, layout } = this.#store;
-    const [limits, open] = [limitsOf("call", options), joined(this.#store, options)];
+    const [limits, open] = [limitsOf("get", options), joined(this.#store, options)];
+    const snapshot = snapshotOf(this.#store, options, limits);
     const read = async (): Promise<(Uint8Array | undefined)[]> => {
-      if (open !== undefined) return readMany(open.readView(limits), keys);
+      const view = snapshot ?? open?.readView(limits);
+      if (view !== undefined) return readMany(view, keys);
       const found = await host.pairs.batchGet(keys, limits);
       return keys.map((key) => found.get(mapKey(key)));
     };

@@ -2,6 +2,7 @@
 import { ADMISSION } from "../admission.js";
 import { mapKey } from "../arguments.js";
 import { BYTES, type BytesForm, type Coding } from "../coding.js";
+import type { ClientError } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
 import { RESPONSE_BYTES, SCAN_PAGE_DEFAULT } from "../options/client.js";
 import { type PagePair, type ScanPlan, scanPages } from "../region/scan.js";
@@ -14,6 +15,7 @@ import type { SnapshotReader } from "../txn/snapshot_reader.js";
 import { sumRange } from "../txn/sums/range_sum.js";
 import type { OperationOptions } from "../types.js";
 import type { RecordOrder } from "./arguments.js";
+import { mismatch } from "./errors.js";
 import type { CollectionStore } from "./store.js";
 import { PAST_WRITES, type PastWrites } from "./writer.js";
 
@@ -32,14 +34,23 @@ export interface RangeRead {
   readonly limit: number;
   readonly reverse: boolean;
   readonly open: OpenTransaction | undefined;
+  readonly snapshot: ReadView | undefined;
   readonly options: OperationOptions;
 }
 
-/** Returns the present state. Its timestamp comes with its first page. */
-function presentState({ context, host }: CollectionStore, options: OperationOptions): Source {
+/** Returns the reader of a call outside a transaction. The present state gets its timestamp with its first page. */
+async function readerOf({ context, host }: CollectionStore, { options, snapshot }: RangeRead) {
+  if (snapshot === undefined) return pagedSnapshot(context, host.transactions.machinery.resolver);
+  const reader = await snapshot.reader(context.newOp(options));
+  return { snapshot: { ready: async () => reader, scanDeps: reader.scanDeps.bind(reader) }, release: () => {} };
+}
+
+/** Returns the present state, or that of the option `snapshot`. */
+async function committedState(store: CollectionStore, read: RangeRead): Promise<Source> {
+  const { context } = store;
+  const { release, snapshot } = await readerOf(store, read);
   const leave = ADMISSION.enter("range");
-  const { release, snapshot } = pagedSnapshot(context, host.transactions.machinery.resolver);
-  const newOp = () => context.newOp(options);
+  const newOp = () => context.newOp(read.options);
   const view: ReadView = {
     mode: context.parts.mode,
     admission: ADMISSION,
@@ -117,15 +128,20 @@ function transactionState({ layout }: CollectionStore, open: OpenTransaction, { 
   };
 }
 
-function sourceOf(store: CollectionStore, read: RangeRead): Source {
-  return read.open ? transactionState(store, read.open, read) : presentState(store, read.options);
+function sourceOf(store: CollectionStore, read: RangeRead): Source | Promise<Source> {
+  return read.open ? transactionState(store, read.open, read) : committedState(store, read);
+}
+
+function tooEarly(collection: string, { index }: RecordOrder): ClientError {
+  const problem = `its index ${JSON.stringify(index?.name)} was not ready at the time of the snapshot`;
+  return mismatch(collection, problem, "Take the snapshot after collection() has resolved, or scan by key.");
 }
 
 /** Returns the records to which entries point. Throws unless the index is ready in the same snapshot. */
 async function recordsOf(
   store: CollectionStore,
   source: Source,
-  { open, options, order }: RangeRead,
+  { open, options, order, snapshot }: RangeRead,
   entries: readonly PagePair[],
 ): Promise<PagePair[]> {
   const { layout } = store;
@@ -134,7 +150,7 @@ async function recordsOf(
   const found = open
     ? await store.definitionIn(definition, options, order.index)
     : store.examine(definition, order.index);
-  if (found instanceof Error) throw found;
+  if (found instanceof Error) throw snapshot ? tooEarly(layout.name, order) : found;
   // Only a write that has bypassed the collection leaves an entry without its record.
   return keys.flatMap((key, i) => (values[i] ? { key, value: values[i] } : []));
 }
@@ -153,7 +169,7 @@ export async function* recordPages(
 ): AsyncGenerator<readonly PagePair[], void> {
   const { limit, order, range, reverse } = read;
   const plan = { range, limit: onMore ? limit + 1 : limit, pageSize: PAGE_PAIRS, keyOnly: false };
-  const source = sourceOf(store, read);
+  const source = await sourceOf(store, read);
   let left = limit;
   let lastKey: Uint8Array | undefined;
   try {
@@ -176,7 +192,7 @@ export async function* recordPages(
 }
 
 export async function countRecords(store: CollectionStore, read: RangeRead): Promise<number> {
-  const source = sourceOf(store, read);
+  const source = await sourceOf(store, read);
   try {
     const count = await source.count(read.range, read.limit);
     if (read.order.index !== undefined) await recordsOf(store, source, read, []);

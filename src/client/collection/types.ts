@@ -1,4 +1,5 @@
 /** The public types of collections. Keys, index names and the arguments of indexes follow from the type of a record. */
+import type { Snapshot } from "../txn/snapshot.js";
 import type { AnyTransaction } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
 import type { WatchOptions } from "../watch/arguments.js";
@@ -134,6 +135,11 @@ export interface RecordOptions extends OperationOptions {
   readonly txn?: AnyTransaction | undefined;
 }
 
+export interface RecordReadOptions extends RecordOptions {
+  /** Reads the state of this snapshot, which no commit checks. It must be of the same client, in any view. */
+  readonly snapshot?: Pick<Snapshot, "ts" | "close"> | undefined;
+}
+
 export interface RecordPutOptions extends RecordOptions {
   /**
    * Number of seconds until the record expires, together with its index entries. With Infinity, it never expires.
@@ -142,7 +148,7 @@ export interface RecordPutOptions extends RecordOptions {
   readonly ttlSeconds?: number | undefined;
 }
 
-export interface RecordCountOptions extends RecordOptions {
+export interface RecordCountOptions extends RecordReadOptions {
   /**
    * Maximum number of records.
    * @default all; 100 for a page
@@ -187,7 +193,7 @@ export interface RecordIndex<R, Values = readonly FieldValue[]> {
 
 export interface UniqueIndex<R, F> extends RecordIndex<R, FieldValues<R, F>> {
   /** Returns the record that has this value; undefined if there is none. */
-  get(value: KeyOf<R, F>, options?: RecordOptions): Promise<R | undefined>;
+  get(value: KeyOf<R, F>, options?: RecordReadOptions): Promise<R | undefined>;
 }
 
 /** The type of the index that the options `O` declare. */
@@ -213,9 +219,9 @@ export interface Collection<
 > extends RecordIndex<R, FieldValues<R, K>> {
   readonly name: string;
   /** Returns a record; undefined if there is none. */
-  get(key: KeyOf<R, K>, options?: RecordOptions): Promise<R | undefined>;
+  get(key: KeyOf<R, K>, options?: RecordReadOptions): Promise<R | undefined>;
   /** Returns one record for each key, in the order of the keys. The entry for a missing record is undefined. */
-  batchGet(keys: readonly KeyOf<R, K>[], options?: RecordOptions): Promise<(R | undefined)[]>;
+  batchGet(keys: readonly KeyOf<R, K>[], options?: RecordReadOptions): Promise<(R | undefined)[]>;
   /** Adds or replaces a record, and returns it as it is stored. Throws InvalidRecord or UniqueIndex. */
   put(record: In, options?: RecordPutOptions): Promise<R>;
   /** Puts all records, or none if the call throws. If two records have the same key, the later one wins. */

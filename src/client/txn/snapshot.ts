@@ -22,6 +22,13 @@ import type { LockResolver } from "./lock/resolver.js";
 import { NOTHING_WRITTEN, type ReadView } from "./own_reads.js";
 import { SnapshotReader } from "./snapshot_reader.js";
 
+/** Internal: returns the source of the reads of `given`, if it is a snapshot of the client with these parts. */
+export let readViewOf: (
+  given: unknown,
+  parts: TxnClientContext["parts"],
+  options: OperationOptions,
+) => ReadView | undefined;
+
 /** A read-only view of the data at one timestamp. */
 export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
   /** Reads see everything that was committed up to this timestamp. */
@@ -36,6 +43,11 @@ export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
     this.#context = context;
     this.#reader = reader;
     this.#release = release;
+  }
+
+  static {
+    readViewOf = (given, parts, options) =>
+      given instanceof Snapshot && given.#context.parts === parts ? given.readView(options) : undefined;
   }
 
   /**

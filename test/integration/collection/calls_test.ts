@@ -640,6 +640,33 @@ withCustomers("a transaction sees its own writes, and a scan the state at its be
   assert.equal(await all.scan().toArray(), customers(300));
 });
 
+withCustomers("every read takes a snapshot, which the commit of a transaction does not check", async (all, db) => {
+  await all.batchPut(customers(3));
+  let attempts = 0;
+  await db.transaction(async (txn) => {
+    attempts++;
+    using snapshot = await db.snapshot(txn.startTs);
+    await all.batchPut([customer(1, { email: "new@x", status: "gone" }), customer(3)]);
+    assert.equal(await all.get(1, { snapshot }), customer(1));
+    assert.equal(await all.batchGet([1, 3], { snapshot: snapshot.json }), [customer(1), undefined]);
+    assert.equal(await all.index("email").get("1@x", { snapshot }), customer(1));
+    for (const order of [all, all.index("status")]) {
+      assert.equal(await order.scan({ snapshot }).toArray(), customers(3));
+      assert.equal((await order.page({ snapshot, reverse: true })).records, customers(3).reverse());
+      assert.is(await order.count({ snapshot }), 3);
+    }
+    await txn.put("report", "done");
+    await failure(all.get(1, { snapshot, txn }), "InvalidArgument", "not both");
+    await failure(all.count({ snapshot: txn as never }), "InvalidArgument", "snapshot()");
+    await failure(all.delete(1, { snapshot } as never), "InvalidArgument", "snapshot");
+  });
+  assert.is(attempts, 1);
+  using snapshot = await db.snapshot();
+  const newer = await db.json.collection("customer", { key: "id", indexes: { unit: { on: "unit" } } });
+  await failure(newer.index("unit").count({ snapshot }), "CollectionMismatch", "at the time of the snapshot");
+  await newer.dropIndex("unit");
+});
+
 withCustomers("a read of an index does not pass over all writes of its transaction", (all, db) =>
   db.transaction(async (txn) => {
     await all.batchPut(customers(50), { txn });
