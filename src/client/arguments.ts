@@ -17,7 +17,9 @@ import {
 import {
   arrayPrefixRange,
   arrayStemRange,
+  decodeArrayKey,
   encodeArrayKey,
+  isPlainText,
   KEY_BIGINT_BOUND,
   type KeyPart,
   omittedBy,
@@ -129,6 +131,19 @@ export function toKeyBytes(what: string, key: KeyLike): Uint8Array {
   return isArrayKey(key) ? encodeArrayKey(toParts(what, key)) : toBytes(what, key);
 }
 
+/**
+ * Like toKeyBytes(), for what names one key. A string with the bytes of an array is refused, or a string from a stranger
+ * could read and overwrite any array key. A bound or a cursor is only a position, and may be such a string.
+ */
+export function toNamedKey(what: string, key: KeyLike): Uint8Array {
+  const bytes = toKeyBytes(what, key);
+  if (typeof key !== "string" || decodeArrayKey(bytes) === undefined) return bytes;
+  throw invalidArgument(
+    `${what} is a string with the bytes of the array key ${quoteKey(bytes)}; ` +
+      "to use that key, pass the array or its bytes, and to use any string as a key, put it into an array",
+  );
+}
+
 function toPrefixRange(prefix: KeyLike, startsWith?: BytesLike): WireRange {
   const stem = toBytes("startsWith", startsWith ?? "");
   if (isArrayKey(prefix) && isGiven(startsWith)) {
@@ -137,13 +152,13 @@ function toPrefixRange(prefix: KeyLike, startsWith?: BytesLike): WireRange {
   if (isArrayKey(prefix) && prefix.length > 0) {
     return arrayPrefixRange(toParts("prefix", prefix));
   }
-  const start = concatBytes(toKeyBytes("prefix", prefix), stem);
+  const start = concatBytes(toNamedKey("prefix", prefix), stem);
   return { start, end: prefixNext(start) };
 }
 
 /**
- * Returns whether a scan of this range returns array keys as arrays. `after` is ignored, so that all pages behave
- * alike.
+ * Returns whether a scan of this range returns array keys as arrays rather than bytes. `after` is ignored, so that all
+ * pages behave alike.
  */
 export function givesArrays(mode: KeyMode, { end, prefix, start, startsWith }: KeyRange<KeyLike>): boolean {
   const bounds = [prefix, startsWith, start, end].filter(isGiven);
@@ -160,10 +175,10 @@ export function toExpirySeconds(seconds: number | null): number {
 
 /**
  * Returns a key in *request form*, that is, with the prefix that its key mode needs. Throws InvalidArgument if it is
- * empty or far too long.
+ * empty or far too long, and as toNamedKey() does.
  */
 export function toWireKey(mode: KeyMode, key: KeyLike, what = "the key"): Uint8Array {
-  const bytes = toKeyBytes(what, key);
+  const bytes = toNamedKey(what, key);
   if (bytes.length === 0) throw invalidArgument(`${what} is empty`);
   if (bytes.length > KEY_SIZE_MAX_BYTES) {
     throw invalidArgument(`${what} has ${bytes.length} bytes, more than ${KEY_SIZE_MAX_BYTES}: ${quoteKey(bytes)}`);
@@ -196,13 +211,14 @@ function isSpelled(key: KeyLike | undefined): key is string | ArrayKey {
   return (typeof key === "string" || isArrayKey(key)) && key.length > 0;
 }
 
-/** A few arrays and strings begin with the same bytes. A prefix of one kind matches no key of the other. */
+/** Some arrays and strings begin with the same bytes. A prefix of one kind matches no key of the other. */
 function omittedFrom(mode: KeyMode, { prefix = "", startsWith }: KeyRange<KeyLike>): WireRange["omits"] {
   if (isArrayKey(prefix)) return isGiven(startsWith) ? undefined : omittedBy(toParts("prefix", prefix));
   const stem = startsWith ?? "";
-  // Where strings find no arrays, such bytes may be a key that the program has put together itself.
-  if (mode.findsArrays !== true || typeof prefix !== "string" || typeof stem !== "string") return undefined;
-  return omittedByText(utf8(prefix + stem));
+  if (typeof prefix !== "string" || typeof stem !== "string") return undefined;
+  const text = utf8(prefix + stem);
+  // Where strings find no arrays, a plain text and some bytes may be a key that the program has put together itself.
+  return mode.findsArrays === true || !isPlainText(text) ? omittedByText(text) : undefined;
 }
 
 /** Returns a range in request form: the keys of `[start, end)` that begin with `prefix`. */

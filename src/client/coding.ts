@@ -166,14 +166,17 @@ function valueBytes(what: string, given: BytesLike): Uint8Array {
   throw invalidArgument(`${invalidValueText(what, value, BYTES_EXPECTED)}; ${views}`);
 }
 
-/** Returns a key for the caller: with `givesArrays` an array if it is one. Throws Undecodable. */
+/**
+ * Returns a key for the caller. An array key is returned as an array, or without `givesArrays` as bytes. It is never
+ * returned as a string, which no call would accept as a key. Throws Undecodable.
+ */
 export function keyFor<F extends Form>(
   coding: Coding<F>,
   wireKey: Uint8Array,
   mode: KeyMode,
   givesArrays: boolean,
 ): F["key"] | KeyPart[] {
-  const parts = givesArrays ? decodeArrayKey(userPart(wireKey, mode)) : undefined;
+  const parts = givesArrays || coding.key === textKey ? decodeArrayKey(userPart(wireKey, mode)) : undefined;
   return parts ?? coding.key(wireKey, mode);
 }
 

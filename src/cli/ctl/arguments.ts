@@ -14,6 +14,7 @@ import {
   prefixNext,
   rethrowAssertion,
   toHex,
+  utf8Decode,
 } from "../../base/index.js";
 import { checkClientOptions, connectOptions } from "../../client/internal.js";
 import {
@@ -59,12 +60,21 @@ export function urlOf(text: string): ClusterUrl {
   return read.value;
 }
 
+const GIVEN_IN_HEX = new WeakSet<Uint8Array>();
+
 /** Returns a range's end, or a value: text, or hex after 0x; may be empty. */
 export function bytesOf(text: string): Uint8Array {
-  return parsedBy(parseBytes, text);
+  const bytes = parsedBy(parseBytes, text);
+  if (text.startsWith("0x")) GIVEN_IN_HEX.add(bytes);
+  return bytes;
 }
 
-/** As bytesOf, for a key that need not exist: it is an array if it is spelled as one. */
+/** Returns the word that bytesOf() has read. Hex means its bytes, even if they spell an array. */
+export function wordOf(given: Uint8Array): string {
+  return GIVEN_IN_HEX.has(given) ? `0x${toHex(given)}` : utf8Decode(given);
+}
+
+/** As bytesOf, for a key: it is an array if it is spelled as one. */
 export function spelledKeyOf(text: string): Uint8Array {
   return parsedBy(parseKey, text);
 }

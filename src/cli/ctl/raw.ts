@@ -22,13 +22,14 @@ import {
   type PointInTime,
   parsePointInTime,
   rangeOfKey,
+  wordOf,
 } from "./arguments.js";
 import {
   ARRAY_HELP,
   type ArrayFlags,
-  isSpelledAsArray,
   keyNamed,
   keysNamed,
+  NO_ARRAY_HELP,
   prefixOption,
   type RangeArguments,
 } from "./array_keys.js";
@@ -64,10 +65,11 @@ interface ScanFlags extends ReadFlags {
 const PUT_HELP = `
 Examples:
   rutile ctl put hello world
-  rutile ctl put --array '["user",10]' '{"name":"Ada"}'
-  rutile ctl put --array --view values '["user",10]' '{"name":"Ada"}'
+  rutile ctl put '["user",10]' '{"name":"Ada"}'
+  rutile ctl put --view values '["user",10]' '{"name":"Ada"}'
   rutile ctl put picture --raw < picture.png && rutile ctl get picture --raw > copy.png`;
 
+const KEY_HELP = `a string, an array such as '["user",10]', or 0x… for hex`;
 const AT_HELP = `transactional keys as of ${POINT_IN_TIME_HELP} (default: now)`;
 
 /** Most long values of transactions that a scan of raw keys passes in API V1. */
@@ -113,8 +115,11 @@ async function passesRaw({ isByDefault, kinds }: Site, range: KeyRange<Uint8Arra
 
 const RAW_KEY_TEXT = "there is a raw key with this name, which needs --no-txn";
 
-function keyIn({ isTxn, kinds }: Site, given: Uint8Array, flags: SideFlags): Promise<Uint8Array> {
-  return keyNamed(given, flags, async (key) => (await kinds()).hasKeys(rangeOfKey(key), isTxn));
+/** Returns what to tell about a key that `get` has not found, if the user may have meant another one. */
+async function hintFor(site: Site, given: Uint8Array, key: Uint8Array): Promise<string | undefined> {
+  if (await passesRaw(site, rangeOfKey(key))) return RAW_KEY_TEXT;
+  const hasString = key !== given && (await read(site, (client) => client.get(given))) !== undefined;
+  return hasString ? "there is a string key with this spelling, which needs --no-array" : undefined;
 }
 
 /** Runs `work` with a reader of raw or of transactional keys. */
@@ -135,7 +140,7 @@ function write(
 ): Promise<void> {
   return context.guard(async () => {
     const site = await siteOf(context, flags);
-    const key = await keyIn(site, given, flags);
+    const key = keyNamed(given, flags);
     const hasRawTwin = await passesRaw(site, rangeOfKey(key));
     const store = (to: Client | Transaction, value: Uint8Array | undefined): Promise<void> =>
       value === undefined ? to.delete(key) : to.put(key, value, { ttlSeconds: flags.ttl });
@@ -147,8 +152,9 @@ function write(
     if (site.isTxn) await transactional(site, () => withClient(site.config, inTransaction));
     else await withClient(site.config, async (client) => store(client, await valueFor(client, key)));
     context.printOne("ok", { ok: true });
-    if (key === given && isSpelledAsArray(given)) {
-      context.note("this key was a string; pass --array for the array key");
+    // A shell removes the quotes of ["user",10].
+    if (key === given && flags.array === undefined && /^\[.*\]$/s.test(wordOf(given))) {
+      context.note(`this key was a string, because it is not a valid array such as '["user",10]'`);
     }
     if (hasRawTwin) context.note(`this was a transactional key; ${RAW_KEY_TEXT}`);
   });
@@ -157,11 +163,11 @@ function write(
 function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<void> {
   return context.guard(async () => {
     const site = await siteOf(context, flags);
-    const key = await keyIn(site, given, flags);
+    const key = keyNamed(given, flags);
     const value = await read(site, (client) => client.get(key));
     const name = shownKey(key);
     if (value === undefined) {
-      const hint = (await passesRaw(site, rangeOfKey(key))) ? RAW_KEY_TEXT : undefined;
+      const hint = await hintFor(site, given, key);
       return context.missing(hint === undefined ? "not found" : `not found; ${hint}`, {
         found: false,
         key: name,
@@ -183,7 +189,7 @@ function get(context: CtlContext, given: Uint8Array, flags: GetFlags): Promise<v
 function scan(context: CtlContext, given: RangeArguments, flags: ScanFlags): Promise<void> {
   return context.guard(async () => {
     const site = await siteOf(context, flags);
-    const keys = await keysNamed(given, flags, async (it) => (await site.kinds()).hasKeys(it, site.isTxn));
+    const keys = keysNamed(given, flags);
     await read(site, (client) => printScan(context, site, client, keys, flags));
     if (await keys.some((it) => passesRaw(site, it))) context.note("the range also has raw keys, which need --no-txn");
   });
@@ -242,17 +248,18 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("get")
     .description("prints the value of a key; exit code 1 if the key does not exist")
-    .argument("<key>", "a string, or 0x… for hex", keyOf)
+    .argument("<key>", KEY_HELP, keyOf)
     .option("--raw", "print only the bytes of the value")
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP)
     .option("--at <time>", AT_HELP, parsePointInTime)
     .action((key: Uint8Array, flags: GetFlags) => get(context, key, flags));
   ctl
     .command("put")
     .description("writes a pair")
-    .argument("<key>", "a string, or 0x… for hex", keyOf)
+    .argument("<key>", KEY_HELP, keyOf)
     .argument("[value]", "a string, or 0x… for hex", bytesOf)
     .option("--ttl <seconds>", "time to live; for a raw key, the stores must have TTL enabled", countFrom(1))
     .option("--raw", "read the value from standard input, byte for byte")
@@ -264,6 +271,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP)
     .addHelpText("after", PUT_HELP)
     .action(async (key: Uint8Array, given: Uint8Array | undefined, flags: PutFlags) => {
       if ((given === undefined) !== (flags.raw === true)) {
@@ -283,10 +291,11 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
   ctl
     .command("delete")
     .description("deletes a key; a missing key is not an error")
-    .argument("<key>", "a string, or 0x… for hex", keyOf)
+    .argument("<key>", KEY_HELP, keyOf)
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP)
     .action((key: Uint8Array, flags: SideFlags) => write(context, flags, key, async () => undefined));
   ctl
     .command("scan")
@@ -301,6 +310,7 @@ export function addRawCommands(ctl: Command, context: CtlContext): void {
     .option("--txn", TXN_HELP)
     .option("--no-txn", NO_TXN_HELP)
     .option("--array", ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP)
     .option("--at <time>", AT_HELP, parsePointInTime)
     .action((start: Uint8Array | undefined, end: Uint8Array | undefined, flags: ScanFlags) =>
       scan(context, { start, end, prefix: flags.prefix }, flags),

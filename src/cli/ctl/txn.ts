@@ -6,10 +6,10 @@ import type { LockView, TxnAdmin } from "../../client/internal.js";
 import { wireKeyOf } from "../../format/codec/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
-import { ClusterKinds, mustPd, RangeSet, timeOf } from "../../tools/import_export/index.js";
+import { ClusterKinds, mustPd, timeOf } from "../../tools/import_export/index.js";
 import { noteNamedLocks } from "../work/lock.js";
 import { bytesOf, countFrom, keyOf, rangeOfKey, timestampOf } from "./arguments.js";
-import { ARRAY_HELP, type ArrayFlags, keyNamed, keysNamed, prefixOption } from "./array_keys.js";
+import { ARRAY_HELP, type ArrayFlags, keyNamed, keysNamed, NO_ARRAY_HELP, prefixOption } from "./array_keys.js";
 import type { CtlContext } from "./context.js";
 import { type Row, table } from "./output.js";
 
@@ -47,12 +47,12 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     .description("shows all versions of a transactional key, and its lock")
     .argument("<key>", "the key as clients see it; 0x… for hex", keyOf)
     .option("--array", ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP)
     .addHelpText("after", MVCC_HELP)
     .action((given: Uint8Array, flags: ArrayFlags) =>
       context.withTxn(async (admin) => {
-        const versionsOf = async (key: Uint8Array) => mvccRows(await admin.mvcc(key), context);
-        const key = await keyNamed(given, flags, async (it) => (await versionsOf(it)).length > 0);
-        const rows = await versionsOf(key);
+        const key = keyNamed(given, flags);
+        const rows = mvccRows(await admin.mvcc(key), context);
         if (rows.length > 0) return context.print(rows);
         const kinds = await ClusterKinds.of(await context.rawOptions());
         const isRaw = await kinds.seemsToHaveRaw(rangeOfKey(key));
@@ -73,14 +73,12 @@ export function addTxnCommands(ctl: Command, context: CtlContext): void {
     )
     .option("--limit <count>", "most locks", countFrom(1), 100)
     .option("--array", ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP)
     .addHelpText("after", LOCKS_HELP)
     .action((start = EMPTY_BYTES, end = EMPTY_BYTES, flags: LocksFlags) =>
       context.withTxn(async (admin, now) => {
         const locksIn = (range: KeyRange) => admin.locks(range.start, range.end, flags.before ?? now);
-        const keys = await keysNamed({ start, end, prefix: flags.prefix }, flags, async (it) => {
-          for await (const _ of new RangeSet([it]).read(locksIn)) return true;
-          return false;
-        });
+        const keys = keysNamed({ start, end, prefix: flags.prefix }, flags);
         const rows = async function* (): AsyncGenerator<Row> {
           for await (const lock of keys.read(locksIn)) yield lockRow(lock, now, context.showKey);
         };

@@ -22,12 +22,13 @@ import {
   ARRAY_HELP,
   type ArrayFlags,
   boundsOf,
+  NO_ARRAY_HELP,
   prefixOption,
   type RangeArguments,
   rangeNamed,
 } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
-import { namedTxn, usesTxn } from "../ctl/kind.js";
+import { namedTxn } from "../ctl/kind.js";
 import { readableIn } from "../ctl/point_in_time.js";
 import { type ExportedKinds, exportedKinds, exportFromCluster } from "./export_command.js";
 import { addImportCommand } from "./import_command.js";
@@ -67,6 +68,7 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
     .option("--end <key>", "end, exclusive", bytesOf)
     .addOption(prefixOption())
     .option("--array", ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP)
     .addHelpText("after", EXPORT_HELP)
     .action((path: string, flags: DataFlags) => context.guard(() => runExport(context, path, flags)));
   addImportCommand(ctl, context);
@@ -122,7 +124,7 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
     const config = await context.patientOptions();
     const kinds = await ClusterKinds.of(config, at);
     const exported = await exportedKinds(config, kinds, txn);
-    const selected = await selectedBy(flags, kinds, () => usesTxn(config, { txn }, kinds.mode));
+    const selected = selectedBy(flags);
     if (at !== undefined && flags.txn === undefined) await checkNoRawKeys(kinds, selected);
     const identity = await identityOf(context, pd, format, flags, exported, selected, at);
     const order = { path, format, selected, kinds, exported, at, ttl, identity, progress };
@@ -147,21 +149,12 @@ async function checkNoRawKeys(kinds: ClusterKinds, selected: readonly RangeBound
 }
 
 /** Returns the bounds of each prefix. A flag that is not given stays undefined, as in the identities on disk. */
-async function selectedBy(
-  flags: DataFlags,
-  kinds: ClusterKinds,
-  isTxn: () => Promise<boolean>,
-): Promise<RangeBounds[]> {
+function selectedBy(flags: DataFlags): RangeBounds[] {
   const { end, prefix, start } = flags;
-  const selected: RangeBounds[] = [];
-  for (const given of boundsOf(flags)) {
-    // Only string keys of the kind that a scan would show count.
-    const named = await rangeNamed(given, flags, async (range) => kinds.hasKeys(range, await isTxn()));
-    selected.push(
-      named === given ? { start, end, prefix: prefix && given.prefix } : { start: named.start, end: named.end },
-    );
-  }
-  return selected;
+  return boundsOf(flags).map((given) => {
+    const named = rangeNamed(given, flags);
+    return named === given ? { start, end, prefix: prefix && given.prefix } : { start: named.start, end: named.end };
+  });
 }
 
 /** Prints the last line; beside the data where they go to standard output. */

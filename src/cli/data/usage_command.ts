@@ -13,7 +13,7 @@ import {
 import type { TxnAdmin, Usage } from "../../client/internal.js";
 import { ClusterKinds } from "../../tools/import_export/index.js";
 import { bytesOf, countFrom } from "../ctl/arguments.js";
-import { ARRAY_HELP, type ArrayFlags, keyNamed } from "../ctl/array_keys.js";
+import { ARRAY_HELP, type ArrayFlags, keyNamed, NO_ARRAY_HELP } from "../ctl/array_keys.js";
 import type { CtlContext } from "../ctl/context.js";
 import { listOf } from "../repeats.js";
 import { withRawSource } from "./raw_usage.js";
@@ -75,8 +75,7 @@ async function groupsOf(
     ...(hasTxn ? await usageBelow(await admin.usageSource(), prefix, limit) : []),
     ...(await rawBelow(prefix, limit)),
   ];
-  const prefixes: Uint8Array[] = [];
-  for (const each of given) prefixes.push(await keyNamed(each, flags, async (it) => (await below(it, 0)).length > 0));
+  const prefixes = given.map((each) => keyNamed(each, flags));
   const groups: Group[] = [];
   let counted: KeyRange | undefined;
   for (const prefix of prefixes.sort(compareBytes)) {
@@ -103,6 +102,7 @@ export function addUsageCommand(ctl: Command, context: CtlContext): void {
     .option("--txn", "only transactional keys")
     .option("--no-txn", "only raw keys")
     .option("--array", ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP)
     .addHelpText("after", HELP)
     .action((given: Uint8Array[], flags: UsageFlags) =>
       context.withTxn(async (admin) => {

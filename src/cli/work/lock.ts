@@ -67,10 +67,6 @@ export async function noteNamedLocks(context: CtlContext): Promise<void> {
   if (user !== undefined) context.note("programs hold or wait for named locks, which rutile ctl lock shows");
 }
 
-function nameIn(txn: Transaction, given: Uint8Array): Promise<Uint8Array> {
-  return keyNamed(given, {}, async (name) => (await firstUser(txn, name)) !== undefined);
-}
-
 const timeOf = (ms: number | undefined): string | undefined => (ms === undefined ? ms : new Date(ms).toJSON());
 
 function rowOf({ showKey }: CtlContext, user: LockUser): Row {
@@ -86,7 +82,7 @@ async function list(
   limit: number,
 ): Promise<void> {
   const { lockUsers } = await import("../../client/internal.js");
-  const name = given && (await nameIn(txn, given));
+  const name = given && keyNamed(given);
   const rows = async function* (): AsyncGenerator<Row> {
     for await (const user of lockUsers(txn, name)) yield rowOf(context, user);
   };
@@ -98,7 +94,7 @@ async function free(context: CtlContext, client: Client, given: Uint8Array, toke
   // After a conflict, the lock may have passed on to one that the operator has not meant.
   let meant = token;
   const holder = await client.transaction(async (txn) => {
-    const name = await nameIn(txn, given);
+    const name = keyNamed(given);
     const user = await firstUser(txn, name);
     if (user?.role !== "holder") throw new ToolError(`nobody holds the lock ${quoteKey(name)}; see rutile ctl lock`);
     meant ??= user.token;

@@ -1,6 +1,6 @@
 /** The locks of one client: manages each from the wait to the release, and ends them when the client closes. */
 import { logAssertion, numberFrom, optionsProblem } from "../../base/index.js";
-import { mapKey, toKeyBytes } from "../arguments.js";
+import { mapKey, toNamedKey } from "../arguments.js";
 import { ClientError, closedError, invalidArgument } from "../errors.js";
 import { CALL_KINDS } from "../options/kinds.js";
 import type { AcquireOptions, Lock } from "../options/lock.js";
@@ -24,7 +24,7 @@ const NAME_BYTES_MAX = 1024;
 
 /** Throws InvalidArgument. */
 function toLockLayout(name: KeyLike): LockLayout {
-  const bytes = toKeyBytes("the lock's name", name);
+  const bytes = toNamedKey("the lock's name", name);
   if (bytes.length > 0 && bytes.length <= NAME_BYTES_MAX) return new LockLayout(bytes);
   throw invalidArgument(`the lock's name has ${bytes.length} bytes, expected 1 to ${NAME_BYTES_MAX}`);
 }

@@ -155,13 +155,26 @@ export function checkNoSingleKey(given: readonly unknown[]): void {
   if (given.length === 1 && given[0] !== "") checkNoKey(given[0]);
 }
 
+const BOUNDS = ["prefix", "startsWith", "start", "end", "limit"] as const;
+
+/**
+ * Like rangeCall(), for a deletion. It refuses a bound that is given as undefined or null, because a bound that is
+ * missing by mistake would make the call delete more.
+ */
+export function deletionCall(given: Parameters<typeof rangeCall>[0], ...rules: readonly OptionRule[]): SummedRange {
+  const call = rangeCall(given, ...rules);
+  for (const options of given.filter(isObject)) {
+    const name = BOUNDS.find((bound) => bound in options && !isGiven(call[bound]));
+    if (name === undefined) continue;
+    const expected = `${name === "limit" ? "a number" : "a key"}; to delete without this bound, omit the property`;
+    throw invalidArgument(invalidValueText(name, (options as SummedRange)[name], expected));
+  }
+  return call;
+}
+
 /** Returns the range to delete. Throws InvalidArgument if its start or end is missing. */
 export function toDeletedRange(mode: KeyMode, range: SummedRange): WireRange {
   const { end, prefix = "", start, startsWith } = range;
-  // As with the other bounds, one that is missing by mistake must not delete more.
-  if ("startsWith" in range && !isGiven(startsWith)) {
-    throw invalidArgument(invalidValueText("startsWith", startsWith, "a string or bytes, or omit the property"));
-  }
   const isBounded = toKeyBytes("prefix", prefix).length + toKeyBytes("startsWith", startsWith ?? "").length > 0;
   if (!isBounded && start === undefined) {
     throw invalidArgument(

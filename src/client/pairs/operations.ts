@@ -26,7 +26,15 @@ import type { PagePair, ScanPages } from "../region/scan.js";
 import { Scans } from "../scans.js";
 import type { IncrementOptions, KeyLike, OperationOptions, OrNull, PutOptions, Scan, Sum } from "../types.js";
 import type { PairAccess, Swap } from "./access.js";
-import { checkNoSingleKey, rangeCall, sumFor, toAddition, toCoveredPairs, toDeletedRange } from "./arguments.js";
+import {
+  checkNoSingleKey,
+  deletionCall,
+  rangeCall,
+  sumFor,
+  toAddition,
+  toCoveredPairs,
+  toDeletedRange,
+} from "./arguments.js";
 import { Batch } from "./batch.js";
 import { itemsOfPages } from "./page_items.js";
 import type {
@@ -139,11 +147,11 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
 
   /**
    * Deletes the keys in `[start, end)`, or the keys with a prefix, one part of the range at a time. An empty end means
-   * no upper bound, and must be given explicitly. With `limit`, deletes only the first `limit` keys. The call as a
+   * no upper bound, and must be given explicitly. A bound that is undefined is refused. With `limit`, deletes only the first `limit` keys. The call as a
    * whole is not atomic.
    */
   async deleteRange(...given: RangeArguments<DeletedRange>): Promise<void> {
-    const call = rangeCall(given, FROM_FIRST);
+    const call = deletionCall(given, FROM_FIRST);
     await this.#pairs.deleteRange(toDeletedRange(this.#pairs.mode, call), limitOf(call), call).catch(throwToCaller);
   }
 

@@ -46,7 +46,8 @@ export class Queues {
   jobsOf(name: KeyLike): Jobs {
     const { mode } = this.#transactions.machinery.context.parts;
     const what = "the queue's name";
-    if (toWireKey(mode, name, what).length > NAME_BYTES_MAX) {
+    // A string becomes a part of an array here, so it may have any bytes.
+    if (toWireKey(mode, toKeyBytes(what, name), what).length > NAME_BYTES_MAX) {
       throw invalidArgument(`${what} has more than ${NAME_BYTES_MAX} bytes`);
     }
     const parts = decodeArrayKey(toKeyBytes(what, isArrayKey(name) ? name : [name as KeyPart]));

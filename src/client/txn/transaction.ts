@@ -37,7 +37,7 @@ import {
   WITH_VALUES,
 } from "../options/rules.js";
 import type { CommitOptions, LockKeysOptions, LockOptions, TxnPutOptions } from "../options/txn.js";
-import { rangeCall, sumFor, toAddition, toCoveredPairs, toDeletedRange } from "../pairs/arguments.js";
+import { deletionCall, sumFor, toAddition, toCoveredPairs, toDeletedRange } from "../pairs/arguments.js";
 import type { DeletedRange, RangeArguments, RawPair } from "../pairs/types.js";
 import { traced } from "../spans.js";
 import type { IncrementOptions, KeyLike, OperationOptions, Sum } from "../types.js";
@@ -226,7 +226,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
    */
   deleteRange(...given: RangeArguments<DeletedRange & LockOptions>): Promise<void> {
     return this.#open.change(async () => {
-      const call = rangeCall(given, this.#open.rule, FROM_FIRST, TAKES_LOCK_WAIT);
+      const call = deletionCall(given, this.#open.rule, FROM_FIRST, TAKES_LOCK_WAIT);
       const [range, limit] = [toDeletedRange(this.#mode, call), limitOf(call)];
       return this.#step("DeleteRange", () =>
         this.#open.latched(range, call, (held) => deleteFirst(held, range, limit)),

@@ -25,6 +25,7 @@ const ABOVE_PARTS = Uint8Array.of(0xff);
 /** The first bytes of the parts that there are, from that of bytes to that of true. */
 const FIRST_CODE = 0x01;
 const LAST_CODE = 0x27;
+const SPACE = 0x20;
 
 /** Holds all arrays, and few other keys. */
 export const ARRAY_KEYS: KeyRange = {
@@ -37,7 +38,7 @@ const UTF8 = strictUtf8();
 
 /** `isStart`: the bytes may end inside a character. */
 export function isPlainText(bytes: Uint8Array, isStart = false): boolean {
-  if (bytes.some((byte) => byte < 0x20 && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d)) {
+  if (bytes.some((byte) => byte < SPACE && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d)) {
     return false;
   }
   try {
@@ -96,10 +97,16 @@ export function omittedBy(parts: readonly KeyPart[]): ((key: Uint8Array) => bool
 /** The parts whose bytes may all be characters are booleans, numbers, and negative bigints of seven bytes. */
 const START_OF_ARRAY = /^(?=.)(?:[&']|!.{8}|\r.{7})*(?:!.{0,7}|\r.{0,6})?$/s;
 
-/** Like omittedBy(), for a prefix that is a plain text: arrays that begin with its bytes do not belong to it. */
+/** Like omittedBy(), for a prefix that is a text: arrays that begin with its bytes do not belong to it. */
 export function omittedByText(text: Uint8Array): ((key: Uint8Array) => boolean) | undefined {
-  const mayHoldArrays = (text[0] ?? 0) <= LAST_CODE && START_OF_ARRAY.test(bufferOver(text).toString("latin1"));
-  return mayHoldArrays && isPlainText(text) ? (key) => decodeArrayKey(key) !== undefined : undefined;
+  if (!beginsWithCode(text)) return undefined;
+  const mayHoldArrays = !isPlainText(text) || START_OF_ARRAY.test(bufferOver(text).toString("latin1"));
+  return mayHoldArrays ? (key) => decodeArrayKey(key) !== undefined : undefined;
+}
+
+function beginsWithCode(key: Uint8Array): boolean {
+  const code = key[0] ?? 0;
+  return code >= FIRST_CODE && code <= LAST_CODE;
 }
 
 /** Returns the range of the arrays that begin with `parts`, and go on with a text or bytes that begin with `stem`. */
@@ -119,8 +126,8 @@ function partOf(item: TupleItem): KeyPart | undefined {
 
 /** Returns the array whose bytes these are; undefined if there is none. Takes any bytes. */
 export function decodeArrayKey(key: Uint8Array): KeyPart[] | undefined {
-  const [code = 0] = key;
-  if (code < FIRST_CODE || code > LAST_CODE) return undefined;
+  // The library would throw for a text such as "#1", which is slow.
+  if (!beginsWithCode(key) || ((key[0] as number) >= SPACE && isPlainText(key))) return undefined;
   try {
     const items = unpack(bufferOver(key), true);
     if (items.at(-1) === null) items.pop();

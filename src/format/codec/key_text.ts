@@ -22,7 +22,11 @@ export function textOrHex(bytes: Uint8Array, clean: (text: string) => string = e
 
 /** Returns a key as the tools take it. `show` prints one that is no array. */
 export function printKey(key: Uint8Array, show: (key: Uint8Array) => string = textOrHex): string {
-  return arrayKeyText(key) ?? show(key);
+  const array = arrayKeyText(key);
+  if (array !== undefined) return array;
+  const shown = show(key);
+  // That spelling would name the array.
+  return parseArrayKey(shown) === undefined ? shown : `0x${toHex(key)}`;
 }
 
 /** As printKey, for a key as requests carry it. One of a keyspace reads `txn/0 ["user",10]`. */

@@ -121,7 +121,7 @@ test("a moment in each of its forms shows array keys that have been deleted sinc
   await passed(atMs);
   await ctl("delete", "--txn", key);
   // Neither does a text of today hide the array of then.
-  assert.is((await runCtl(...globals(), "put", "--txn", key, "text")).code, 0);
+  assert.is((await runCtl(...globals(), "put", "--txn", "--no-array", key, "text")).code, 0);
   for (const at of [`${BigInt(atMs) << 18n}`, `${atMs}`, new Date(atMs).toISOString()]) {
     const then = ["--txn", "--at", at];
     assert.is(await ctl("get", ...then, key), "was", at);

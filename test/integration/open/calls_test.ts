@@ -346,6 +346,62 @@ test("an array bound must begin with the array prefix, and no cursor leaves the 
   for (const client of [db, raw]) await client.batchDelete(keys);
 });
 
+test("a string is never an array key, but may be a cursor", async () => {
+  const [ada, bob] = [
+    ["visitor", "ada"],
+    ["visitor", "bob"],
+  ];
+  const forged = "\x02visitor\0\x02ada\0";
+  const refusal = /is a string with the bytes of the array key \["visitor"(,"ada")?\]/;
+  for (const client of [db, raw]) {
+    const { text } = client;
+    await text.batchPut([ada, bob, "\x02visit"].map((key) => ({ key, value: "own" })));
+    const calls = [
+      () => text.get(forged),
+      () => text.put(forged, "forged"),
+      () => text.delete(forged),
+      () => text.batchGet([forged]),
+      () => text.batchPut([{ key: forged, value: "forged" }]),
+      () => text.batch().delete(forged).write(),
+      () => text.getAndDelete(forged),
+      () => text.expire(forged, 1),
+      () => text.watch(forged).next(),
+      () => text.deleteRange({ prefix: "\x02visitor\0" }),
+      () => db.transaction((txn) => txn.put(forged, "forged")),
+      () => db.lock(forged),
+    ];
+    for (const call of calls) assert.match(await rejection(Promise.try<unknown, []>(call)), refusal);
+    assert.equal(await keysOf(text.scan({ prefix: "\x02visit" })), ["\x02visit"]);
+    await text.deleteRange({ prefix: "\x02visit" });
+    assert.equal(await text.batchGet([ada, utf8(forged), "\x02visit"]), ["own", "own", undefined]);
+    const prefix = utf8("\x02visitor");
+    assert.equal(await keysOf(text.scan({ prefix })), [ada, bob], "what a scan returns is a key");
+    assert.equal(await keysOf(text.scan({ prefix, after: forged })), [bob]);
+    assert.equal(await keysOf(text.scan({ prefix, start: forged })), [ada, bob]);
+    await text.batchDelete([ada, bob]);
+  }
+  await db.queue(forged).clear();
+});
+
+test("a deletion refuses a bound that is given as undefined", async () => {
+  const range = { prefix: "kept/", start: "kept/", end: "kept/z" };
+  for (const client of [db, raw]) {
+    await client.put("kept/a", "1");
+    for (const name of ["prefix", "startsWith", "start", "end", "limit"]) {
+      const { [name]: _, ...others } = range as Record<string, string>;
+      const calls = [
+        client.deleteRange({ ...range, [name]: undefined }),
+        client.deleteRange(others as typeof range, { [name]: undefined }),
+        db.transaction((txn) => txn.deleteRange({ ...range, [name]: undefined })),
+      ];
+      for (const end of await Promise.all(calls.map(rejection))) assert.match(end, `${name}: given undefined`);
+    }
+    assert.is(await client.count(range), 1);
+    await client.deleteRange({ ...range, signal: undefined });
+    assert.is(await client.count(range), 0);
+  }
+});
+
 test("a prefix of booleans passes over the strings that sort among its arrays", async () => {
   const arrays = [[true], [true, "a"], [true, 1], [true, true]];
   const texts = ["'", "' \u001b", "' x", "'!", "''", "'tis", "'tis\0index"];

@@ -43,15 +43,18 @@ async function assertArrays(db: Client, ctl: Ctl): Promise<void> {
   });
   assert.match(await out("mvcc", '["user",9]'), "u9");
 
-  await ctl("put", "--array", '["new",7n,true,0x00]', "1");
+  await ctl("put", '["new",7n,true,0x00]', "1");
   assert.is(await db.text.get(["new", 7n, true, Uint8Array.of(0)]), "1");
   await ctl("delete", '["user",9]');
   assert.is(await db.get(["user", 9]), undefined);
-  // A text of that spelling is still a key of its own, and comes first.
-  assert.match((await ctl("put", "[1]", "text")).error, "pass --array");
-  await db.text.put([1], "array");
-  assert.equal([await out("get", "[1]"), await out("get", "--array", "[1]")], ["text", "array"]);
-  assert.is(await db.text.get("[1]"), "text");
+  // A string of that spelling is a key of its own, and never hides the array.
+  await ctl("put", "--no-array", "[1]", "text");
+  assert.match((await ctl("get", "[1]")).error, "a string key with this spelling, which needs --no-array");
+  await ctl("put", "[1]", "array");
+  assert.equal(await db.text.batchGet(["[1]", [1]]), ["text", "array"]);
+  assert.equal([await out("get", "[1]"), await out("get", "0x5b315d")], ["array", "text"]);
+  assert.match(await out("scan", "--prefix", "[1"), /0x5b315d +text/);
+  assert.match((await ctl("delete", "[user,1]")).error, "this key was a string");
   const wrong = await ctl("get", "--array", "[user]");
   assert.equal([wrong.code, /\[user\] is not an array/.test(wrong.error)], [2, true]);
 }

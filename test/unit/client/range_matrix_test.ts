@@ -24,7 +24,7 @@ import { type KeyMode, keyModeOf } from "../../../src/client/key_mode.js";
 import { toDeletedRange } from "../../../src/client/pairs/arguments.js";
 import { toWatchCall } from "../../../src/client/watch/arguments.js";
 import { encodeArrayKey } from "../../../src/format/codec/index.js";
-import { RangeSet } from "../../../src/tools/import_export/index.js";
+import type { RangeSet } from "../../../src/tools/import_export/index.js";
 
 type Key = string | Uint8Array | (string | number | Uint8Array)[];
 
@@ -151,9 +151,9 @@ function word(key: Key): string {
 
 const keysOf = (set: RangeSet | undefined, keys = KEYS): Key[] => keys.filter((key) => set?.has(bytes(key)) ?? true);
 
-async function scanned({ end, prefix, start }: Range, keys: Key[], flags = {}): Promise<Key[]> {
+function scanned({ end, prefix, start }: Range, keys: Key[], flags = {}): Key[] {
   const given = { start: bytesOf(word(start)), end: bytesOf(word(end)), prefix: [bytesOf(word(prefix))] };
-  return keysOf(await keysNamed(given, flags, async (it) => keysOf(new RangeSet([it]), keys).length > 0), keys);
+  return keysOf(keysNamed(given, flags), keys);
 }
 
 function undone({ end, prefix, start }: Range): Key[] {
@@ -177,13 +177,15 @@ test("ctl: scan, export, locks, watch, undo and restore", async () => {
   }
 });
 
-test("ctl: texts that are spelled as arrays", async () => {
+test("ctl: the spelling of an array means the array, and hex or --no-array the string", () => {
   const texts = ['["in"]', '["in"]x', '["in",2]'];
-  const range = { prefix: ["in"], start: "", end: "" };
-  assert.equal(await scanned(range, [...KEYS, ...texts]), texts.slice(0, 2));
-  assert.equal(await scanned(range, [...KEYS, ...texts], { array: true }), selected(range));
-  assert.equal(await scanned({ ...range, start: '["in"]x' }, [...KEYS, ...texts]), ['["in"]x']);
-  assert.equal(await scanned(range, KEYS, { array: false }), [], "--no-array, before any such text exists");
+  const [range, keys] = [{ prefix: ["in"], start: "", end: "" }, [...KEYS, ...texts]];
+  assert.equal(scanned(range, keys), selected(range));
+  assert.equal(scanned(range, keys, { array: true }), selected(range));
+  assert.equal(scanned(range, keys, { array: false }), texts.slice(0, 2));
+  assert.equal(scanned({ ...range, prefix: utf8('["in"]') }, keys), texts.slice(0, 2));
+  assert.equal(scanned({ ...range, start: '["in"]x' }, keys, { array: false }), ['["in"]x']);
+  assert.throws(() => scanned({ ...range, start: '["in"]x' }, keys), /does not begin with/);
   assert.throws(() => undone({ ...range, end: '["in"]x' }), /does not begin with/);
 });
 

@@ -6,10 +6,11 @@ import type { PdClient } from "../../../pd_client/index.js";
 import { mustPd, RangeSet } from "../../../tools/import_export/index.js";
 import { bytesOf, countFrom, keyOf, POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../arguments.js";
 import {
+  ARRAY_HELP,
   type Bounds,
   boundsOf,
-  isSpelledAsArray,
   keyNamed,
+  NO_ARRAY_HELP,
   prefixOption,
   type RangeArguments,
   rangeNamed,
@@ -53,12 +54,12 @@ export function addWatchCommand(ctl: Command, context: CtlContext): void {
     .option("--limit <count>", "exit after this many lines", countFrom(1))
     .option("--txn", "transactional keys, such as the keys of open() (the default)")
     .option("--no-txn", "raw keys; requires API V2")
-    .option("--array", `keys are arrays such as '["user",10]' (default: if they are written as arrays)`)
-    .option("--no-array", "keys are strings, even if they are written as arrays")
+    .option("--array", ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP)
     .addHelpText("after", WATCH_HELP)
     .action((key: Uint8Array | undefined, flags: WatchFlags) =>
       context.guard(async () => {
-        const targets = await targetsOf(key, flags);
+        const targets = targetsOf(key, flags);
         await use(context, flags, (client) => follow(context, client, targets, flags));
       }),
     );
@@ -66,17 +67,14 @@ export function addWatchCommand(ctl: Command, context: CtlContext): void {
 
 type Target = KeyRange | { readonly key: Uint8Array };
 
-/** The keys of a watch need not exist yet, so their spelling alone says whether they are arrays. */
-async function targetsOf(key: Uint8Array | undefined, flags: WatchFlags): Promise<readonly Target[]> {
+function targetsOf(key: Uint8Array | undefined, flags: WatchFlags): readonly Target[] {
   const given = (bounds: Bounds): Uint8Array[] => Object.values(bounds).filter(({ length }) => length > 0);
-  const nothingExists = async (): Promise<boolean> => false;
   const all = boundsOf(flags);
   if (key !== undefined) {
-    const array = flags.array ?? isSpelledAsArray(key);
-    if (all.flatMap(given).length === 0) return [{ key: await keyNamed(key, { array }, nothingExists) }];
+    if (all.flatMap(given).length === 0) return [{ key: keyNamed(key, flags) }];
     throw new InvalidArgumentError("specify a key, or a range with --prefix, --start and --end");
   }
-  const named = await Promise.all(all.map((it) => rangeNamed(it, flags, nothingExists)));
+  const named = all.map((it) => rangeNamed(it, flags));
   return unionOfNonEmpty(named.map((it) => new RangeSet([it]))).ranges;
 }
 
