@@ -139,7 +139,7 @@ export class RecordImport {
     const { layout } = this;
     try {
       const version = layout.versionOf("the record", { value: this.bytesOf(json), expiry: undefined });
-      for (const index of this.stored?.indexes ?? []) if (index.state !== "dropping") layout.entryKey(index, version);
+      for (const index of this.stored?.indexes ?? []) if (index.state !== "dropping") layout.entryKeys(index, version);
       if (version.parts.some((part) => Number.isInteger(part) && !Number.isSafeInteger(part))) {
         throw new DataError("the key has more digits than a number keeps; write it as a string");
       }

@@ -109,8 +109,10 @@ export function addCollectionCommands(ctl: Command, context: CtlContext): void {
     );
 }
 
-function indexText({ name, on, state, unique }: StoredIndex): string {
-  return `${name}(${on.join(" ")})${unique ? " unique" : ""}${state === "ready" ? "" : ` ${state}`}`;
+function indexText({ covering, name, on, state, unique }: StoredIndex): string {
+  const fields = on.map(({ field, ...options }) => [field, ...Object.keys(options)].join(":"));
+  const marks = [unique && "unique", covering && "covering", state !== "ready" && state].filter(Boolean);
+  return [`${name}(${fields.join(" ")})`, ...marks].join(" ");
 }
 
 async function* collectionRows(client: Client): AsyncGenerator<Row> {
@@ -129,7 +131,7 @@ async function printRecords(
   { end, equal: texts = [], index, start, ...rest }: ScanFlags,
 ): Promise<void> {
   const order = index === undefined ? collection : collection.index(index);
-  const fields = definition.indexes.find(({ name }) => name === index)?.on ?? definition.key;
+  const fields = definition.indexes.find(({ name }) => name === index)?.on.map(({ field }) => field) ?? definition.key;
   const equal: FieldValue[] = [];
   const nextValue = async (text: string): Promise<FieldValue> => {
     const field = fields[equal.length];

@@ -21,7 +21,7 @@ import type { WireRange } from "../key_mode.js";
 import { CALL_KINDS } from "../options/kinds.js";
 import { isGiven } from "../options/rules.js";
 import type { OperationOptions } from "../types.js";
-import type { IndexShape } from "./definition.js";
+import { FIELD_OPTIONS, type FieldShape, fieldShapeOf, type IndexShape } from "./definition.js";
 import { type CollectionLayout, FIELD_EXPECTED, partOf, SECTION } from "./layout.js";
 import type { CollectionOptions, RecordScanOptions } from "./types.js";
 
@@ -32,8 +32,9 @@ const NAME: OptionKind = {
   accepts: (given) => typeof given === "string" && /^[^\p{Cc}\p{Cs}]{1,200}$/u.test(given),
 };
 const isField = (given: unknown): boolean => typeof given === "string" && !given.split(".").includes("");
+const FIELD: OptionKind = { expected: 'a field such as "id" or "address.city"', accepts: isField };
 const FIELDS: OptionKind = {
-  expected: 'a field such as "id" or "address.city", or an array of distinct fields',
+  expected: `${FIELD.expected}, or an array of distinct fields`,
   accepts: (given) =>
     Array.isArray(given)
       ? given.length > 0 && new Set(given).size === given.length && Array.from(given).every(isField)
@@ -93,10 +94,26 @@ export function declaredIn({ indexes, key }: GivenDefinition): IndexShape[] {
   checkArgument("key", key, FIELDS);
   return Object.entries(indexes ?? {}).map(([name, index]) => {
     checkName("the name of an index", name);
-    check(optionsProblem(`indexes.${name}`, index, { on: LATER, unique: BOOLEAN }));
-    checkArgument(`indexes.${name}.on`, index.on, FIELDS);
-    return { name, on: [index.on].flat(), unique: index.unique === true };
+    check(optionsProblem(`indexes.${name}`, index, { on: LATER, unique: BOOLEAN, covering: BOOLEAN }));
+    const on = fieldsIn(`indexes.${name}.on`, index.on);
+    return { name, on, unique: index.unique === true, covering: index.covering === true };
   });
+}
+
+const FIELD_KINDS = { field: LATER, ...Object.fromEntries(FIELD_OPTIONS.map((option) => [option, BOOLEAN])) };
+
+function fieldsIn(what: string, on: string | FieldShape | readonly (string | FieldShape)[]): FieldShape[] {
+  const fields = Array.from(Array.isArray(on) ? on : [on], (given, i) => {
+    const place = Array.isArray(on) ? `${what}[${i}]` : what;
+    if (isJsonObject(given)) check(optionsProblem(place, given, FIELD_KINDS));
+    checkArgument(isJsonObject(given) ? `${place}.field` : place, isJsonObject(given) ? given.field : given, FIELD);
+    return fieldShapeOf(given);
+  });
+  if (fields.length === 0 || new Set(fields.map((it) => JSON.stringify(it))).size < fields.length)
+    throw invalidArgument(invalidValueText(what, on, FIELDS.expected));
+  if (fields.filter(({ each }) => each).length > 1)
+    throw invalidArgument(`${what}: only one field can have each, because their entries would multiply`);
+  return fields;
 }
 
 function toPart(what: string, given: unknown): KeyPart {
@@ -140,7 +157,7 @@ export class RecordOrder {
   ) {
     this.#layout = layout;
     this.#section = index ? [SECTION.index, index.name] : [SECTION.record];
-    this.#fields = index?.on ?? layout.shape.key;
+    this.#fields = index?.on.map(({ field }) => field) ?? layout.shape.key;
     this.#whole = index ? layout.entriesOf(index.name) : layout.records;
     this.#prefix = layout.keyOf(this.#section);
   }

@@ -282,7 +282,7 @@ export class BulkWrites {
       try {
         const change = recordChange(store, source.key, source.value, expiryAt(source.expiresTs));
         for (const index of definition.indexes)
-          if (change.next && index.state !== "dropping") store.layout.entryKey(index, change.next);
+          if (change.next && index.state !== "dropping") store.layout.entryKeys(index, change.next);
         pending.set(mapKey(change.key), { change, source });
       } catch (error) {
         rethrowAssertion(error);

@@ -9,10 +9,33 @@ import { mismatch } from "./errors.js";
 export const CODINGS = { json: JSON_TEXT, values: VALUES };
 export type CollectionView = keyof typeof CODINGS;
 
+/** PERSISTED. FieldOptions in types.ts describes them. */
+export const FIELD_OPTIONS = ["each", "fold", "nulls", "desc"] as const;
+
+/** A field of an index. It has only the options that are set. */
+export interface FieldShape extends Partial<Readonly<Record<(typeof FIELD_OPTIONS)[number], boolean | undefined>>> {
+  readonly field: string;
+}
+
 export interface IndexShape {
   readonly name: string;
-  readonly on: readonly string[];
+  readonly on: readonly FieldShape[];
   readonly unique: boolean;
+  readonly covering: boolean;
+}
+
+/** Returns the one form of a field, so that equal fields have the same JSON. */
+export function fieldShapeOf(given: string | FieldShape): FieldShape {
+  if (typeof given === "string") return { field: given };
+  const options = FIELD_OPTIONS.filter((option) => given[option] === true);
+  return { field: given.field, ...Object.fromEntries(options.map((option) => [option, true])) };
+}
+
+const hasOptions = (field: FieldShape): boolean => FIELD_OPTIONS.some((option) => field[option]);
+
+/** PERSISTED. Returns the options of an index as a program declares them. Without the newer ones, they fit format 1. */
+export function declarationOf({ covering, on, unique }: IndexShape): object {
+  return { on: on.map((it) => (hasOptions(it) ? it : it.field)), unique, ...(covering && { covering }) };
 }
 
 /**
@@ -41,21 +64,28 @@ export interface Definition extends RecordShape {
 
 /** PERSISTED: the member that marks a definition, and holds the version of its format. */
 const MARK = "rutileCollection";
-const FORMAT = 1;
+/** Format 2 adds the options of fields, and `covering`. Only a definition that uses them shuts out older clients. */
+const FORMAT = 2;
 
 export function encodeDefinition({ indexes, key, revision, view }: Definition): Uint8Array {
-  return CODINGS[view].bytes("the definition", { [MARK]: FORMAT, revision, key, indexes });
+  const format = indexes.some(({ covering, on }) => covering || on.some(hasOptions)) ? FORMAT : 1;
+  const stored = indexes.map((index) => ({ name: index.name, ...declarationOf(index), state: index.state }));
+  return CODINGS[view].bytes("the definition", { [MARK]: format, revision, key, indexes: stored });
 }
 
 const isFieldList = (given: unknown): given is string[] =>
   Array.isArray(given) && given.length > 0 && given.every((field) => typeof field === "string");
 
-function isStoredIndex(given: unknown): given is StoredIndex {
-  if (!isJsonObject(given)) return false;
-  const { name, on, state, unique } = given;
-  return (
-    typeof name === "string" && isFieldList(on) && typeof unique === "boolean" && STATES.some((it) => it === state)
-  );
+const isField = (given: unknown): given is string | FieldShape =>
+  typeof (isJsonObject(given) ? given.field : given) === "string";
+
+function decodeIndex(given: unknown): StoredIndex | undefined {
+  if (!isJsonObject(given)) return undefined;
+  const { covering, name, on, unique } = given;
+  const state = STATES.find((it) => it === given.state);
+  if (typeof name !== "string" || typeof unique !== "boolean" || state === undefined) return undefined;
+  if (!Array.isArray(on) || on.length === 0 || !on.every(isField)) return undefined;
+  return { name, on: on.map(fieldShapeOf), unique, covering: covering === true, state };
 }
 
 /** Returns undefined if the bytes are not a definition. Throws CollectionMismatch for one of a later format. */
@@ -66,10 +96,9 @@ export function decodeDefinition(name: string, bytes: Uint8Array | undefined): D
   const fields = marked === undefined ? parsed(bytes) : marked.value;
   if (!isJsonObject(fields) || typeof fields[MARK] !== "number") return undefined;
   if (fields[MARK] > FORMAT) throw mismatch(name, `it has the later format ${fields[MARK]}`, "Upgrade Rutile.");
-  const { indexes, key, revision } = fields;
-  if (typeof revision !== "number" || !isFieldList(key) || !Array.isArray(indexes) || !indexes.every(isStoredIndex)) {
-    return undefined;
-  }
+  const { key, revision } = fields;
+  const indexes = Array.isArray(fields.indexes) ? fields.indexes.map(decodeIndex) : undefined;
+  if (typeof revision !== "number" || !isFieldList(key) || !indexes?.every((it) => it !== undefined)) return undefined;
   return { view: marked === undefined ? "json" : "values", key, revision, indexes };
 }
 
@@ -78,9 +107,9 @@ export function indexIn({ indexes }: Definition, name: string): StoredIndex | un
 }
 
 /** Returns the next revision, in which an index has another state. Without a state, the index is removed. */
-export function withState(old: Definition, { name, on, unique }: IndexShape, state?: StoredIndex["state"]): Definition {
-  const others = old.indexes.filter((index) => index.name !== name);
-  return { ...old, revision: old.revision + 1, indexes: state ? [...others, { name, on, unique, state }] : others };
+export function withState(old: Definition, index: IndexShape, state?: StoredIndex["state"]): Definition {
+  const others = old.indexes.filter(({ name }) => name !== index.name);
+  return { ...old, revision: old.revision + 1, indexes: state ? [...others, { ...index, state }] : others };
 }
 
 const isSameList = (a: readonly string[], b: readonly string[]): boolean =>
@@ -95,7 +124,6 @@ export function shapeProblem(stored: RecordShape, wanted: RecordShape): string |
 
 /** Returns how the stored index differs from `wanted`; undefined if it does not. */
 export function indexProblem(stored: IndexShape, wanted: IndexShape): string | undefined {
-  if (stored.unique === wanted.unique && isSameList(stored.on, wanted.on)) return undefined;
-  const [was, is] = [stored, wanted].map(({ on, unique }) => JSON.stringify({ on, unique }));
-  return `its index ${JSON.stringify(stored.name)} is stored as ${was}, not ${is}`;
+  const [was, is] = [stored, wanted].map((index) => JSON.stringify(declarationOf(index)));
+  return was === is ? undefined : `its index ${JSON.stringify(stored.name)} is stored as ${was}, not ${is}`;
 }

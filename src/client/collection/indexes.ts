@@ -76,8 +76,7 @@ async function missingEntries(
   const wanted = records.flatMap((record) => {
     try {
       const version = layout.stored(record.key, record);
-      const key = layout.entryKey(index, version);
-      return key ? { key, version } : [];
+      return layout.entryKeys(index, version).map((key) => ({ key, version }));
     } catch (error) {
       if (!(error instanceof InvalidRecordError || error instanceof UndecodableError)) throw error;
       errors.push(error);
@@ -90,9 +89,10 @@ async function missingEntries(
     const { expiry, value } = writes.get(mapKey(key)) ?? writer.get(key) ?? {};
     const owner = value && unlessInvalid(() => layout.ownerOf(key, value));
     const isOwn = owner !== undefined && equalBytes(layout.recordKey(owner), version.key);
-    if (owner && !isOwn && index.unique) errors.push(uniqueError(layout, { index, version }, owner));
-    else if (!isOwn || !isSameExpiry(expiry, version.expiry))
-      writes.set(mapKey(key), { key, value: layout.entryValue(version), expiry: version.expiry });
+    const right = layout.entryValue(index, version);
+    if (owner && !isOwn && index.unique) errors.push(uniqueError(layout, { index, key, version }, owner));
+    else if (!value || !equalBytes(value, right) || !isSameExpiry(expiry, version.expiry))
+      writes.set(mapKey(key), { key, value: right, expiry: version.expiry });
   }
   return { writes: [...writes.values()], errors };
 }
@@ -197,11 +197,15 @@ async function staleEntries(
     layout.recordKey(unlessInvalid(() => layout.ownerOf(key, value)) ?? []),
   );
   await writer.load(owners);
+  // A record may have many entries in one page, and its keys are computed once.
+  const right = new Map<string, Set<string>>();
+  const keysOf = (owner: Uint8Array): Set<string> => {
+    const record = writer.get(owner);
+    return new Set(record && unlessInvalid(() => layout.entryKeys(index, layout.stored(owner, record)).map(mapKey)));
+  };
   return entries.flatMap(({ key }, i) => {
     const owner = owners[i] as Uint8Array;
-    const record = writer.get(owner);
-    const right = record && unlessInvalid(() => layout.entryKey(index, layout.stored(owner, record)));
-    return right && equalBytes(right, key) ? [] : { key };
+    return right.getOrInsertComputed(mapKey(owner), () => keysOf(owner)).has(mapKey(key)) ? [] : { key };
   });
 }
 

@@ -4,8 +4,8 @@
  * Invariant: the entries of a record are computed from its stored bytes and the stored definition, and from nothing
  * else. So all processes and tools agree on them, whatever schema they have.
  */
-import { isDate, isUint8Array } from "node:util/types";
-import { describeGiven, isJsonObject, KIB, nextKey, rethrowAssertion } from "../../base/index.js";
+import { isDate, isMap, isSet, isUint8Array } from "node:util/types";
+import { describeGiven, equalBytes, isJsonObject, KIB, nextKey, rethrowAssertion } from "../../base/index.js";
 import {
   arrayPrefixRange,
   decodeArrayKey,
@@ -13,11 +13,13 @@ import {
   KEY_BIGINT_BOUND,
   type KeyPart,
 } from "../../format/codec/index.js";
+import { mapKey } from "../arguments.js";
 import type { Coding, JsonForm, ValuesForm } from "../coding.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import type { Entry, Expiry } from "../txn/expiry.js";
-import { CODINGS, type IndexShape, type RecordShape } from "./definition.js";
+import { CODINGS, type FieldShape, type IndexShape, type RecordShape } from "./definition.js";
 import { InvalidRecordError, partsText } from "./errors.js";
+import { storedPart } from "./field_parts.js";
 
 /** PERSISTED: the second part of a key. */
 export const SECTION = { index: "#index", migration: "#migration", record: "#record" } as const;
@@ -69,6 +71,8 @@ export function fieldOf(record: unknown, path: string): unknown {
     value = isJsonObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
   return value;
 }
+
+const isList = (value: unknown): value is Iterable<unknown> => Array.isArray(value) || isSet(value);
 
 /** Returns the name of the collection whose definition would have this key, which is in the user's form. */
 export function nameOfDefinition(key: Uint8Array): string | undefined {
@@ -164,7 +168,9 @@ export class CollectionLayout {
     this.#checkObject(what, record);
     const place: Place = () => [what, "the key"];
     const parts = this.shape.key.map((field) => this.#partAt(field, fieldOf(record, field), place));
-    return { key: this.#bounded(this.recordKey(parts), this.shape.key, place), parts, bytes, record, expiry };
+    const key = this.recordKey(parts);
+    if (key.length > KEY_BYTES_MAX) throw this.#tooLong(key, this.shape.key, parts, place);
+    return { key, parts, bytes, record, expiry };
   }
 
   /** Returns the version that was read under a key. Throws Undecodable, InvalidRecord. */
@@ -178,28 +184,72 @@ export class CollectionLayout {
     return { key, parts, bytes, record, expiry };
   }
 
-  /** Returns the values that a record has in an index; undefined if it has no entry. Throws InvalidRecord. */
-  valuesIn(index: IndexShape, version: RecordVersion): KeyPart[] | undefined {
-    const values = index.on.map((field) => fieldOf(version.record, field));
-    if (values.some((value) => value === undefined || value === null)) return undefined;
-    return index.on.map((field, i) => this.#partAt(field, values[i], placeIn(index, version)));
+  /** Returns the values for which a record has the entry `key`, as the record spells them. Throws InvalidRecord. */
+  valuesIn(index: IndexShape, version: RecordVersion, key: Uint8Array): KeyPart[] {
+    const row = this.#rowsOf(index, version).find((it) => equalBytes(this.#entryKey(index, version, it), key));
+    return row?.filter((value) => value !== null) ?? [];
   }
 
-  /** Returns the key of a record's entry in an index; undefined if it has none. Throws InvalidRecord. */
-  entryKey(index: IndexShape, version: RecordVersion): Uint8Array | undefined {
-    const values = this.valuesIn(index, version);
-    const key = values && this.keyOf([SECTION.index, index.name, ...values, ...(index.unique ? [] : version.parts)]);
-    return key && this.#bounded(key, index.on, placeIn(index, version));
+  /** Returns the distinct keys of a record's entries in an index. Throws InvalidRecord. */
+  entryKeys(index: IndexShape, version: RecordVersion): Uint8Array[] {
+    const keys = this.#rowsOf(index, version).map((row) => this.#entryKey(index, version, row));
+    return keys.length > 1 ? [...new Map(keys.map((key) => [mapKey(key), key])).values()] : keys;
   }
 
-  entryValue({ parts }: RecordVersion): Uint8Array {
-    return this.coding.bytes("the key", parts);
+  /** Returns the value that all entries of a record have in an index. */
+  entryValue({ covering }: IndexShape, { bytes, parts }: RecordVersion): Uint8Array {
+    return covering ? bytes : this.coding.bytes("the key", parts);
   }
 
-  /** Returns the key of the record to which an entry points, in parts. Throws Undecodable. */
+  /** Returns the key of the record to which an entry belongs, in parts. Throws Undecodable. */
   ownerOf(key: Uint8Array, value: Uint8Array): KeyPart[] {
-    const parts = this.decode(key, value);
-    return Array.isArray(parts) ? parts.flatMap((part) => partOf(part) ?? []) : [];
+    const held = this.decode(key, value);
+    const parts: unknown[] = Array.isArray(held) ? held : this.shape.key.map((field) => fieldOf(held, field));
+    return parts.flatMap((part) => partOf(part) ?? []);
+  }
+
+  /** Returns the values of each entry. Only one field has `each`, so there are no more rows than elements. */
+  #rowsOf(index: IndexShape, version: RecordVersion): (KeyPart | null)[][] {
+    const place = placeIn(index, version);
+    const columns = index.on.map((field) => this.#valuesAt(field, version.record, place));
+    if (columns.some((values) => values.length === 0)) return [];
+    let rows: (KeyPart | null)[][] = [[]];
+    for (const [i, { field }] of index.on.entries()) {
+      const parts = columns[i]?.map((value) => (value === null ? null : this.#partAt(field, value, place))) ?? [];
+      rows = rows.flatMap((row) => parts.map((part) => [...row, part]));
+    }
+    return rows;
+  }
+
+  /** Returns the values under which a field lists a record. A path through a list or a Map would silently find none. */
+  #valuesAt({ each, field, nulls }: FieldShape, record: object, place: Place): unknown[] {
+    let values: unknown[] = [record];
+    for (const name of field.split(".")) {
+      values = values.flatMap((holder) => {
+        if (isMap(holder)) throw this.#unfit(field, place, (user) => `it lies in a Map, which ${user} cannot enter`);
+        const value = isJsonObject(holder) && Object.hasOwn(holder, name) ? holder[name] : undefined;
+        if (!isList(value)) return [value];
+        const problem = (user: string): string =>
+          each
+            ? `${JSON.stringify(name)} is a list of lists, but ${user} needs a list of values`
+            : `${JSON.stringify(name)} is a list, so ${user} must declare { field: ${JSON.stringify(field)}, each: true }`;
+        const elements = [...value];
+        if (!each || elements.some(isList)) throw this.#unfit(field, place, problem);
+        return elements;
+      });
+    }
+    if (!nulls) return values.filter((value) => value !== undefined && value !== null);
+    return values.length === 0 ? [null] : values.map((value) => value ?? null);
+  }
+
+  #entryKey(index: IndexShape, version: RecordVersion, row: readonly (KeyPart | null)[]): Uint8Array {
+    const parts = index.on.map((field, i) => storedPart(field, row[i] ?? null));
+    // As in SQL, any number of records may lack a unique value.
+    if (!index.unique || row.includes(null)) parts.push(...version.parts);
+    const key = this.keyOf([SECTION.index, index.name, ...parts]);
+    if (key.length <= KEY_BYTES_MAX) return key;
+    const fields = [...index.on.map(({ field }) => field), ...this.shape.key];
+    throw this.#tooLong(key, fields, parts, placeIn(index, version));
   }
 
   #checkObject(what: string, given: unknown): asserts given is object {
@@ -211,18 +261,24 @@ export class CollectionLayout {
   #partAt(field: string, value: unknown, place: Place): KeyPart {
     const part = partOf(value);
     if (part !== undefined) return part;
-    const [what, user] = place();
     const expected = typeof value === "string" ? "a string without a lone surrogate" : FIELD_EXPECTED;
-    const message = `it is ${describeGiven(value)}, but ${user} needs ${expected}`;
-    throw new InvalidRecordError(this.name, what, [{ field, message }]);
+    throw this.#unfit(field, place, (user) => `it is ${describeGiven(value)}, but ${user} needs ${expected}`);
   }
 
-  #bounded(key: Uint8Array, fields: readonly string[], place: Place): Uint8Array {
-    if (key.length <= KEY_BYTES_MAX) return key;
+  /** Blames the field that takes the most bytes. */
+  #tooLong(key: Uint8Array, fields: readonly string[], parts: readonly KeyPart[], place: Place): InvalidRecordError {
+    const sizes = parts.map((part) => encodeArrayKey([part]).length);
+    const field = fields[sizes.indexOf(Math.max(...sizes))];
+    return this.#unfit(
+      field,
+      place,
+      (user) => `${user} would take ${key.length} bytes, but the limit is ${KEY_BYTES_MAX}`,
+    );
+  }
+
+  #unfit(field: string | undefined, place: Place, problem: (user: string) => string): InvalidRecordError {
     const [what, user] = place();
-    const message = `${user} would take ${key.length} bytes, but the limit is ${KEY_BYTES_MAX}`;
-    const issues = fields.map((field) => ({ field, message }));
-    throw new InvalidRecordError(this.name, what, issues);
+    return new InvalidRecordError(this.name, what, [{ field, message: problem(user) }]);
   }
 }
 

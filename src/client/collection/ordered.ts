@@ -112,7 +112,11 @@ export class OpenIndex extends OrderedRecords {
     const { name, on, unique } = this.#index;
     if (!unique)
       throw invalidArgument(`the index ${JSON.stringify(name)} is not unique; use scan() or page() with equal`);
-    const equal = toParts("the value", value, on);
+    const equal = toParts(
+      "the value",
+      value,
+      on.map(({ field }) => field),
+    );
     limitsOf("get", options);
     return (await this.scan({ ...options, equal, limit: 1 }).toArray())[0];
   }

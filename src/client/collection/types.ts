@@ -26,45 +26,95 @@ export interface RecordSchema<In = unknown, R = In> {
 /** What a field of a key or of an index can hold. A Date counts as its ISO string. */
 export type FieldValue = string | number | bigint | boolean | Uint8Array | Date;
 
-/** The fields of a record that a key or an index can name, such as "email" and "address.city", up to five deep. */
-export type FieldPath<R, Depth extends unknown[] = []> = Depth["length"] extends 5
+/** The names that a type declares. An index signature, as of z.looseObject, counts only if there are no others. */
+export type FieldNames<R> = keyof { [Name in keyof R as string extends Name ? never : Name]: 0 } extends infer Declared
+  ? ([Declared] extends [never] ? keyof R : Declared) & keyof R & string
+  : never;
+
+/** The elements of an array or a Set, and any other type as it is. */
+export type FieldElement<V> = V extends readonly (infer E)[] | ReadonlySet<infer E> ? E : V;
+
+/**
+ * The fields of a record that a key or an index can name, such as "email" and "address.city", up to five deep. With
+ * `Each`, they may be or lie in arrays and Sets.
+ */
+export type FieldPath<R, Each = false, Depth extends unknown[] = []> = Depth["length"] extends 5
   ? never
   : R extends readonly unknown[] | ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
     ? never
     : R extends object
-      ? { [Name in keyof R & string]-?: PathsThrough<Name, R[Name], Depth> }[keyof R & string]
+      ? {
+          [Name in FieldNames<R>]: PathsThrough<Name, Each extends true ? FieldElement<R[Name]> : R[Name], Each, Depth>;
+        }[FieldNames<R>]
       : never;
 
 /** The paths that begin with one field, which has the type `V`. */
-export type PathsThrough<Name extends string, V, Depth extends unknown[]> = unknown extends V
+export type PathsThrough<Name extends string, V, Each, Depth extends unknown[]> = unknown extends V
   ? Name | `${Name}.${string}`
   : V extends FieldValue
     ? Name
-    : `${Name}.${FieldPath<V, [...Depth, Name]>}`;
+    : `${Name}.${FieldPath<V, Each, [...Depth, Name]>}`;
 
 /** One field, or several in the order in which they sort. */
 export type FieldList<R> = FieldPath<R> | readonly [FieldPath<R>, ...FieldPath<R>[]];
 
-/** The type of the field at `Path`, without null and undefined. */
+/** A field of an index, with options. */
+export interface FieldOptions<Path = string> {
+  /** Its name, such as "tags" or "address.city". */
+  readonly field: Path;
+  /**
+   * Gives a record an entry for each distinct element of the arrays or Sets on the path. One field of an index can have it.
+   * @default false
+   */
+  readonly each?: boolean | undefined;
+  /**
+   * Ignores the case of strings, also in a unique index.
+   * @default false
+   */
+  readonly fold?: boolean | undefined;
+  /**
+   * Lists a record under null if the field is missing, null or an empty list. Null is the least value, and never a duplicate.
+   * @default false
+   */
+  readonly nulls?: boolean | undefined;
+  /**
+   * Sorts from the greatest value to the least. `start` is still the lower bound.
+   * @default false
+   */
+  readonly desc?: boolean | undefined;
+}
+
+/** A field of an index. */
+export type IndexField<R> =
+  FieldPath<R> | FieldOptions<FieldPath<R>> | (FieldOptions<FieldPath<R, true>> & { readonly each: true });
+
+/** The type of the field at `Path`, or of its elements, without null and undefined. */
 export type FieldAt<R, Path> = unknown extends R
   ? FieldValue
   : R extends unknown
-    ? Path extends keyof R
-      ? unknown extends R[Path]
-        ? FieldValue
-        : Extract<R[Path], FieldValue>
-      : Path extends `${infer First extends keyof R & string}.${infer Rest}`
-        ? FieldAt<R[First], Rest>
+    ? Path extends `${infer First extends FieldNames<R>}.${infer Rest}`
+      ? FieldAt<FieldElement<R[First]>, Rest>
+      : Path extends keyof R
+        ? unknown extends FieldElement<R[Path]>
+          ? FieldValue
+          : Extract<FieldElement<R[Path]>, FieldValue>
         : never
     : never;
 
+/** The values by which the field `F` of a key or index finds records. */
+export type ValueOfField<R, F> = F extends { readonly field: infer Path }
+  ? FieldAt<R, Path> | (true extends F["nulls" & keyof F] ? null : never)
+  : FieldAt<R, F>;
+
 /** The types of some fields, as a tuple. */
 export type FieldValues<R, F> = F extends readonly unknown[]
-  ? { readonly [At in keyof F]: FieldAt<R, F[At]> }
-  : readonly [FieldAt<R, F>];
+  ? { readonly [At in keyof F]: ValueOfField<R, F[At]> }
+  : readonly [ValueOfField<R, F>];
 
 /** The argument that names a record by some fields: the value of one field, or an array for an array of fields. */
-export type KeyOf<R, F> = F extends readonly unknown[] ? FieldValues<R, F> : FieldAt<R, F>;
+export type KeyOf<R, F> = F extends readonly unknown[]
+  ? { readonly [At in keyof F]: NonNullable<ValueOfField<R, F[At]>> }
+  : NonNullable<ValueOfField<R, F>>;
 
 /** A key as it is stored, with strings in place of Dates. */
 export type StoredKey<K> = K extends readonly unknown[]
@@ -93,13 +143,18 @@ export type RecordRange<Values, Fixed extends readonly unknown[] = readonly []> 
         : { readonly equal: readonly FieldValue[] } & FieldBounds<FieldValue>);
 
 export interface IndexOptions<R> {
-  /** The fields by which the index sorts. A record in which one of them is missing or null has no entry. */
-  readonly on: FieldList<R>;
+  /** The fields by which the index sorts. A record in which one of them is missing or null has no entry, except with `nulls`. */
+  readonly on: IndexField<R> | readonly [IndexField<R>, ...IndexField<R>[]];
   /**
    * Refuses a record if another record has the same values in these fields.
    * @default false
    */
   readonly unique?: boolean | undefined;
+  /**
+   * Keeps a copy of the record in each entry, so that a read of the index fetches no records.
+   * @default false
+   */
+  readonly covering?: boolean | undefined;
 }
 
 /** The indexes of a collection, by name. */

@@ -54,10 +54,10 @@ export interface Clash {
 /** Returns the error for a record whose entry in a unique index belongs to the record `owner`. */
 export function uniqueError(
   layout: CollectionLayout,
-  { index, version }: Omit<EntryUse, "key">,
+  { index, key, version }: EntryUse,
   owner: readonly KeyPart[],
 ): UniqueIndexError {
-  return new UniqueIndexError(layout.name, index.name, layout.valuesIn(index, version) ?? [], [owner, version.parts]);
+  return new UniqueIndexError(layout.name, index.name, layout.valuesIn(index, version, key), [owner, version.parts]);
 }
 
 /**
@@ -150,8 +150,7 @@ export class CollectionWriter {
     for (const index of this.#presumed ? [] : (this.#store.last?.definition.indexes ?? [])) {
       if (!index.unique || index.state === "dropping") continue;
       for (const { next } of changes) {
-        const key = next && unlessInvalid(() => this.layout.entryKey(index, next));
-        if (key !== undefined) keys.push(key);
+        for (const key of (next && unlessInvalid(() => this.layout.entryKeys(index, next))) ?? []) keys.push(key);
       }
     }
     return this.load(keys);
@@ -193,7 +192,7 @@ export class CollectionWriter {
       if (index.unique && !isLoaded(use) && !writes.has(mapKey(key))) presumed.add(mapKey(key));
       const rival = index.unique ? rivalOf(use) : undefined;
       if (rival !== undefined) clashes.push({ key: version.key, error: () => uniqueError(layout, use, rival) });
-      else writes.set(mapKey(key), { key, value: layout.entryValue(version), expiry: version.expiry });
+      else writes.set(mapKey(key), { key, value: layout.entryValue(index, version), expiry: version.expiry });
     }
     if (clashes.length > 0) return clashes;
     for (const { key, next } of changes) {
@@ -228,11 +227,19 @@ export class CollectionWriter {
       const old = entry && unlessInvalid(() => layout.stored(key, entry, parts));
       for (const index of indexes) {
         if (index.state === "dropping") continue;
-        const before = old && unlessInvalid(() => layout.entryKey(index, old));
-        const after = next && layout.entryKey(index, next);
-        if (before && after && equalBytes(before, after) && isSameExpiry(old.expiry, next.expiry)) continue;
-        if (before) released.push({ key: before, index, version: old });
-        if (after) taken.push({ key: after, index, version: next });
+        const before = (old && unlessInvalid(() => layout.entryKeys(index, old))) ?? [];
+        const after = next ? layout.entryKeys(index, next) : [];
+        const isAlike =
+          old &&
+          next &&
+          isSameExpiry(old.expiry, next.expiry) &&
+          (!index.covering || equalBytes(old.bytes, next.bytes));
+        const kept = isAlike ? new Set(before.map(mapKey)).intersection(new Set(after.map(mapKey))) : undefined;
+        const usesOf = (keys: Uint8Array[], version: RecordVersion, uses: EntryUse[]): void => {
+          for (const key of keys) if (!kept?.has(mapKey(key))) uses.push({ key, index, version });
+        };
+        if (old) usesOf(before, old, released);
+        if (next) usesOf(after, next, taken);
       }
     }
     return { released, taken };

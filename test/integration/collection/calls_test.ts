@@ -753,7 +753,7 @@ withCustomers("a changed definition and a prefix with other keys are refused", a
   await db.json.queue("mails").add({});
   for (const name of ["user", "report", "mails"])
     await refused(db.json.collection(name, { key: "id" }), "holds other keys", `["${name}"`);
-  await db.json.put(["later"], { rutileCollection: 2 });
+  await db.json.put(["later"], { rutileCollection: 3 });
   await refused(db.json.collection("later", { key: "id" }), "Upgrade");
   const gone = await db.json.collection("gone", { key: "id" });
   await db.deleteRange({ prefix: ["gone"] });

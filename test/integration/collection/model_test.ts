@@ -7,7 +7,14 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
-import { type Client, type ClientError, type Collection, open, type RecordOptions } from "../../../src/open/index.js";
+import {
+  type Client,
+  type ClientError,
+  type Collection,
+  open,
+  type RecordOptions,
+  type RecordPage,
+} from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { SMALL } from "../../support/open/owner.js";
@@ -101,7 +108,7 @@ class History {
     assert.equal(await order.scan({ ...range, reverse, ...options }).toArray(), wanted);
     const paged: unknown[] = [];
     for (let cursor: string | undefined = ""; cursor !== undefined;) {
-      const page = await order.page({
+      const page: RecordPage<unknown> = await order.page({
         ...range,
         reverse,
         cursor: cursor as string,
