@@ -1,14 +1,10 @@
-/** Checks the arguments of collections, and turns ranges and cursors into keys. Pure. */
+/** Checks the arguments of collections. Pure. */
 import {
   BOOLEAN,
-  compareBytes,
-  concatBytes,
   FUNCTION,
-  hashBytes,
   integerFrom,
   invalidValueText,
   isJsonObject,
-  nextKey,
   type OptionKind,
   type OptionKinds,
   optionsProblem,
@@ -17,13 +13,11 @@ import {
 import type { KeyPart } from "../../format/codec/index.js";
 import { readList } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
-import type { WireRange } from "../key_mode.js";
 import { CALL_KINDS } from "../options/kinds.js";
-import { isGiven } from "../options/rules.js";
 import type { OperationOptions } from "../types.js";
 import { FIELD_OPTIONS, type FieldShape, fieldShapeOf, type IndexShape } from "./definition.js";
-import { type CollectionLayout, FIELD_EXPECTED, partOf, SECTION } from "./layout.js";
-import type { CollectionOptions, RecordScanOptions } from "./types.js";
+import { FIELD_EXPECTED, partOf } from "./layout.js";
+import type { CollectionOptions } from "./types.js";
 
 /** The calls check these themselves. */
 const LATER = CALL_KINDS.prefix;
@@ -48,9 +42,9 @@ const OBJECT: OptionKind = { expected: 'an object such as { email: { on: "email"
 
 const { signal, timeoutMs, ttlSeconds } = CALL_KINDS;
 const CALL = { txn: LATER, timeoutMs, signal };
-const RANGE = { equal: LATER, start: LATER, end: LATER };
+const RANGE = { equal: LATER, start: LATER, end: LATER, startsWith: LATER };
 const READ = { ...CALL, snapshot: LATER };
-const COUNT = { ...RANGE, limit: CALL_KINDS.limit, ...READ };
+const COUNT = { ...RANGE, filter: FUNCTION, limit: CALL_KINDS.limit, ...READ };
 const SCAN = { ...COUNT, reverse: BOOLEAN, cursor: TEXT };
 const PASS = { onProgress: FUNCTION, timeoutMs, signal };
 
@@ -116,7 +110,7 @@ function fieldsIn(what: string, on: string | FieldShape | readonly (string | Fie
   return fields;
 }
 
-function toPart(what: string, given: unknown): KeyPart {
+export function toPart(what: string, given: unknown): KeyPart {
   const part = partOf(given);
   if (part !== undefined) return part;
   throw invalidArgument(invalidValueText(what, given, FIELD_EXPECTED));
@@ -129,73 +123,4 @@ export function toParts(what: string, given: unknown, fields: readonly string[])
     return readList(what, given, (part, i) => toPart(`${what}[${i}]`, part));
   }
   throw invalidArgument(invalidValueText(what, given, `one value for each of the fields ${JSON.stringify(fields)}`));
-}
-
-/** The options of a scan, as a program without types may give them. */
-export interface GivenRange extends RecordScanOptions {
-  readonly equal?: readonly unknown[] | undefined;
-  readonly start?: unknown;
-  readonly end?: unknown;
-}
-
-const CURSOR_HEAD_BYTES = 4;
-/** Longer than the cursor of any key that a collection writes. */
-const CURSOR_LENGTH_MAX = 8192;
-
-/** An order of the records: that of their keys, or that of an index. */
-export class RecordOrder {
-  readonly #layout: CollectionLayout;
-  readonly #section: readonly KeyPart[];
-  readonly #fields: readonly string[];
-  readonly #whole: WireRange;
-  /** The bytes with which all keys of the order begin. */
-  readonly #prefix: Uint8Array;
-
-  constructor(
-    layout: CollectionLayout,
-    readonly index?: IndexShape,
-  ) {
-    this.#layout = layout;
-    this.#section = index ? [SECTION.index, index.name] : [SECTION.record];
-    this.#fields = index?.on.map(({ field }) => field) ?? layout.shape.key;
-    this.#whole = index ? layout.entriesOf(index.name) : layout.records;
-    this.#prefix = layout.keyOf(this.#section);
-  }
-
-  /** Returns the keys that the options select. Throws InvalidArgument. */
-  rangeOf({ cursor, end, equal, reverse, start }: GivenRange): WireRange {
-    const fixed = readList("equal", equal ?? [], (value, i) => toPart(`equal[${i}]`, value));
-    if (fixed.length + Number(isGiven(start ?? end)) > this.#fields.length) {
-      const problem = fixed.length > this.#fields.length ? "has too many values" : "leaves no field for start and end";
-      throw invalidArgument(`equal ${problem}: the fields are ${JSON.stringify(this.#fields)}`);
-    }
-    const parts = [...this.#section, ...fixed];
-    const range = { ...(fixed.length === 0 ? this.#whole : this.#layout.rangeOf(parts)) };
-    if (isGiven(start)) range.start = this.#layout.keyOf([...parts, toPart("start", start)]);
-    if (isGiven(end)) range.end = this.#layout.keyOf([...parts, toPart("end", end)]);
-    if (!cursor) return range;
-    // Anybody may have made the cursor, so it can only narrow the range.
-    const last = this.#keyIn(cursor, reverse === true);
-    if (reverse) return compareBytes(last, range.end) < 0 ? { ...range, end: last } : range;
-    return compareBytes(last, range.start) < 0 ? range : { ...range, start: nextKey(last) };
-  }
-
-  /** Returns the cursor that continues after a key. */
-  cursorOf(key: Uint8Array, reverse: boolean): string {
-    return Buffer.concat([this.#head(reverse), key.subarray(this.#prefix.length)]).toString("base64url");
-  }
-
-  #keyIn(cursor: string, reverse: boolean): Uint8Array {
-    const bytes = Buffer.from(cursor.slice(0, CURSOR_LENGTH_MAX), "base64url");
-    const key = concatBytes(this.#prefix, bytes.subarray(CURSOR_HEAD_BYTES));
-    if (this.cursorOf(key, reverse) === cursor) return key;
-    throw invalidArgument("cursor: it is not from a page of the same collection, index and direction");
-  }
-
-  /** Tells the cursors of other orders apart, which would silently skip records. */
-  #head(reverse: boolean): Buffer {
-    const head = Buffer.alloc(CURSOR_HEAD_BYTES);
-    head.writeInt32BE(hashBytes(this.#prefix) ^ Number(reverse));
-    return head;
-  }
 }

@@ -2,7 +2,6 @@
 import { equalBytes, FUNCTION, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
 import { mapKey, readList } from "../arguments.js";
-import type { Form } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import { isGiven } from "../options/rules.js";
 import type { IsolationName } from "../options/txn.js";
@@ -12,14 +11,15 @@ import { type Expiry, expiryAfter } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { readMany } from "../txn/own_reads.js";
 import type { OperationOptions } from "../types.js";
-import { beginWatch, type Watch } from "../watch/watch.js";
-import { checkArgument, checkName, type GivenRange, limitsOf, RecordOrder, toParts } from "./arguments.js";
+import type { Watch } from "../watch/watch.js";
+import { checkArgument, checkName, limitsOf, toParts } from "./arguments.js";
 import type { IndexShape } from "./definition.js";
 import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
 import { dropIndex } from "./indexes.js";
 import type { RecordVersion } from "./layout.js";
 import { joined, OpenIndex, OrderedRecords, snapshotOf } from "./ordered.js";
 import { migrate } from "./passes.js";
+import { type GivenRange, RecordOrder } from "./ranges.js";
 import { lossOf } from "./schema_loss.js";
 import type { CollectionStore } from "./store.js";
 import type {
@@ -31,6 +31,7 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
+import { watchRecords } from "./watching.js";
 import { CollectionWriter, changeTo, isWrongGuess, type RecordChange } from "./writer.js";
 
 const STRIPPED =
@@ -155,22 +156,7 @@ export class OpenCollection extends OrderedRecords {
   }
 
   watch(options: GivenRange & RecordWatchOptions<unknown> = {}): Watch<unknown, unknown> {
-    const { host, layout } = this.#store;
-    const keyOf = (wire: Uint8Array): unknown => (this.#hasArrayKey ? layout.partsOf(wire) : layout.partsOf(wire)[0]);
-    return beginWatch<Form>(
-      host.watches,
-      { ...layout.coding, key: keyOf },
-      () => {
-        limitsOf("watch", options);
-        const { end, equal, key, start, ...others } = options;
-        if ("key" in options && isGiven(equal ?? start ?? end)) {
-          throw invalidArgument("key: a watch takes either a key, or a range given by equal, start and end");
-        }
-        const range = this.#order.rangeOf("key" in options ? { equal: this.#place("key", key).parts } : options);
-        return [{ ...others, start: layout.mode.fromWire(range.start), end: layout.mode.fromWire(range.end) }];
-      },
-      { isOfProgram: true },
-    );
+    return watchRecords(this.#store, this.#order, this.#hasArrayKey, options);
   }
 
   index(name: string): OpenIndex {

@@ -3,19 +3,23 @@ import { limitOf } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
 import { isGiven } from "../options/rules.js";
 import { itemsOfPages } from "../pairs/page_items.js";
-import type { PagePair } from "../region/scan.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import type { ReadView } from "../txn/own_reads.js";
 import { readViewOf } from "../txn/snapshot.js";
 import { bytesViewOf, innerOf } from "../txn/transaction.js";
 import type { OperationOptions } from "../types.js";
-import { checkArgument, type GivenRange, limitsOf, RecordOrder, toParts } from "./arguments.js";
+import { checkArgument, limitsOf, toParts } from "./arguments.js";
+import { type Cursor, CursorCodec } from "./cursors.js";
 import type { IndexShape } from "./definition.js";
-import { countRecords, type RangeRead, recordPages } from "./reads.js";
+import { type Entry, placeIn } from "./entries.js";
+import { type GivenRange, RecordOrder } from "./ranges.js";
+import { countRecords, type Hit, type RangeRead, recordIn, recordPages } from "./reads.js";
 import type { CollectionStore } from "./store.js";
-import type { RecordOptions, RecordPage, RecordReadOptions, RecordScan } from "./types.js";
+import type { RecordOptions, RecordPage, RecordReadOptions, RecordScan, RecordScanOptions } from "./types.js";
 
 const PAGE_DEFAULT = 100;
+
+type GivenScan = GivenRange & RecordScanOptions<unknown>;
 
 /** Returns the transaction of the option `txn`. Throws InvalidArgument. */
 export function joined({ context }: CollectionStore, { txn }: RecordOptions): OpenTransaction | undefined {
@@ -53,7 +57,7 @@ export class OrderedRecords {
     this.#order = order;
   }
 
-  scan(options: GivenRange = {}): RecordScan<unknown> {
+  scan(options: GivenScan = {}): RecordScan<unknown> {
     let read: RangeRead | undefined;
     let failure: unknown;
     try {
@@ -62,37 +66,62 @@ export class OrderedRecords {
       // Assertions: as in the scans of a client, the reader of the first record gets the error.
       failure = error;
     }
-    return itemsOfPages(() => {
+    let mayBeLeft = true;
+    const records = itemsOfPages(() => {
       if (read === undefined) throw failure;
-      return { pages: recordPages(this.#store, read), convert: this.#decode };
+      return { pages: recordPages(this.#store, { ...read, mayBeLeft }), convert: this.#recordIn };
     });
+    const { toArray } = records;
+    records.toArray = () => {
+      mayBeLeft = false;
+      return toArray();
+    };
+    return records;
   }
 
-  async page(options: GivenRange = {}): Promise<RecordPage<unknown>> {
+  async page(options: GivenScan = {}): Promise<RecordPage<unknown>> {
     const read = { ...this.#readOf("page", options), limit: options.limit ?? PAGE_DEFAULT };
-    let cursor: string | undefined;
-    const onMore = (lastKey: Uint8Array): void => {
-      cursor = this.#order.cursorOf(lastKey, read.reverse);
+    const { from, order, selection } = read;
+    const codec = new CursorCodec(order, selection, options.reverse === true);
+    const isBack = from?.isBack ?? false;
+    const cursorAt = (entry: Entry, isBack: boolean): string =>
+      codec.encode({ ...placeIn(read, entry), isBack, isInclusive: false });
+    let onward: string | undefined;
+    const onMore = (last: Entry): void => {
+      onward = cursorAt(last, isBack);
     };
     const records: unknown[] = [];
-    for await (const page of recordPages(this.#store, read, onMore)) records.push(...page.map(this.#decode));
-    return { records, cursor };
+    let first: Entry | undefined;
+    for await (const page of recordPages(this.#store, read, onMore)) {
+      first ??= page[0]?.entry;
+      for (const hit of page) records.push(this.#recordIn(hit));
+    }
+    // The records of an empty page have been deleted, and the way back begins where the page would have.
+    const turned = (it: Cursor): string => codec.encode({ ...it, isBack: !isBack, isInclusive: !it.isInclusive });
+    const behind = from && (first ? cursorAt(first, !isBack) : turned(from));
+    return isBack
+      ? { records: records.reverse(), cursor: behind, previous: onward }
+      : { records, cursor: onward, previous: behind };
   }
 
-  async count(options: GivenRange = {}): Promise<number> {
+  async count(options: GivenScan = {}): Promise<number> {
     return countRecords(this.#store, this.#readOf("count", options));
   }
 
-  readonly #decode = ({ key, value }: PagePair): unknown => this.#store.layout.decode(key, value);
+  readonly #recordIn = (hit: Hit): unknown => recordIn(this.#store.layout, hit);
 
-  #readOf(call: "scan" | "page" | "count", given: GivenRange): RangeRead {
+  #readOf(call: "scan" | "page" | "count", given: GivenScan): RangeRead {
     const [options, order] = [limitsOf(call, given), this.#order];
-    const open = joined(this.#store, given);
+    const [open, selection, reverse] = [joined(this.#store, given), order.select(given), given.reverse === true];
+    const from = given.cursor ? new CursorCodec(order, selection, reverse).decode(given.cursor) : undefined;
+    if (from?.isBack && call !== "page") throw invalidArgument("cursor: only page() can go to a previous page");
     return {
       order,
-      range: order.rangeOf(given),
+      selection,
+      from,
+      filter: given.filter ?? undefined,
       limit: limitOf({ limit: given.limit }),
-      reverse: given.reverse === true,
+      reverse: reverse !== (from?.isBack ?? false),
       open,
       snapshot: snapshotOf(this.#store, given, options),
       options,
@@ -112,11 +141,13 @@ export class OpenIndex extends OrderedRecords {
     const { name, on, unique } = this.#index;
     if (!unique)
       throw invalidArgument(`the index ${JSON.stringify(name)} is not unique; use scan() or page() with equal`);
-    const equal = toParts(
+    // The parts only check the value. A Date must stay one, to be compared with the type of its field.
+    toParts(
       "the value",
       value,
       on.map(({ field }) => field),
     );
+    const equal = Array.isArray(value) ? value : [value];
     limitsOf("get", options);
     return (await this.scan({ ...options, equal, limit: 1 }).toArray())[0];
   }

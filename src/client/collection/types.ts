@@ -124,23 +124,36 @@ export type StoredKey<K> = K extends readonly unknown[]
     : K;
 
 /** A bound need not be a value that the field can have. */
-export type FieldBound<V> = V extends string ? string : V extends number ? number : V extends Date ? Date | string : V;
+export type FieldBound<V> = V extends string
+  ? string
+  : V extends number
+    ? number
+    : V extends Date
+      ? Date | string
+      : NonNullable<V>;
 
-/** `start` is inclusive, and `end` exclusive. */
+/** `start` is inclusive, and `end` exclusive. A bound of another type than the field's values is refused. */
 export interface FieldBounds<V> {
   readonly start?: FieldBound<V> | null | undefined;
   readonly end?: FieldBound<V> | null | undefined;
+  /** Selects the strings or bytes that begin with this. */
+  readonly startsWith?: Extract<FieldBound<V>, string | Uint8Array> | null | undefined;
 }
 
-/** Selects records: `equal` fixes the first fields, and `start` and `end` bound the next one. */
+/** In `equal`, it selects several values of a field. Their records are merged in the order of the fields after `equal`. */
+export interface AnyOf<V> {
+  readonly anyOf: readonly V[];
+}
+
+/** Selects records: `equal` fixes the first fields, and `start`, `end` and `startsWith` bound the next one. */
 export type RecordRange<Values, Fixed extends readonly unknown[] = readonly []> =
   | ((Fixed extends readonly [] ? { readonly equal?: Fixed | undefined } : { readonly equal: Fixed }) &
       FieldBounds<Values extends readonly [infer Next, ...unknown[]] ? Next : never>)
   | (Values extends readonly [infer Next, ...infer Rest]
-      ? RecordRange<Rest, readonly [...Fixed, Next]>
+      ? RecordRange<Rest, readonly [...Fixed, Next | AnyOf<Next>]>
       : Values extends readonly []
         ? never
-        : { readonly equal: readonly FieldValue[] } & FieldBounds<FieldValue>);
+        : { readonly equal: readonly (FieldValue | null | AnyOf<FieldValue | null>)[] } & FieldBounds<FieldValue>);
 
 export interface IndexOptions<R> {
   /** The fields by which the index sorts. A record in which one of them is missing or null has no entry, except with `nulls`. */
@@ -203,7 +216,12 @@ export interface RecordPutOptions extends RecordOptions {
   readonly ttlSeconds?: number | undefined;
 }
 
-export interface RecordCountOptions extends RecordReadOptions {
+export interface RecordCountOptions<R = Record<string, unknown>> extends RecordReadOptions {
+  /**
+   * Keeps only the records for which it returns true. It runs in the client, is synchronous, and applies before `limit`.
+   * @default all records
+   */
+  readonly filter?: ((record: R) => boolean) | undefined;
   /**
    * Maximum number of records.
    * @default all; 100 for a page
@@ -211,14 +229,14 @@ export interface RecordCountOptions extends RecordReadOptions {
   readonly limit?: number | undefined;
 }
 
-export interface RecordScanOptions extends RecordCountOptions {
+export interface RecordScanOptions<R = Record<string, unknown>> extends RecordCountOptions<R> {
   /**
    * Goes from the last record of the range to the first.
    * @default false
    */
   readonly reverse?: boolean | undefined;
   /**
-   * Continues after the page that returned this cursor. No cursor leads out of the range.
+   * The `cursor` or `previous` of a page with the same options. No cursor leads out of the range.
    * @default from the beginning
    */
   readonly cursor?: string | null | undefined;
@@ -228,6 +246,8 @@ export interface RecordPage<R> {
   readonly records: R[];
   /** Pass it to get the next page. It is undefined if no record follows. */
   readonly cursor: string | undefined;
+  /** Pass it as `cursor` to get the previous page. It is undefined on the first page. */
+  readonly previous: string | undefined;
 }
 
 /** The records of a scan, for use with `for await`. */
@@ -239,11 +259,11 @@ export interface RecordScan<R> extends AsyncGenerator<R, void> {
 /** Records in the order of some fields. `Values` are their types. Each call reads from one snapshot. */
 export interface RecordIndex<R, Values = readonly FieldValue[]> {
   /** Yields the records of a range, by default all records. */
-  scan(options?: RecordRange<Values> & RecordScanOptions): RecordScan<R>;
-  /** Returns the first `limit` records of a range, and a cursor for the next page. */
-  page(options?: RecordRange<Values> & RecordScanOptions): Promise<RecordPage<R>>;
+  scan(options?: RecordRange<Values> & RecordScanOptions<R>): RecordScan<R>;
+  /** Returns the first `limit` records of a range, and cursors for the next and the previous page. */
+  page(options?: RecordRange<Values> & RecordScanOptions<R>): Promise<RecordPage<R>>;
   /** Returns the number of records in a range, up to `limit`. */
-  count(options?: RecordRange<Values> & RecordCountOptions): Promise<number>;
+  count(options?: RecordRange<Values> & RecordCountOptions<R>): Promise<number>;
 }
 
 export interface UniqueIndex<R, F> extends RecordIndex<R, FieldValues<R, F>> {

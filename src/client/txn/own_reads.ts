@@ -119,10 +119,9 @@ export async function* readRange<F extends Form>(
     const own = written.map((pair) => (isHidden?.(pair.key, pair.value) ? { key: pair.key, value: undefined } : pair));
     const hidden = own.filter(({ value }) => value === undefined).length;
     const plan = {
-      range,
+      ...call.plan,
       limit: Number.POSITIVE_INFINITY,
       pageSize: Math.min(pageSize, limit + hidden),
-      keyOnly,
     };
     const reader = await view.reader(op);
     const deps = withoutHidden((only) => reader.scanDeps(only, reverse, view.newOp), keyOnly, isHidden);

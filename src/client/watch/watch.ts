@@ -53,6 +53,8 @@ interface WatchMode extends Pick<WatchPlan, "keepsNoCheckpoint"> {
    * locks and queues.
    */
   readonly isOfProgram?: boolean;
+  /** Runs while the watch begins. If it finds an error, the watch ends with that before it reports anything. */
+  readonly findRefusal?: () => Promise<Error | undefined>;
 }
 
 interface Source<T> {
@@ -66,7 +68,7 @@ function sourceOf<F extends Form>(
   watches: Watches,
   coding: Coding<F>,
   given: WatchArguments,
-  { isOfProgram, ...watchMode }: WatchMode,
+  { findRefusal, isOfProgram, ...watchMode }: WatchMode,
 ): Source<Change<unknown, unknown>> {
   const { mode } = watches;
   const { givesArrays, plan } = toWatchCall(mode, given);
@@ -98,12 +100,28 @@ function sourceOf<F extends Form>(
       ...readPrevious(previous, key),
       timestamp,
     }) as Change<unknown, unknown>;
-  return {
+  const source = {
     ready: watch.ready,
     changes: watch.changes(read),
     checkpoint: () => watch.readCheckpoint(),
     close: () => watch.close(),
   };
+  return findRefusal ? unlessRefused(source, findRefusal()) : source;
+}
+
+function unlessRefused<T>(source: Source<T>, refusal: Promise<Error | undefined>): Source<T> {
+  const accepted = refusal.then((error) => {
+    if (error === undefined) return;
+    source.close();
+    throw error;
+  });
+  const ready = accepted.then(() => source.ready);
+  ready.catch(reportedElsewhere);
+  async function* changes(): AsyncGenerator<T, void> {
+    await accepted;
+    yield* source.changes;
+  }
+  return { ...source, ready, changes: changes() };
 }
 
 /** A source for a refused call. As with a scan, the error is thrown to the code that iterates. */

@@ -486,7 +486,7 @@ withCustomers("equal fixes the first fields, and start and end bound the next", 
   assert.equal(idsOf(await status.scan({ equal: ["active", "2026-01"] }).toArray()), [1]);
   assert.equal(idsOf(await status.scan({ start: "b" }).toArray()), [6, 5]);
   assert.equal([await status.count(), await status.count(january), await status.count({ limit: 3 })], [7, 2, 3]);
-  assert.equal(await status.page({ start: "z", end: "a" }), { records: [], cursor: undefined });
+  assert.equal(await status.page({ start: "z", end: "a" }), { records: [], cursor: undefined, previous: undefined });
   assert.equal(idsOf((await all.page({ start: 2, end: 4 })).records), [2, 3]);
 });
 

@@ -1,0 +1,170 @@
+/** The states from which a call reads a collection: the present one, that of a snapshot, or that of a transaction. */
+import { ADMISSION } from "../admission.js";
+import { mapKey } from "../arguments.js";
+import { BYTES, type BytesForm, type Coding } from "../coding.js";
+import type { WireRange } from "../key_mode.js";
+import { RESPONSE_BYTES } from "../options/client.js";
+import { type PagePair, type ScanPlan, scanPages } from "../region/scan.js";
+import { heldReader, pagedSnapshot } from "../txn/direct/first_page.js";
+import { withJobs } from "../txn/internal_keys.js";
+import type { OpenTransaction } from "../txn/open_transaction.js";
+import { NOTHING_WRITTEN, type ReadView, readMany, readRange } from "../txn/own_reads.js";
+import { countKeys } from "../txn/range_keys.js";
+import type { SnapshotReader } from "../txn/snapshot_reader.js";
+import { sumRange } from "../txn/sums/range_sum.js";
+import type { OperationOptions } from "../types.js";
+import type { Peek } from "./field_types.js";
+import type { RecordOrder, Selection } from "./ranges.js";
+import type { CollectionStore } from "./store.js";
+import { PAST_WRITES, type PastWrites } from "./writer.js";
+
+/** One state of a collection. A call reads some ranges of it, which it begins together, and then any records. */
+export interface Source extends Disposable {
+  pages(plan: ScanPlan, reverse: boolean): AsyncIterable<readonly PagePair[]>;
+  count(range: WireRange, limit: number): Promise<number>;
+  values(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
+  /** No commit checks this read. */
+  readonly peek: Peek;
+}
+
+/** What decides the state that a call reads. */
+export interface SourceOptions {
+  readonly order: RecordOrder;
+  readonly selection: Selection;
+  readonly open: OpenTransaction | undefined;
+  readonly snapshot: ReadView | undefined;
+  readonly options: OperationOptions;
+}
+
+/** Groups pairs into pages of the sizes that a scan with this plan has. */
+export async function* inPages<P extends PagePair>(
+  pairs: AsyncIterable<P>,
+  plan: Pick<ScanPlan, "pageSize" | "pageSizeMax">,
+): AsyncGenerator<P[], void> {
+  let [page, bytes, size]: [P[], number, number] = [[], 0, plan.pageSize];
+  for await (const pair of pairs) {
+    bytes += pair.value.length;
+    if (page.push(pair) < size && bytes < RESPONSE_BYTES) continue;
+    yield page;
+    [page, bytes, size] = [[], 0, Math.min(2 * size, plan.pageSizeMax ?? size)];
+  }
+  yield page;
+}
+
+function peekBy(pages: Source["pages"]): Peek {
+  return async (range, reverse) => {
+    for await (const [first] of pages({ range, limit: 1, pageSize: 1, keyOnly: true }, reverse))
+      if (first) return first.key;
+    return undefined;
+  };
+}
+
+/** Returns the reader of a call outside a transaction. The present state gets its timestamp with its first page. */
+async function readerOf({ context, host }: CollectionStore, { options, selection, snapshot }: SourceOptions) {
+  const { resolver } = host.transactions.machinery;
+  if (snapshot === undefined && selection.branches.length <= 1) return pagedSnapshot(context, resolver);
+  // Ranges that are read at the same time need their timestamp first.
+  const op = context.newOp(options);
+  const { reader, release } = snapshot
+    ? { reader: await snapshot.reader(op), release: () => {} }
+    : heldReader(await context.timestamp(op), context, resolver);
+  return { snapshot: { ready: async () => reader, scanDeps: reader.scanDeps.bind(reader) }, release };
+}
+
+/** Returns the present state, or that of the option `snapshot`. */
+async function committedState(store: CollectionStore, read: SourceOptions): Promise<Source> {
+  const { context } = store;
+  const leave = ADMISSION.enter("range", read.selection.branches.length);
+  const { release, snapshot } = await readerOf(store, read).catch((error: unknown) => {
+    leave();
+    throw error;
+  });
+  const newOp = () => context.newOp(read.options);
+  const view: ReadView = {
+    mode: context.parts.mode,
+    admission: ADMISSION,
+    own: (_span, _op, look) => look(NOTHING_WRITTEN),
+    reader: (op) => snapshot.ready(op),
+    newOp,
+  };
+  const pages: Source["pages"] = (plan, reverse) =>
+    scanPages(plan, snapshot.scanDeps(plan.keyOnly, reverse, newOp), reverse);
+  return {
+    async *pages(plan, reverse) {
+      for await (const page of pages(plan, reverse)) {
+        // The program may never finish its scan.
+        leave();
+        yield page;
+      }
+    },
+    count: async (range, limit) => Number((await sumRange(snapshot, "count", range, limit, newOp())).totalKvs),
+    values: (keys) => readMany(view, keys),
+    peek: peekBy(pages),
+    [Symbol.dispose]() {
+      leave();
+      release();
+    },
+  };
+}
+
+const AS_STORED: Coding<BytesForm> = {
+  ...BYTES,
+  key: (key) => key as BytesForm["key"],
+  value: (bytes) => bytes as BytesForm["value"],
+};
+
+/**
+ * Returns the state that a transaction has when the read begins. Records must match the entries that led to them, so
+ * they come from the same snapshot even with readCommitted, and the transaction's later writes are not seen.
+ */
+function transactionState(
+  { layout }: CollectionStore,
+  open: OpenTransaction,
+  { order, options }: SourceOptions,
+): Source {
+  const outer = open.readView(options);
+  let reader: Promise<SnapshotReader> | undefined;
+  // The definition is always that of the snapshot.
+  const past: PastWrites = new Map([[mapKey(layout.definitionKey), undefined]]);
+  const view: ReadView = {
+    ...outer,
+    reader: (op) => (reader ??= outer.reader(op)),
+    own: (_span, op, look) =>
+      outer.own(layout.all, op, (own) => {
+        if (order.index !== undefined)
+          PAST_WRITES.set(open, (PAST_WRITES.get(open) ?? new Set<PastWrites>()).add(past));
+        return look(own);
+      }),
+  };
+  const pagesOf =
+    (seen: ReadView): Source["pages"] =>
+    (plan, reverse) => {
+      const call = { plan, reverse, options: withJobs({}), givesArrays: false };
+      return inPages(
+        readRange(
+          () => seen,
+          () => call,
+          AS_STORED,
+        ) as AsyncIterable<PagePair>,
+        plan,
+      );
+    };
+  return {
+    pages: pagesOf(view),
+    peek: peekBy(pagesOf({ ...view, reads: undefined })),
+    count: (range, limit) => countKeys(view, range, limit, withJobs({})),
+    async values(keys) {
+      const own = keys.map((key) => (past.has(mapKey(key)) ? past.get(mapKey(key)) : open.own.get(key)));
+      const unwritten = keys.filter((_, i) => own[i] === undefined);
+      const stored = await readMany({ ...view, own: (_span, _op, look) => look(NOTHING_WRITTEN) }, unwritten);
+      let at = 0;
+      return own.map((pair) => (pair ? pair.value : stored[at++]));
+    },
+    [Symbol.dispose]: () => void PAST_WRITES.get(open)?.delete(past),
+  };
+}
+
+/** For a transaction it returns at once, so that the read keeps its place among the calls. */
+export function sourceOf(store: CollectionStore, read: SourceOptions): Source | Promise<Source> {
+  return read.open ? transactionState(store, read.open, read) : committedState(store, read);
+}

@@ -1,0 +1,65 @@
+/** Watches the records in one range of keys. */
+import { rethrowAssertion } from "../../base/index.js";
+import type { Form } from "../coding.js";
+import { ClientError, invalidArgument } from "../errors.js";
+import { isGiven } from "../options/rules.js";
+import type { OperationOptions } from "../types.js";
+import { beginWatch, type Watch } from "../watch/watch.js";
+import { limitsOf, toParts } from "./arguments.js";
+import type { GivenRange, RecordOrder, Selection } from "./ranges.js";
+import { sourceOf } from "./sources.js";
+import type { CollectionStore } from "./store.js";
+import type { RecordWatchOptions } from "./types.js";
+
+/** Returns the error for a value of the wrong type. The watch has its own rules for other failures, and for its end. */
+async function typeRefusal(
+  store: CollectionStore,
+  order: RecordOrder,
+  selection: Selection,
+  options: OperationOptions,
+): Promise<Error | undefined> {
+  try {
+    using source = await sourceOf(store, { order, selection, options, open: undefined, snapshot: undefined });
+    await order.types.check(selection.tests, source.peek);
+    return undefined;
+  } catch (error) {
+    rethrowAssertion(error);
+    return error instanceof ClientError && error.code === "RUTILE:Client:InvalidArgument" ? error : undefined;
+  }
+}
+
+/** See Collection.watch(). */
+export function watchRecords(
+  store: CollectionStore,
+  order: RecordOrder,
+  hasArrayKey: boolean,
+  options: GivenRange & RecordWatchOptions<unknown>,
+): Watch<unknown, unknown> {
+  const { host, layout } = store;
+  const keyOf = (wire: Uint8Array): unknown => (hasArrayKey ? layout.partsOf(wire) : layout.partsOf(wire)[0]);
+  let findRefusal = async (): Promise<Error | undefined> => undefined;
+  return beginWatch<Form>(
+    host.watches,
+    { ...layout.coding, key: keyOf },
+    () => {
+      const limits = limitsOf("watch", options);
+      const { end, equal, key, start, startsWith, ...others } = options;
+      if ("key" in options && isGiven(equal ?? start ?? end ?? startsWith))
+        throw invalidArgument("key: a watch takes either a key, or a range given by equal, start and end");
+      const selection = order.select(
+        "key" in options ? { equal: toParts("key", key, layout.shape.key) } : options,
+        "one range",
+      );
+      const [branch] = selection.branches;
+      if (branch === undefined || selection.mergedFields > 0)
+        throw invalidArgument("equal: a watch takes no anyOf; start one watch for each value");
+      // Like get(), the watch of one key takes any key that a record could have.
+      if (!("key" in options) && selection.tests.length > 0)
+        findRefusal = () => typeRefusal(store, order, selection, limits);
+      return [
+        { ...others, start: layout.mode.fromWire(branch.range.start), end: layout.mode.fromWire(branch.range.end) },
+      ];
+    },
+    { isOfProgram: true, findRefusal: () => findRefusal() },
+  );
+}
