@@ -10,6 +10,7 @@ import { KeyExistsError } from "../txn/errors.js";
 import { type Expiry, expiryAfter } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { readMany } from "../txn/own_reads.js";
+import { checkKeyCount } from "../txn/size_limits.js";
 import type { OperationOptions } from "../types.js";
 import type { Watch } from "../watch/watch.js";
 import { checkArgument, checkName, limitsOf, toParts } from "./arguments.js";
@@ -101,6 +102,9 @@ export class OpenCollection extends OrderedRecords {
   async batchPut(records: readonly unknown[], options: RecordPutOptions = {}): Promise<void> {
     const prepare = (): Prepared => {
       const expiry = expiryAfter(options.ttlSeconds);
+      // Before any record is encoded, so each is taken to have an entry in every index.
+      const keysEach = 1 + this.#indexes.size;
+      if (Array.isArray(records)) checkKeyCount(records.length * keysEach, this.#store.context.options);
       const versions = readList("records", records, (record, i) => {
         const version = this.#validated(`records[${i}]`, record, expiry);
         // A later record may throw before anything awaits this one.

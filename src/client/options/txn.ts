@@ -59,7 +59,8 @@ export interface GivenTxnOptions extends GivenOptions {
    */
   readonly gcHoldMaxMs?: number | undefined;
   /**
-   * Maximum size of the keys and values of one transaction, in bytes.
+   * Maximum size of the keys and values of one transaction, in bytes. A transaction may have 204,800 keys, and one more
+   * for each 512 bytes above the default.
    * @default 100 MiB
    */
   readonly txnBytesMax?: number | undefined;

@@ -30,6 +30,8 @@ export interface PairAccess {
   batchGet(keys: readonly Uint8Array[], options: OperationOptions): Promise<ReadonlyMap<string, Uint8Array>>;
   put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void>;
   delete(key: Uint8Array, options: OperationOptions): Promise<void>;
+  /** Throws TxnTooLarge if write() would refuse so many keys. It saves encoding them. */
+  readonly checkCount?: ((count: number) => void) | undefined;
   /** No key is both put and deleted, and none is put twice. Pairs without a TTL get the TTL in `options`. */
   write(puts: readonly WirePair[], deletes: readonly Keyed[], options: PutOptions): Promise<void>;
   increment(key: Uint8Array, addition: Addition, options: IncrementOptions): Promise<bigint>;

@@ -112,6 +112,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
    */
   async batchPut(pairs: readonly RawPair<KeyLike, F["given"]>[], options: PutOptions = {}): Promise<void> {
     checkOptions(options, TAKES_TTL);
+    if (Array.isArray(pairs)) this.#pairs.checkCount?.(pairs.length);
     const puts = toCoveredPairs(this.#pairs.mode, pairs, this.#coding, options);
     await this.#pairs.write(puts, [], options).catch(throwToCaller);
   }
@@ -119,6 +120,7 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   /** Deletes keys. With a client from open(), all keys are deleted atomically. Raw keys are not deleted atomically. */
   async batchDelete(keys: readonly KeyLike[], options: OperationOptions = {}): Promise<void> {
     checkOptions(options);
+    if (Array.isArray(keys)) this.#pairs.checkCount?.(keys.length);
     const deletes = toCoveredKeys(this.#pairs.mode, keys, options).map((key) => ({ key }));
     await this.#pairs.write([], deletes, options).catch(throwToCaller);
   }
@@ -291,6 +293,7 @@ function admittedPairs(pairs: PairAccess): PairAccess {
   return {
     mode: pairs.mode,
     readRule: pairs.readRule,
+    checkCount: pairs.checkCount?.bind(pairs),
     get: (key, options) => ADMISSION.run("read", () => pairs.get(key, options), 0, key.length),
     ttl: (key, options) => ADMISSION.run("read", () => pairs.ttl(key, options), 0, key.length),
     batchGet: (keys, options) => {

@@ -54,6 +54,12 @@ function withCustomers(
   });
 }
 
+withCustomers("a batch of too many records and entries is refused before any record is looked at", async (all) => {
+  const batchOf = (length: number) => all.batchPut(Array<Customer>(length).fill(customer(1, { email: "invalid" })));
+  await failure(batchOf(51_200), "InvalidRecord");
+  await failure(batchOf(51_201), "TxnTooLarge", "204804 keys", "Split it");
+});
+
 withCustomers("records are written, read and deleted by their keys", async (all, db) => {
   assert.equal(await all.insert({ id: 7, email: "7@x", status: "trial" }), customer(7));
   assert.instance(await failure(all.insert(customer(7, { email: null })), "AlreadyExist"), KeyExistsError);

@@ -29,4 +29,23 @@ for (const [page, apiVersion, keyspaceBytes] of [
   });
 }
 
+test("the most keys of a batch, which only a txnBytesMax above the default changes", async () => {
+  const keysMax = Number(/([\d,]+) keys/.exec(sectionOf("docs/guide/client.md", "Limits"))?.[1]?.replace(",", ""));
+  for (const [txnBytesMax, most] of [
+    [MIB, keysMax],
+    [100 * MIB + 512, keysMax + 1],
+  ] as const) {
+    await using db = await open(":memory:", { txnBytesMax });
+    // A batch that is admitted fails at its first item, which is a hole.
+    const codesOf = (length: number): Promise<unknown[]> =>
+      Promise.all(
+        [db.batchPut(Array(length)), db.batchDelete(Array(length))].map((call) =>
+          call.catch(({ code }: ClientError) => code),
+        ),
+      );
+    assert.equal(await codesOf(most), Array(2).fill("RUTILE:Client:InvalidArgument"));
+    assert.equal(await codesOf(most + 1), Array(2).fill("RUTILE:Client:TxnTooLarge"));
+  }
+});
+
 test.run();

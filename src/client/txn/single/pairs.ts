@@ -22,6 +22,7 @@ import { ttlDirect } from "../direct/updates.js";
 import { hiddenIn, locksIn } from "../internal_keys.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { KeySpan } from "../order/latches.js";
+import { checkKeyCount } from "../size_limits.js";
 import { byMapKey, type SnapshotReader } from "../snapshot_reader.js";
 import { sumRange } from "../sums/range_sum.js";
 import { TxnCounters } from "./counters.js";
@@ -77,8 +78,13 @@ export class TxnPairs implements PairAccess {
     return this.#write("Delete", new BatchWrite([], [key]), options);
   }
 
+  checkCount(count: number): void {
+    checkKeyCount(count, this.#context.options);
+  }
+
   async write(puts: readonly WirePair[], deletes: readonly Keyed[], options: PutOptions): Promise<void> {
     if (puts.length + deletes.length === 0) return this.#context.newOp(options).check();
+    this.checkCount(puts.length + deletes.length);
     const deleted = deletes.map(({ key }) => key);
     await this.#write("Batch", new BatchWrite(puts, deleted, options.ttlSeconds), options);
   }
