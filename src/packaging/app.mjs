@@ -58,17 +58,14 @@ export function appUrl() {
 
 const isScript = (stem) => THREAD_SCRIPTS.some((name) => join(MODULES, "src", name) === stem);
 
-/**
- * A module finds files by its own URL, which is then that of a chunk: says where it would be. Only one plugin can load
- * a module, so this one also applies `rewrite`.
- */
-const ownUrl = (rewrite = (_path, text) => text) => ({
+/** A module finds files by its own URL, which is then that of a chunk: says where it would be. */
+const OWN_URL = {
   name: "own-url",
   setup({ onLoad, onResolve }) {
     onResolve({ filter: /^app-url$/ }, ({ path }) => ({ path, namespace: "own-url" }));
     onLoad({ filter: /^/, namespace: "own-url" }, () => ({ contents: APP_URL, resolveDir: MODULES }));
     onLoad({ filter: /[\\/]build[\\/]js[\\/]src[\\/].*\.js$/ }, async ({ path }) => {
-      const contents = rewrite(path, await readFile(path, "utf8"));
+      const contents = await readFile(path, "utf8");
       if (!contents.includes("import.meta.url")) return { contents };
       const own = JSON.stringify(relative(MODULES, path).replaceAll("\\", "/"));
       const moved = contents
@@ -79,7 +76,7 @@ const ownUrl = (rewrite = (_path, text) => text) => ({
       return { contents: `${moved}\nimport { appUrl } from "app-url";` };
     });
   },
-});
+};
 
 /** Returns the files of `folder` whose names match `names`, as files of build/app/page. */
 async function pageFiles(folder, names) {
@@ -101,14 +98,14 @@ const joined = await build({
   platform: "node",
   target: "node26",
   metafile: true,
-  plugins: [lazyImports(), ownUrl(), joinedPackages()],
+  plugins: [lazyImports(), OWN_URL, joinedPackages()],
   logLevel: "warning",
 });
 
 const outputFiles = [
   ...joined.outputFiles,
   { path: join(OUT, "chunks/LICENSES"), contents: Buffer.from(licensesOf(ROOT, joined.metafile)) },
-  ...(await threadFiles({ root: ROOT, modules: MODULES, out: OUT, ownUrl })),
+  ...(await threadFiles({ root: ROOT, modules: MODULES, out: OUT, ownUrl: OWN_URL })),
   { path: join(OUT, PRELOAD), contents: await readFile(join(MODULES, PRELOAD)) },
   ...Object.entries(LAZY_FILES).map(([name, text]) => ({ path: join(OUT, name), contents: Buffer.from(text) })),
   ...(await pageFiles(join(MODULES, "src/pd/dashboard/web"), /\.js$/)),

@@ -3,14 +3,13 @@
  * that V8 can cache its code (node/thread/cached_script.ts), which `vm.Script` does only for CommonJS.
  *
  *   NAME.cjs         what the thread starts with
- *   NAME.script.cjs  its code as one function for each part (parts.mjs), the licenses of those packages, and its hash
+ *   NAME.script.cjs  its code as one function, the licenses of those packages, and its hash
  */
 import { createHash } from "node:crypto";
 import { basename, join, relative } from "node:path";
-import { build, transform } from "esbuild";
+import { build } from "esbuild";
 import { joinedPackages, licensesOf } from "./joined.mjs";
 import { lazyImports } from "./lazy.mjs";
-import { AT_ONCE, standInsOf, withStandIns } from "./parts.mjs";
 
 export const THREAD_SCRIPTS = ["engine/rocksdb/worker", "node/thread/main"];
 
@@ -38,65 +37,33 @@ const ONLY_USED = {
   },
 };
 
-/**
- * Returns a chunk of esbuild as a function that takes `require` and returns the exports, because cached code cannot
- * import. Imports become constants, which cost a hot path less than the getters of esbuild's own CommonJS. That
- * is sound because no module assigns to an export after it has loaded.
- */
-async function asFunction(chunk) {
-  const pairs = (names) => names.replace(/([\w$]+) as ([\w$]+)/g, "$1: $2");
-  const body = chunk
-    .replace(/^import (\{[^}]*\}) from (".+");$/gm, (_, names, from) => `const ${pairs(names)} = require(${from});`)
-    .replace(/^import (?:\* as )?([\w$]+) from (".+");$/gm, "const $1 = require($2);")
-    .replace(/^import (".+");$/gm, "require($1);")
-    .replace(new RegExp(`import\\(("[^"]+")\\)\\${AT_ONCE}`, "g"), "require($1)")
-    .replace(/^export (\{[^}]*\});$/m, (_, names) => `return ${names.replace(/([\w$]+) as ([\w$]+)/g, "$2: $1")};`);
-  if (/^(import|export) /m.test(body)) throw new Error("esbuild has changed the layout of its code");
-  const options = { target: "node26", supported: { "dynamic-import": false }, minifyWhitespace: true, lineLimit: 200 };
-  const { code } = await transform(body, options);
-  return inAscii(`(function(require,__fileUrl){"use strict";${code}});\n`);
-}
-
-/** Returns the text of a script, and where its parts lie. */
-async function scriptOf(chunks) {
-  let code = "";
-  const parts = [];
-  for (const { path, text } of chunks) {
-    const [start, lineOffset] = [code.length, code.split("\n").length - 1];
-    code += await asFunction(text);
-    parts.push({ id: `./${basename(path)}`, start, end: code.length, lineOffset });
-  }
-  return { code, parts };
-}
-
 /** esbuild leaves other letters in patterns. Without them, reading the script needs no decoding. */
 function inAscii(code) {
   return code.replace(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/** Returns the files of all threads. `ownUrl` is that of app.mjs. */
+/** Returns the files of all threads. `ownUrl` is the plugin of app.mjs. */
 export async function threadFiles({ modules, out, ownUrl, root }) {
   const common = { write: false, absWorkingDir: root, bundle: true, format: "cjs", platform: "node", target: "node26" };
-  const source = join(modules, "src");
   const filesOf = async (name) => {
     const { metafile, outputFiles } = await build({
       ...common,
-      entryPoints: [join(source, `${name}.js`)],
-      format: "esm",
-      splitting: true,
-      outdir: out,
+      entryPoints: [join(modules, "src", `${name}.js`)],
+      // Cached code cannot import.
+      supported: { "dynamic-import": false },
       define: { "import.meta.url": "__fileUrl" },
+      minifyWhitespace: true,
+      lineLimit: 200,
       metafile: true,
       plugins: [
-        ...[lazyImports("heap-js"), standInsOf(source), ownUrl((path, text) => withStandIns(source, path, text))],
-        ...[joinedPackages("heap-js", "hysnappy", "prom-client"), NO_QUERIES, ONLY_USED],
+        lazyImports("heap-js"),
+        ownUrl,
+        joinedPackages("heap-js", "hysnappy", "prom-client"),
+        NO_QUERIES,
+        ONLY_USED,
       ],
     });
-    const isEntry = ({ path }) => basename(path) === `${basename(name)}.js`;
-    const { code, parts } = await scriptOf([
-      ...outputFiles.filter(isEntry),
-      ...outputFiles.filter((it) => !isEntry(it)),
-    ]);
+    const code = inAscii(`(function(require,__fileUrl){"use strict";${outputFiles[0].text}});\n`);
     const licenses = inAscii(licensesOf(root, metafile)).replace(/^.*$/gm, (line) => `// ${line}`);
     const stem = join(out, "src", name);
     const hash = createHash("sha256").update(code).digest("hex").slice(0, 16);
@@ -104,7 +71,6 @@ export async function threadFiles({ modules, out, ownUrl, root }) {
       name: `${basename(name)}.script.cjs`,
       hash,
       cacheFolder: relative(join(stem, ".."), join(out, "../native")).replaceAll("\\", "/"),
-      parts,
     };
     const contents = `import { runCached } from "./src/node/thread/cached_script.js";
       runCached(__dirname, ${JSON.stringify(script)});`;

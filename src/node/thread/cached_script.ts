@@ -2,8 +2,7 @@
  * Runs a script of src/packaging/threads.mjs with the code that V8 has compiled for it in an earlier process.
  * Compiling is half of a start. A cache that is missing, stale or damaged, or cannot be written, only costs time.
  *
- * A script consists of parts, each of which is compiled when another first requires it. The text of all parts is read
- * at once, so a later part needs no spare descriptor, and survives an upgrade of the package. Each part has a cache:
+ * The cache is one file:
  *
  *     u32 CRC-32 of the rest, which V8 does not check | hash of the script | ,use ,use … | \n | V8's data
  *
@@ -14,7 +13,7 @@ import { accessSync, constants, mkdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { runInThisContext, Script, type ScriptOptions } from "node:vm";
+import { runInThisContext, Script } from "node:vm";
 import { crc32 } from "node:zlib";
 import { rethrowAssertion } from "../../base/index.js";
 import { checkPrivate, IS_NODE, onUse, replaceFileSync, userCacheFolder } from "../../base/os/index.js";
@@ -25,16 +24,10 @@ export interface CachedScript {
   readonly hash: string;
   /** Within the package, so that only who may change the script can change its code. */
   readonly cacheFolder: string;
-  /** The script starts with the first part. Each is the text of a function, from `start` to before `end`. */
-  readonly parts: readonly {
-    readonly id: string;
-    readonly start: number;
-    readonly end: number;
-    readonly lineOffset: number;
-  }[];
 }
 
-type Part = (require: (id: string) => unknown, fileUrl: string) => unknown;
+/** What the text of a script evaluates to. */
+type Program = (require: (id: string) => unknown, fileUrl: string) => void;
 
 /** Returns a folder for caches, which it creates if it `isForWriting`. Throws if the folder must not be used. */
 type Place = (isForWriting: boolean) => string;
@@ -42,30 +35,15 @@ type Place = (isForWriting: boolean) => string;
 const CRC_BYTES = 4;
 
 /** The paths in `script` are relative to `folder`. */
-export function runCached(folder: string, { cacheFolder, hash, name, parts }: CachedScript): void {
+export function runCached(folder: string, { cacheFolder, hash, name }: CachedScript): void {
   const filename = join(folder, name);
-  const fileUrl = pathToFileURL(filename).href;
-  const requireOther = createRequire(filename);
   const text = readFileSync(filename, "latin1");
-  // V8 compares only the length of a text with its cache, and every part has the length that `parts` gives it.
+  // V8 compares only the length of a text with its cache.
   if (!text.endsWith(hash)) throw new Error(`${filename} is of another version; start the program again`);
   const places = [inPackage(join(folder, cacheFolder)), ofUser(hash)];
-  const exportsOf = new Map<string, unknown>();
-  const load = (id: string): unknown => {
-    const part = parts.find((it) => it.id === id);
-    if (part === undefined) return requireOther(id);
-    if (!exportsOf.has(id)) {
-      const source = text.slice(part.start, part.end);
-      const origin = { filename, lineOffset: part.lineOffset };
-      const file = `${name}-${parts.indexOf(part)}-${process.arch}-${process.version}.code`;
-      const run: Part = IS_NODE
-        ? new CodeCache(places, file, hash).compile(source, origin)
-        : runInThisContext(source, origin);
-      exportsOf.set(id, run(load, fileUrl));
-    }
-    return exportsOf.get(id);
-  };
-  if (parts[0] !== undefined) load(parts[0].id);
+  const cache = new CodeCache(places, `${name}-${process.arch}-${process.version}.code`, hash);
+  const run: Program = IS_NODE ? cache.compile(text, filename) : runInThisContext(text, filename);
+  run(createRequire(filename), pathToFileURL(filename).href);
 }
 
 function inPackage(folder: string): Place {
@@ -85,7 +63,6 @@ function ofUser(hash: string): Place {
   };
 }
 
-/** The cache of one part. */
 class CodeCache {
   private uses: string[] = [];
 
@@ -95,9 +72,9 @@ class CodeCache {
     private readonly hash: string,
   ) {}
 
-  compile(source: string, origin: ScriptOptions): Part {
+  compile(source: string, filename: string): Program {
     const cachedData = this.read();
-    const script = new Script(source, { ...origin, cachedData });
+    const script = new Script(source, { filename, cachedData });
     if (script.cachedDataRejected) this.uses = [];
     onUse((use) => {
       if (this.uses.includes(use)) return;

@@ -98,7 +98,7 @@ export async function joinNode(client: NodeClient): Promise<NodeLease> {
   const { isReadOnly, keys, path } = client;
   const config = embeddedConfig(keys);
   const dir = path === "" ? "" : embeddedDir(path, isReadOnly);
-  // The engine's thread starts while this one loads the code of a node. A guest of another process needs none.
+  // The engine's thread starts while this one prepares the node. A guest of another process needs none.
   if (dir !== "" && readOwnerFile(dir) === undefined)
     prepareEngine({ binding: config.values["engine.binding"], library: config.values["engine.library"] });
   if (dir !== "") await Promise.all([...nodes].map((node) => node.stopIfDisplaced()));

@@ -1,5 +1,5 @@
 /** The cache of a thread's compiled code never changes what runs. */
-import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -7,17 +7,12 @@ import { noteUse } from "../../../src/base/os/index.js";
 import { runCached } from "../../../src/node/thread/cached_script.js";
 import { tmpDir } from "../../support/tmp.js";
 
-function writeScript(folder: string, hash: string, ...bodies: string[]): () => void {
-  const texts = bodies.map((body) => `(function (require) { ${body} });`);
-  writeFileSync(join(folder, "script"), `${texts.join("")}// ${hash}`);
-  const parts = texts.map((text, i) => {
-    const start = texts.slice(0, i).join("").length;
-    return { id: `./${i}`, start, end: start + text.length, lineOffset: 0 };
-  });
+function writeScript(folder: string, hash: string, body: string): () => void {
+  writeFileSync(join(folder, "script"), `(function (require) { ${body} });// ${hash}`);
   // The scripts of earlier runs stand for processes that have ended.
   (process as NodeJS.EventEmitter).removeAllListeners("rutile:used");
   process.env.XDG_CACHE_HOME = join(folder, "user");
-  return () => runCached(folder, { name: "script", hash, cacheFolder: "cache", parts });
+  return () => runCached(folder, { name: "script", hash, cacheFolder: "cache" });
 }
 
 function cachesIn(folder: string): string[] {
@@ -75,16 +70,6 @@ test("a script runs where no cache can be written", () => {
   const folder = tmpDir("code");
   for (const name of ["cache", "user"]) writeFileSync(join(folder, name), "");
   assert.equal([run(folder, "3"), run(folder, "3")], [false, false]);
-});
-
-test("a part runs once, when it is first required, even if the script's file has gone by then", () => {
-  const folder = tmpDir("code");
-  const first = 'process.env.RAN = ""; process.once("later", () => require("./1") === require("./1"));';
-  writeScript(folder, "5", first, 'process.env.RAN += "x"; return {};')();
-  assert.is(process.env.RAN, "");
-  rmSync(join(folder, "script"));
-  (process as NodeJS.EventEmitter).emit("later");
-  assert.is(process.env.RAN, "x");
 });
 
 test("a script that an upgrade has replaced does not run with the cache of the old one", () => {

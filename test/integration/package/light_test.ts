@@ -17,20 +17,11 @@ const binding = bindingOfEnvironment();
 const ifPresent = bindingPresent(binding) ? test : test.skip;
 const OPTIONS = JSON.stringify({ config: { "engine.binding": binding } });
 
-/** Functions that only one part of the thread's script declares (src/packaging/parts.mjs). */
-const PARTS = ["startEmbedded", "listenTikvServer", "etcdServices", "pageListener", "backupLocation"];
 const PACKAGES = ["@grpc/grpc-js", "fastest-levenshtein", "pino", "re2js"];
 
-/** Runs the stores' thread, and prints the parts, the packages and the rare types of messages that it compiles. */
+/** Runs the stores' thread, and prints the packages and the rare types of messages that it compiles. */
 const WATCHED_THREAD = `
-  const vm = require("node:vm");
   const print = (name) => require("node:fs").writeSync(1, name + "\\n");
-  vm.Script = class extends vm.Script {
-    constructor(text, options) {
-      super(text, options);
-      for (const name of ${JSON.stringify(PARTS)}) if (text.includes("function " + name + "(")) print(name);
-    }
-  };
   const { prototype } = require("node:module");
   const { require: load } = prototype;
   prototype.require = function (id) {
@@ -62,7 +53,7 @@ async function compiledBy(code: string): Promise<string[]> {
   return (await program.output()).split("\n");
 }
 
-ifPresent("a directory loads no ports, no backups and few rare types of messages", async () => {
+ifPresent("a directory loads none of these packages, and few rare types of messages", async () => {
   const compiled = await compiledBy(`
     for (let i = 0; i < 2; i++) {
       const db = await open(args[0], ${OPTIONS});
@@ -74,14 +65,14 @@ ifPresent("a directory loads no ports, no backups and few rare types of messages
       await db.close();
     }`);
   assert.equal(
-    compiled.filter((name) => [...PARTS, ...PACKAGES].includes(name)),
-    ["startEmbedded"],
+    compiled.filter((name) => PACKAGES.includes(name)),
+    [],
   );
   // On a slow machine, timers fire and calls are repeated, which takes some more types.
-  assert.ok(compiled.length <= 16, `add these to proto/lazy_types.mjs: ${compiled.slice(1)}`);
+  assert.ok(compiled.length <= 15, `add these to proto/lazy_types.mjs: ${compiled}`);
 });
 
-ifPresent("a tool that visits a directory has the ports loaded", async () => {
+ifPresent("a tool that visits a directory has gRPC loaded", async () => {
   const compiled = await compiledBy(`
     const { execFileSync } = await import("node:child_process");
     const db = await open(args[0], ${OPTIONS});
@@ -89,8 +80,7 @@ ifPresent("a tool that visits a directory has the ports loaded", async () => {
     const words = ["build/app/src/cli/main.js", "ctl", "export", "--data-dir", args[0], args[2]];
     execFileSync(process.execPath, words, { stdio: "ignore" });
     await db.close();`);
-  for (const name of ["listenTikvServer", "etcdServices", "pageListener", "@grpc/grpc-js"])
-    assert.ok(compiled.includes(name), name);
+  assert.ok(compiled.includes("@grpc/grpc-js"));
   assert.ok(compiled.some((name) => name.startsWith("kvrpcpb.")));
 });
 
