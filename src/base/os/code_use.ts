@@ -11,6 +11,5 @@ export function noteUse(use: string): void {
 
 /** Calls `listener` for each use, for as long as this thread lives. */
 export function onUse(listener: (use: string) => void): void {
-  // Each part of a script listens.
-  process.setMaxListeners(0).on(EVENT, listener);
+  (process as EventEmitter).on(EVENT, listener);
 }

@@ -3,6 +3,7 @@
  * libraries for all others are loaded by the threads that need them.
  */
 import { createRequire } from "node:module";
+import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { snappyCompressor, snappyUncompressor } from "hysnappy";
 import { concatBytes, MIB } from "../../base/index.js";
 import { ByteEnd, ByteReader } from "./byte_reader.js";
@@ -41,20 +42,6 @@ interface Lz4 {
 
 const loadLz4 = (): Lz4 => createRequire(import.meta.url)("lz4js");
 
-/** The library must be initialised once: a second time would replace its memory under its users. */
-let zstdLibrary: ReturnType<typeof initZstd> | undefined;
-
-async function initZstd(): Promise<typeof import("@bokuweb/zstd-wasm")> {
-  const zstd: typeof import("@bokuweb/zstd-wasm") = createRequire(import.meta.url)("@bokuweb/zstd-wasm");
-  await zstd.init();
-  return zstd;
-}
-
-function loadZstd(): ReturnType<typeof initZstd> {
-  zstdLibrary ??= initZstd();
-  return zstdLibrary;
-}
-
 /** In all three formats, the contents begin with the plain length as a varint. */
 function sized(decode: (contents: Uint8Array, bodyAt: number, length: number) => Uint8Array): Decompress {
   return (contents) => {
@@ -65,19 +52,6 @@ function sized(decode: (contents: Uint8Array, bodyAt: number, length: number) =>
     if (plain.length !== length) throw new ByteEnd("a compressed block has the wrong length");
     return plain;
   };
-}
-
-/** Returns the plain length that a Zstandard frame states, if it does (RFC 8878, 3.1.1.1). */
-function statedLength(frame: Uint8Array): number | undefined {
-  const reader = new ByteReader(frame);
-  if (reader.u32() !== 0xfd2fb528) throw new ByteEnd("a block is not a Zstandard frame");
-  const [descriptor = 0] = reader.take(1);
-  const hasWindow = (descriptor & 0x20) === 0;
-  reader.take((hasWindow ? 1 : 0) + ((1 << (descriptor & 3)) >> 1));
-  const width = descriptor >> 6;
-  if (width === 0 && hasWindow) return undefined;
-  const stated = reader.take(1 << width).reduceRight((sum, byte) => sum * 256 + byte, 0);
-  return width === 1 ? stated + 256 : stated;
 }
 
 let uncompressSnappy: ReturnType<typeof snappyUncompressor> | undefined;
@@ -98,19 +72,16 @@ export const ENGINE_TABLES: TableKind = {
 
 /** Returns what the configuration of a TiKV can make its backups use. */
 export async function loadBackupTables(): Promise<TableKind> {
-  const [zstd, { decompressBlock }] = [await loadZstd(), loadLz4()];
+  const { decompressBlock } = loadLz4();
   const fromLz4 = sized((contents, bodyAt, length) => {
     const plain = new Uint8Array(length);
     const end = decompressBlock(contents, plain, bodyAt, contents.length - bodyAt, 0);
     if (end !== length) throw new ByteEnd("a compressed block has the wrong length");
     return plain;
   });
-  const fromZstd = sized((contents, bodyAt, length) => {
-    const frame = contents.subarray(bodyAt);
-    // The library allocates what the frame states, without a limit.
-    if ((statedLength(frame) ?? length) !== length) throw new ByteEnd("a frame has two lengths");
-    return zstd.decompress(frame, { defaultHeapSize: length });
-  });
+  const fromZstd = sized((contents, bodyAt, length) =>
+    zstdDecompressSync(contents.subarray(bodyAt), { maxOutputLength: Math.max(1, length) }),
+  );
   return {
     versions: [2, 3, 4, 5],
     checksums: new Map([...ENGINE_TABLES.checksums, ...(await loadXxHashes())]),
@@ -144,12 +115,12 @@ async function loadXxHashes(): Promise<readonly (readonly [number, Checksum])[]>
 }
 
 /** `level` counts for Zstandard only; 0 is the default. */
-export async function loadCompression(compression: Compression, level: number): Promise<Compress> {
+export function loadCompression(compression: Compression, level: number): Compress {
   if (compression === "lz4") return lz4Compression();
   if (compression === "snappy") return snappyCompression();
-  const zstd = await loadZstd();
+  const params = { [constants.ZSTD_c_compressionLevel]: level === 0 ? ZSTD_LEVEL : level };
   return (plain) => {
-    const frame = zstd.compress(plain, level === 0 ? ZSTD_LEVEL : level);
+    const frame = zstdCompressSync(plain, { params });
     return [concatBytes(varints(plain.length), frame), BLOCK_TYPE.zstd];
   };
 }

@@ -18,7 +18,7 @@ export async function backUpRange(backup: RangeBackup, deps: RangeDeps): Promise
   const pieces = new Pieces(backup, {
     ...deps,
     cipher,
-    compress: await loadCompression(backup.compression, backup.compressionLevel),
+    compress: loadCompression(backup.compression, backup.compressionLevel),
     fileRangeOf: (range) => fileRangeOf(backup, range),
   });
   try {

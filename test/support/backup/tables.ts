@@ -21,7 +21,7 @@ export async function tableOf(
   compression: Compression = "zstd",
   prefix = DATA_MIN_KEY,
 ): Promise<Buffer> {
-  const writer = new TableBuilder(await loadCompression(compression, 0), prefix);
+  const writer = new TableBuilder(loadCompression(compression, 0), prefix);
   for (const [key, value] of entries) writer.add(key, value);
   writer.finish({});
   return Buffer.concat(writer.take());
