@@ -1,4 +1,9 @@
-/** Increments of one key that wait at the same time share a write, so a hot key costs one commit for all of them. */
+/**
+ * Increments of one key that wait at the same time share a write, so a hot key costs one commit for all of them.
+ *
+ * The store's rounds for `txn.add` cannot replace these. They need a request for each call, which costs over ten times
+ * the processor time with 1,000 callers, and TiKV's stores have no such rounds.
+ */
 import { rethrowAssertion } from "../../../base/index.js";
 import { type Addition, encodeCounter } from "../../../format/codec/index.js";
 import { ADDEND_LIMIT, UPDATE } from "../../../rpc/link/index.js";
