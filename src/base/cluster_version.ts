@@ -5,38 +5,29 @@
  */
 import { VERSION } from "./version.js";
 
+/** The oldest release that may be a member, and its cluster version. */
+export const OLDEST_RELEASE = "0.8.0";
+const OLDEST_CLUSTER_VERSION = 2;
+
 /** PERSISTED: do not renumber. Each version includes the lower ones. */
-export const CLUSTER_VERSION = {
-  /** A store of TiKV, or one that is too old. */
-  none: 0,
-  /** Rutile 0.7.0, the oldest release that may be a member. */
-  first: 1,
-  /** Raw writes are ordered with swaps, also without `for_cas`. */
-  swapOrder: 2,
-} as const;
+const OWN_CLUSTER_VERSION = 2;
 
-const OWN_CLUSTER_VERSION = CLUSTER_VERSION.swapOrder;
-
-/**
- * PERSISTED: members of 0.7.0 look for these names in a store's build id and in PD's answer to Agree. Without them,
- * they refuse the store or turn features off.
- */
-export const FEATURES_OF_0_7 = [
-  ...["any-pd", "backup-notices", "flashback", "hibernate", "link", "link-txn", "lock-read", "merge", "raw-feed"],
-  ...["shared-lock", "store-liveness", "txn-expiry", "write-ids"],
-] as const;
-
-/** PERSISTED: the two names that also carry state; see FeedTerms. */
+/** PERSISTED: the names in PD's answer to Agree that carry state; see FeedTerms. */
 export const RAW_FEED = "raw-feed";
 export const BACKUP_NOTICES = "backup-notices";
 
 /** What a store of this program registers as its `git_hash`. */
-export const BUILD_ID = `rutile-${VERSION}+${FEATURES_OF_0_7.join(".")}.cluster-${OWN_CLUSTER_VERSION}`;
+export const BUILD_ID = `rutile-${VERSION}.cluster-${OWN_CLUSTER_VERSION}`;
 
+/** Returns 0 for a store of TiKV, and for one of Rutile before 0.8.0. */
 export function clusterVersionIn(buildId: string): number {
-  const named = /^rutile-.*\.cluster-(\d+)/.exec(buildId)?.[1];
-  if (named !== undefined) return Number(named);
-  return buildId.startsWith("rutile-0.7.0+") ? CLUSTER_VERSION.first : CLUSTER_VERSION.none;
+  return Number(/^rutile-.*\.cluster-(\d+)/.exec(buildId)?.[1] ?? 0);
+}
+
+/** Takes a version such as "0.10.2". */
+export function isBeforeOldestRelease(version: string): boolean {
+  const [given, oldest] = [version, OLDEST_RELEASE].map((it) => it.split(".").map((part) => Number.parseInt(part, 10)));
+  return (given?.map((part, i) => part - (oldest?.[i] ?? 0)).find((difference) => difference !== 0) ?? 0) < 0;
 }
 
 /** Returns why a store may not be a member, or undefined if it may. */
@@ -44,10 +35,10 @@ export function whyTooOld(store: { id: number; address: string; gitHash: string 
   const { address, gitHash, id } = store;
   // Version 0.1.0 left the field empty, and TiKV puts the hash of a commit there.
   const isRutile = gitHash === "" || gitHash.startsWith("rutile-");
-  if (!isRutile || clusterVersionIn(gitHash) >= CLUSTER_VERSION.first) return undefined;
+  if (!isRutile || clusterVersionIn(gitHash) >= OLDEST_CLUSTER_VERSION) return undefined;
   return (
-    `store ${id} at ${address} has a version of Rutile before 0.7.0, which is too old for this ` +
-    "cluster; start it on the same data directory with the version that the other members run"
+    `store ${id} at ${address} has a version of Rutile before ${OLDEST_RELEASE}, which is too old; stop all members ` +
+    `of that version, and start them on the same data directories with ${OLDEST_RELEASE} or later`
   );
 }
 

@@ -28,12 +28,13 @@ import type { ClientTls } from "../rpc/tls/index.js";
 import { PdCaller } from "./caller.js";
 import { converted, keyspaceInfo, storeMessage } from "./convert.js";
 import { isUnimplemented, unavailable } from "./failure.js";
-import { agreeOnFeeds, checkNewPdVersion, checkPdVersion } from "./feed_terms.js";
+import { agreeOnFeeds } from "./feed_terms.js";
 import * as gc from "./gc.js";
 import { type OnRegionOrder, RegionHeartbeats, reportMinResolvedTs, storeHeartbeat } from "./heartbeat.js";
 import { exchangeMarks } from "./marks.js";
 import { PdMembers } from "./members.js";
 import { PD_CLIENT_DEFAULTS, type PdClientOptions } from "./options.js";
+import { checkPdVersion } from "./pd_version.js";
 import { RecoveryCalls } from "./recovery.js";
 import * as region from "./region.js";
 import { askBatchSplit, reportBatchSplit } from "./split.js";
@@ -108,17 +109,17 @@ export class PdClient {
 
   /**
    * Registers the first store and the first region. Never retried here: after "unavailable" the
-   * cluster may be bootstrapped. Refused under a PD that is older than 0.7.0.
+   * cluster may be bootstrapped. Refused under a PD that is too old.
    */
   async bootstrap(store: StoreInfo, first: Region): Promise<PdReply<void>> {
-    const checked = await checkNewPdVersion(this.caller);
+    const checked = await checkPdVersion(this.caller);
     if (!checked.ok) return checked;
     const body = { store: storeMessage(store), region: regionToPb(first) };
     const reply = await this.caller.call(BOOTSTRAP, (header) => ({ header, ...body }), undefined, false);
     return reply.ok ? ok(undefined) : reply;
   }
 
-  /** Registers a store, or its new address, labels and version. Refused under a PD that is older than 0.7.0. */
+  /** Registers a store, or its new address, labels and version. Refused under a PD that is too old. */
   async putStore(store: StoreInfo): Promise<PdReply<void>> {
     const checked = await checkPdVersion(this.caller);
     if (!checked.ok) return checked;
@@ -195,7 +196,7 @@ export class PdClient {
 
   /**
    * Returns where a store is; refused when PD does not know it. It is also refused for a store that is too old, so that
-   * nothing is sent there: TiKV's PD and a PD of 0.7.0 admit such a store.
+   * nothing is sent there: TiKV's PD and a PD of 0.8.0 admit such a store.
    */
   async getStoreAddress(id: number): Promise<PdReply<StoreAddress>> {
     const reply = await region.getStore(this.caller, id);

@@ -116,8 +116,7 @@ function printReports(context: CtlContext, reports: readonly StoreReport[]): voi
   const shown = reports.map(({ contended, row }) => ({
     ...row,
     contended_keys: contended.map(({ key, ...counts }) => ({
-      // Stores of 0.7.0 that redact their logs hide the key.
-      key: key === "?" ? key : context.showWireKey(wireKeyOf(fromHex(key))),
+      key: context.showWireKey(wireKeyOf(fromHex(key))),
       ...counts,
     })),
   }));

@@ -168,7 +168,6 @@ export class LockClaim {
     const isDead = (): boolean => isGone(this.#presence, (ahead ?? lease)?.process);
     const seen = { kind: "obstacle", seenTs: txn.startTs, isPlaced, isDead } as const;
     if (ahead === undefined) return isFree ? undefined : { keys: { key: keys.lease }, endMs: freeMs, ...seen };
-    if (isFree) await line.shortenAhead();
     return { keys: { start: ahead.key, end: keys.place(this.#ticket + 1n) }, endMs: Infinity, ...seen };
   }
 

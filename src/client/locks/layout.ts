@@ -13,9 +13,6 @@ export interface Lease {
   readonly process?: string | undefined;
 }
 
-/** Clients of 0.7.0 give this value, and two seconds, to the places ahead of them when the line stands still. */
-export const EXPIRING = false;
-
 /** Returns the value of a place in the line. */
 export function placeValue(process: string | undefined): object | true {
   return process === undefined ? true : { process };

@@ -7,23 +7,23 @@
  * line begins: at the ticket of a waiter that took the lock after reading the line from its start.
  *
  * A call can be ahead of the front, if it was slow to enter or its place had expired. Later waiters do not see it until
- * it has removed the front, or the front has expired; clients of 0.7.0 rely on the expiry. So the front is never moved
- * or extended. A write at each hand-over would conflict with every removal by a slower client.
+ * it has removed the front, or the front has expired. The front is never moved or extended, because a write at each
+ * hand-over would conflict with every removal by a slower client.
  */
 import type { KeyPart } from "../../format/codec/index.js";
 import type { JsonForm } from "../coding.js";
 import { isGone, type Presence } from "../records/presence.js";
 import type { Transaction } from "../txn/transaction.js";
-import { EXPIRING, type LockLayout, placeValue, processIn, timestampIn } from "./layout.js";
-import { FRONT_SECONDS, PLACE_MAX_SECONDS } from "./times.js";
+import { type LockLayout, placeValue, processIn, timestampIn } from "./layout.js";
+import { FRONT_SECONDS } from "./times.js";
 
-/** The most places that one transaction removes or shortens. */
+/** The most places that one transaction removes. */
 const PLACES_MAX = 256;
 
 export interface Neighbours {
   /** The place just ahead, and the mark of its process. */
   readonly ahead: { readonly key: KeyPart[]; readonly process: string | undefined } | undefined;
-  /** Whether this call's place exists, as its client wrote it. */
+  /** Whether this call's place exists. */
   readonly isPlaced: boolean;
 }
 
@@ -58,24 +58,12 @@ export class WaitingLine {
     for await (const { key, value } of this.#txn.reverseScan(range, { pageSize: 2 })) {
       const process = processIn(value);
       if (key.at(-1) === this.#ticket) {
-        isPlaced = value !== EXPIRING;
+        isPlaced = true;
         if (isHidden) await this.#txn.delete(this.#keys.front);
       } else if (removed++ < PLACES_MAX && isGone(this.#presence, process)) await this.#txn.delete(key);
       else return { ahead: { key, process }, isPlaced };
     }
     return { ahead: undefined, isPlaced };
-  }
-
-  /**
-   * Gives the usual expiry to the places just ahead that would last longer: 0.7.0 stored them for up to a day. Its
-   * clients renew a place every 10 s, so only dead ones lose theirs.
-   */
-  async shortenAhead(): Promise<void> {
-    const range = { start: this.#keys.place(0n), end: this.#keys.place(this.#ticket) };
-    for await (const { key, value } of this.#txn.reverseScan(range, { limit: PLACES_MAX, pageSize: 1 })) {
-      if (((await this.#txn.ttl(key)) ?? 0) <= PLACE_MAX_SECONDS) return;
-      await this.#txn.put(key, value, { ttlSeconds: PLACE_MAX_SECONDS });
-    }
   }
 
   /** Sets the front to this call's ticket, unless a front exists. Nobody may be waiting ahead of this call. */

@@ -319,15 +319,12 @@ export class QueueLayout {
     return withJobs({ start, end: this.key("active", worker, Infinity) });
   }
 
-  /**
-   * Returns the notification for a pause that begins or is renewed. To the workers of 0.7.0, which ignore a pause, this
-   * position announces no job, so they do not find the jobs early.
-   */
+  /** Returns the notification for a pause that begins or is renewed. It sorts behind those of all jobs. */
   pauseKey(stamp: string): Uint8Array {
     return this.key("bell", PAUSE_DUE_MS, stamp);
   }
 
-  /** Returns the notification for the end of a pause. It announces all jobs, to the workers of 0.7.0 too. */
+  /** Returns the notification for the end of a pause. It announces all jobs. */
   resumeKey(): Uint8Array {
     return this.key("bell", 0, stampOf(0n));
   }

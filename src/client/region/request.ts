@@ -145,7 +145,11 @@ export class RegionSender {
       if (peer === undefined) return this.#reload(region, op, "no peer of the region serves it");
       const address = await stores.resolve(peer.storeId, op);
       if (address === undefined) {
-        op.note(`store ${peer.storeId} is gone`);
+        const tooOld = stores.whyTooOld(peer.storeId);
+        // PD also keeps the old record of a store that has not started since the upgrade, so other peers may serve.
+        if (tooOld !== undefined && region.peers.every(({ storeId }) => stores.whyTooOld(storeId) !== undefined))
+          throw op.error("RUTILE:Client:Refused", tooOld);
+        op.note(tooOld ?? `store ${peer.storeId} is gone`);
         selector.giveUp(peer);
         continue;
       }
@@ -155,7 +159,7 @@ export class RegionSender {
       const isNamed = isRawWrite(command) && stores.isRutile(peer.storeId);
       const writeId = isNamed ? this.#writeIds.next() : undefined;
       const named = writeId === undefined ? { context, ...body } : { context, writeId, ...body };
-      // TiKV and 0.7.0 need the flag. Every store gets it, because one may go back to 0.7.0 without our notice.
+      // TiKV orders a write with swaps only if it has the flag. Rutile always does.
       const request = hasForCas(command) ? { forCas: true, ...named } : named;
       const sentMs = writeId === undefined ? 0 : leaseTimeOf(time);
       const mostMs = op.leftMs();

@@ -140,8 +140,8 @@ function countOf({ encoded, pairs, sum }: Page): number {
 
 /**
  * Returns how many pairs of the size seen in `page` fit in a page. A store that cuts pages by size reads a few values
- * ahead, which a higher limit would waste. TiKV cuts no pages, nor does a 0.7.0 store in reverse; without this limit,
- * each of their pages would be as large as the first.
+ * ahead, which a higher limit would waste. TiKV cuts no pages; without this limit, each of its pages would be as large
+ * as the first.
  */
 function pairsThatFit(page: Page): number {
   if (page.isCut === true) return Math.max(1, countOf(page));

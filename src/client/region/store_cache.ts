@@ -3,7 +3,7 @@
  * cluster's size.
  */
 
-import { CLUSTER_VERSION, clusterVersionIn, type Logger, logAssertion } from "../../base/index.js";
+import { type Logger, logAssertion, whyTooOld } from "../../base/index.js";
 import type { PdReply } from "../../format/region/index.js";
 import type { StoreRecord } from "../../pd_client/index.js";
 import type { PdPort } from "../ports.js";
@@ -12,14 +12,6 @@ import { onPdFailure } from "./locator.js";
 
 /** The least time between two questions about a store for which no call waits. */
 const REFRESH_MS = 100;
-/** So often, a client looks whether a store that is too old has come back with a new version. */
-const UPGRADE_CHECK_MS = 60_000;
-
-interface StoreVersion {
-  readonly isRutile: boolean;
-  /** When to ask PD again. Never for a store of TiKV, or for one that is not too old. */
-  checkMs: number;
-}
 
 export class StoreCache {
   readonly #pd: PdPort;
@@ -28,7 +20,10 @@ export class StoreCache {
   /** Pending queries by store id; callers that need the same store share one. */
   readonly #asked = new Map<number, Promise<PdReply<StoreRecord | undefined>>>();
   readonly #refreshedMs = new Map<number, number>();
-  readonly #versions = new Map<number, StoreVersion>();
+  /** By store id: whether the store is Rutile's. */
+  readonly #isRutile = new Map<number, boolean>();
+  /** The stores that are too old, with the reason. They get no address, so PD is asked again each time. */
+  readonly #tooOld = new Map<number, string>();
   readonly #nowMs: () => number;
 
   constructor(pd: PdPort, nowMs: () => number, log?: Logger) {
@@ -37,7 +32,7 @@ export class StoreCache {
     this.#pd = pd;
   }
 
-  /** Returns host:port of a store, undefined if the store was removed. */
+  /** Returns host:port of a store, undefined if the store was removed or is too old. */
   async resolve(storeId: number, op: Backoffer): Promise<string | undefined> {
     for (;;) {
       const known = this.#addresses.get(storeId);
@@ -50,7 +45,7 @@ export class StoreCache {
       }
       const store = reply.value;
       if (store === undefined || store.removed || store.address === "") return undefined;
-      return store.address;
+      return this.#tooOld.has(storeId) ? undefined : store.address;
     }
   }
 
@@ -73,15 +68,14 @@ export class StoreCache {
     });
   }
 
-  /** Returns whether a store is known to run Rutile 0.7.0 or later. */
+  /** Returns whether a store is known to run Rutile. */
   isRutile(storeId: number): boolean {
-    const known = this.#versions.get(storeId);
-    if (known === undefined) return false;
-    if (Number.isFinite(known.checkMs) && known.checkMs < this.#nowMs()) {
-      known.checkMs = this.#nowMs() + UPGRADE_CHECK_MS;
-      this.refresh(storeId);
-    }
-    return known.isRutile;
+    return this.#isRutile.get(storeId) === true;
+  }
+
+  /** Returns the reason if a store is known to be too old for this client. */
+  whyTooOld(storeId: number): string | undefined {
+    return this.#tooOld.get(storeId);
   }
 
   /** Returns the address of a store, if that is known and the store serves the link. */
@@ -91,7 +85,7 @@ export class StoreCache {
 
   /** Whether a store that was asked for is not known to be Rutile's. */
   get hasForeign(): boolean {
-    return [...this.#versions.values()].some(({ isRutile }) => !isRutile);
+    return this.#isRutile.values().some((isRutile) => !isRutile);
   }
 
   /** Removes a store's address: the next resolve() asks PD. */
@@ -99,10 +93,16 @@ export class StoreCache {
     this.#addresses.delete(storeId);
   }
 
-  #noteVersion(storeId: number, buildId: string): void {
-    const isRutile = clusterVersionIn(buildId) >= CLUSTER_VERSION.first;
-    const isBehind = !isRutile && buildId.startsWith("rutile-");
-    this.#versions.set(storeId, { isRutile, checkMs: isBehind ? this.#nowMs() + UPGRADE_CHECK_MS : Infinity });
+  #learn(id: number, { address, gitHash }: StoreRecord): void {
+    const isRutile = gitHash.startsWith("rutile-");
+    const reason = isRutile ? whyTooOld({ id, address, gitHash }) : undefined;
+    if (reason === undefined) {
+      this.#addresses.set(id, address);
+      this.#isRutile.set(id, isRutile);
+    } else {
+      this.#tooOld.set(id, reason);
+      this.forget(id);
+    }
   }
 
   #ask(storeId: number): Promise<PdReply<StoreRecord | undefined>> {
@@ -111,10 +111,9 @@ export class StoreCache {
       asked = this.#pd.getStore(storeId).then((reply) => {
         this.#asked.delete(storeId);
         const store = reply.ok ? reply.value : undefined;
-        if (store !== undefined && !store.removed && store.address !== "") {
-          this.#addresses.set(storeId, store.address);
-          this.#noteVersion(storeId, store.gitHash);
-        } else if (reply.ok) this.forget(storeId);
+        if (reply.ok) this.#tooOld.delete(storeId);
+        if (store !== undefined && !store.removed && store.address !== "") this.#learn(storeId, store);
+        else if (reply.ok) this.forget(storeId);
         return reply;
       });
       this.#asked.set(storeId, asked);

@@ -33,7 +33,7 @@ const REFUSALS: ReadonlySet<status> = new Set([
 
 function breakOf({ code, details }: Pick<StatusObject, "code" | "details">): FeedBreak {
   if (code === status.UNIMPLEMENTED) {
-    return { kind: "unsupported", message: "it is TiKV, or a version of Rutile before 0.7.0" };
+    return { kind: "unsupported", message: "it is not a store of Rutile" };
   }
   const message = `${status[code]}: ${details}`;
   return { kind: REFUSALS.has(code) ? "refused" : "interrupted", message };

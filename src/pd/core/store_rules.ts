@@ -66,7 +66,7 @@ export function checkPutStore(store: StoreDescriptor, known: readonly StoreInfo[
   return { kind: "duplicate", message };
 }
 
-/** Returns the refusal of a store that is older than 0.7.0. */
+/** Returns the refusal of a store that is too old to be a member. */
 export function checkVersion(store: StoreDescriptor): Refusal | undefined {
   const message = whyTooOld(store);
   return message === undefined ? undefined : { kind: "invalid", message };

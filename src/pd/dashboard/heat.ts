@@ -54,8 +54,7 @@ function hotKeys(samples: readonly Sample[], kind: FlowKind): { key: string; amo
 
 /** Returns the hottest keys of the last minutes, if a store can tell them. `loads` is as in `dividedHeat`. */
 export function hottestOf(kind: FlowKind, loads: Loads): Pick<HeatJson, "hottest" | "lacksStores"> {
-  // Among the samples of a store of 0.7.0, an idle key at which ranges begin looks hot.
-  const counted = loads.filter((load) => load?.marks_ranges);
+  const counted = loads.filter((load) => load !== undefined);
   if (counted.length === 0) return {};
   const hot = hotKeys(samplesOf(counted, HOT_MS), kind).slice(0, HOT_KEYS_MAX);
   const print = rowPrinter(hot.map(({ key }) => key));

@@ -28,7 +28,7 @@ export interface Owner {
   /** host:port; only that of a server is a real one. */
   readonly pdAddress: string;
   readonly keyMode: string;
-  /** Identifies the continuous backup that a program runs; "" if none. Version 0.7.0 does not say. */
+  /** Identifies the continuous backup that a program runs; "" if none. A server does not say. */
   readonly backupId?: string;
 }
 

@@ -2,7 +2,7 @@
 
 import { createPublicKey, randomBytes, verify } from "node:crypto";
 import type { Socket } from "node:net";
-import { err, errorMessage, ok, type Result, TikvError, VERSION } from "../../base/index.js";
+import { err, errorMessage, isBeforeOldestRelease, ok, type Result, TikvError, VERSION } from "../../base/index.js";
 import { startAwakeTimer } from "../../base/timers/index.js";
 import { dial } from "./dial.js";
 import { fieldsOf, type Owner, type Pass, PROTOCOL, readLine, type Service, writeLine } from "./handshake.js";
@@ -82,7 +82,7 @@ export class IpcClient {
     const proof = fieldsOf(await readLine(socket), ["signature", "version", "protocols", "knock"]);
     // Anybody can take the name of a dead owner's socket, but nobody has its key.
     if (proof === undefined || !isSigned(nonce, proof.signature, key)) return err(SILENT);
-    if (!proof.protocols.split(",").includes(PROTOCOL)) {
+    if (!proof.protocols.split(",").includes(PROTOCOL) || isBeforeOldestRelease(proof.version)) {
       const what = `${this.dir} is open in Rutile ${proof.version}, which cannot share it with Rutile ${VERSION}`;
       const fix = "give all its programs the same version";
       throw new TikvError("RUTILE:Engine:Locked", `${what}; ${fix}`);

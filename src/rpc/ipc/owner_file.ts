@@ -25,7 +25,7 @@ export interface OwnerFile {
   readonly pid: string;
 }
 
-/** Programs of 0.7.0 that share a directory use this length. */
+/** All programs that share a directory must use this length, whatever their version. */
 const ABSTRACT_NAME_BYTES = 108;
 
 /**

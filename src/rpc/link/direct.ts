@@ -15,9 +15,9 @@ export const DIRECT = {
   /** Reads the first page of a scan at a new timestamp. The response has that timestamp and a kvrpcpb.ScanResponse. */
   scan: "/link/Scan",
   write: "/link/Write",
-  /** A Write that commits only if the reads of its transaction still hold. Stores of 0.7.0 lack it. */
+  /** A Write that commits only if the reads of its transaction still hold. */
   checkedWrite: "/link/CheckedWrite",
-  /** One of those two, with adds that the store evaluates. Stores of 0.7.0 lack it. */
+  /** One of those two, with adds that the store evaluates. */
   add: "/link/Add",
   update: "/link/Update",
   stamp: "/link/Stamp",
@@ -90,7 +90,6 @@ export interface PageRequest {
   readonly keyOnly: boolean;
   readonly reverse: boolean;
   readonly needSum: boolean;
-  /** Stores of 0.7.0 ignore it. */
   readonly bytesMax?: number | undefined;
 }
 

@@ -160,7 +160,7 @@ export class Store implements RegionRouter {
     this.counters = new RaftstoreMetrics(metrics);
     this.raftMetrics = new RaftMetrics(metrics);
     this.txnOnly = new TxnOnly(port);
-    this.txnGuard = new TxnGuard(port, marks, timers);
+    this.txnGuard = new TxnGuard(port, marks);
     this.router = new RaftRouter(this.raftMetrics, this.txnOnly, this.txnGuard);
     const reserve = new CacheReserve(options.entryReserveBytes);
     this.peers = new StorePeers(this.router, this.storage, reserve, () => this.resumeTicks());

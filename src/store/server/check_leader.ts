@@ -54,12 +54,7 @@ export function checkLeader(
   }
   if (sleepers.length > 0) storage.applySleepers(sleepers, toBigInt(ts));
   const told = toBigInt(ts) === ASKS_FOR_STAMP ? fromBigInt(storage.viewStamp) : ts;
-  return {
-    ts: told,
-    regions: storage.applyLeaderInfos(regions.map(leaderInfo)),
-    // Without it, a leader of 0.7.0 sends a promise for each sleeping Region.
-    takesSleepers: true,
-  };
+  return { ts: told, regions: storage.applyLeaderInfos(regions.map(leaderInfo)) };
 }
 
 function toProto(info: LeaderInfo): kvrpcpb.ILeaderInfo {

@@ -459,8 +459,7 @@ export class RaftStorage implements Storage, BatchPath {
   }
 
   rawRegion(id: number): RegionView | undefined {
-    const view = this.region(id);
-    return view !== undefined && this.gate.letsPass(view) ? view : undefined;
+    return this.gate.letsPass ? this.region(id) : undefined;
   }
 
   get isAnyDiskFull(): boolean {

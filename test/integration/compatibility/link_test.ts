@@ -1,5 +1,5 @@
 /**
- * Programs, PDs and stores of 0.7.0, in each mix with today's: calls answer the same everywhere.
+ * Programs, PDs and stores of the last release, in each mix with today's: calls answer the same everywhere.
  * @full
  */
 
@@ -9,7 +9,7 @@ import { open } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { historyOf } from "../../support/open/call_history.js";
 import type { Program } from "../../support/procedures/host.js";
-import { openOf, programOf } from "../../support/procedures/old_builds.js";
+import { LAST_RELEASE, openOf, programOf } from "../../support/procedures/old_builds.js";
 import { Rutile } from "../../support/process/rutile.js";
 import { seedOf } from "../../support/seeds.js";
 import { tmpDir } from "../../support/tmp.js";
@@ -17,7 +17,7 @@ import { tmpDir } from "../../support/tmp.js";
 const SEED = BigInt(seedOf(1));
 const STEPS = 40;
 const ANY = "127.0.0.1:0";
-const old = await programOf("789c2482");
+const old = await programOf(LAST_RELEASE);
 
 async function historyAt(opening: typeof open, place: string): Promise<unknown[]> {
   const db = await opening(place, PATIENT);

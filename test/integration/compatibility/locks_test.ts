@@ -1,5 +1,5 @@
 /**
- * Clients of 0.7.0 and of today share a lock.
+ * Clients of the last release and of today share a lock.
  * @full
  */
 import { test } from "uvu";
@@ -7,12 +7,12 @@ import * as assert from "uvu/assert";
 import { type Client, open } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT, rejection } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
-import { openOf, programOf } from "../../support/procedures/old_builds.js";
+import { LAST_RELEASE, openOf, programOf } from "../../support/procedures/old_builds.js";
 import { setUp } from "../../support/set_up.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
 const OPTIONS = { ...PATIENT, ...NO_DEADLINES };
-const program = await programOf("789c2482");
+const program = await programOf(LAST_RELEASE);
 const withOld = program === undefined ? test.skip : test;
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 /** Those with an even index are old. */
@@ -66,21 +66,6 @@ withOld("crowds of both versions are all served, one at a time and with rising t
   };
   await Promise.all(clients.flatMap((db) => [work(db), work(db), work(db)]));
   assert.is(Number(await clients[1].increment("turns")), 61);
-});
-
-withOld("a new waiter keeps its place when an old one lets the places ahead expire", async () => {
-  const [older, newer] = clients;
-  const dead = [...lineOf("dead"), 1n];
-  const held = await older.lock("dead");
-  await newer.json.put(dead, true, { ttlSeconds: 86_400 });
-  const first = newer.lock("dead");
-  await untilWaiting("dead", 2);
-  const second = older.lock("dead");
-  await untilWaiting("dead", 3);
-  await held.release();
-  const lock = await Promise.race([first, second]);
-  await lock.release();
-  assert.ok((await first).token < (await second).token);
 });
 
 test.run();

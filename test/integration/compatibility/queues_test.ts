@@ -1,5 +1,5 @@
 /**
- * Workers and clients of 0.7.0 share a queue with jobs that have priorities.
+ * Workers and clients of the last release share a queue with jobs that have priorities.
  * @full
  */
 import { test } from "uvu";
@@ -7,13 +7,13 @@ import * as assert from "uvu/assert";
 import { type Client, type Job, open } from "../../../src/open/index.js";
 import { NO_DEADLINES, PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
-import { openOf, programOf } from "../../support/procedures/old_builds.js";
+import { LAST_RELEASE, openOf, programOf } from "../../support/procedures/old_builds.js";
 import { setUp } from "../../support/set_up.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 import { HOUR_MS, nowMsOf, reaches, upTo } from "../queue/support.js";
 
 const OPTIONS = { ...PATIENT, ...NO_DEADLINES };
-const program = await programOf("789c2482");
+const program = await programOf(LAST_RELEASE);
 const withOld = program === undefined ? test.skip : test;
 let started: Awaited<ReturnType<typeof startTxnCluster>>;
 let [old, db]: Client[] = [];

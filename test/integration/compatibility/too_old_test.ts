@@ -1,12 +1,13 @@
 /**
- * Members of 0.6.0 are refused, and their directories work once all members have stopped and start as this version.
+ * Members of 0.7.0 are refused, and their directories work once all members have stopped and start as this version.
  * @full
  * @timeout 600
  */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { TikvError } from "../../../src/base/index.js";
 import { open } from "../../../src/open/index.js";
-import { PATIENT } from "../../support/client/cluster.js";
+import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
 import { freePort } from "../../support/free_ports.js";
@@ -16,7 +17,8 @@ import { ANY_STORE_PORTS, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
 const ENV = { RUTILE_RAFTSTORE_PD_STORE_HEARTBEAT_TICK_INTERVAL: "500ms" };
-const old = await programOf("2450ab72");
+const TOO_OLD = /before 0.8.0, which is too old; stop all members of that version/;
+const old = await programOf("789c2482");
 
 async function isRefused(member: Rutile, why: RegExp): Promise<void> {
   assert.is((await member.exited).code, 1, member.stderr);
@@ -40,7 +42,7 @@ async function isRefused(member: Rutile, why: RegExp): Promise<void> {
   try {
     const oldPd = pd(old);
     await oldPd.ready();
-    const pdTooOld = /PD runs a version of Rutile before 0.7.0.*; stop all members, .* with this version$/m;
+    const pdTooOld = /PD runs a version of Rutile before 0.8.0.*; stop all members, .* with this version$/m;
     await isRefused(store(3), pdTooOld);
     const stores = await fetch(`http://${address}/pd/api/v1/stores`);
     assert.match(await stores.text(), /not bootstrapped/i);
@@ -53,12 +55,18 @@ async function isRefused(member: Rutile, why: RegExp): Promise<void> {
       return region.peers.filter(({ role }: { role?: number }) => !role).length === 3 && !region.pending_peers?.length;
     });
     await isRefused(store(3), pdTooOld);
+    const read = async (): Promise<unknown> => {
+      await using early = await open(`rutile://${address}`, PATIENT);
+      return await early.get("k");
+    };
+    const refusal = await read().catch((error: unknown) => error);
+    assert.ok(refusal instanceof TikvError, `${refusal}`);
+    assert.equal([refusal.code, TOO_OLD.test(refusal.message)], ["RUTILE:Client:Refused", true], refusal.message);
 
     await oldPd.stop();
     await pd().ready();
-    const tooOld = /before 0.7.0, which is too old for this cluster; start it on the same data directory/;
-    await Promise.all(oldStores.map((running) => isRefused(running, tooOld)));
-    await isRefused(store(2, old), tooOld);
+    await Promise.all(oldStores.map((running) => isRefused(running, TOO_OLD)));
+    await isRefused(store(2, old), TOO_OLD);
 
     // PD keeps the old record of the third store, which stays down.
     await Promise.all([store(0).ready(), store(1).ready()]);
@@ -75,6 +83,13 @@ async function isRefused(member: Rutile, why: RegExp): Promise<void> {
   } finally {
     await Promise.all(members.map(({ child, exited }) => child.kill("SIGKILL") && exited));
   }
+});
+
+(old ? test : test.skip)("a program does not share a directory that such a version has open", async () => {
+  const dir = tmpDir("shared");
+  const owner = await (await openOf(old as Program))(dir, { shared: true });
+  const refusal = await rejection(open(dir, { shared: true })).finally(() => owner.close());
+  assert.match(refusal, "is open in Rutile 0.7.0, which cannot share it");
 });
 
 test.run();

@@ -1,34 +1,23 @@
 /**
- * What a user of 0.7.0 must do, by the changelog. Each program of that release's manual, read from git, runs on today's
- * code: unchanged, or after an edit that the changelog gives and without which it fails. So do programs for the calls
- * that the manual described only in prose; these also run on 0.7.0, to show that they were right. The last tests
- * take the steps for servers that need a directory or a file of that release.
+ * What a user of the last release must do, by the changelog. Each program of that release's manual, read from git, runs
+ * on today's code: unchanged, or after an edit that the changelog gives and without which it fails. So do programs for
+ * the calls that the manual described only in prose; these also run on that release, to show that they were right.
  * @full
  * @timeout 600
  */
-import { existsSync, mkdirSync, symlinkSync } from "node:fs";
+import { mkdirSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { transformSync } from "esbuild";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { toHex, utf8 } from "../../../src/base/index.js";
-import { keyFromRaw } from "../../../src/format/codec/index.js";
-import { open } from "../../../src/open/index.js";
-import { done } from "../../support/backup/moments.js";
-import { runCtl } from "../../support/client/ctl.js";
 import { blocksOf, compileStrictly, fileNameOf, promised, TOUR } from "../../support/docs/pages.js";
 import { assertPrints, outputOf, programsOf, SharedCluster, withFiles } from "../../support/docs/programs.js";
 import { assertStoresSessions } from "../../support/docs/sessions.js";
-import { eventually } from "../../support/eventually.js";
 import { filesAt, textAt } from "../../support/history.js";
-import { programOf } from "../../support/procedures/old_builds.js";
-import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
-import { startRutile } from "../../support/process/rutile_process.js";
+import { programOf, LAST_RELEASE as RELEASE } from "../../support/procedures/old_builds.js";
 import { tmpDir } from "../../support/tmp.js";
 import { ROOT, textOf } from "../../tidy/sources.js";
-
-const RELEASE = "789c2482";
 
 interface Edit {
   /** The changelog's words for it. */
@@ -52,63 +41,41 @@ const DESCRIBED: Readonly<Record<string, string>> = {
       await txn.get("read");
       if (attempts++ === 0) await db.put("read", "changed");
       await txn.put("written", "v");
-    }, {});
-    console.log(attempts); // → 1
+    });
+    console.log(attempts); // → 2
     await db.close();`,
   "no expiry": `${MEMORY}
-    await db.put("k", "v", { ttlSeconds: 0 });
-    console.log((await db.getKeyTtl("k")) === 0); // → true
+    await db.put("k", "v", { ttlSeconds: Infinity });
+    console.log(await db.ttl("k")); // → Infinity
     await db.close();`,
-  "jobs as keys": `${MEMORY}
+  "jobs as keys": `import { open } from "rutile";
+    const db = await open(":memory:", { internalKeys: true });
     await db.queue(["mails"]).add("v");
     console.log((await db.count({ prefix: ["mails"] })) > 0); // → true
     await db.close();`,
-  "an atomic RawClient": `import { RawClient } from "rutile/client";
+  "a raw client": `import { connect } from "rutile/client";
     ${CLUSTER}
     try {
-      await using client = await RawClient.connect({ pdEndpoints, atomic: true });
+      await using client = await connect({ pdEndpoints });
       console.log(await client.increment("n")); // → 1
     } finally {
       await cluster.stop();
     }`,
   "the raw keys of a test cluster": `import { connect } from "rutile/client";
     ${CLUSTER}
-    await (await cluster.client()).put("k", "v");
+    await (await cluster.client({ kind: "raw" })).put("k", "v");
     const raw = await connect(pdEndpoints);
     console.log(await raw.text.get("k")); // → v
     await raw.close();
     await cluster.stop();`,
   "the ids of a test cluster": `${CLUSTER}
     const [region] = await cluster.regions();
-    console.log(region.id + 1n > region.id); // → true
+    console.log(region.id + 1 > region.id); // → true
     await cluster.stop();`,
 };
 
-/** By the name of the program. The manual's own programs need none. */
-const EDITS: Readonly<Record<string, readonly Edit[]>> = {
-  "write skew": [
-    {
-      step: 'For the old behaviour, pass `isolation: "snapshot"`',
-      from: "}, {})",
-      to: '}, { isolation: "snapshot" })',
-    },
-  ],
-  "no expiry": [
-    { step: "pass `Infinity` instead of a TTL of 0", from: "ttlSeconds: 0", to: "ttlSeconds: Infinity" },
-    { step: "Compare `ttl()` with `Infinity`", from: "=== 0", to: "=== Infinity" },
-    { step: "Replace `getKeyTtl()` with `ttl()`", from: "getKeyTtl", to: "ttl" },
-  ],
-  "jobs as keys": [{ step: "pass `internalKeys: true`", from: '":memory:"', to: '":memory:", { internalKeys: true }' }],
-  "an atomic RawClient": [
-    { step: "Replace `RawClient` and `TxnClient` with `connect(config)`", from: "{ RawClient }", to: "{ connect }" },
-    { step: "Replace `RawClient` and `TxnClient` with `connect(config)`", from: "RawClient.connect", to: "connect" },
-    { step: "Remove the option `atomic`", from: ", atomic: true", to: "" },
-  ],
-  "the raw keys of a test cluster": [
-    { step: 'pass `{ kind: "raw" }` to `client`', from: "client()", to: 'client({ kind: "raw" })' },
-  ],
-  "the ids of a test cluster": [{ step: "`1` instead of `1n`", from: "1n", to: "1" }],
-};
+/** By the name of the program. A step of the changelog that changes a program belongs here. */
+const EDITS: Readonly<Record<string, readonly Edit[]>> = {};
 
 /** Checks that `run` passes with all edits of the program, and fails if one is left out. */
 async function assertWorks(name: string, text: string, run: (text: string) => Promise<unknown>): Promise<void> {
@@ -229,56 +196,5 @@ for (const [name, text] of Object.entries(DESCRIBED)) {
     await assertWorks(name, text, assertPrints);
   });
 }
-
-const OF_RELEASE = { main: `${old?.main}`, env: { ...old?.env } };
-
-withHistory("a printed configuration overrides kept settings and shows keys, until its lines are removed", async () => {
-  const printer = new Rutile(["start", "--print-default-config"], { ...OF_RELEASE, isServer: false });
-  await printer.exited;
-  const edited = printer.stdout.replace(/^(redact-info-log|continuous|retention) = .*\n/gm, "");
-  const [dataDir, target] = [tmpDir("printed"), tmpDir("target")];
-  const settingsWith = async (config: string): Promise<unknown[]> => {
-    const { ready, stop } = await startRutile({ dataDir, config });
-    const pages = [`${ready.status}/config`, `${ready.pd}/pd/api/v1/config`];
-    const read = async (page: string) => JSON.parse(await (await fetch(`http://${page}`)).text());
-    const [{ security }, { backup }] = await Promise.all(pages.map(read)).finally(stop);
-    return [security["redact-info-log"], backup.retention, existsSync(join(dataDir, "pd/RUTILE_BACKUP"))];
-  };
-  await (await open(dataDir, { config: { "backup.continuous": target, "backup.retention": "365d" } })).close();
-  assert.equal(await settingsWith(edited), [true, "365d", true]);
-  assert.equal(await settingsWith(printer.stdout), [false, "7d", false]);
-});
-
-withHistory("open() fails behind an encoded key at which the release has split, until the Regions merge", async () => {
-  const line = ["start", "--data-dir", tmpDir("split"), ...ANY_PORTS];
-  const idsAt = async (pd: string): Promise<string[]> =>
-    JSON.parse(await done("--pd", pd, "--json", "regions")).map(({ id }: { id: number }) => `${id}`);
-  const before = new Rutile(line, OF_RELEASE);
-  try {
-    const pd = `${(await before.ready()).pd}`;
-    const keys = [`${toHex(keyFromRaw(utf8("m")))}01`];
-    const split = { name: "split-region", region_id: Number(await idsAt(pd)), policy: "usekey", keys };
-    await fetch(`http://${pd}/pd/api/v1/operators`, { method: "POST", body: JSON.stringify(split) });
-    await eventually("the split", async () => (await idsAt(pd)).length === 2);
-  } finally {
-    await before.stop();
-  }
-  // PD merges only Regions that have all their replicas.
-  const after = new Rutile(line, { env: { RUTILE_REPLICATION_MAX_REPLICAS: "1" } });
-  try {
-    const pd = `${(await after.ready()).pd}`;
-    const put = async (): Promise<void> => {
-      await using db = await open(`rutile://${pd}`);
-      await db.put("z", "1");
-    };
-    assert.match(await put().then(String, String), /boundar/);
-    const merge = ["--pd", pd, "operator", "add", "merge-region", ...(await idsAt(pd))];
-    await eventually("the operator", async () => (await runCtl(...merge)).code === 0);
-    await eventually("the merge", async () => (await idsAt(pd)).length === 1);
-    await put();
-  } finally {
-    await after.stop();
-  }
-});
 
 test.run();

@@ -1,5 +1,5 @@
 /**
- * Lives of hosts on real processes with real etcd, some of them of 0.7.0. SEED=0..20 lives more.
+ * Lives of hosts on real processes with real etcd, some of them of the last release. SEED=0..20 lives more.
  * @full
  * @timeout 1200
  * @cluster
@@ -8,10 +8,10 @@ import { test } from "uvu";
 import { Prng } from "../../../src/base/index.js";
 import { RealLife } from "../../support/hosts/life.js";
 import { etcdPresent, Machines } from "../../support/hosts/machines.js";
-import { programOf } from "../../support/procedures/old_builds.js";
+import { LAST_RELEASE, programOf } from "../../support/procedures/old_builds.js";
 import { seedsFrom } from "../../support/seeds.js";
 
-const old = etcdPresent() ? await programOf("789c2482") : undefined;
+const old = etcdPresent() ? await programOf(LAST_RELEASE) : undefined;
 
 for (const seed of seedsFrom(0, 1)) {
   (old === undefined ? test.skip : test)(`the laws hold in life ${seed}`, () =>

@@ -182,10 +182,10 @@ test("a client stays in the line between two of its calls, however slow the seco
   assert.is(places, 1);
 });
 
-test("the places of many dead waiters expire together, though they were stored for a day", async () => {
+test("the places of many dead waiters expire together", async () => {
   const prefix = keysOf("dead", "line");
   const places = Array.from({ length: 100 }, (_, i) => ({ key: [...prefix, BigInt(i + 1)], value: true }));
-  await db.json.batchPut(places, { ttlSeconds: 86_400 });
+  await db.json.batchPut(places, { ttlSeconds: PLACE_MAX_SECONDS });
   await using user = await newUser();
   let lock: Lock | undefined;
   void user.locks.acquire("dead", {}).then((taken) => (lock = taken));
@@ -215,7 +215,6 @@ test("a call that enters ahead of the stored front is not overtaken", async () =
   const second = await early;
   assert.is((await fronts.next()).value?.value, value.replace("2", `${place.key.at(-1)}`));
   await fronts.return();
-  // A late client of 0.7.0 does not remove the front, so it must expire soon.
   assert.ok(((await db.ttl(front)) ?? 0) <= 2);
   resume();
   await eventually("the front is removed", async () => (await db.get(front)) === undefined);

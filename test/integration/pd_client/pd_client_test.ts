@@ -155,13 +155,13 @@ test("bootstrap is never sent twice", () =>
 test("a store that PD has admitted although it is too old gets no address, and the log says so once", () => {
   const log = new LogLines();
   const body = async (pd: ScriptedPd, client: PdClient): Promise<void> => {
-    pd.gitHash = "rutile-0.6.0+merge";
-    for (const _ of [1, 2]) assert.match(failure(await client.getStoreAddress(1)), /^refused: store 1 .* before 0.7.0/);
+    pd.gitHash = "rutile-0.7.0+merge";
+    for (const _ of [1, 2]) assert.match(failure(await client.getStoreAddress(1)), /^refused: store 1 .* before 0.8.0/);
     assert.equal(
       log.lines.filter(({ level }) => level === "warn").map(({ fields }) => fields.store_id),
       [1],
     );
-    pd.gitHash = "rutile-0.7.0+merge";
+    pd.gitHash = "rutile-0.8.0+merge.cluster-2";
     assert.ok((await client.getStoreAddress(1)).ok);
   };
   return withPd(body, { log });

@@ -152,7 +152,7 @@ test("a PD of 0.1.0, which lacks the same calls, is refused", async () => {
   assert.ok(store !== undefined && (await pd.putStore(store)).ok);
   proxy.namesVersion = true;
   const reply = await pd.putStore(store);
-  assert.match(reply.ok ? "" : reply.error.message, "PD runs a version of Rutile before 0.7.0");
+  assert.match(reply.ok ? "" : reply.error.message, "PD runs a version of Rutile before 0.8.0");
 });
 
 test.run();

@@ -24,7 +24,7 @@ import { etcdPresent, type Machine } from "../../support/hosts/machines.js";
 import { Story } from "../../support/hosts/story.js";
 import { buildGo } from "../../support/interop.js";
 import { LIMIT_MS } from "../../support/procedures/host.js";
-import { programOf } from "../../support/procedures/old_builds.js";
+import { LAST_RELEASE, programOf } from "../../support/procedures/old_builds.js";
 import { seedOf } from "../../support/seeds.js";
 import { OrderLoad } from "../../support/tidb/order_load.js";
 import { Tidb, tidbPresent } from "../../support/tidb/server.js";
@@ -46,7 +46,7 @@ const URL = /open\("(rutile:.*?)"\)/.exec(SET_UP)?.[1] as string;
 const SEED = seedOf(Date.now() % 1e6);
 const THINK_MS = 200;
 
-const old = etcdPresent() && tidbPresent() ? await programOf("789c2482") : undefined;
+const old = etcdPresent() && tidbPresent() ? await programOf(LAST_RELEASE) : undefined;
 const story = new Story("hosts", old !== undefined);
 const { machines } = story;
 const [first, second, third] = STARTS.map((line) => machines.of(line)) as [Machine, Machine, Machine];

@@ -1,5 +1,5 @@
 /**
- * Three plain hosts of 0.7.0 are upgraded under load, and then move to a secret.
+ * Three plain hosts of the last release are upgraded under load, and then move to a secret.
  * @full
  * @timeout 900
  * @cluster
@@ -10,10 +10,10 @@ import { Application } from "../../support/hosts/application.js";
 import { etcdPresent, sameLine } from "../../support/hosts/machines.js";
 import { Story } from "../../support/hosts/story.js";
 import { PATIENCE } from "../../support/procedures/load.js";
-import { programOf } from "../../support/procedures/old_builds.js";
+import { LAST_RELEASE, programOf } from "../../support/procedures/old_builds.js";
 
 const NUMBERS = [1, 2, 3];
-const old = etcdPresent() ? await programOf("789c2482") : undefined;
+const old = etcdPresent() ? await programOf(LAST_RELEASE) : undefined;
 const story = new Story("secret", old !== undefined);
 const { machines } = story;
 const HOSTS = machines.local("10.0.0.1,10.0.0.2,10.0.0.3");
@@ -28,14 +28,14 @@ function procedure(names: readonly string[], steps: () => Promise<void>): void {
 
 procedure(["Upgrade"], async () => {
   for (const number of NUMBERS) machines.at(number).program = old;
-  await Promise.all(NUMBERS.map((number) => machines.at(number).start(sameLine(number))));
+  await Promise.all(NUMBERS.map((number) => machines.at(number).start(`${sameLine(number)} --insecure`)));
   await machines.tolerant();
   application = await Application.start(`rutile://${HOSTS}`);
   await application.db.put("old", "kept");
   for (const host of NUMBERS.map((number) => machines.at(number))) {
     assert.is((await host.process.stop()).code, 0);
     host.program = undefined;
-    await host.start(`${host.line} --insecure`);
+    await host.start(host.line);
     await machines.tolerant();
     await application.goesOn();
   }

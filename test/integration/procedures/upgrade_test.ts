@@ -13,17 +13,14 @@ import { connect } from "../../../src/client/index.js";
 import { open } from "../../../src/open/index.js";
 import { scrape } from "../../support/metrics/page.js";
 import { type Host, LIMIT_MS, type Program, THIS_PROGRAM } from "../../support/procedures/host.js";
-import { connectOf, openOf, programOf } from "../../support/procedures/old_builds.js";
+import { connectOf, LAST_RELEASE, openOf, programOf } from "../../support/procedures/old_builds.js";
 import { proceduresOn } from "../../support/procedures/procedure.js";
 import { Site, until } from "../../support/procedures/site.js";
 
-const FROM = "789c2482";
 const HIBERNATED = 'tikv_raftstore_hibernated_peer_state{state="hibernated"}';
 const ALIVE = 'rutile_raftstore_neighbours{state="alive"}';
 /** With this key a new leader puts marks into its logs, which old followers must skip. */
 const CHECK_INTERVAL = "raftstore.consistency-check-interval";
-/** As the manual says for a cluster without certificates. */
-const UPGRADED: Program = { ...THIS_PROGRAM, env: { RUTILE_INSECURE: "1" } };
 
 const PATIENT = { timeoutMs: LIMIT_MS, retryBudgetMs: LIMIT_MS, connectTimeoutMs: LIMIT_MS };
 const COUNTER = "c-counter";
@@ -63,7 +60,7 @@ async function whileCounting(clients: readonly Counting[], steps: () => Promise<
 }
 
 async function upgrade(site: Site, store: Host): Promise<void> {
-  await site.drainAndRestart(store, UPGRADED);
+  await site.drainAndRestart(store, THIS_PROGRAM);
   await site.hasState(store, "Up");
   await site.replicated();
 }
@@ -134,7 +131,7 @@ async function goesBack(site: Site, store: Host, old: Program): Promise<void> {
 
 function pdFirst(old: Program): void {
   const site = new Site({ program: old, mode: "V1 TTL" });
-  const suite = proceduresOn(`from ${FROM}, PD first`, site);
+  const suite = proceduresOn(`from ${LAST_RELEASE}, PD first`, site);
   const { procedure } = suite;
   procedure(["Upgrade"], async () => {
     await site.start();
@@ -142,7 +139,7 @@ function pdFirst(old: Program): void {
     const [first, second, third] = site.stores as [Host, Host, Host];
     const clients = [await connectOf(old), connect].map((it) => it({ pdEndpoints: site.endpoints, ...PATIENT }));
     await whileCounting(await Promise.all(clients), async () => {
-      await site.pd.restart(UPGRADED);
+      await site.pd.restart(THIS_PROGRAM);
       first.settings[CHECK_INTERVAL] = '"300ms"';
       await upgrade(site, first);
       await workTogether(site, first, second);
@@ -162,7 +159,7 @@ function pdFirst(old: Program): void {
 
 function storesFirst(old: Program): void {
   const site = new Site({ program: old, mode: "V2 txn" });
-  const suite = proceduresOn(`from ${FROM}, stores first`, site);
+  const suite = proceduresOn(`from ${LAST_RELEASE}, stores first`, site);
   const { procedure } = suite;
   procedure(["Upgrade"], async () => {
     await site.start();
@@ -176,16 +173,16 @@ function storesFirst(old: Program): void {
       await workTogether(site, first, second);
       for (const store of [second, third]) await upgrade(site, store);
       await site.check();
-      await site.pd.restart(UPGRADED);
+      await site.pd.restart(THIS_PROGRAM);
       await usesEverything(site);
     });
   });
   suite.run();
 }
 
-const old = await programOf(FROM);
+const old = await programOf(LAST_RELEASE);
 if (old === undefined) {
-  test.skip(`from ${FROM}`, () => {});
+  test.skip(`from ${LAST_RELEASE}`, () => {});
 } else {
   pdFirst(old);
   storesFirst(old);

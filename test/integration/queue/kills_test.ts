@@ -14,7 +14,7 @@ import { PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
 import { SMALL } from "../../support/open/owner.js";
 import { UserProgram } from "../../support/open/program.js";
-import { programOf } from "../../support/procedures/old_builds.js";
+import { LAST_RELEASE, programOf } from "../../support/procedures/old_builds.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
 import { onStore, reaches, upTo } from "./support.js";
 
@@ -131,9 +131,9 @@ test("on a directory, the jobs of a dead process come back at once, and those of
   });
 });
 
-const old = await programOf("789c2482");
+const old = await programOf(LAST_RELEASE);
 
-(old ? test : test.skip)("workers of 0.7.0 beside new ones lose no job, and hold no key for ever", () =>
+(old ? test : test.skip)("workers of the last release beside new ones lose no job, and hold no key for ever", () =>
   onStore({}, async ({ json }, cluster) => {
     const entry = pathToFileURL(join(old?.main ?? "", "../../open/index.js"));
     const handler = `async (job) => {

@@ -435,7 +435,7 @@ test("while PD's time stands still, a pause begins all the same, and ends the ch
 });
 
 for (const isBusy of [false, true]) {
-  test(`${isBusy ? "a busy" : "an idle"} worker finds the jobs of a pause that a worker of 0.7.0 has deleted`, () =>
+  test(`${isBusy ? "a busy" : "an idle"} worker finds the jobs of a pause that ends without a notification`, () =>
     withStore(async (db) => {
       const [queue, plan] = [db.json.queue("a"), planOf(db)];
       let [runs, finish] = [0, (): void => {}];
@@ -450,7 +450,6 @@ for (const isBusy of [false, true]) {
         throw new Error("bad pair");
       });
       assert.match(await failed.then(String, String), "bad pair");
-      // Such a worker sends no notification.
       for await (const { key, value } of db.text.scan({ prefix: ["a", "lease"] }))
         if (value.includes("pause")) await db.delete(key);
       finish();

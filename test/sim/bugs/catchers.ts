@@ -59,7 +59,7 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
     update_ignores_later_write: "an increment does not overwrite",
   }),
   ...inFile("integration/pd/cluster_version", {
-    too_old_store_joins: "a store before 0.7.0 is refused",
+    too_old_store_joins: "a store before 0.8.0 is refused",
   }),
   ...inFile("integration/pd/election/lost_data", {
     empty_etcd_founds_cluster: "no PD founds a cluster in an emptied etcd",

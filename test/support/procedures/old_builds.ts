@@ -12,6 +12,9 @@ import { cached } from "../cache.js";
 import { commitPresent } from "../history.js";
 import type { Program } from "./host.js";
 
+/** The commit of 0.8.0, from which a rolling upgrade must work. */
+export const LAST_RELEASE = "94dd6fb86";
+
 const MAIN = "build/js/src/cli/main.js";
 const ARCHIVE_BYTES_MAX = 256 << 20;
 

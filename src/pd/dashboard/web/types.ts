@@ -120,7 +120,6 @@ export interface HeatJson extends KeyNames {
 /** GET /key-load of a store. */
 export interface KeyLoadJson {
   readonly uptime_ms: number;
-  readonly marks_ranges?: true;
   readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isRange?: true])[];
 }
 

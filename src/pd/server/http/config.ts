@@ -70,6 +70,7 @@ function layers({ cluster, kept, nowMs, storeSettings }: HttpDeps): Answer {
       replication,
       gc: configSection(permanent, "gc"),
     },
+    // Stores recognize a PD before 0.8.0 by the lack of this field.
     kept: { ...kept?.recorded },
     temporary,
     temporary_values: cluster.settings.temporaryValues().map(({ key, leftMs, value }) => {

@@ -14,8 +14,6 @@ import type { EnginePort } from "../types/engine_port.js";
 
 /** PERSISTED: the record is a number of ms, big-endian. */
 const RECORD_BYTES = 4;
-/** Granted until a record is durable. Not 0: a leader of 0.7.0 reads that as "no limit". */
-const NO_LEASE_MS = 1;
 
 export class GrantedLease {
   private durableMs: number | undefined;
@@ -42,7 +40,7 @@ export class GrantedLease {
    * once, so that no long lease is granted while `update` lowers the record.
    */
   get ms(): number {
-    return Math.min(this.configuredMs, this.durableMs ?? NO_LEASE_MS);
+    return Math.min(this.configuredMs, this.durableMs ?? 0);
   }
 
   /** For how much longer a restarted peer must refuse its vote. */

@@ -59,7 +59,7 @@ export interface RegionRouter {
   /** Absent: the store may hold raw pairs. */
   readonly txnOnly?: TxnOnly;
   /** Absent: raw calls may reach transactional data. */
-  readonly txnGuard?: Pick<TxnGuard, "holds" | "isKnown" | "raise">;
+  readonly txnGuard?: Pick<TxnGuard, "holds" | "raise">;
   /** The last restore into the running cluster, if there was one. */
   readonly restore?: RestoreTimes | undefined;
   readonly writeMemory: Pick<WriteMemory, "fateOf">;

@@ -86,8 +86,8 @@ export class StoreMarks {
   }
 
   /** See txn_guard.ts. */
-  noteSurveyed(isSurveyed: boolean): void {
-    this.current = { ...this.current, isSurveyed };
+  noteSurveyed(): void {
+    this.current = { ...this.current, isSurveyed: true };
     this.write(false, () => {});
   }
 

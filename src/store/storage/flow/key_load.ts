@@ -44,7 +44,7 @@ class Window {
 export interface KeyLoadReport {
   /** For how long the store has been drawing samples. */
   readonly uptime_ms: number;
-  /** Stores of 0.7.0 lack this, and their samples of ranges look like those of single keys. */
+  /** A PD of 0.8.0 names no hot keys from a report without it. */
   readonly marks_ranges: true;
   /** Each stands for so many keys and bytes. Ages need no agreement between clocks. */
   readonly samples: readonly (readonly [ageMs: number, key: string, keys: number, bytes: number, isRange?: true])[];

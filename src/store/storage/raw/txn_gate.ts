@@ -13,7 +13,6 @@ import type { RawReader, RawScanPair } from "../../raw/index.js";
 import type { Failure } from "../errors.js";
 import type { KvEngine } from "../region/kv_engine.js";
 import { mayReachTxnData, TXN_DATA_IN_REACH, unlessGuarded } from "../region/txn_reach.js";
-import type { RegionView } from "../region/views.js";
 import type { Reply, RequestContext } from "../request.js";
 
 /** Records that are read at once in the search for the owner of a value. It is nearly always the first. */
@@ -21,9 +20,6 @@ const RECORDS_AT_ONCE = 4;
 const BYTES_AT_ONCE = 64 * KIB;
 
 export class TxnGate {
-  /** The views for which the engine was read. While one lasts, only this store can bring the record to its Region. */
-  private readonly checked = new WeakSet<RegionView>();
-
   constructor(
     private readonly apiVersion: ApiVersion,
     private readonly kv: KvEngine,
@@ -34,12 +30,9 @@ export class TxnGate {
     return this.concerns(ctx) && this.kv.guardsTxnData;
   }
 
-  /** Returns whether raw commands need no check of their keys, in a Region whose lease holds. Hot path. */
-  letsPass(view: RegionView): boolean {
-    if (this.apiVersion !== API_VERSION.V1) return true;
-    if (this.checked.has(view)) return !this.kv.isKnownToGuard;
-    this.checked.add(view);
-    return !this.kv.guardsTxnData;
+  /** Whether raw commands need no check of their keys, in a Region whose lease holds. Hot path. */
+  get letsPass(): boolean {
+    return this.apiVersion !== API_VERSION.V1 || !this.kv.guardsTxnData;
   }
 
   /** Returns the refusal of a read of keys that happens in this turn, if any. */

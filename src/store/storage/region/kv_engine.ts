@@ -153,10 +153,8 @@ export interface KvEngine {
   readonly isRangeDeleteCheap: boolean;
   /** Whether the store is known to hold no raw pairs. */
   readonly hasOnlyTxnData: boolean;
-  /** Whether the store has taken a guarded write, as leader or follower. May read the engine. */
+  /** Whether the store has taken a guarded write, as leader or follower. */
   readonly guardsTxnData: boolean;
-  /** As `guardsTxnData` without a read, so it may miss data that has come from an earlier version. */
-  readonly isKnownToGuard: boolean;
   newBatch(): WriteBatch;
   /**
    * Replicates a batch whose keys were checked with this header; the batch then belongs to the

@@ -237,10 +237,6 @@ export class RaftKv implements KvEngine {
     return this.deps.router.txnGuard?.holds === true;
   }
 
-  get isKnownToGuard(): boolean {
-    return this.deps.router.txnGuard?.isKnown === true;
-  }
-
   get isRangeDeleteCheap(): boolean {
     return ENGINE_SUPPORTS[this.deps.engine.binding].rangeDeleteCheap;
   }

@@ -20,6 +20,6 @@ export function mayReachTxnData(cf: CfName, keys: readonly Uint8Array[]): boolea
 
 /** Calls `write` in a turn in which the store is known not to guard transactional data, or refuses. */
 export function unlessGuarded<T>(kv: KvEngine, header: RequestHeader, write: () => ReadReply<T>): ReadReply<T> {
-  // A new leader may not have applied the data of an earlier version yet.
+  // Only the leader is sure to have heard of all data in its Region.
   return kv.readAsLeader(header, () => (kv.guardsTxnData ? TXN_DATA_IN_REACH : write()));
 }

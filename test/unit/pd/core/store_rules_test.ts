@@ -194,7 +194,7 @@ test("bootstrap requests are checked in PD's order with PD's texts", () => {
   assert.is(check({}), undefined);
   assert.is(checkBootstrap(undefined, region, 5n), `missing store meta ${tail}`);
   assert.is(checkBootstrap(store(0, "h:1"), region, 5n), "invalid zero store id");
-  assert.match(`${checkBootstrap({ ...first, gitHash: "rutile-0.6.0+merge" }, region, 5n)}`, /before 0.7.0/);
+  assert.match(`${checkBootstrap({ ...first, gitHash: "rutile-0.7.0+merge" }, region, 5n)}`, /before 0.8.0/);
   assert.is(checkBootstrap(first, undefined, 5n), `missing region meta ${tail}`);
   const range = `invalid first region key range, must all be empty ${tail}`;
   assert.is(check({ startKey: Uint8Array.of(1) }), range);

@@ -109,12 +109,8 @@ test("a hot key has a row and a name, for five minutes in the list, and no label
   for (const command of ["scan", "raw_scan"]) load.onRead(command, 1000, 0, () => utf8("idle"));
   assert.equal(listed(), [hot]);
   assert.equal(hottestOf("readKeys", [undefined]), {}, "without an answer, it does not say that no key is hot");
-  const old = { uptime_ms: 1000, samples: Array.from({ length: 9 }, () => [0, hex("idle"), 500, 0] as const) };
-  assert.equal(hottestOf("readKeys", [old]), {}, "a store of 0.7.0 does not mark scans");
-  assert.equal(hottestOf("writtenKeys", [old]), {}, "nor deletions of ranges");
   const alone = hottestOf("readKeys", [load.report("read")]);
-  for (const other of [old, undefined])
-    assert.equal(hottestOf("readKeys", [load.report("read"), other]), { hottest: alone.hottest, lacksStores: true });
+  assert.equal(hottestOf("readKeys", [load.report("read"), undefined]), { hottest: alone.hottest, lacksStores: true });
   assert.is(alone.lacksStores, undefined);
   timers.advance(5 * MINUTE_MS);
   assert.equal([listed(), load.report("read", MINUTE_MS).samples], [[], []]);

@@ -1,13 +1,14 @@
 /** When a store takes data of earlier versions for that of open(). */
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { concatBytes, EMPTY_BYTES, fromHex, utf8 } from "../../../../src/base/index.js";
+import { concatBytes, fromHex, utf8 } from "../../../../src/base/index.js";
 import {
   dataKey,
   encodeWrite,
   keyAppendTs,
   keyFromRaw,
   newWrite,
+  STORE_MEMORY_KEY,
   WRITE_TYPE,
 } from "../../../../src/format/codec/index.js";
 import { MessageType, newMessage } from "../../../../src/store/raft/index.js";
@@ -15,7 +16,6 @@ import { enginePort } from "../../../../src/store/raftstore/index.js";
 import { StoreMarks } from "../../../../src/store/raftstore/shared/marks.js";
 import { TxnGuard } from "../../../../src/store/raftstore/shared/txn_guard.js";
 import { memoryEngine } from "../../../support/store/fixture.js";
-import { FakeTimers } from "../../../support/time/fake_timers.js";
 
 const meta = (name: string): Uint8Array => concatBytes(utf8("m"), keyFromRaw(utf8(name)), fromHex("0000000000000068"));
 const TIDB_KEYS = [meta("DBs"), meta("NextGlobalID"), fromHex("7480000000000000075f728000000000000001")];
@@ -23,13 +23,16 @@ const TIDB_KEYS = [meta("DBs"), meta("NextGlobalID"), fromHex("74800000000000000
 async function newStore() {
   const engine = await memoryEngine();
   const port = enginePort(engine, (error) => assert.unreachable(error.message));
-  const timers = new FakeTimers();
   return {
     /** `isAfterOlder`: an earlier version has rewritten the store's memory. */
     async start(isAfterOlder = false): Promise<TxnGuard> {
-      if (isAfterOlder) new StoreMarks(port).noteSurveyed(false);
+      if (isAfterOlder) {
+        const batch = engine.newWriteBatch();
+        batch.delete("raft", STORE_MEMORY_KEY);
+        await engine.write(batch, { sync: true });
+      }
       await engine.sync();
-      return new TxnGuard(port, new StoreMarks(port), timers);
+      return new TxnGuard(port, new StoreMarks(port));
     },
     async commit(...keys: Uint8Array[]): Promise<void> {
       const batch = engine.newWriteBatch();
@@ -37,7 +40,6 @@ async function newStore() {
       for (const key of keys) batch.put("write", dataKey(keyAppendTs(keyFromRaw(key), 2n)), record);
       await engine.write(batch, { sync: true });
     },
-    wait: (): void => timers.advance(600_000),
   };
 }
 
@@ -54,8 +56,6 @@ test("after an earlier version, all transactions count except TiDB's", async () 
 });
 
 for (const type of [MessageType.Append, MessageType.Snapshot]) {
-  const old = { ...newMessage(type, 1), context: EMPTY_BYTES };
-
   test(`message ${type} passes the guard on`, async () => {
     const [sender, store] = [await (await newStore()).start(), await newStore()];
     const receiver = await store.start();
@@ -67,28 +67,6 @@ for (const type of [MessageType.Append, MessageType.Snapshot]) {
       receiver.onReceived(message);
       assert.is(receiver.holds, holds);
     }
-  });
-
-  test(`data in message ${type} of an earlier version counts at once, later and after a restart`, async () => {
-    for (const moment of ["at once", "wait", "restart"]) {
-      const store = await newStore();
-      const guard = await store.start();
-      guard.onReceived(old);
-      assert.not.ok(guard.holds);
-      await store.commit(utf8("k"));
-      if (moment === "wait") store.wait();
-      assert.ok((moment === "restart" ? await store.start() : guard).holds, moment);
-    }
-  });
-
-  test(`transactions long after message ${type} of an earlier version do not count`, async () => {
-    const store = await newStore();
-    const guard = await store.start();
-    guard.onReceived(old);
-    store.wait();
-    await store.commit(utf8("k"));
-    assert.not.ok(guard.holds);
-    assert.not.ok((await store.start()).holds);
   });
 }
 

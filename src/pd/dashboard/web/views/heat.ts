@@ -229,7 +229,7 @@ function hottestKeys({ hottest, lacksStores }: HeatJson, { of, text }: (typeof K
     h(
       "p",
       { class: "muted small" },
-      lacksStores && "This list lacks the load of stores that do not answer or that run an older version. ",
+      lacksStores && "This list lacks the load of stores that do not answer. ",
       of.startsWith("read")
         ? "Scans and the dashboard's own reads do not count in this list. " +
             "The bytes of a batch are divided equally among its keys."

@@ -3,10 +3,9 @@
 import { type Child, h } from "../dom.js";
 import { storeName } from "../names.js";
 import type { View } from "../page.js";
-import { asking, type Column, storeProblems, table } from "../parts.js";
+import { asking, type Column, namedKey, storeProblems, table } from "../parts.js";
 import { clock, duration, whole } from "../text.js";
 import type { FromStores, SlowJson } from "../types.js";
-import { logKey } from "./transactions.js";
 
 type Row = SlowJson["commands"][number] & { readonly store: number };
 
@@ -42,7 +41,7 @@ const COLUMNS: readonly Column<Row>[] = [
   },
   {
     title: "First key",
-    cell: ({ first_key }) => (first_key === undefined ? "–" : logKey(String(first_key))),
+    cell: ({ first_key }) => (first_key === undefined ? "–" : namedKey(String(first_key))),
   },
   {
     title: "Versions read",

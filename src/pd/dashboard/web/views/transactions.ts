@@ -15,11 +15,6 @@ type Answers = FromStores<TxnJson> & { readonly atMs: number };
 
 let answers: Answers | undefined;
 
-/** Stores of 0.7.0 hide keys where `security.redact-info-log` is on. */
-export function logKey(key: string | null): Child {
-  return key === "?" ? h("span", { class: "muted" }, "hidden") : namedKey(key ?? "");
-}
-
 function since(ts: string | null, atMs: number): string {
   const ms = timeOfTs(ts);
   return ms === undefined ? "–" : `${duration(Math.max(0, atMs - ms))} ago`;
@@ -30,12 +25,12 @@ const COMMANDS: readonly Column<Command>[] = [
   { title: "Command", cell: ({ command }) => command },
   { title: "Region", isNumber: true, cell: ({ region_id }) => String(region_id) },
   { title: "Keys", isNumber: true, cell: ({ keys }) => whole(keys) },
-  { title: "First key", cell: ({ first_key }) => logKey(first_key) },
+  { title: "First key", cell: ({ first_key }) => namedKey(first_key ?? "") },
   { title: "Running for", isNumber: true, cell: ({ age_ms }) => duration(age_ms) },
 ];
 
 const CONTENDED: readonly Column<ContendedJson>[] = [
-  { title: "Key", cell: ({ key }) => logKey(key) },
+  { title: "Key", cell: ({ key }) => namedKey(key) },
   { title: "Conflicts", isNumber: true, cell: ({ conflicts }) => whole(conflicts) },
   { title: "Waits", isNumber: true, cell: ({ waits }) => whole(waits) },
   { title: "Last", isNumber: true, cell: ({ quiet_ms }) => `${duration(quiet_ms)} ago` },
@@ -56,7 +51,7 @@ function tree({ txn, wait, waiting }: WaitTree): Child {
   const state =
     wait === undefined
       ? badge("warn", "has the lock")
-      : ["waits for ", logKey(wait.key), h("small", {}, ` since ${duration(wait.waitMs)}`)];
+      : ["waits for ", namedKey(wait.key), h("small", {}, ` since ${duration(wait.waitMs)}`)];
   return h(
     "li",
     { "data-key": txn },

@@ -56,7 +56,7 @@ for (const [mode, config] of Object.entries(MODES)) {
   });
 }
 
-test("the client sets for_cas for every store, because one may go back to 0.7.0", async () => {
+test("the client sets for_cas on every raw write, because TiKV needs it", async () => {
   const { cluster, stop } = await startTxnCluster();
   const options = { ...RAW_CLIENT_DEFAULTS, ...NO_DEADLINES, pdEndpoints: cluster.pdEndpoints };
   const real = await connectParts(options, "raw");
