@@ -195,13 +195,14 @@ export class OpenCollection extends OrderedRecords {
   }
 
   async #getAll(keys: readonly Uint8Array[], options: RecordReadOptions): Promise<unknown[]> {
-    const { host, layout } = this.#store;
+    const { context, host, layout } = this.#store;
     const [limits, open] = [limitsOf("get", options), joined(this.#store, options)];
-    const snapshot = snapshotOf(this.#store, options, limits);
+    const snapshot = snapshotOf(this.#store, options);
     const read = async (): Promise<(Uint8Array | undefined)[]> => {
-      const view = snapshot ?? open?.readView(limits);
-      if (view !== undefined) return readMany(view, keys);
-      const found = await host.pairs.batchGet(keys, limits);
+      if (open !== undefined) return readMany(open.readView(limits), keys);
+      const found = await (snapshot
+        ? snapshot.batchGet(keys, context.newOp(limits))
+        : host.pairs.batchGet(keys, limits));
       return keys.map((key) => found.get(mapKey(key)));
     };
     const values = await ADMISSION.run(open ? "step" : "read", read, keys.length);

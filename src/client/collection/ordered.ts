@@ -4,16 +4,15 @@ import { invalidArgument } from "../errors.js";
 import { isGiven } from "../options/rules.js";
 import { itemsOfPages } from "../pairs/page_items.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
-import type { ReadView } from "../txn/own_reads.js";
-import { readViewOf } from "../txn/snapshot.js";
+import { readerOf } from "../txn/snapshot.js";
+import type { SnapshotReader } from "../txn/snapshot_reader.js";
 import { bytesViewOf, innerOf } from "../txn/transaction.js";
-import type { OperationOptions } from "../types.js";
 import { checkArgument, limitsOf, toParts } from "./arguments.js";
 import { type Cursor, CursorCodec } from "./cursors.js";
 import type { IndexShape } from "./definition.js";
 import { type Entry, placeIn } from "./entries.js";
 import { type GivenRange, RecordOrder } from "./ranges.js";
-import { countRecords, type Hit, type RangeRead, recordIn, recordPages } from "./reads.js";
+import { countRecords, type Hit, type RangeRead, recordPages } from "./reads.js";
 import type { CollectionStore } from "./store.js";
 import type { RecordOptions, RecordPage, RecordReadOptions, RecordScan, RecordScanOptions } from "./types.js";
 
@@ -32,20 +31,19 @@ export function joined({ context }: CollectionStore, { txn }: RecordOptions): Op
   return own && innerOf(own);
 }
 
-/** Returns the reads of the option `snapshot`. Throws InvalidArgument. */
+/** Returns the reader of the option `snapshot`. Throws InvalidArgument. */
 export function snapshotOf(
   { context }: CollectionStore,
   { snapshot, txn }: RecordReadOptions,
-  limits: OperationOptions,
-): ReadView | undefined {
+): SnapshotReader | undefined {
   if (!isGiven(snapshot)) return undefined;
   if (isGiven(txn)) throw invalidArgument("snapshot: a read takes either a snapshot or txn, not both");
-  const view = readViewOf(snapshot, context.parts, limits);
+  const reader = readerOf(snapshot, context.parts);
   checkArgument("snapshot", snapshot, {
     expected: "the awaited result of snapshot() of the client that opened this collection",
-    accepts: () => !!view,
+    accepts: () => !!reader,
   });
-  return view;
+  return reader;
 }
 
 export class OrderedRecords {
@@ -69,7 +67,7 @@ export class OrderedRecords {
     let mayBeLeft = true;
     const records = itemsOfPages(() => {
       if (read === undefined) throw failure;
-      return { pages: recordPages(this.#store, { ...read, mayBeLeft }), convert: this.#recordIn };
+      return { pages: recordPages(this.#store, { ...read, mayBeLeft }), convert: (hit: Hit) => hit.record };
     });
     const { toArray } = records;
     records.toArray = () => {
@@ -94,7 +92,7 @@ export class OrderedRecords {
     let first: Entry | undefined;
     for await (const page of recordPages(this.#store, read, onMore)) {
       first ??= page[0]?.entry;
-      for (const hit of page) records.push(this.#recordIn(hit));
+      for (const hit of page) records.push(hit.record);
     }
     // The records of an empty page have been deleted, and the way back begins where the page would have.
     const turned = (it: Cursor): string => codec.encode({ ...it, isBack: !isBack, isInclusive: !it.isInclusive });
@@ -107,8 +105,6 @@ export class OrderedRecords {
   async count(options: GivenScan = {}): Promise<number> {
     return countRecords(this.#store, this.#readOf("count", options));
   }
-
-  readonly #recordIn = (hit: Hit): unknown => recordIn(this.#store.layout, hit);
 
   #readOf(call: "scan" | "page" | "count", given: GivenScan): RangeRead {
     const [options, order] = [limitsOf(call, given), this.#order];
@@ -123,7 +119,7 @@ export class OrderedRecords {
       limit: limitOf({ limit: given.limit }),
       reverse: reverse !== (from?.isBack ?? false),
       open,
-      snapshot: snapshotOf(this.#store, given, options),
+      snapshot: snapshotOf(this.#store, given),
       options,
     };
   }

@@ -19,16 +19,32 @@ export interface RangeRead extends EntryRead, SourceOptions {
   readonly mayBeLeft?: boolean;
 }
 
-/** A record's bytes with the key that holds them, which in a covering index is the entry's, and the entry. */
-export interface Hit extends PagePair {
-  readonly entry: Entry;
-  /** Set if a filter has decoded it. */
-  readonly record?: unknown;
-}
+/** The stored pair of a record, and the entry that has led to it. */
+export class Hit implements PagePair {
+  readonly #layout: CollectionLayout;
+  readonly #key: Uint8Array | undefined;
+  #record: unknown;
 
-/** Throws Undecodable. */
-export function recordIn(layout: CollectionLayout, { key, record, value }: Hit): unknown {
-  return record ?? layout.decode(key, value);
+  /** A covering entry gives no key, because finding it takes as long as decoding the record. */
+  constructor(
+    layout: CollectionLayout,
+    readonly entry: Entry,
+    readonly value: Uint8Array,
+    key: Uint8Array | undefined,
+  ) {
+    this.#layout = layout;
+    this.#key = key;
+  }
+
+  get key(): Uint8Array {
+    return this.#key ?? this.#layout.recordKey(this.#layout.ownerOf(this.entry.key, this.value));
+  }
+
+  /** Throws Undecodable. */
+  get record(): unknown {
+    this.#record ??= this.#layout.decode(this.#key ?? this.entry.key, this.value);
+    return this.#record;
+  }
 }
 
 /** The first page of a read that cannot know how many entries it needs. */
@@ -67,13 +83,13 @@ class RecordReader {
     const { index } = this.#read.order;
     if (index === undefined || index.covering) {
       await this.values([], page[0]);
-      return page.splice(0).map((entry) => ({ key: entry.key, value: entry.value, entry }));
+      return page.splice(0).map((entry) => new Hit(layout, entry, entry.value, index ? undefined : entry.key));
     }
     const entries = page.splice(0, context.parts.sizes.fit(page.length));
     const keys = entries.map(({ key, value }) => layout.recordKey(layout.ownerOf(key, value)));
     const values = await this.values(keys, entries[0]);
     // Only a write that has bypassed the collection leaves an entry without its record.
-    return keys.flatMap((key, i) => (values[i] ? { key, value: values[i], entry: entries[i] as Entry } : []));
+    return keys.flatMap((key, i) => (values[i] ? new Hit(layout, entries[i] as Entry, values[i], key) : []));
   }
 
   /**
@@ -97,12 +113,7 @@ class RecordReader {
 }
 
 /** Returns the first `most` hits whose records pass a filter. */
-function passing(
-  layout: CollectionLayout,
-  hits: readonly Hit[],
-  filter: (record: unknown) => unknown,
-  most: number,
-): Hit[] {
+function passing(hits: readonly Hit[], filter: (record: unknown) => unknown, most: number): Hit[] {
   const passes = ({ record }: Hit): unknown => {
     const verdict = filter(record);
     if (typeof Object(verdict).then !== "function") return verdict;
@@ -110,12 +121,7 @@ function passing(
     Object(verdict).then(undefined, () => {});
     throw invalidArgument("filter returned a promise; await what it needs before the read");
   };
-  return hits
-    .values()
-    .map((hit) => ({ ...hit, record: recordIn(layout, hit) }))
-    .filter(passes)
-    .take(most)
-    .toArray();
+  return hits.values().filter(passes).take(most).toArray();
 }
 
 /**
@@ -129,8 +135,7 @@ export async function* recordPages(
 ): AsyncGenerator<readonly Hit[], void> {
   const { filter, limit } = read;
   const beyond = onMore ? 1 : 0;
-  const begun = sourceOf(store, read);
-  using source = begun instanceof Promise ? await begun : begun;
+  using source = sourceOf(store, read);
   const reader = new RecordReader(store, read, source);
   let left = limit;
   let last: Entry | undefined;
@@ -147,7 +152,7 @@ export async function* recordPages(
     const page = filter ? [...entries] : within(entries, (entry) => entry);
     while (page.length > 0) {
       const hits = await reader.take(page);
-      yield filter ? within(passing(store.layout, hits, filter, left + beyond), ({ entry }) => entry) : hits;
+      yield filter ? within(passing(hits, filter, left + beyond), ({ entry }) => entry) : hits;
       if (filter && left + beyond <= 0) return;
     }
   }
@@ -161,8 +166,7 @@ export async function countRecords(store: CollectionStore, read: RangeRead): Pro
     for await (const page of recordPages(store, read)) count += page.length;
     return count;
   }
-  const begun = sourceOf(store, read);
-  using source = begun instanceof Promise ? await begun : begun;
+  using source = sourceOf(store, read);
   const reader = new RecordReader(store, read, source);
   if (selection.mayRepeat)
     for await (const page of entryPages(source, read, sizesOf(read, limit))) count += page.length;

@@ -4,8 +4,8 @@ import { mapKey } from "../arguments.js";
 import { BYTES, type BytesForm, type Coding } from "../coding.js";
 import type { WireRange } from "../key_mode.js";
 import { RESPONSE_BYTES } from "../options/client.js";
-import { type PagePair, type ScanPlan, scanPages } from "../region/scan.js";
-import { heldReader, pagedSnapshot } from "../txn/direct/first_page.js";
+import { type PagePair, type ReadPage, type ScanPlan, scanPages } from "../region/scan.js";
+import { pagedSnapshot } from "../txn/direct/first_page.js";
 import { withJobs } from "../txn/internal_keys.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { NOTHING_WRITTEN, type ReadView, readMany, readRange } from "../txn/own_reads.js";
@@ -32,7 +32,7 @@ export interface SourceOptions {
   readonly order: RecordOrder;
   readonly selection: Selection;
   readonly open: OpenTransaction | undefined;
-  readonly snapshot: ReadView | undefined;
+  readonly snapshot: SnapshotReader | undefined;
   readonly options: OperationOptions;
 }
 
@@ -59,26 +59,37 @@ function peekBy(pages: Source["pages"]): Peek {
   };
 }
 
-/** Returns the reader of a call outside a transaction. The present state gets its timestamp with its first page. */
-async function readerOf({ context, host }: CollectionStore, { options, selection, snapshot }: SourceOptions) {
-  const { resolver } = host.transactions.machinery;
-  if (snapshot === undefined && selection.branches.length <= 1) return pagedSnapshot(context, resolver);
-  // Ranges that are read at the same time need their timestamp first.
-  const op = context.newOp(options);
-  const { reader, release } = snapshot
-    ? { reader: await snapshot.reader(op), release: () => {} }
-    : heldReader(await context.timestamp(op), context, resolver);
-  return { snapshot: { ready: async () => reader, scanDeps: reader.scanDeps.bind(reader) }, release };
+type Reader = ReturnType<typeof pagedSnapshot>["snapshot"];
+type Scans = Pick<Reader, "ready" | "scanDeps">;
+
+/** Returns a reader whose other requests wait for the first, which gets the timestamp for all. */
+function ledByFirst(reader: Reader): Scans {
+  let first: ReturnType<ReadPage> | undefined;
+  return {
+    ready: (op) => reader.ready(op),
+    scanDeps(...given) {
+      const deps = reader.scanDeps(...given);
+      const readPage: ReadPage = (region, range, limit, op) => {
+        if (first !== undefined) return first.then(() => deps.readPage(region, range, limit, op));
+        first = deps.readPage(region, range, limit, op).then((page) => reader.ready(op).then(() => page));
+        return first;
+      };
+      return { ...deps, readPage };
+    },
+  };
 }
 
-/** Returns the present state, or that of the option `snapshot`. */
-async function committedState(store: CollectionStore, read: SourceOptions): Promise<Source> {
-  const { context } = store;
-  const leave = ADMISSION.enter("range", read.selection.branches.length);
-  const { release, snapshot } = await readerOf(store, read).catch((error: unknown) => {
-    leave();
-    throw error;
-  });
+/** Returns the present state, whose timestamp comes with its first page, or the state of the option `snapshot`. */
+function committedState({ context, host }: CollectionStore, read: SourceOptions): Source {
+  const { length } = read.selection.branches;
+  const leave = ADMISSION.enter("range", length);
+  const { release, snapshot: present } = pagedSnapshot(context, host.transactions.machinery.resolver);
+  const past = read.snapshot;
+  const snapshot: Scans = past
+    ? { ready: async () => past, scanDeps: past.scanDeps.bind(past) }
+    : length > 1
+      ? ledByFirst(present)
+      : present;
   const newOp = () => context.newOp(read.options);
   const view: ReadView = {
     mode: context.parts.mode,
@@ -164,7 +175,6 @@ function transactionState(
   };
 }
 
-/** For a transaction it returns at once, so that the read keeps its place among the calls. */
-export function sourceOf(store: CollectionStore, read: SourceOptions): Source | Promise<Source> {
+export function sourceOf(store: CollectionStore, read: SourceOptions): Source {
   return read.open ? transactionState(store, read.open, read) : committedState(store, read);
 }

@@ -153,7 +153,9 @@ export type RecordRange<Values, Fixed extends readonly unknown[] = readonly []> 
       ? RecordRange<Rest, readonly [...Fixed, Next | AnyOf<Next>]>
       : Values extends readonly []
         ? never
-        : { readonly equal: readonly (FieldValue | null | AnyOf<FieldValue | null>)[] } & FieldBounds<FieldValue>);
+        : {
+            readonly equal?: readonly (FieldValue | null | AnyOf<FieldValue | null>)[] | undefined;
+          } & FieldBounds<FieldValue>);
 
 export interface IndexOptions<R> {
   /** The fields by which the index sorts. A record in which one of them is missing or null has no entry, except with `nulls`. */

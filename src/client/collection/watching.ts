@@ -19,7 +19,7 @@ async function typeRefusal(
   options: OperationOptions,
 ): Promise<Error | undefined> {
   try {
-    using source = await sourceOf(store, { order, selection, options, open: undefined, snapshot: undefined });
+    using source = sourceOf(store, { order, selection, options, open: undefined, snapshot: undefined });
     await order.types.check(selection.tests, source.peek);
     return undefined;
   } catch (error) {

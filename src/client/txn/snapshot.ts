@@ -22,12 +22,8 @@ import type { LockResolver } from "./lock/resolver.js";
 import { NOTHING_WRITTEN, type ReadView } from "./own_reads.js";
 import { SnapshotReader } from "./snapshot_reader.js";
 
-/** Internal: returns the source of the reads of `given`, if it is a snapshot of the client with these parts. */
-export let readViewOf: (
-  given: unknown,
-  parts: TxnClientContext["parts"],
-  options: OperationOptions,
-) => ReadView | undefined;
+/** Internal: returns the reader of `given`, if it is a snapshot of the client with these parts. */
+export let readerOf: (given: unknown, parts: TxnClientContext["parts"]) => SnapshotReader | undefined;
 
 /** A read-only view of the data at one timestamp. */
 export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
@@ -46,8 +42,8 @@ export class Snapshot<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   static {
-    readViewOf = (given, parts, options) =>
-      given instanceof Snapshot && given.#context.parts === parts ? given.readView(options) : undefined;
+    readerOf = (given, parts) =>
+      given instanceof Snapshot && given.#context.parts === parts ? given.#reader : undefined;
   }
 
   /**

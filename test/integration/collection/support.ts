@@ -1,7 +1,7 @@
 /** What the tests of collections share: a schema, and a check of the stored keys that uses none of their code. */
 import * as assert from "uvu/assert";
 import { scanWithExpiry } from "../../../src/client/internal.js";
-import { arrayPrefixRange, decodeArrayKey } from "../../../src/format/codec/index.js";
+import { arrayPrefixRange, decodeArrayKey, encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
 import { type Client, type ClientError, type OpenOptions, open, type RecordSchema } from "../../../src/open/index.js";
 
 export interface Customer {
@@ -66,12 +66,28 @@ export async function failure<E = ClientError>(call: Promise<unknown>, code: str
 
 interface StoredIndex {
   readonly name: string;
-  readonly on: string[];
+  readonly on: (string | Field)[];
   readonly unique: boolean;
+  readonly covering?: boolean;
   readonly state: string;
 }
 
 type Fields = Record<string, unknown>;
+type Field = { readonly field: string } & Partial<Readonly<Record<"each" | "fold" | "nulls" | "desc", boolean>>>;
+
+/** Returns the distinct parts that a record has for a field, as formats.md describes them. */
+function partsAt(record: unknown, { desc, field, fold, nulls }: Field): { isNull: boolean; part: KeyPart }[] {
+  const all = field
+    .split(".")
+    .reduce((at, step) => at.flatMap((it) => (it as Fields | null | undefined)?.[step]), [record]);
+  const folded = (it: unknown) => (fold && typeof it === "string" ? it.toUpperCase().toLowerCase() : it);
+  const values = new Set((all.length === 0 ? [null] : all).map((it) => folded(it) ?? null));
+  if (!nulls) values.delete(null);
+  return [...values].map((value) => {
+    const part = (value ?? new Uint8Array(0)) as KeyPart;
+    return { isNull: value === null, part: desc ? Uint8Array.from([...encodeArrayKey([part]), 0], (it) => ~it) : part };
+  });
+}
 
 /**
  * Asserts that in one snapshot of a JSON collection, each ready index has exactly the entries of the records, with
@@ -93,12 +109,16 @@ export async function audit(db: Client, name = "customer"): Promise<Record<strin
   const wanted = pairs
     .filter(({ parts }) => parts[0] === "#record")
     .flatMap(({ expiresTs, parts: [, ...key], value }) =>
-      indexes.flatMap(({ name: index, on, state, unique }) => {
-        const values = on.map((path) =>
-          path.split(".").reduce((at, step) => (at as Fields | undefined)?.[step], value),
-        );
-        if (state !== "ready" || values.some((it) => it === undefined || it === null)) return [];
-        return line(["#index", index, ...values, ...(unique ? [] : key)], key, expiresTs);
+      indexes.flatMap(({ covering, name: index, on, state, unique }) => {
+        let rows: ReturnType<typeof partsAt>[] = state === "ready" ? [[]] : [];
+        for (const field of on) {
+          const column = partsAt(value, typeof field === "string" ? { field } : field);
+          rows = rows.flatMap((row) => column.map((it) => [...row, it]));
+        }
+        return rows.map((row) => {
+          const tail = unique && !row.some(({ isNull }) => isNull) ? [] : key;
+          return line(["#index", index, ...row.map(({ part }) => part), ...tail], covering ? value : key, expiresTs);
+        });
       }),
     );
   const states = Object.fromEntries(indexes.map((index) => [index.name, index.state]));
