@@ -112,7 +112,7 @@ function decodeText(bytes: Uint8Array): string {
 }
 
 /** Returns the user's part of a key, which may share its memory. */
-function userPart(wireKey: Uint8Array, mode: KeyMode): Uint8Array {
+export function userPart(wireKey: Uint8Array, mode: KeyMode): Uint8Array {
   return mode.isPlain ? wireKey : mode.fromWire(wireKey);
 }
 

@@ -21,7 +21,7 @@ export {
   shapeProblem,
 } from "./collection/definition.js";
 export { checkIndex } from "./collection/indexes.js";
-export { CollectionLayout, fieldOf, nameOfDefinition, SECTION, sectionOf, unlessInvalid } from "./collection/layout.js";
+export { CollectionLayout, fieldOf, unlessInvalid } from "./collection/layout.js";
 export type { CollectionHost } from "./collection/store.js";
 export { closedError, invalidArgument, WARNING_NAME } from "./errors.js";
 export {
@@ -46,6 +46,7 @@ export { msOf, stampOf } from "./queue/layout.js";
 export { withFreedKeys, withoutTakenKeys } from "./queue/restored_keys.js";
 export { choicesEndMs } from "./queue/worker/job_selector.js";
 export { unlessRawRefused } from "./raw/ranges.js";
+export { nameOfDefinition, SECTION, sectionOf } from "./records/collection_keys.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";
 export { isLockKey, parsed, queueRecordOf } from "./records/recognize.js";
 export { recordText } from "./records/text.js";

@@ -4,7 +4,7 @@ import { type KeyScanArguments, type ScanArguments, type ScanCall, scanCaller } 
 import type { Form, Named } from "./coding.js";
 import type { KeyMode } from "./key_mode.js";
 import type { OptionRule } from "./options/rules.js";
-import type { BytesLike, KvPair, Scan } from "./types.js";
+import type { BytesLike, Scan } from "./types.js";
 
 type BytesScanArguments = ScanArguments<BytesLike>;
 
@@ -63,11 +63,6 @@ export abstract class Scans<F extends Form> {
   }
 }
 
-export function scanOf<K, V>(pairs: AsyncGenerator<KvPair<K, V>, void>): Scan<K, V> {
-  const toArray = async (): Promise<KvPair<K, V>[]> => {
-    const all = [];
-    for await (const pair of pairs) all.push(pair);
-    return all;
-  };
-  return Object.assign(pairs, { toArray });
+export function scanOf<T>(items: AsyncGenerator<T, void>): AsyncGenerator<T, void> & { toArray(): Promise<T[]> } {
+  return Object.assign(items, { toArray: () => Array.fromAsync(items) });
 }

@@ -1,22 +1,25 @@
 /**
- * Spans of OpenTelemetry: one for each operation, with its name and its error's code. They never
- * hold keys, values or messages.
+ * Spans of OpenTelemetry: one for each operation, with its name and its error's code, under the names of the
+ * conventions for databases. They never hold keys, values or messages.
  */
-import type { Span, Tracer } from "@opentelemetry/api";
+import type { Attributes, Span, Tracer } from "@opentelemetry/api";
 import { rethrowAssertion, TikvError, VERSION } from "../base/index.js";
 
 /** What the API registers itself under, in every version 1.x. */
 const REGISTERED = Symbol.for("opentelemetry.js.api.1");
+const COLLECTION = "db.collection.name";
 
 export class Spans {
   readonly #tracer: Tracer;
   readonly #kind: number;
   readonly #failed: number;
+  readonly #attributes: Attributes;
 
-  private constructor(tracer: Tracer, kind: number, failed: number) {
+  private constructor(tracer: Tracer, kind: number, failed: number, attributes: Attributes) {
     this.#tracer = tracer;
     this.#kind = kind;
     this.#failed = failed;
+    this.#attributes = attributes;
   }
 
   /** Returns spans if the application has set up OpenTelemetry; otherwise nothing is loaded. */
@@ -25,11 +28,17 @@ export class Spans {
     try {
       const { SpanKind, SpanStatusCode, trace } = await import("@opentelemetry/api");
       const tracer = trace.getTracer("rutile", VERSION);
-      return new Spans(tracer, SpanKind.CLIENT, SpanStatusCode.ERROR);
+      return new Spans(tracer, SpanKind.CLIENT, SpanStatusCode.ERROR, { "db.system.name": "tikv" });
     } catch (error) {
       rethrowAssertion(error);
       return undefined;
     }
+  }
+
+  /** Returns the spans for the calls on a collection, or on one of its indexes. */
+  of(collection: string, index?: string): Spans {
+    const target = { [COLLECTION]: collection, ...(index !== undefined && { "rutile.index.name": index }) };
+    return new Spans(this.#tracer, this.#kind, this.#failed, { ...this.#attributes, ...target });
   }
 
   /** Runs `run` in a span, and returns its result. At the end, the span gets the attributes that `counts` returns. */
@@ -60,8 +69,10 @@ export class Spans {
   }
 
   #start(operation: string): Span {
-    const attributes = { "db.system": "tikv", "db.operation.name": operation };
-    return this.#tracer.startSpan(`tikv ${operation}`, { kind: this.#kind, attributes });
+    const attributes = { ...this.#attributes, "db.operation.name": operation };
+    const collection = this.#attributes[COLLECTION];
+    const name = collection === undefined ? operation : `${operation} ${collection}`;
+    return this.#tracer.startSpan(name, { kind: this.#kind, attributes });
   }
 
   #fail(span: Span, error: unknown): void {

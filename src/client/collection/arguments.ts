@@ -46,6 +46,7 @@ const RANGE = { equal: LATER, start: LATER, end: LATER, startsWith: LATER };
 const READ = { ...CALL, snapshot: LATER };
 const COUNT = { ...RANGE, filter: FUNCTION, limit: CALL_KINDS.limit, ...READ };
 const SCAN = { ...COUNT, reverse: BOOLEAN, cursor: TEXT };
+const { cursor: _cursor, snapshot: _snapshot, ...DELETE_RANGE } = SCAN;
 const PASS = { onProgress: FUNCTION, timeoutMs, signal };
 
 /** The options of each kind of call. */
@@ -56,6 +57,7 @@ const KINDS = {
   put: { ttlSeconds, ...CALL },
   count: COUNT,
   scan: SCAN,
+  deleteRange: DELETE_RANGE,
   page: { ...SCAN, limit: integerFrom(1) },
   watch: { key: LATER, ...RANGE, initial: LATER, since: LATER, bufferBytes: LATER, timeoutMs, signal },
   drop: { timeoutMs, signal },

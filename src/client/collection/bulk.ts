@@ -5,22 +5,31 @@
  * - Under a stored definition, records go through the writer, and copied entries are left out.
  * - Without one, there is no index that could be wrong. Records are plain pairs, and entries are deleted at the end.
  * - A copied definition waits until the end. It then adds its indexes as collection() does, and never removes one.
+ *   While a unique index returns, no other writer may take a value in it, because a duplicate would end its build.
  * - The deletion of a definition waits too, and takes effect only if no record is left.
  * - A record that cannot be written waits too. If it cannot be written at the end either, it is left out and reported.
  *   No record stops the command, because a restore that does not end leaves a database that does not open.
  */
+
 import { MIB, nextKey, rethrowAssertion } from "../../base/index.js";
-import { arrayPrefixRange } from "../../format/codec/index.js";
+import { arrayPrefixRange, encodeArrayKey } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { BYTES, UndecodableError } from "../coding.js";
 import { ClientError, replaceRemedy } from "../errors.js";
+import { nameOfDefinition, SECTION, sectionOf } from "../records/collection_keys.js";
 import { type Expiry, expiryAfter, expiryAt } from "../txn/expiry.js";
 import { adoptWrite, innerOf, type Transaction } from "../txn/transaction.js";
-import { definitionKeyOf } from "./catalog.js";
-import { type Definition, decodeDefinition, encodeDefinition, indexIn, shapeProblem } from "./definition.js";
+import { definitionKeyOf, findDefinition } from "./catalog.js";
+import {
+  type Definition,
+  decodeDefinition,
+  encodeDefinition,
+  type IndexShape,
+  indexIn,
+  shapeProblem,
+} from "./definition.js";
 import { InvalidRecordError, mismatch, partsText, UniqueIndexError } from "./errors.js";
-import { buildIndex } from "./indexes.js";
-import { nameOfDefinition, SECTION, sectionOf } from "./layout.js";
+import { beginRebuild, buildIndex, rebuilding } from "./indexes.js";
 import { type CollectionHost, CollectionStore } from "./store.js";
 import { CollectionWriter, type RecordChange } from "./writer.js";
 
@@ -89,16 +98,46 @@ async function sweepEntries(host: CollectionHost, name: string): Promise<void> {
     start = await serializably(host, async (txn): Promise<Uint8Array | undefined> => {
       if (decodeDefinition(name, await txn.get([name])) !== undefined) return undefined;
       const keys = (await txn.scan(page).toArray()).map(({ key }) => key);
-      await txn.batchDelete(keys);
+      for (const key of keys) adoptWrite(txn, key, undefined, 0n);
       const last = keys.at(-1);
       return last && nextKey(last);
     });
   }
 }
 
+/** Returns the stored definition. If there is none, it stores `wanted`, with only the unique indexes, to be rebuilt. */
+async function establish(host: CollectionHost, name: string, wanted: Definition): Promise<Definition> {
+  const indexes = wanted.indexes.filter(({ state, unique }) => unique && state === "ready").map(rebuilding);
+  for (;;) {
+    await sweepEntries(host, name);
+    const stored = await serializably(host, async (txn) => {
+      const found = decodeDefinition(name, await txn.get([name]));
+      // Another command may have copied entries since the sweep.
+      if (found !== undefined || (await txn.count({ prefix: [name, SECTION.index], limit: 1 })) > 0) return found;
+      const definition = { ...wanted, indexes };
+      adoptWrite(txn, encodeArrayKey([name]), encodeDefinition(definition), 0n);
+      return definition;
+    });
+    if (stored !== undefined) return stored;
+  }
+}
+
+/** Begins to rebuild the unique indexes of `wanted`, and returns all its indexes. A stored one keeps its fields. */
+async function claimIndexes(store: CollectionStore, stored: Definition, wanted: Definition): Promise<IndexShape[]> {
+  const shapes = wanted.indexes.flatMap((index) => {
+    const present = indexIn(stored, index.name);
+    if (index.state !== "ready") return [];
+    return present === undefined || present.state === "dropping" ? index : present;
+  });
+  for (const shape of shapes) if (shape.unique) await beginRebuild(store, shape);
+  return shapes;
+}
+
 export class BulkWrites {
   /** The last definition of each collection among the changes; undefined if it is deleted. */
   readonly #definitions = new Map<string, Definition | undefined>();
+  /** The collections whose definitions an undo brings back, and whose unique indexes it has not claimed yet. */
+  readonly #undone = new Set<string>();
   /** By map key: the records that could not be written. A later change may replace one, or free its unique value. */
   readonly #waiting = new Map<string, BulkChange>();
   readonly #waitingMax: number;
@@ -150,11 +189,13 @@ export class BulkWrites {
     }
     const [was, is] = [decodeDefinition(name, past), decodeDefinition(name, present)];
     if (was ?? (past === undefined && is)) this.#definitions.set(name, was);
+    if (was && is && addsIndex(was, is)) this.#undone.add(name);
     return was !== undefined && is !== undefined && shapeProblem(is, was) === undefined && !addsIndex(was, is);
   }
 
   /** Writes changes with distinct keys in an optimistic transaction. Only keys of a collection's shape cause reads. */
   async write(host: CollectionHost, txn: Transaction, changes: readonly BulkChange[]): Promise<void> {
+    await this.#claimUndone(host);
     await this.#noteDeleted(host, changes);
     const byName = new Map<string, BulkChange[]>();
     for (const change of changes) {
@@ -192,25 +233,20 @@ export class BulkWrites {
             txn.get([name]),
             txn.count({ prefix: [name, SECTION.record], limit: 1 }),
           ]);
-          if (decodeDefinition(name, found) !== undefined && records === 0) await txn.delete([name]);
+          if (decodeDefinition(name, found) !== undefined && records === 0)
+            adoptWrite(txn, encodeArrayKey([name]), undefined, 0n);
         });
+        await sweepEntries(host, name);
+        continue;
       }
-      await sweepEntries(host, name);
-      if (wanted === undefined) continue;
-      const stored = await serializably(host, async (txn) => {
-        const found = decodeDefinition(name, await txn.get([name]));
-        if (found === undefined) await txn.put([name], encodeDefinition({ ...wanted, indexes: [] }));
-        return found;
-      });
-      const misfit = stored && this.#misfit(name, stored);
+      const stored = await establish(host, name, wanted);
+      const misfit = this.#misfit(name, stored);
       if (misfit !== undefined) {
         problems.push(misfit);
         continue;
       }
-      const store = new CollectionStore(host, name, wanted);
-      for (const index of wanted.indexes.filter(({ state }) => state === "ready")) {
-        const present = stored && indexIn(stored, index.name);
-        const shape = present === undefined || present.state === "dropping" ? index : present;
+      const store = new CollectionStore(host, name, stored, "restorer");
+      for (const shape of await claimIndexes(store, stored, wanted)) {
         await buildIndex(store, shape, {}).catch((error: unknown) => {
           rethrowAssertion(error);
           problems.push(unfitness(error));
@@ -220,6 +256,20 @@ export class BulkWrites {
     if (problems.length === 0) this.#waiting.clear();
     // Records that wait under another definition report the same problem as their definition.
     return [...new Map(problems.map((problem) => [problem.message, problem])).values()];
+  }
+
+  /**
+   * An undo also removes the duplicates that were written since an index was dropped, but only those that it has seen.
+   * So it claims the index before it reverts the records. An import or a restore could not promise as much, and its
+   * definition may still change.
+   */
+  async #claimUndone(host: CollectionHost): Promise<void> {
+    for (const name of this.#undone) {
+      const [stored, wanted] = [await findDefinition(host, name), this.#definitions.get(name)];
+      if (stored && wanted && this.#misfit(name, stored) === undefined)
+        await claimIndexes(new CollectionStore(host, name, stored, "restorer"), stored, wanted);
+      this.#undone.delete(name);
+    }
   }
 
   /** A deletion does not say what it has deleted, so the stored value decides whether it is that of a definition. */
@@ -276,7 +326,7 @@ export class BulkWrites {
     }
     const misfit = this.#misfit(name, definition);
     if (misfit !== undefined) return new Map(records.map((record) => [record, () => misfit]));
-    const store = new CollectionStore(host, name, definition);
+    const store = new CollectionStore(host, name, definition, this.#definitions.get(name) && "restorer");
     const pending = new Map<string, { readonly change: RecordChange; readonly source: BulkChange }>();
     for (const source of records) {
       try {

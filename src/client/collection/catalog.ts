@@ -1,10 +1,14 @@
 /** Creates, opens and lists the collections of a client. */
+
 import { nextKey } from "../../base/index.js";
-import { arrayPrefixRange, arrayStemRange, decodeArrayKey, quoteKey } from "../../format/codec/index.js";
+import { arrayStemRange, decodeArrayKey, quoteKey } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
-import { BYTES } from "../coding.js";
 import { invalidArgument } from "../errors.js";
+import { nameOfDefinition } from "../records/collection_keys.js";
 import { withJobs } from "../txn/internal_keys.js";
+import { readOne } from "../txn/own_reads.js";
+import { openedCollections } from "../txn/plain_writes.js";
+import { keysIn } from "../txn/range_keys.js";
 import type { OperationOptions } from "../types.js";
 import { checkName, declaredIn, type GivenDefinition, limitsOf } from "./arguments.js";
 import { OpenCollection } from "./collection.js";
@@ -19,10 +23,12 @@ import {
   type RecordShape,
   shapeProblem,
 } from "./definition.js";
+import { finishRemoval, isDropped } from "./drop.js";
 import { mismatch } from "./errors.js";
 import { buildIndex, checkUnchanged, finishDrop } from "./indexes.js";
-import { nameOfDefinition, rangeOf } from "./layout.js";
-import { type CollectionHost, CollectionStore } from "./store.js";
+import { CollectionLayout, rangeOf } from "./layout.js";
+import { type CollectionHost, CollectionStore, firstRevision, transact } from "./store.js";
+import { tracedCollection } from "./traced.js";
 
 /** The keys that one request of a listing reads. The rest of a prefix that fills them is skipped. */
 const LISTING_PAGE = 64;
@@ -41,33 +47,35 @@ export async function findDefinition(
 }
 
 /** Returns the stored definition, which is a new one if the prefix has no keys. An empty index is ready at once. */
-function create(
-  { host, layout }: CollectionStore,
+async function create(
+  host: CollectionHost,
+  layout: CollectionLayout,
   indexes: readonly IndexShape[],
   options: OperationOptions,
 ): Promise<Definition> {
-  const { name, shape } = layout;
-  return host.transactions.run(
-    BYTES,
-    async (txn) => {
-      const [first] = await txn.scan(withJobs({ ...arrayPrefixRange([name]), limit: 1 })).toArray();
+  const { definitionKey, mode, name, shape } = layout;
+  const { time } = host.transactions.machinery.context.parts;
+  for (;;) {
+    const stored = await transact(host, { ...options, isolation: "serializable" }, async (open) => {
+      const [first] = await Array.fromAsync(keysIn(open.readView({}), layout.all, 1, withJobs({})));
       if (first === undefined) {
         const ready = indexes.map((index) => ({ ...index, state: "ready" as const }));
-        const definition = { ...shape, revision: 1, indexes: ready };
-        await txn.put([name], encodeDefinition(definition));
+        const definition = { ...shape, revision: firstRevision(time.random()), indexes: ready };
+        await open.put(definitionKey, encodeDefinition(definition), {});
         return definition;
       }
-      const found = decodeDefinition(name, await txn.get([name]));
-      if (found !== undefined) return found;
-      const problem = `its prefix holds other keys, such as ${quoteKey(first.key)}`;
+      const bytes = await readOne(open.readView({}), definitionKey);
+      const found = decodeDefinition(name, bytes);
+      if (found !== undefined || isDropped(bytes)) return found;
       throw mismatch(
         name,
-        problem,
+        `its prefix holds other keys, such as ${quoteKey(mode.fromWire(first.key))}`,
         "Choose another name, or move these keys. If an undo, import or restore is writing them, let it finish.",
       );
-    },
-    { ...options, isolation: "serializable" },
-  );
+    });
+    if (stored !== undefined) return stored;
+    await finishRemoval(host, layout, options);
+  }
 }
 
 /** See Client.collection(). */
@@ -77,16 +85,27 @@ export async function openCollection(
   name: string,
   given: GivenDefinition,
 ): Promise<OpenCollection> {
+  checkName("the collection's name", name);
+  const { spans } = host.transactions.machinery.context.parts;
+  const open = (): Promise<OpenCollection> => openUntraced(host, coding, name, given);
+  return spans ? tracedCollection(await spans.of(name).during("collection", open), spans) : open();
+}
+
+async function openUntraced(
+  host: CollectionHost,
+  coding: object,
+  name: string,
+  given: GivenDefinition,
+): Promise<OpenCollection> {
   const view = (Object.keys(CODINGS) as CollectionView[]).find((it) => CODINGS[it] === coding);
   if (view === undefined)
     throw invalidArgument("records are objects, so call db.json.collection() or db.values.collection()");
-  checkName("the collection's name", name);
   const options = limitsOf("open", given);
   const indexes = declaredIn(given);
   const { key, onProgress, schema } = given;
   const shape: RecordShape = { view, key: [key].flat() };
-  const store = new CollectionStore(host, name, shape);
-  const definition = (await findDefinition(host, name, options)) ?? (await create(store, indexes, options));
+  const layout = new CollectionLayout(name, shape, host.watches.mode);
+  const definition = (await findDefinition(host, name, options)) ?? (await create(host, layout, indexes, options));
   const problem = shapeProblem(definition, shape);
   if (problem !== undefined) {
     throw mismatch(
@@ -95,6 +114,8 @@ export async function openCollection(
       "To change that, create a collection with another name, and copy the records into it.",
     );
   }
+  const store = new CollectionStore(host, name, definition, { declared: indexes });
+  openedCollections(store.layout.mode).add(name);
   for (const index of indexes) checkUnchanged(name, definition, index);
   for (const { name: dropped, state } of store.context.options.isReadOnly ? [] : definition.indexes) {
     if (state === "dropping") await finishDrop(store, dropped, options);

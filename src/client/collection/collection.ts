@@ -1,4 +1,5 @@
 /** The objects that programs get. types.ts describes their methods, and gives them the types of a schema. */
+
 import { equalBytes, FUNCTION, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
 import { mapKey, readList } from "../arguments.js";
@@ -15,6 +16,7 @@ import type { OperationOptions } from "../types.js";
 import type { Watch } from "../watch/watch.js";
 import { checkArgument, checkName, limitsOf, toParts } from "./arguments.js";
 import type { IndexShape } from "./definition.js";
+import { dropCollection } from "./drop.js";
 import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
 import { dropIndex } from "./indexes.js";
 import type { RecordVersion } from "./layout.js";
@@ -36,11 +38,8 @@ import { watchRecords } from "./watching.js";
 import { CollectionWriter, changeTo, isWrongGuess, type RecordChange } from "./writer.js";
 
 const STRIPPED =
-  "the schema's output has no such field or element, so data could be lost; remove, move or sort it in the function " +
+  "the schema's output has no such field or element, so data could be lost; remove it in the function " +
   "instead, or let the schema keep it, as z.looseObject keeps unknown fields";
-const REPLACED =
-  "the schema replaces it, so data could be lost; return the final value from the function and let the schema accept " +
-  "that, as z.coerce.date accepts a Date, or leave out a field that the schema computes";
 
 /** Most schemas are synchronous. Their calls then copy their arguments and take their turn before they return. */
 type Soon<T> = T | Promise<T>;
@@ -55,6 +54,13 @@ const keysOf = (changes: readonly RecordChange[]): Uint8Array[] => changes.map((
 /** A waiting call holds each record twice: encoded, and decoded. */
 const bytesOf = (changes: readonly RecordChange[]): number =>
   changes.reduce((sum, { next }) => sum + 2 * (next?.bytes.length ?? 0), 0);
+
+/** Returns how many of the records existed. */
+async function deleteExisting(writer: CollectionWriter, changes: readonly RecordChange[]): Promise<number> {
+  const existing = changes.filter(({ key }) => writer.get(key) !== undefined);
+  if (existing.length > 0) await writer.write(existing);
+  return existing.length;
+}
 
 export class OpenCollection extends OrderedRecords {
   readonly name: string;
@@ -77,11 +83,7 @@ export class OpenCollection extends OrderedRecords {
   }
 
   async get(key: unknown, options: RecordReadOptions = {}): Promise<unknown> {
-    const { host, layout } = this.#store;
-    const [limits, wire] = [limitsOf("get", options), this.#place("the key", key).key];
-    if (isGiven(options.txn ?? options.snapshot)) return (await this.#getAll([wire], options))[0];
-    const value = await ADMISSION.run("read", () => host.pairs.get(wire, limits));
-    return value && layout.decode(wire, value);
+    return (await this.#getAll([this.#place("the key", key).key], options))[0];
   }
 
   async batchGet(keys: readonly unknown[], options: RecordReadOptions = {}): Promise<unknown[]> {
@@ -152,11 +154,25 @@ export class OpenCollection extends OrderedRecords {
 
   delete(key: unknown, options: RecordOptions = {}): Promise<boolean> {
     const prepare = (): RecordChange[] => [this.#place("the key", key)];
-    return this.#change("call", options, prepare, async (writer, changes) => {
-      const exists = changes.some((change) => writer.get(change.key) !== undefined);
-      if (exists) await writer.write(changes);
-      return exists;
-    });
+    return this.#change(
+      "call",
+      options,
+      prepare,
+      async (writer, changes) => (await deleteExisting(writer, changes)) > 0,
+    );
+  }
+
+  batchDelete(keys: readonly unknown[], options: RecordOptions = {}): Promise<number> {
+    const prepare = (): RecordChange[] => {
+      const places = readList("keys", keys, (key, i) => this.#place(`keys[${i}]`, key));
+      return [...new Map(places.map((place) => [mapKey(place.key), place])).values()];
+    };
+    return this.#change("call", options, prepare, deleteExisting);
+  }
+
+  async drop(options: OperationOptions = {}): Promise<void> {
+    const limits = limitsOf("drop", options);
+    return ADMISSION.run("transaction", () => dropCollection(this.#store, limits));
   }
 
   watch(options: GivenRange & RecordWatchOptions<unknown> = {}): Watch<unknown, unknown> {
@@ -198,14 +214,17 @@ export class OpenCollection extends OrderedRecords {
     const { context, host, layout } = this.#store;
     const [limits, open] = [limitsOf("get", options), joined(this.#store, options)];
     const snapshot = snapshotOf(this.#store, options);
+    // The definition shows that the records are not those of a later collection with the same name.
+    const wanted = [layout.definitionKey, ...keys];
     const read = async (): Promise<(Uint8Array | undefined)[]> => {
-      if (open !== undefined) return readMany(open.readView(limits), keys);
+      if (open !== undefined) return readMany(open.readView(limits), wanted);
       const found = await (snapshot
-        ? snapshot.batchGet(keys, context.newOp(limits))
-        : host.pairs.batchGet(keys, limits));
-      return keys.map((key) => found.get(mapKey(key)));
+        ? snapshot.batchGet(wanted, context.newOp(limits))
+        : host.pairs.batchGet(wanted, limits));
+      return wanted.map((key) => found.get(mapKey(key)));
     };
-    const values = await ADMISSION.run(open ? "step" : "read", read, keys.length);
+    const [definition, ...values] = await ADMISSION.run(open ? "step" : "read", read, keys.length);
+    await this.#store.confirmRead(definition, { open, snapshot, options: limits });
     return values.map((value, i) => value && layout.decode(keys[i] as Uint8Array, value));
   }
 
@@ -268,11 +287,8 @@ export class OpenCollection extends OrderedRecords {
     const output = this.#outputOf(what, isPending(result) ? await writer.awaitSchema(result) : result);
     const next = layout.encode(what, output, expiry);
     const input = (await encoding) ?? next.bytes;
-    const loss = equalBytes(input, next.bytes) ? undefined : lossOf(layout.decode(old.key, input), next.record);
-    if (loss !== undefined)
-      throw new InvalidRecordError(this.name, what, [
-        { field: loss.field, message: loss.isRemoved ? STRIPPED : REPLACED },
-      ]);
+    const field = equalBytes(input, next.bytes) ? undefined : lossOf(layout.decode(old.key, input), next.record);
+    if (field !== undefined) throw new InvalidRecordError(this.name, what, [{ field, message: STRIPPED }]);
     if (equalBytes(next.key, old.key)) return next;
     const at = next.parts.findIndex((part, i) => partsText([part]) !== partsText(old.parts.slice(i, i + 1)));
     const message = "a key cannot change; delete the record and insert another, in one transaction";
@@ -289,14 +305,16 @@ export class OpenCollection extends OrderedRecords {
   ): Promise<T> {
     const store = this.#store;
     const [limits, given] = [limitsOf(call, options), joined(store, options)];
-    const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>, as?: "guess" | "check"): Promise<T> =>
-      CollectionWriter.run(store, open, limits, async (writer) => {
+    const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>, as?: "guess" | "check"): Promise<T> => {
+      const work = async (writer: CollectionWriter): Promise<T> => {
         const changes = isPending(prepared) ? await writer.awaitSchema(prepared) : prepared;
         if (as === "guess") writer.presume(changes);
         await writer.loadFor(changes);
         if (as !== undefined) store.onPut(changes.every(({ key }) => writer.get(key) === undefined));
         return write(writer, changes);
-      });
+      };
+      return CollectionWriter.run(store, open, limits, work, given && prepared);
+    };
     if (given !== undefined) {
       return given.change(async () => {
         const prepared = prepare();

@@ -1,7 +1,7 @@
 /** The stored definition of a collection, and how it is compared with what a program declares. Pure. */
 import { isJsonObject } from "../../base/index.js";
 import { JSON_TEXT, VALUES } from "../coding.js";
-import { parsed } from "../records/recognize.js";
+import { definitionFields, DEFINITION_MARK as MARK } from "../records/collection_keys.js";
 import { markedValue } from "../values/read.js";
 import { mismatch } from "./errors.js";
 
@@ -48,6 +48,8 @@ const STATES = ["building", "ready", "dropping"] as const;
 
 export interface StoredIndex extends IndexShape {
   readonly state: (typeof STATES)[number];
+  /** PERSISTED: while the state is "building", an undo, import or restore is bringing this unique index back. */
+  readonly rebuild?: true;
 }
 
 /** What the records of a collection depend on. It never changes. */
@@ -57,19 +59,20 @@ export interface RecordShape {
 }
 
 export interface Definition extends RecordShape {
-  /** Counts the changes, so that a definition never returns to an earlier value. */
+  /** Counts the changes, so that a definition never returns to an earlier value. See firstRevision(). */
   readonly revision: number;
   readonly indexes: readonly StoredIndex[];
 }
 
-/** PERSISTED: the member that marks a definition, and holds the version of its format. */
-const MARK = "rutileCollection";
 /** Format 2 adds the options of fields, and `covering`. Only a definition that uses them shuts out older clients. */
 const FORMAT = 2;
 
 export function encodeDefinition({ indexes, key, revision, view }: Definition): Uint8Array {
   const format = indexes.some(({ covering, on }) => covering || on.some(hasOptions)) ? FORMAT : 1;
-  const stored = indexes.map((index) => ({ name: index.name, ...declarationOf(index), state: index.state }));
+  const stored = indexes.map((index) => {
+    const { name, rebuild, state } = index;
+    return { name, ...declarationOf(index), state, ...(rebuild && state === "building" && { rebuild }) };
+  });
   return CODINGS[view].bytes("the definition", { [MARK]: format, revision, key, indexes: stored });
 }
 
@@ -81,25 +84,29 @@ const isField = (given: unknown): given is string | FieldShape =>
 
 function decodeIndex(given: unknown): StoredIndex | undefined {
   if (!isJsonObject(given)) return undefined;
-  const { covering, name, on, unique } = given;
+  const { covering, name, on, rebuild, unique } = given;
   const state = STATES.find((it) => it === given.state);
   if (typeof name !== "string" || typeof unique !== "boolean" || state === undefined) return undefined;
   if (!Array.isArray(on) || on.length === 0 || !on.every(isField)) return undefined;
-  return { name, on: on.map(fieldShapeOf), unique, covering: covering === true, state };
+  return {
+    name,
+    on: on.map(fieldShapeOf),
+    unique,
+    covering: covering === true,
+    state,
+    ...(rebuild === true && { rebuild }),
+  };
 }
 
 /** Returns undefined if the bytes are not a definition. Throws CollectionMismatch for one of a later format. */
 export function decodeDefinition(name: string, bytes: Uint8Array | undefined): Definition | undefined {
-  if (bytes === undefined || !Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(MARK))
-    return undefined;
-  const marked = markedValue(bytes);
-  const fields = marked === undefined ? parsed(bytes) : marked.value;
-  if (!isJsonObject(fields) || typeof fields[MARK] !== "number") return undefined;
+  const fields = definitionFields(bytes);
+  if (bytes === undefined || typeof fields?.[MARK] !== "number") return undefined;
   if (fields[MARK] > FORMAT) throw mismatch(name, `it has the later format ${fields[MARK]}`, "Upgrade Rutile.");
   const { key, revision } = fields;
   const indexes = Array.isArray(fields.indexes) ? fields.indexes.map(decodeIndex) : undefined;
   if (typeof revision !== "number" || !isFieldList(key) || !indexes?.every((it) => it !== undefined)) return undefined;
-  return { view: marked === undefined ? "json" : "values", key, revision, indexes };
+  return { view: markedValue(bytes) === undefined ? "json" : "values", key, revision, indexes };
 }
 
 export function indexIn({ indexes }: Definition, name: string): StoredIndex | undefined {

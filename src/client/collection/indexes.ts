@@ -174,6 +174,26 @@ export async function buildIndex(store: CollectionStore, wanted: IndexShape, opt
   }
 }
 
+/** Returns a unique index in the state in which no write passes it; see CollectionStore.isRebuilding(). */
+export const rebuilding = (index: IndexShape): StoredIndex => ({ ...index, state: "building", rebuild: true });
+
+/** Begins to bring a unique index back, unless it is ready. buildIndex() completes it. */
+export async function beginRebuild(store: CollectionStore, wanted: IndexShape): Promise<void> {
+  const step = async (pass: PassStep): Promise<boolean> => {
+    const { writer } = pass;
+    const definition = await writer.load([]);
+    const index = indexIn(definition, wanted.name);
+    if (index === undefined) await buildStep(pass, wanted);
+    else if (index.state === "building" && index.unique && !index.rebuild) {
+      const indexes = definition.indexes.map((it) => (it === index ? rebuilding(it) : it));
+      const value = encodeDefinition({ ...definition, revision: definition.revision + 1, indexes });
+      await writer.writeKeys([{ key: writer.layout.definitionKey, value }]);
+    }
+    return index !== undefined && index.state !== "dropping";
+  };
+  while (!(await runStep(store, {}, step))) await finishDrop(store, wanted.name, {});
+}
+
 /** How an index differs from the records. */
 export interface IndexFindings {
   entries: number;

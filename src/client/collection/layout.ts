@@ -16,13 +16,13 @@ import {
 import { mapKey } from "../arguments.js";
 import type { Coding, JsonForm, ValuesForm } from "../coding.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
+import { SECTION } from "../records/collection_keys.js";
 import type { Entry, Expiry } from "../txn/expiry.js";
 import { CODINGS, type FieldShape, type IndexShape, type RecordShape } from "./definition.js";
 import { InvalidRecordError, partsText } from "./errors.js";
 import { storedPart } from "./field_parts.js";
 
-/** PERSISTED: the second part of a key. */
-export const SECTION = { index: "#index", migration: "#migration", record: "#record" } as const;
+export { SECTION };
 
 /** Below the stores' default limit, so that a long value fails the call that writes it and not the commit. */
 const KEY_BYTES_MAX = 4 * KIB;
@@ -73,20 +73,6 @@ export function fieldOf(record: unknown, path: string): unknown {
 }
 
 const isList = (value: unknown): value is Iterable<unknown> => Array.isArray(value) || isSet(value);
-
-/** Returns the name of the collection whose definition would have this key, which is in the user's form. */
-export function nameOfDefinition(key: Uint8Array): string | undefined {
-  const parts = key.indexOf(0) === key.length - 1 ? decodeArrayKey(key) : undefined;
-  return parts?.length === 1 && typeof parts[0] === "string" ? parts[0] : undefined;
-}
-
-/** Returns the collection and section to which a key in the user's form would belong. Hot path of imports. */
-export function sectionOf(key: Uint8Array): { readonly name: string; readonly section: string } | undefined {
-  if (key[key.indexOf(0) + 2] !== SECTION.record.charCodeAt(0)) return undefined;
-  const [name, part] = decodeArrayKey(key) ?? [];
-  const section = Object.values(SECTION).find((it) => it === part);
-  return typeof name === "string" && section !== undefined ? { name, section } : undefined;
-}
 
 /** Returns the range of the keys that begin with these parts. */
 export function rangeOf(mode: KeyMode, parts: readonly KeyPart[]): WireRange {

@@ -1,4 +1,5 @@
 /** The calls that read records in the order of their keys or of an index. types.ts describes them. */
+
 import { limitOf } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
 import { isGiven } from "../options/rules.js";
@@ -11,6 +12,7 @@ import { checkArgument, limitsOf, toParts } from "./arguments.js";
 import { type Cursor, CursorCodec } from "./cursors.js";
 import type { IndexShape } from "./definition.js";
 import { type Entry, placeIn } from "./entries.js";
+import { checkDeletedRange, deleteRecords, type SelectPage } from "./range_deletes.js";
 import { type GivenRange, RecordOrder } from "./ranges.js";
 import { countRecords, type Hit, type RangeRead, recordPages } from "./reads.js";
 import type { CollectionStore } from "./store.js";
@@ -79,8 +81,26 @@ export class OrderedRecords {
 
   async page(options: GivenScan = {}): Promise<RecordPage<unknown>> {
     const read = { ...this.#readOf("page", options), limit: options.limit ?? PAGE_DEFAULT };
+    return this.#page(read, options.reverse === true, (hit) => hit.record);
+  }
+
+  async deleteRange(options: GivenScan = {}): Promise<number> {
+    const limits = { ...limitsOf("deleteRange", options), limit: options.limit };
+    checkDeletedRange(options);
+    const read = this.#readOf("scan", options);
+    const codec = new CursorCodec(read.order, read.selection, read.reverse);
+    const select: SelectPage = (reads, cursor, limit) =>
+      this.#page(
+        { ...read, ...reads, limit, from: cursor === undefined ? cursor : codec.decode(cursor) },
+        read.reverse,
+        ({ key, value }) => ({ key, value }),
+      );
+    return deleteRecords(this.#store, read.open, select, limits);
+  }
+
+  async #page<T>(read: RangeRead, reverse: boolean, convert: (hit: Hit) => T): Promise<RecordPage<T>> {
     const { from, order, selection } = read;
-    const codec = new CursorCodec(order, selection, options.reverse === true);
+    const codec = new CursorCodec(order, selection, reverse);
     const isBack = from?.isBack ?? false;
     const cursorAt = (entry: Entry, isBack: boolean): string =>
       codec.encode({ ...placeIn(read, entry), isBack, isInclusive: false });
@@ -88,11 +108,11 @@ export class OrderedRecords {
     const onMore = (last: Entry): void => {
       onward = cursorAt(last, isBack);
     };
-    const records: unknown[] = [];
+    const records: T[] = [];
     let first: Entry | undefined;
     for await (const page of recordPages(this.#store, read, onMore)) {
       first ??= page[0]?.entry;
-      for (const hit of page) records.push(hit.record);
+      for (const hit of page) records.push(convert(hit));
     }
     // The records of an empty page have been deleted, and the way back begins where the page would have.
     const turned = (it: Cursor): string => codec.encode({ ...it, isBack: !isBack, isInclusive: !it.isInclusive });

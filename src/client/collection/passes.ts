@@ -26,7 +26,7 @@ const MIGRATION_PAGE_MS = 250;
  * A process can lose many pages in a row to others that run the same pass. But a migration whose function writes its
  * own record conflicts in every attempt, and must end.
  */
-const STEP_RETRIES = 100;
+export const STEP_RETRIES = 100;
 
 export interface PageEntry extends Entry {
   readonly key: Uint8Array;

@@ -1,13 +1,11 @@
 /**
  * Reads the records of a selection. A read of an index takes two round trips: one for entries, and one for the records
- * and the definition. A covering index needs only the definition, once for each call.
+ * and the definition. A read by key or of a covering index needs only the definition, once for each call.
  */
-import { type ClientError, invalidArgument } from "../errors.js";
+import { invalidArgument } from "../errors.js";
 import type { PagePair } from "../region/scan.js";
 import { type Entry, type EntryRead, entryPages, type PageSizes } from "./entries.js";
-import { mismatch } from "./errors.js";
 import type { CollectionLayout } from "./layout.js";
-import type { RecordOrder } from "./ranges.js";
 import { type Source, type SourceOptions, sourceOf } from "./sources.js";
 import type { CollectionStore } from "./store.js";
 
@@ -59,11 +57,6 @@ function sizesOf({ filter, mayBeLeft }: RangeRead, wanted: number): PageSizes {
   return { limit: wanted, pageSize: Math.max(1, Math.min(needed, wanted)), pageSizeMax: PAGE_MAX };
 }
 
-function tooEarly({ index, layout }: RecordOrder): ClientError {
-  const problem = `its index ${JSON.stringify(index?.name)} was not ready at the time of the snapshot`;
-  return mismatch(layout.name, problem, "Take the snapshot after collection() has resolved, or scan by key.");
-}
-
 /** One call's read of one state. */
 class RecordReader {
   readonly #store: CollectionStore;
@@ -93,20 +86,16 @@ class RecordReader {
   }
 
   /**
-   * Returns the values of some records. The first call also throws unless the index is ready in the same state, and the
-   * selection has the types of its fields. A read that finds nothing must call it too: a dropped index has no entries.
+   * Returns the values of some records. The first call also throws unless the same state has the collection and its
+   * index, and the selection has the types of its fields. A read that finds nothing must call it too: what has been
+   * dropped has no keys.
    */
   async values(keys: readonly Uint8Array[], found?: Entry): Promise<(Uint8Array | undefined)[]> {
     if (this.#isChecked) return keys.length === 0 ? [] : this.#source.values(keys);
     this.#isChecked = true;
-    const [store, { open, options, order, selection, snapshot }] = [this.#store, this.#read];
-    const [definition, ...values] = order.index ? await this.#source.values([store.layout.definitionKey, ...keys]) : [];
-    if (order.index !== undefined) {
-      const known = open
-        ? await store.definitionIn(definition, options, order.index)
-        : store.examine(definition, order.index);
-      if (known instanceof Error) throw snapshot ? tooEarly(order) : known;
-    }
+    const [store, { order, selection }] = [this.#store, this.#read];
+    const [definition, ...values] = await this.#source.values([store.layout.definitionKey, ...keys]);
+    await store.confirmRead(definition, this.#read, order.index);
     await order.types.check(selection.tests, this.#source.peek, found?.key);
     return values;
   }

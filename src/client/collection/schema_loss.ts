@@ -1,38 +1,15 @@
 /**
- * In an update or a migration, the schema must not lose what it does not know, such as what a newer deploy has written,
- * or what the function has computed from that. So it may only add to the function's result, and normalize its text.
- * From the outside, a field that a transform has consumed looks like one that was stripped, and a value that it has
- * converted like one that a fallback has replaced. Pure.
+ * In an update or a migration, the schema must not strip what it does not know, such as what a newer deploy has written.
+ * So its output must have every field and element of the function's result. Pure.
  *
  * Records are compared as they would be stored and read back, so they are trees of plain values.
  */
-import { isDeepStrictEqual } from "node:util";
 import { isDate, isMap, isSet, isUint8Array } from "node:util/types";
-
-export interface Loss {
-  /** Such as "items.2.tax"; undefined for the record as a whole. */
-  readonly field: string | undefined;
-  /** Otherwise the output has another value there. */
-  readonly isRemoved: boolean;
-}
 
 const ABSENT = Symbol("absent");
 
 const isNested = (value: unknown): value is object =>
   typeof value === "object" && value !== null && !isUint8Array(value) && !isDate(value);
-
-const kindOf = (value: unknown): string => Object.prototype.toString.call(value);
-
-function isNormalized(given: string, made: string): boolean {
-  return [given, given.trim()].some((it) => [it, it.toLowerCase(), it.toUpperCase()].includes(made));
-}
-
-/** Of nested values it compares only the kinds. */
-function isSame(given: unknown, made: unknown): boolean {
-  if (Object.is(given, made)) return true;
-  if (typeof given === "string" && typeof made === "string") return isNormalized(given, made);
-  return isNested(given) ? kindOf(given) === kindOf(made) : isDeepStrictEqual(given, made);
-}
 
 /** The members of a Set have only their positions. So do the entries of a Map whose keys lose their identity. */
 function byPosition(value: unknown): unknown {
@@ -61,12 +38,9 @@ function levelOf(input: object, output: unknown): Level {
   return { given, made, names };
 }
 
-/** Returns the first removal, or else the first replacement. JSON may be too deep to recurse. */
-export function lossOf(input: unknown, output: unknown): Loss | undefined {
-  if (!isNested(input) || !isSame(input, output)) return { field: undefined, isRemoved: false };
-  const levels = [levelOf(input, output)];
-  const here = (isRemoved: boolean): Loss => ({ field: levels.map((it) => String(it.name)).join("."), isRemoved });
-  let replaced: Loss | undefined;
+/** Returns the first field or element that `output` lacks, such as "items.2.tax". JSON may be too deep to recurse. */
+export function lossOf(input: unknown, output: unknown): string | undefined {
+  const levels = isNested(input) ? [levelOf(input, output)] : [];
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
     const { done, value: name } = level.names.next();
     if (done) {
@@ -76,9 +50,8 @@ export function lossOf(input: unknown, output: unknown): Loss | undefined {
     level.name = name;
     const [child, kept] = [childOf(level.given, name), childOf(level.made, name)];
     if (child === ABSENT) continue;
-    if (kept === ABSENT) return here(true);
-    if (!isSame(child, kept)) replaced ??= here(false);
+    if (kept === ABSENT) return levels.map((it) => String(it.name)).join(".");
     if (isNested(child)) levels.push(levelOf(child, kept));
   }
-  return replaced;
+  return undefined;
 }

@@ -32,6 +32,8 @@ export interface SourceOptions {
   readonly order: RecordOrder;
   readonly selection: Selection;
   readonly open: OpenTransaction | undefined;
+  /** Replaces the reads of `open`, for a call that holds the latches of the collection. */
+  readonly latched?: ReadView;
   readonly snapshot: SnapshotReader | undefined;
   readonly options: OperationOptions;
 }
@@ -131,9 +133,9 @@ const AS_STORED: Coding<BytesForm> = {
 function transactionState(
   { layout }: CollectionStore,
   open: OpenTransaction,
-  { order, options }: SourceOptions,
+  { latched, order, options }: SourceOptions,
 ): Source {
-  const outer = open.readView(options);
+  const outer = latched ?? open.readView(options);
   let reader: Promise<SnapshotReader> | undefined;
   // The definition is always that of the snapshot.
   const past: PastWrites = new Map([[mapKey(layout.definitionKey), undefined]]);

@@ -1,6 +1,5 @@
 /** One collection as one client reaches it: its layout, its stored definition, and its own transactions. */
 import { equalBytes } from "../../base/index.js";
-import { BYTES } from "../coding.js";
 import type { ClientError } from "../errors.js";
 import type { TransactionOptions } from "../options/txn.js";
 import type { TxnClientContext } from "../txn/context.js";
@@ -8,7 +7,6 @@ import { changed } from "../txn/isolation/changes.js";
 import type { Guard } from "../txn/isolation/guard.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import type { TxnPairs } from "../txn/single/pairs.js";
-import { innerOf } from "../txn/transaction.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { OperationOptions } from "../types.js";
 import type { Watches } from "../watch/watches.js";
@@ -18,7 +16,7 @@ import {
   type IndexShape,
   indexIn,
   indexProblem,
-  type RecordShape,
+  type StoredIndex,
   shapeProblem,
 } from "./definition.js";
 import { mismatch } from "./errors.js";
@@ -27,7 +25,7 @@ import { CollectionLayout } from "./layout.js";
 /** The parts of a client that collections use. All work on transactional keys, even after connect(). */
 export interface CollectionHost {
   readonly transactions: Transactions;
-  readonly pairs: Pick<TxnPairs, "get" | "batchGet" | "count" | "scan" | "inTurn">;
+  readonly pairs: ReturnType<TxnPairs["untraced"]>;
   readonly watches: Watches;
 }
 
@@ -42,19 +40,50 @@ export interface KnownDefinition {
   readonly guard: Guard;
 }
 
+/**
+ * PERSISTED: a revision divided by this is the identity of its collection, which tells it from earlier and later ones
+ * of the same name. Every version of Rutile keeps the revision and only counts it up, whereas 0.8.0 would lose a member
+ * of its own.
+ */
+const REVISIONS = 2 ** 21;
+const IDENTITIES = 2 ** 31;
+
+/** Returns the revision of a new collection. `random` is in [0, 1). */
+export const firstRevision = (random: number): number => Math.floor(random * IDENTITIES) * REVISIONS + 1;
+
+const identityOf = ({ revision }: Definition): number => Math.floor(revision / REVISIONS);
+
+/** Runs `work` in a transaction. Snapshot isolation is enough for the writes of a collection; see writer.ts. */
+export function transact<T>(
+  { transactions }: CollectionHost,
+  options: TransactionOptions,
+  work: (open: OpenTransaction) => Promise<T>,
+): Promise<T> {
+  return transactions.runUntraced(work, { isolation: "snapshot", ...options });
+}
+
+/** Who uses a collection: a program, with the indexes that it declares, or the command that restores the definition. */
+export type CollectionUser = { readonly declared: readonly IndexShape[] } | "restorer";
+
 export class CollectionStore {
   readonly layout: CollectionLayout;
   readonly context: TxnClientContext;
+  readonly #identity: number;
+  readonly #user: CollectionUser;
   #last: KnownDefinition | undefined;
   #newPuts = 0;
 
+  /** All calls throw once the collection with the definition `opened` is deleted, even if another takes its name. */
   constructor(
     readonly host: CollectionHost,
     name: string,
-    shape: RecordShape,
+    opened: Definition,
+    user: CollectionUser = { declared: [] },
   ) {
+    this.#identity = identityOf(opened);
+    this.#user = user;
     this.context = host.transactions.machinery.context;
-    this.layout = new CollectionLayout(name, shape, this.context.parts.mode);
+    this.layout = new CollectionLayout(name, opened, this.context.parts.mode);
   }
 
   /** The definition that was read last. It saves decoding, and lets a write guess which keys it must read or write. */
@@ -79,6 +108,8 @@ export class CollectionStore {
     if (bytes === undefined || this.#last === undefined || !equalBytes(bytes, this.#last.guard.value)) {
       const definition = decodeDefinition(name, bytes);
       if (bytes === undefined || definition === undefined) return mismatch(name, "it has been deleted", REOPEN);
+      if (identityOf(definition) !== this.#identity)
+        return mismatch(name, "it has been deleted, and another collection has its name", REOPEN);
       const problem = shapeProblem(definition, shape);
       if (problem !== undefined) return mismatch(name, problem, REOPEN);
       this.#last = { definition, guard: this.#guardOf(new Uint8Array(bytes)) };
@@ -106,6 +137,33 @@ export class CollectionStore {
   }
 
   /**
+   * Returns whether no record may take a value of a unique index now. An index that is being built cannot tell a
+   * duplicate. A new one has promised nothing yet, and its build fails instead. But programs rely on one that returns.
+   */
+  isRebuilding({ name, rebuild, state, unique }: StoredIndex): boolean {
+    if (!unique || state !== "building" || this.#user === "restorer") return false;
+    return rebuild === true || this.#user.declared.some((index) => index.name === name && index.unique);
+  }
+
+  /** Throws unless a read may use what it has found beside these bytes of the definition. */
+  async confirmRead(
+    bytes: Uint8Array | undefined,
+    {
+      open,
+      options,
+      snapshot,
+    }: { open?: object | undefined; snapshot?: object | undefined; options: OperationOptions },
+    needed?: IndexShape,
+  ): Promise<void> {
+    const found = open ? await this.definitionIn(bytes, options, needed) : this.examine(bytes, needed);
+    if (!(found instanceof Error)) return;
+    if (snapshot === undefined) throw found;
+    const what = needed ? `its index ${JSON.stringify(needed.name)} was not ready` : "it did not exist";
+    const remedy = "Take the snapshot after collection() has resolved.";
+    throw mismatch(this.layout.name, `${what} at the time of the snapshot`, remedy);
+  }
+
+  /**
    * Like examine(), for a transaction, and throws the error. Its snapshot may be older than the collection or the
    * index. That is a conflict, so that transaction() runs its function again.
    */
@@ -121,8 +179,7 @@ export class CollectionStore {
     throw latest instanceof Error ? latest : changed(definitionKey, undefined, mode);
   }
 
-  /** Runs `work` in a transaction. Snapshot isolation is enough for the writes of a collection; see writer.ts. */
   run<T>(options: TransactionOptions, work: (open: OpenTransaction) => Promise<T>): Promise<T> {
-    return this.host.transactions.run(BYTES, (txn) => work(innerOf(txn)), { isolation: "snapshot", ...options });
+    return transact(this.host, options, work);
   }
 }

@@ -244,6 +244,11 @@ export interface RecordScanOptions<R = Record<string, unknown>> extends RecordCo
   readonly cursor?: string | null | undefined;
 }
 
+/** The options of deleteRange(), beside its range. `timeoutMs` applies to each of its requests. */
+export interface RecordDeleteOptions<R>
+  extends RecordOptions,
+    Pick<RecordScanOptions<R>, "filter" | "limit" | "reverse"> {}
+
 export interface RecordPage<R> {
   readonly records: R[];
   /** Pass it to get the next page. It is undefined if no record follows. */
@@ -266,6 +271,12 @@ export interface RecordIndex<R, Values = readonly FieldValue[]> {
   page(options?: RecordRange<Values> & RecordScanOptions<R>): Promise<RecordPage<R>>;
   /** Returns the number of records in a range, up to `limit`. */
   count(options?: RecordRange<Values> & RecordCountOptions<R>): Promise<number>;
+  /**
+   * Deletes the records that scan() would yield, and returns their number. Without `txn`, each page of records is one
+   * transaction, and records that are written meanwhile may stay. A bound that is undefined is refused; to delete all
+   * records, pass `equal: []`.
+   */
+  deleteRange(options: RecordRange<Values> & RecordDeleteOptions<R>): Promise<number>;
 }
 
 export interface UniqueIndex<R, F> extends RecordIndex<R, FieldValues<R, F>> {
@@ -308,11 +319,18 @@ export interface Collection<
   /**
    * Replaces a record with the result of `change`, and returns the new record; undefined if there is no such record.
    * `change` is synchronous, must keep the key, and is called again after a conflict. Throws what put() throws, and
-   * InvalidRecord if the schema does more than add to that result, trim its text or change its case.
+   * InvalidRecord if the schema strips a field or an element of that result.
    */
   update(key: KeyOf<R, K>, change: (old: R) => In, options?: RecordPutOptions): Promise<R | undefined>;
   /** Deletes a record, and returns whether it existed. */
   delete(key: KeyOf<R, K>, options?: RecordOptions): Promise<boolean>;
+  /** Deletes all these records, or none if the call throws. Returns how many of them existed. */
+  batchDelete(keys: readonly KeyOf<R, K>[], options?: RecordOptions): Promise<number>;
+  /**
+   * Deletes the collection with its records and indexes, while others may still write. Afterwards its handles throw
+   * CollectionMismatch in all processes. If the call is interrupted, drop() or collection() completes it.
+   */
+  drop(options?: OperationOptions): Promise<void>;
   /** Reports each change to the records in a range of keys, as the watch() of a client does. */
   watch(options?: RecordRange<FieldValues<R, K>> & RecordWatchOptions<KeyOf<R, K>>): Watch<StoredKey<KeyOf<R, K>>, R>;
   /** Returns one of the declared indexes. */

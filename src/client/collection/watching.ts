@@ -28,6 +28,23 @@ async function typeRefusal(
   }
 }
 
+/**
+ * Returns a function that finds the error if the collection has been deleted. One look covers all changes with an
+ * earlier timestamp. Other failures are left to the watch, as above.
+ */
+function deletionFinder(store: CollectionStore): (ts?: bigint) => Promise<Error | undefined> | undefined {
+  const { host, layout } = store;
+  let knownTs = 0n;
+  const look = async (): Promise<Error | undefined> => {
+    const nowTs = await host.transactions.timestamp({});
+    const found = store.examine(await host.pairs.get(layout.definitionKey, {}));
+    if (found instanceof Error) return found;
+    knownTs = nowTs;
+    return undefined;
+  };
+  return (ts) => (ts !== undefined && ts <= knownTs ? undefined : look().catch(rethrowAssertion));
+}
+
 /** See Collection.watch(). */
 export function watchRecords(
   store: CollectionStore,
@@ -38,6 +55,7 @@ export function watchRecords(
   const { host, layout } = store;
   const keyOf = (wire: Uint8Array): unknown => (hasArrayKey ? layout.partsOf(wire) : layout.partsOf(wire)[0]);
   let findRefusal = async (): Promise<Error | undefined> => undefined;
+  const findDeletion = deletionFinder(store);
   return beginWatch<Form>(
     host.watches,
     { ...layout.coding, key: keyOf },
@@ -60,6 +78,11 @@ export function watchRecords(
         { ...others, start: layout.mode.fromWire(branch.range.start), end: layout.mode.fromWire(branch.range.end) },
       ];
     },
-    { isOfProgram: true, findRefusal: () => findRefusal() },
+    {
+      isOfProgram: true,
+      findRefusal: async () => (await findDeletion()) ?? findRefusal(),
+      // The deletions of a drop are still reported. What follows them belongs to another collection.
+      findObjection: ({ timestamp, type }) => (type === "put" ? findDeletion(timestamp) : undefined),
+    },
   );
 }

@@ -9,9 +9,11 @@
  * This holds at every isolation level, because each value on which a write relies is protected until the commit:
  * - The definition is checked at the commit. A writer that has missed a new index fails, and runs again.
  * - The old record is overwritten, and so is the entry of each unique value. A key that was presumed free is inserted.
+ * - An entry that is left alone, because another record holds it, is checked at the commit.
  * - The build of an index writes the entry of the version that it has read. A write that makes this entry wrong
  *   overwrites or deletes it, even if it does not exist yet. So one of the two fails with a conflict.
  */
+
 import { compareBytes, equalBytes } from "../../base/index.js";
 import type { KeyPart } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
@@ -25,8 +27,9 @@ import { readEntries } from "../txn/own_reads.js";
 import type { OwnPair } from "../txn/union_store.js";
 import type { OperationOptions } from "../types.js";
 import type { Definition, StoredIndex } from "./definition.js";
-import { InvalidRecordError, MISMATCH, UniqueIndexError } from "./errors.js";
+import { InvalidRecordError, MISMATCH, mismatch, UniqueIndexError } from "./errors.js";
 import { type CollectionLayout, type RecordVersion, unlessInvalid } from "./layout.js";
+import { QueuedWrite, type ReadStage } from "./read_ahead.js";
 import type { CollectionStore } from "./store.js";
 
 /** Without `next`, it deletes the record. */
@@ -45,10 +48,10 @@ interface EntryUse {
   readonly version: RecordVersion;
 }
 
-/** A record that cannot be written, because its unique value is taken. */
+/** A record that cannot be written, because its unique value is taken, or may be. */
 export interface Clash {
   readonly key: Uint8Array;
-  readonly error: () => UniqueIndexError;
+  readonly error: () => ClientError;
 }
 
 /** Returns the error for a record whose entry in a unique index belongs to the record `owner`. */
@@ -58,6 +61,12 @@ export function uniqueError(
   owner: readonly KeyPart[],
 ): UniqueIndexError {
   return new UniqueIndexError(layout.name, index.name, layout.valuesIn(index, version, key), [owner, version.parts]);
+}
+
+function rebuildingError({ name }: CollectionLayout, index: StoredIndex): ClientError {
+  const problem = `its unique index ${JSON.stringify(index.name)} is being rebuilt, and cannot check a new value yet`;
+  const resume = "If the rebuild was interrupted, repeat its command, or call collection() with the index.";
+  return mismatch(name, problem, `Try again when it is complete. ${resume}`);
 }
 
 /**
@@ -83,35 +92,46 @@ export const PAST_WRITES = new WeakMap<OpenTransaction, Set<PastWrites>>();
 /** One call on a collection within a transaction. It holds the latches of the whole collection. */
 export class CollectionWriter {
   readonly layout: CollectionLayout;
+  readonly call: LatchedCall;
   readonly #store: CollectionStore;
   readonly #open: OpenTransaction;
-  readonly #call: LatchedCall;
+  readonly #queued: QueuedWrite | undefined;
   /** What the call has read, by map key. */
   readonly #known = new Map<string, Entry | undefined>();
   #definition: Definition | undefined;
   /** What the commit checks instead of a read; see presume(). */
   #presumed: { readonly isNew: boolean } | undefined;
 
-  private constructor(store: CollectionStore, open: OpenTransaction, call: LatchedCall) {
+  private constructor(store: CollectionStore, open: OpenTransaction, call: LatchedCall, queued?: QueuedWrite) {
     this.layout = store.layout;
     this.#store = store;
     this.#open = open;
-    this.#call = call;
+    this.call = call;
+    this.#queued = queued;
   }
 
-  /** Runs `work` after the earlier calls of the transaction on this collection, and before the later ones. */
+  /**
+   * Runs `work` after the earlier calls of the transaction on this collection, and before the later ones. An earlier
+   * call may read what the changes `expected` need. Not so in a pessimistic transaction, which locks before it reads.
+   */
   static run<T>(
     store: CollectionStore,
     open: OpenTransaction,
     options: OperationOptions,
     work: (writer: CollectionWriter) => Promise<T>,
+    expected?: readonly RecordChange[] | Promise<readonly RecordChange[]>,
   ): Promise<T> {
-    return open.latched(store.layout.all, options, (call) => work(new CollectionWriter(store, open, call)));
+    const queued = expected && !open.isPessimistic ? new QueuedWrite(store, open, expected) : undefined;
+    const done = open.latched(store.layout.all, options, (call) => {
+      queued?.leave();
+      return work(new CollectionWriter(store, open, call, queued));
+    });
+    return queued ? done.finally(() => queued.leave()) : done;
   }
 
   /** Awaits the program's schema, which may be asynchronous. Throws Timeout or Aborted if the call ends first. */
   awaitSchema<T>(validated: Promise<T>): Promise<T> {
-    const op = this.#call.view.newOp();
+    const op = this.call.view.newOp();
     op.note("waiting for the program's schema or function, which must not use this collection through `txn`");
     return beforeEnd(op, this.#store.context.parts.time, validated);
   }
@@ -131,14 +151,16 @@ export class CollectionWriter {
   }
 
   /** Reads some keys and the definition in one request, unless the call has read them before. */
-  async load(keys: readonly Uint8Array[]): Promise<Definition> {
-    const { locked, options, view } = this.#call;
+  async load(keys: readonly Uint8Array[], stage: ReadStage = "records"): Promise<Definition> {
+    const { locked, options, view } = this.call;
     const wanted = keys.filter((key) => !this.#known.has(mapKey(key)));
     if (wanted.length === 0 && this.#definition !== undefined) return this.#definition;
     // With readCommitted, only a lock keeps a value from changing between its read and its write. The other levels read
     // from the snapshot even so, because their scans would still find the entries of that version.
     if (locked !== undefined) await locked.lock(wanted.toSorted(compareBytes), options, view.newOp());
-    const entries = await readEntries(view, this.#definition ? wanted : [...wanted, this.layout.definitionKey]);
+    const all = this.#definition ? wanted : [...wanted, this.layout.definitionKey];
+    const entries = await (this.#queued?.read(this.call, all, stage, (other) => this.#keysAhead(other, stage)) ??
+      readEntries(view, all));
     for (const [i, key] of wanted.entries()) this.#known.set(mapKey(key), entries[i]);
     this.#definition ??= await this.#store.definitionIn(entries.at(-1)?.value, options);
     return this.#definition;
@@ -146,6 +168,10 @@ export class CollectionWriter {
 
   /** Loads all that these changes are likely to need. */
   loadFor(changes: readonly RecordChange[]): Promise<Definition> {
+    return this.load(this.#likelyKeys(changes));
+  }
+
+  #likelyKeys(changes: readonly RecordChange[]): Uint8Array[] {
     const keys = changes.map(({ key }) => key);
     for (const index of this.#presumed ? [] : (this.#store.last?.definition.indexes ?? [])) {
       if (!index.unique || index.state === "dropping") continue;
@@ -153,7 +179,21 @@ export class CollectionWriter {
         for (const key of (next && unlessInvalid(() => this.layout.entryKeys(index, next))) ?? []) keys.push(key);
       }
     }
-    return this.load(keys);
+    return keys;
+  }
+
+  /** Returns what a call that waits for its turn is likely to read. */
+  #keysAhead({ changes, found }: QueuedWrite, stage: ReadStage): Uint8Array[] {
+    const definition = this.#definition;
+    if (stage === "records" || definition === undefined)
+      return [...this.#likelyKeys(changes), this.layout.definitionKey];
+    const uses = unlessInvalid(() => this.#entriesOf(changes, definition, found));
+    return uses ? this.#unsure(uses).map(({ key }) => key) : [];
+  }
+
+  /** Returns the entries that may belong to other records, and so must be read. */
+  #unsure({ released, taken }: Record<"released" | "taken", EntryUse[]>): EntryUse[] {
+    return [...released.filter(isDoubtful), ...taken.filter(({ index }) => index.unique && !this.#presumed)];
   }
 
   /** Returns the value of a key that is loaded. */
@@ -176,22 +216,35 @@ export class CollectionWriter {
     const isLoaded = ({ key }: { readonly key: Uint8Array }): boolean => this.#known.has(mapKey(key));
     const definition = (changes.every(isLoaded) && this.#definition) || (await this.loadFor(changes));
     const { released, taken } = this.#entriesOf(changes, definition);
-    const unsure = [...released.filter(isDoubtful), ...taken.filter(({ index }) => index.unique && !this.#presumed)];
-    if (!unsure.every(isLoaded)) await this.load(unsure.map(({ key }) => key));
+    const unsure = this.#unsure({ released, taken });
+    if (!unsure.every(isLoaded))
+      await this.load(
+        unsure.map(({ key }) => key),
+        "entries",
+      );
     const writes = new Map<string, KeyWrite>();
     const rivalOf = ({ key, version }: EntryUse): KeyPart[] | undefined => {
       const { value } = writes.get(mapKey(key)) ?? this.get(key) ?? {};
       const owner = value && layout.ownerOf(key, value);
       return owner && !equalBytes(layout.recordKey(owner), version.key) ? owner : undefined;
     };
-    for (const use of released) if (!isDoubtful(use) || !rivalOf(use)) writes.set(mapKey(use.key), { key: use.key });
+    for (const use of released) {
+      // If the rival gives the entry up, a build may pass it on to the old version of this record.
+      if (isDoubtful(use) && rivalOf(use)) this.#open.checkAtCommit(use.key);
+      else writes.set(mapKey(use.key), { key: use.key });
+    }
     const clashes: Clash[] = [];
     const presumed = new Set<string>();
+    // A record that only rewrites its entry, as in a covering index, adds no duplicate.
+    const nameOf = ({ key, version }: EntryUse): string => JSON.stringify([mapKey(key), mapKey(version.key)]);
+    const held = new Set(released.filter(({ index }) => this.#store.isRebuilding(index)).map(nameOf));
     for (const use of taken) {
       const { index, key, version } = use;
       if (index.unique && !isLoaded(use) && !writes.has(mapKey(key))) presumed.add(mapKey(key));
       const rival = index.unique ? rivalOf(use) : undefined;
       if (rival !== undefined) clashes.push({ key: version.key, error: () => uniqueError(layout, use, rival) });
+      else if (this.#store.isRebuilding(index) && !held.has(nameOf(use)))
+        clashes.push({ key: version.key, error: () => rebuildingError(layout, index) });
       else writes.set(mapKey(key), { key, value: layout.entryValue(index, version), expiry: version.expiry });
     }
     if (clashes.length > 0) return clashes;
@@ -200,13 +253,13 @@ export class CollectionWriter {
       if (this.#presumed?.isNew) presumed.add(mapKey(key));
     }
     for (const past of PAST_WRITES.get(this.#open) ?? []) {
-      for (const { key } of changes) if (!past.has(mapKey(key))) past.set(mapKey(key), this.#call.own.get(key));
+      for (const { key } of changes) if (!past.has(mapKey(key))) past.set(mapKey(key), this.call.own.get(key));
     }
     for (const name of presumed) {
       const { expiry, key, value } = writes.get(name) as Required<KeyWrite>;
       writes.delete(name);
-      this.#call.checkSize(key, value.length);
-      this.#call.own.insert(key, value, false, expiry);
+      this.call.checkSize(key, value.length);
+      this.call.own.insert(key, value, false, expiry);
     }
     await this.writeKeys([...writes.values()]);
     return [];
@@ -214,16 +267,20 @@ export class CollectionWriter {
 
   /** Writes keys of the collection, provided that the definition is still the same at the commit. */
   async writeKeys(writes: readonly KeyWrite[]): Promise<void> {
-    await writeAll(this.#call, writes);
+    await writeAll(this.call, writes);
     if (!this.#presumed) this.#open.checkAtCommit(this.layout.definitionKey);
   }
 
   /** Returns the entries that differ between the old and the new records. Throws InvalidRecord. */
-  #entriesOf(changes: readonly RecordChange[], { indexes }: Definition): Record<"released" | "taken", EntryUse[]> {
+  #entriesOf(
+    changes: readonly RecordChange[],
+    { indexes }: Definition,
+    known = this.#known,
+  ): Record<"released" | "taken", EntryUse[]> {
     const { layout } = this;
     const [released, taken]: [EntryUse[], EntryUse[]] = [[], []];
     for (const { key, next, parts } of changes) {
-      const entry = this.get(key);
+      const entry = known.get(mapKey(key));
       const old = entry && unlessInvalid(() => layout.stored(key, entry, parts));
       for (const index of indexes) {
         if (index.state === "dropping") continue;

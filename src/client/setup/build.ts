@@ -136,7 +136,7 @@ export function buildClient(connection: Connection, options: OptionsByKind, setu
     watches,
     locks,
     queues,
-    collections: { transactions, pairs: txnPairs, watches: txnWatches },
+    collections: { transactions, pairs: txnPairs.untraced(), watches: txnWatches },
     backups,
     admitTransactions: raw?.admitTransactions ?? ((): void => {}),
     apiVersion,

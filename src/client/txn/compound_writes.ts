@@ -4,6 +4,7 @@
  *
  * Invariant: a call that throws has written nothing, though it may keep locks.
  */
+
 import { compareBytes, nextKey } from "../../base/index.js";
 import type { Addition, CounterValue } from "../../format/codec/index.js";
 import type { WireRange } from "../key_mode.js";
@@ -13,6 +14,7 @@ import { type Entry, type Expiry, expiryOfSum } from "./expiry.js";
 import { locksIn } from "./internal_keys.js";
 import type { LockedKeys } from "./locked_keys.js";
 import { type ReadView, readEntry } from "./own_reads.js";
+import { checkPlainWrite } from "./plain_writes.js";
 import { keysIn } from "./range_keys.js";
 import type { UnionStore } from "./union_store.js";
 
@@ -60,6 +62,7 @@ export async function deleteFirst(call: LatchedCall, range: WireRange, limit: nu
     for await (const { key } of keysIn(call.view, { ...range, start }, left, {})) {
       [last, left] = [key, left - 1];
       if (isLockRecord(key)) continue;
+      checkPlainWrite(call.view.mode, key);
       // A range that is too large must fail before it fills the memory.
       bytes = call.checkSize(key, 0, bytes);
       deletes.push({ key: new Uint8Array(key) });

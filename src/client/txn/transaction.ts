@@ -48,6 +48,7 @@ import { expiryAfter } from "./expiry.js";
 import { KeyReads } from "./key_reads.js";
 import type { OpenTransaction, TxnState } from "./open_transaction.js";
 import type { ReadView } from "./own_reads.js";
+import { checkPlainWrite } from "./plain_writes.js";
 
 /** A transaction in any view. */
 export type AnyTransaction = Pick<Transaction, "commit" | "startTs">;
@@ -154,6 +155,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
       const expiry = expiryAfter(options.ttlSeconds);
       const wire = this.#key(key, options);
       const bytes = this.#coding.stored("the value", value, wire, this.#parts.mode);
+      checkPlainWrite(this.#mode, wire, bytes);
       return this.#write("Put", () => this.#open.put(wire, bytes, options, expiry));
     });
   }
@@ -167,6 +169,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
       checkOptions(options, this.#open.rule, NO_EXPIRY, TAKES_LOCK_WAIT);
       const expiry = expiryAfter(toExpirySeconds(seconds));
       const wire = this.#key(key, options);
+      checkPlainWrite(this.#mode, wire);
       return this.#step("Expire", () => this.#open.expire(wire, expiry, options));
     });
   }
@@ -176,6 +179,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#open.change(async () => {
       checkOptions(options, this.#open.rule, TAKES_LOCK_WAIT);
       const wire = this.#key(key, options);
+      checkPlainWrite(this.#mode, wire);
       return this.#write("Delete", () => this.#open.delete(wire, options));
     });
   }
@@ -190,6 +194,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
       const expiry = expiryAfter(options.ttlSeconds);
       const wire = this.#key(key, options);
       const bytes = this.#coding.stored("the value", value, wire, this.#parts.mode);
+      checkPlainWrite(this.#mode, wire, bytes);
       return this.#write("Insert", () => this.#open.insert(wire, bytes, options, expiry));
     });
   }
@@ -248,6 +253,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#open.change(async () => {
       const addition = toAddition(by, options, this.#coding, this.#open.rule, TAKES_LOCK_WAIT);
       const wire = this.#key(key, options);
+      checkPlainWrite(this.#mode, wire);
       const add = () => this.#open.latched([wire], options, (held) => addTo(held, wire, addition));
       return sumFor<N>(addition, await this.#step("Increment", add));
     });
@@ -263,6 +269,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
     return this.#open.change(async () => {
       const addition = toAddition(by, options, this.#coding, this.#open.rule, TAKES_LOCK_WAIT);
       const wire = this.#key(key, options);
+      checkPlainWrite(this.#mode, wire);
       return this.#write("Add", async () => this.#open.add(wire, addition, options));
     });
   }
@@ -321,6 +328,7 @@ export class Transaction<F extends Form = BytesForm> extends KeyReads<F> {
   }
 
   #writeAll(writes: readonly KeyWrite[], options: LockOptions): Promise<void> {
+    for (const { key, value } of writes) checkPlainWrite(this.#mode, key, value);
     const keys = writes.map(({ key }) => key);
     return this.#write("Batch", () => this.#open.latched(keys, options, (held) => writeAll(held, writes)));
   }

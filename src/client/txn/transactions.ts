@@ -5,7 +5,7 @@ import { isDate } from "node:util/types";
 import { FUNCTION, invalidValueText, problemOf, rethrowAssertion } from "../../base/index.js";
 import { composeTsUnchecked, TS_MAX } from "../../format/codec/index.js";
 import { type Admission, EXEMPT } from "../admission.js";
-import type { Coding, Form } from "../coding.js";
+import { BYTES, type Coding, type Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { type ClientError, closedError, invalidArgument, readOnlyError } from "../errors.js";
 import type { Lock } from "../options/lock.js";
@@ -23,7 +23,7 @@ import type { LockedStart } from "./retry/locked_start.js";
 import { Retries } from "./retry/retries.js";
 import { TxnPairs } from "./single/pairs.js";
 import { Snapshot } from "./snapshot.js";
-import { Transaction } from "./transaction.js";
+import { innerOf, Transaction } from "./transaction.js";
 
 const BEGIN_NAMES = takes("isolation", "pessimistic", "lock", "lockWaitMs", "asyncCommit", "onePc", "assertions");
 const RUN_NAMES = takes("retry");
@@ -137,12 +137,21 @@ export class Transactions {
     return await (this.#context.parts.spans?.during("Transaction", runAll, counts) ?? runAll());
   }
 
+  /** Like run(), for a caller that has a span of its own, and whose options are checked. */
+  runUntraced<T>(work: (open: OpenTransaction) => Promise<T>, options: TransactionOptions): Promise<T> {
+    const { parts } = this.#context;
+    const retries = new Retries(this.#context, this.#resolver);
+    const untraced = parts.spans ? { ...parts, spans: undefined } : parts;
+    return this.#runAll(BYTES, (txn) => work(innerOf(txn)), options, {}, retries, untraced);
+  }
+
   async #runAll<F extends Form, T>(
     coding: Coding<F>,
     work: (txn: Transaction<F>) => Promise<T>,
     options: TransactionOptions,
     { admission, guard }: Opening,
     retries: Retries,
+    parts = this.#context.parts,
   ): Promise<T> {
     let retriesLeft = options.retry ?? RETRIES_DEFAULT;
     let start: LockedStart | undefined;
@@ -151,7 +160,7 @@ export class Transactions {
       for (;;) {
         const mayRetry = retriesLeft > 0 && retries.takesLocks;
         open = await this.#open(options, { admission, guard, mayRetry, start, horizonMs: retries.horizonMs });
-        const txn = new Transaction(open, this.#context.parts, coding);
+        const txn = new Transaction(open, parts, coding);
         try {
           const result = await retries.follow(open, () => work(txn));
           await (txn.state === "active" ? txn.commit() : open.awaitCommit());

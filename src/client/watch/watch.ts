@@ -55,6 +55,8 @@ interface WatchMode extends Pick<WatchPlan, "keepsNoCheckpoint"> {
   readonly isOfProgram?: boolean;
   /** Runs while the watch begins. If it finds an error, the watch ends with that before it reports anything. */
   readonly findRefusal?: () => Promise<Error | undefined>;
+  /** Runs before each change is reported. If it finds an error, the watch ends with that instead. */
+  readonly findObjection?: (change: Change<unknown, unknown>) => Promise<Error | undefined> | undefined;
 }
 
 interface Source<T> {
@@ -68,7 +70,7 @@ function sourceOf<F extends Form>(
   watches: Watches,
   coding: Coding<F>,
   given: WatchArguments,
-  { findRefusal, isOfProgram, ...watchMode }: WatchMode,
+  { findObjection, findRefusal, isOfProgram, ...watchMode }: WatchMode,
 ): Source<Change<unknown, unknown>> {
   const { mode } = watches;
   const { givesArrays, plan } = toWatchCall(mode, given);
@@ -106,7 +108,34 @@ function sourceOf<F extends Form>(
     checkpoint: () => watch.readCheckpoint(),
     close: () => watch.close(),
   };
-  return findRefusal ? unlessRefused(source, findRefusal()) : source;
+  const checked = findObjection ? unlessObjected(source, findObjection) : source;
+  return findRefusal ? unlessRefused(checked, findRefusal()) : checked;
+}
+
+function unlessObjected<T>(source: Source<T>, find: (change: T) => Promise<Error | undefined> | undefined): Source<T> {
+  let isHolding = false;
+  let checkpoint: bigint | undefined;
+  async function* changes(): AsyncGenerator<T, void> {
+    for await (const change of source.changes) {
+      isHolding = true;
+      const error = await find(change);
+      if (error !== undefined) {
+        source.close();
+        throw error;
+      }
+      isHolding = false;
+      yield change;
+    }
+  }
+  // The source counts a change as delivered while it is held here.
+  return {
+    ...source,
+    changes: changes(),
+    checkpoint() {
+      if (!isHolding) checkpoint = source.checkpoint();
+      return checkpoint;
+    },
+  };
 }
 
 function unlessRefused<T>(source: Source<T>, refusal: Promise<Error | undefined>): Source<T> {

@@ -7,6 +7,7 @@ import { type Attributes, type Span, type SpanStatus, trace } from "@opentelemet
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { connect } from "../../../src/client/index.js";
+import { open } from "../../../src/open/index.js";
 import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { startTxnCluster } from "../../support/txn/cluster.js";
 
@@ -61,7 +62,7 @@ test("operations have spans, with the code of an error and without keys", async 
     );
     for (const { attributes, ends, name } of seen) {
       assert.is(ends, 1, name);
-      assert.is(attributes["db.system"], "tikv");
+      assert.is(attributes["db.system.name"], "tikv");
     }
     assert.is(seen[3]?.attributes["error.type"], "RUTILE:Client:NotANumber");
     assert.is(seen[3]?.status?.code, 2);
@@ -73,6 +74,42 @@ test("operations have spans, with the code of an error and without keys", async 
     await silent.close();
     await stop();
   }
+});
+
+test("each call of a collection has one span, whatever transactions and reads it takes", async () => {
+  const seen = collect();
+  using _provider = { [Symbol.dispose]: () => trace.disable() };
+  await using db = await open(":memory:");
+  const users = await db.json.collection("user", { key: "id", indexes: { name: { on: "name", unique: true } } });
+  const name = users.index("name");
+  await users.batchPut([{ id: 0, name: "secret" }]);
+  for (let id = 1; id <= 32; id++) await users.put({ id });
+  assert.equal([users.name, seen[0]?.name, seen.splice(0).length], ["user", "collection user", 34]);
+  const calls = {
+    // After so many new records, its first transaction fails.
+    put: () => users.put({ id: 1 }),
+    get: () => name.get("secret"),
+    batchGet: () => users.batchGet([1]),
+    scan: () => name.scan().toArray(),
+    page: () => users.page(),
+    count: () => users.count(),
+    migrate: () => users.migrate("m", (old) => old, { onProgress: () => {} }),
+    insert: () => rejection(users.insert({ id: 99, name: "secret" })),
+    deleteRange: () => name.deleteRange({ equal: ["secret"] }),
+    drop: () => users.drop(),
+  };
+  for (const call of Object.values(calls)) await call();
+  assert.equal(
+    seen.map(({ attributes, ends, name }) => [name, ends, attributes["error.type"]]),
+    Object.keys(calls).map((call) => [`${call} user`, 1, call === "insert" ? "RUTILE:Client:UniqueIndex" : undefined]),
+  );
+  assert.equal(seen[1]?.attributes, {
+    "db.system.name": "tikv",
+    "db.collection.name": "user",
+    "rutile.index.name": "name",
+    "db.operation.name": "get",
+  });
+  assert.not.match(JSON.stringify(seen), /secret/);
 });
 
 test.run();

@@ -105,6 +105,36 @@ test("a duplicate that is corrected during a build leaves the entry of the other
     assert.equal(await audit(db), ALL_READY);
   }));
 
+test("a write that has left the entry of a duplicate alone does not commit if that entry has changed", () =>
+  inMemory(async (db) => {
+    const old = await plainOf(db);
+    await old.batchPut(customers(1100));
+    for (const mode of TXN_MODES.filter(({ pessimistic }) => !pessimistic)) {
+      await old.batchPut([customer(1), customer(1050, { email: "1@x" })]);
+      await beginBuild(db);
+      const txn = await db.begin(mode);
+      await old.put(customer(1050), { txn });
+      await old.put(customer(1, { email: "new@x" }));
+      await beginBuild(db);
+      await failure(txn.commit(), "WriteConflict");
+      await old.dropIndex("email");
+    }
+  }));
+
+test("a handle that declares a unique index takes no value in it while it is built again", () =>
+  inMemory(async (db) => {
+    const all = await customersOf(db);
+    await all.batchPut(customers(1100));
+    await all.dropIndex("email");
+    await beginBuild(db);
+    await failure(all.put(customer(5000, { email: "1099@x" })), "CollectionMismatch", "is being rebuilt");
+    await all.update(1099, (old) => ({ ...old, status: "gone" }));
+    await all.delete(1098);
+    await customersOf(db);
+    await failure(all.put(customer(5000, { email: "1099@x" })), "UniqueIndex");
+    assert.equal(await audit(db), ALL_READY);
+  }));
+
 test("a value that another record has taken since its holder expired stays with that record", async () => {
   let nowMs = Date.now();
   await inMemory(

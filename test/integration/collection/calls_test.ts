@@ -27,6 +27,7 @@ import { ROOT, textOf } from "../../tidy/sources.js";
 import {
   ALL_READY,
   audit,
+  bypass,
   CUSTOMER,
   type Customer,
   customer,
@@ -337,51 +338,20 @@ test("a schema may trim values and add fields in a list that the function has so
   assert.equal(await rows.get(1), { id: 1, log: [first, second, third].map(filled) });
 });
 
-test("in an update, a schema may normalize text and add fields, but replaces no value", async () => {
+test("update and migrate store what the schema converts or computes, as put does", async () => {
   await using db = await open(":memory:");
-  type Row = { id: number; plan: string; roles: string[]; at: object; rates: Map<string, unknown>; count?: unknown };
+  type Row = { id: number; plan: string; at: unknown; roles: string[]; count?: number };
   const validate = (given: unknown) => {
-    const { at, id, plan, rates, roles } = given as Row;
-    const known = new Set([...roles.filter((it) => it !== "billing"), "user"]);
-    const lists = { roles: [...known], rates: new Map([...rates].filter(([name]) => name !== "asia")) };
-    return { value: { id, plan: plan === "pro" ? "free" : plan.trim(), at: { ...at }, ...lists, count: known.size } };
+    const { at, id, plan, roles } = given as Row;
+    const known = { plan: plan === "pro" ? "free" : plan, roles: roles.toSorted(), count: roles.length };
+    return { value: { id, at: new Date(at as number), ...known } };
   };
-  const older = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
-  const newer = await db.values.collection("row", { key: "id" });
-  const plain = { id: 1, plan: "free", roles: ["user"], at: {}, rates: new Map(), count: 1 };
-  const cases: [string, object, ((old: Row) => object)?][] = [
-    ["plan", { plan: "pro" }],
-    ["plan", { rates: new Map([["next", "pro"]]) }, ({ rates }) => ({ plan: rates.get("next"), rates: new Map() })],
-    ["roles.1", { roles: ["admin", "billing"], count: 2 }],
-    ["at", { at: new Date(5) }],
-    ["rates.asia", { rates: new Map([["asia", undefined]]) }],
-    ["plan", { plan: "p" }, ({ plan }) => ({ plan: `${plan}ro` })],
-    ["count", {}, () => ({ roles: ["user", "admin"] })],
-  ];
-  for (const [i, [field, stored, change]] of cases.entries()) {
-    await newer.put({ ...plain, ...stored });
-    const fn = (old: Row): Row => Object.assign(old, change?.(old));
-    assert.is(Object(await failure(older.update(1, fn), "InvalidRecord")).field, field);
-    assert.is(Object(await failure(older.migrate(`case-${i}`, fn), "InvalidRecord")).field, field);
-    assert.equal(await newer.get(1), { ...plain, ...stored });
-  }
-  const derived = await older.update(1, (old) => ({ ...old, plan: " team", roles: ["admin"], count: undefined }));
-  assert.equal(derived, { ...plain, plan: "team", roles: ["admin", "user"], count: 2 });
-});
-
-test("a schema's fallback does not replace the record if the function returns none", async () => {
-  await using db = await open(":memory:");
-  const validate = (given: unknown) => ({ value: { id: 1, theme: Object(given).theme ?? "light" } });
-  const rows = await db.values.collection("row", { key: "id", schema: { "~standard": { validate } } });
-  await rows.put({ id: 1, theme: "dark" });
-  for (const result of [undefined, null, "dark", []]) {
-    await failure(
-      rows.update(1, () => result as never),
-      "InvalidRecord",
-      "the schema replaces it",
-    );
-  }
-  assert.equal(await rows.get(1), { id: 1, theme: "dark" });
+  const rows = await db.values.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+  await rows.put({ id: 1, plan: "free", at: 0, roles: [] });
+  const stored = { id: 1, plan: "free", at: new Date(5), roles: ["admin", "user"], count: 2 };
+  assert.equal(await rows.update(1, (old) => ({ ...old, plan: "pro", at: 5, roles: ["user", "admin"] })), stored);
+  await rows.migrate<Row>("m", (old) => ({ ...old, roles: ["b"] }));
+  assert.equal(await rows.get(1), { ...stored, roles: ["b"], count: 1 });
 });
 
 test("update notices a field that the schema deletes from its input, and refuses cycles", async () => {
@@ -759,7 +729,7 @@ withCustomers("a changed definition and a prefix with other keys are refused", a
   await db.json.queue("mails").add({});
   for (const name of ["user", "report", "mails"])
     await refused(db.json.collection(name, { key: "id" }), "holds other keys", `["${name}"`);
-  await db.json.put(["later"], { rutileCollection: 3 });
+  await bypass(db, ["later"], { rutileCollection: 3 });
   await refused(db.json.collection("later", { key: "id" }), "Upgrade");
   const gone = await db.json.collection("gone", { key: "id" });
   await db.deleteRange({ prefix: ["gone"] });
@@ -831,7 +801,12 @@ withCustomers("wrong arguments do not compile, and are refused in programs witho
   assert.type(_onlyCompiled, "function");
 });
 
-withCustomers("the stored format stays the same, and its unfinished work is resumed", async (all, db) => {
+withCustomers("the stored format stays the same, and its unfinished work is resumed", async (_, db) => {
+  // The collections of 0.8.0 all have the identity 0.
+  using _random = { [Symbol.dispose]: () => mock.restoreAll() };
+  mock.method(sharedOf(db).transactions.machinery.context.parts.time, "random", () => 0);
+  await db.deleteRange({ prefix: ["customer"] });
+  const all = await customersOf(db);
   // In the first, a pass does not know its last key.
   const [EARLIER, FIXTURE] = ["test/fixtures/collection/format_1.json", "test/fixtures/collection/format_1_last.json"];
   const eventsOf = () =>
@@ -863,7 +838,7 @@ withCustomers("the stored format stays the same, and its unfinished work is resu
   assert.equal(pairs, pairsIn(FIXTURE));
   for (const stored of [EARLIER, FIXTURE].map(pairsIn)) {
     await db.deleteRange({ start: "", end: "" });
-    await db.batchPut(stored.map(([key, value]) => ({ key: fromHex(key), value: fromHex(value) })));
+    for (const [key, value] of stored) await bypass(db, fromHex(key), fromHex(value));
     for (const name of ["add-unit", "plural"]) await all.migrate(name, () => assert.unreachable() as never);
     assert.equal(
       idsOf(

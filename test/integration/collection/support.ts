@@ -1,6 +1,6 @@
 /** What the tests of collections share: a schema, and a check of the stored keys that uses none of their code. */
 import * as assert from "uvu/assert";
-import { scanWithExpiry } from "../../../src/client/internal.js";
+import { adoptWrite, scanWithExpiry } from "../../../src/client/internal.js";
 import { arrayPrefixRange, decodeArrayKey, encodeArrayKey, type KeyPart } from "../../../src/format/codec/index.js";
 import { type Client, type ClientError, type OpenOptions, open, type RecordSchema } from "../../../src/open/index.js";
 
@@ -62,6 +62,20 @@ export async function failure<E = ClientError>(call: Promise<unknown>, code: str
   assert.ok(error?.code?.endsWith(`:${code}`), `${error?.stack}`);
   for (const text of texts) assert.ok(error?.message.includes(text), error?.message);
   return error as E;
+}
+
+/** Writes a key as a client with `internalKeys` could. A string is stored as it is, and undefined deletes the key. */
+export function bypass(
+  db: Client,
+  key: readonly KeyPart[] | Uint8Array,
+  value: unknown,
+  expiresTs = 0n,
+): Promise<void> {
+  const text = typeof value === "string" || value === undefined ? value : JSON.stringify(value);
+  const bytes = value instanceof Uint8Array ? value : text === undefined ? text : Buffer.from(text);
+  return db.transaction(async (txn) =>
+    adoptWrite(txn, key instanceof Uint8Array ? key : encodeArrayKey(key), bytes, expiresTs),
+  );
 }
 
 interface StoredIndex {

@@ -26,7 +26,17 @@ import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { SMALL } from "../../support/open/owner.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
-import { ALL_READY, audit, type Customer, customer, customers, customersOf, failure, idsOf } from "./support.js";
+import {
+  ALL_READY,
+  audit,
+  bypass,
+  type Customer,
+  customer,
+  customers,
+  customersOf,
+  failure,
+  idsOf,
+} from "./support.js";
 
 interface Site {
   readonly db: Client;
@@ -213,7 +223,7 @@ onDirectory("collections are listed, and records and pairs are printed as JSON L
     '{"key":"c","value64":"/w=="}',
   ]);
   assert.match((await runCtl(...flags, "scan", "--jsonl", "--limit", "1")).error, "stopped at --limit 1");
-  await db.put(["customer", "#record", 0], "no record");
+  await bypass(db, ["customer", "#record", 0], "no record");
   assert.equal(await scan("--start", "9", "--end", "11"), [9, 10]);
   assert.equal(await scan("--index", "email", "--equal", "9@x"), [9]);
   assert.match((await runCtl(...flags, "collection", "scan", "customer", "--start", "x")).error, /"id" needs a number/);
@@ -227,10 +237,10 @@ onDirectory("check finds what has bypassed a collection, and --repair corrects i
   await ctl("put", "--array", '["customer","#record",1]', JSON.stringify(customer(1, { email: "ctl@x" })));
   await ctl("delete", "--array", '["customer","#record",2]');
   assert.not.match(await ctl("collection", "check", "customer"), "wrong");
-  await db.json.put(["customer", "#record", 3], customer(3, { email: "4@x" }));
-  await db.json.put(["customer", "#record", 4], customer(4, { email: "new@x" }));
-  await db.delete(["customer", "#record", 1400]);
-  await db.expire(["customer", "#record", 5], 3600);
+  await bypass(db, ["customer", "#record", 3], customer(3, { email: "4@x" }));
+  await bypass(db, ["customer", "#record", 4], customer(4, { email: "new@x" }));
+  await bypass(db, ["customer", "#record", 1400], undefined);
+  await bypass(db, ["customer", "#record", 5], customer(5), tsOfSeconds(secondsOfTs(await db.timestamp()) + 3600));
   const { code, out } = await runCtl(...flags, "--json", "collection", "check", "customer");
   assert.equal(
     [code, JSON.parse(out)[0]],
@@ -238,7 +248,7 @@ onDirectory("check finds what has bypassed a collection, and --repair corrects i
   );
   assert.match(await ctl("collection", "check", "customer", "--repair"), "repaired");
   assert.equal(await audit(db), ALL_READY);
-  await db.json.put(["customer", "#record", 6], customer(6, { email: "7@x" }));
+  await bypass(db, ["customer", "#record", 6], customer(6, { email: "7@x" }));
   assert.match(await refused(...flags, "collection", "check", "customer", "--repair"), /records 7 and 6/);
   await ctl("collection", "drop-index", "customer", "email");
   await failure(all.index("email").count(), "CollectionMismatch");
@@ -351,8 +361,8 @@ test("a restore copies a wrong index, and a forced one ends if records do not fi
   let stored: unknown;
   await using(dir, async (db) => {
     await (await db.json.collection("account", account)).put({ id: 1, email: "a" });
-    await db.put(["account", "#record", 0], "no record");
-    await db.json.put(["account", "#index", "email", "stale"], [2]);
+    await bypass(db, ["account", "#record", 0], "no record");
+    await bypass(db, ["account", "#index", "email", "stale"], [2]);
     stored = await pairsOf(db);
     await (await customersOf(db)).batchPut(customers(3));
     await db.queue("mails").add("job");
@@ -486,7 +496,7 @@ test("a forced restore of a log that deletes collections leaves no key without a
   await reaches(log, at);
   // An interrupted restore leaves the entries of the base, and no definition.
   await db.delete(["kept"]);
-  for (const name of ["gone", "kept"]) await db.json.put([name, "#index", "n", 1, 1], [1]);
+  for (const name of ["gone", "kept"]) await bypass(db, [name, "#index", "n", 1, 1], [1]);
   const again = await create(db, "again");
   await again.put({ id: 2, n: 2 });
   const range = ["again", "gone", "kept"].flatMap((name) => ["--prefix", `["${name}"]`]);

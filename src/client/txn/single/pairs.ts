@@ -2,12 +2,14 @@
 
 import { nextKey } from "../../../base/index.js";
 import type { Addition } from "../../../format/codec/index.js";
+import { userPart } from "../../coding.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import type { OptionRule } from "../../options/rules.js";
 import { toWireTtl } from "../../options/ttl.js";
 import type { PairAccess, Swap } from "../../pairs/access.js";
 import type { WirePair } from "../../pairs/arguments.js";
 import type { CasResult, RawChecksum } from "../../pairs/types.js";
+import { nameOfDefinition, sectionOf } from "../../records/collection_keys.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { Keyed } from "../../region/chunks.js";
 import { type IsHidden, withoutHidden } from "../../region/hidden_keys.js";
@@ -22,11 +24,13 @@ import { ttlDirect } from "../direct/updates.js";
 import { hiddenIn, locksIn } from "../internal_keys.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { KeySpan } from "../order/latches.js";
+import { checkPlainWrite, openedCollections } from "../plain_writes.js";
 import { checkKeyCount } from "../size_limits.js";
 import { byMapKey, type SnapshotReader } from "../snapshot_reader.js";
 import { sumRange } from "../sums/range_sum.js";
 import { TxnCounters } from "./counters.js";
 import { GetGroups } from "./get_groups.js";
+import { pageDeletion } from "./range_page.js";
 import { type LatchedCall, type SingleWrite, SingleWriter } from "./writer.js";
 import { BatchWrite, ExpireWrite, SwapWrite } from "./writes.js";
 
@@ -71,10 +75,12 @@ export class TxnPairs implements PairAccess {
   }
 
   put(key: Uint8Array, value: Uint8Array, options: PutOptions): Promise<void> {
+    checkPlainWrite(this.mode, key, value);
     return this.#write("Put", new BatchWrite([{ key, value, ttl: options.ttlSeconds }], []), options);
   }
 
   delete(key: Uint8Array, options: OperationOptions): Promise<void> {
+    checkPlainWrite(this.mode, key);
     return this.#write("Delete", new BatchWrite([], [key]), options);
   }
 
@@ -86,14 +92,18 @@ export class TxnPairs implements PairAccess {
     if (puts.length + deletes.length === 0) return this.#context.newOp(options).check();
     this.checkCount(puts.length + deletes.length);
     const deleted = deletes.map(({ key }) => key);
+    for (const { key, value } of puts) checkPlainWrite(this.mode, key, value);
+    for (const key of deleted) checkPlainWrite(this.mode, key);
     await this.#write("Batch", new BatchWrite(puts, deleted, options.ttlSeconds), options);
   }
 
   increment(key: Uint8Array, addition: Addition, options: IncrementOptions): Promise<bigint> {
+    checkPlainWrite(this.mode, key);
     return this.#traced("Increment", () => this.#counters.add(key, addition, options));
   }
 
   swap(swap: Swap, options: PutOptions): Promise<CasResult> {
+    checkPlainWrite(this.mode, swap.key, swap.value);
     return this.#write("CompareAndSwap", new SwapWrite(swap, toWireTtl(options.ttlSeconds)), options);
   }
 
@@ -111,6 +121,7 @@ export class TxnPairs implements PairAccess {
   }
 
   expire(key: Uint8Array, seconds: number, options: OperationOptions): Promise<boolean> {
+    checkPlainWrite(this.mode, key);
     return this.#write("Expire", new ExpireWrite(key, seconds), options);
   }
 
@@ -157,6 +168,18 @@ export class TxnPairs implements PairAccess {
       this.#sum("checksum", range, limit, options),
     );
     return { checksum, totalKvs, totalBytes };
+  }
+
+  /** Returns some calls without their spans, for callers that have a span of their own. */
+  untraced(): Pick<TxnPairs, "get" | "batchGet" | "count" | "scan" | "inTurn"> {
+    return {
+      get: (key, options) => this.#getAlone(key, options),
+      batchGet: (keys, options) => this.#getAll(keys, options),
+      count: async (range, limit, options) => Number((await this.#sum("count", range, limit, options)).totalKvs),
+      scan: (plan, options, reverse) =>
+        this.#scan(plan, reverse, () => this.#context.newOp(options), hiddenIn(plan.range, this.mode, options)),
+      inTurn: (span, options, work) => this.inTurn(span, options, work),
+    };
   }
 
   /** Whether no write is in flight or waiting. */
@@ -224,23 +247,33 @@ export class TxnPairs implements PairAccess {
   }
 
   async #deleteAll(range: WireRange, limit: number, call: LatchedCall, isHidden: IsHidden | undefined): Promise<void> {
-    // Even a client that sees the keys of locks leaves them to their holders.
-    const isLock = locksIn(range, this.mode);
-    let { start } = range;
-    for (let left = limit; left > 0;) {
-      const most = Math.min(left, KEYS_AT_ONCE);
-      const plan = { range: { start, end: range.end }, limit: most, keyOnly: true, pageSize: KEYS_AT_ONCE };
-      const found: Uint8Array[] = [];
-      for await (const page of this.#scan(plan, false, () => call.op.fork(), isHidden)) {
-        for (const { key } of page) found.push(key);
+    const { mode } = this;
+    let left = limit;
+    const deletePart = async (part: WireRange, isWanted: (key: Uint8Array) => boolean): Promise<void> => {
+      for (let { start } = part; left > 0;) {
+        const most = Math.min(left, KEYS_AT_ONCE);
+        const plan = { range: { start, end: part.end }, limit: most, keyOnly: true, pageSize: KEYS_AT_ONCE };
+        const found: Uint8Array[] = [];
+        for await (const page of this.#scan(plan, false, () => call.op.fork(), isHidden)) {
+          for (const { key } of page) found.push(key);
+        }
+        const keys = found.filter(isWanted);
+        const { names, write } = pageDeletion(mode, range, keys);
+        left -= keys.length;
+        if (keys.length > 0) await this.#writer.write(write, call.options, call);
+        const last = found[most - 1];
+        const end = last === undefined ? part.end : nextKey(last);
+        for (const name of names) openedCollections(mode).delete(name);
+        // Until its definition was deleted, the writers of a collection could add keys that this page has missed.
+        const first = names.size > 0 && keys.find((key) => nameOfDefinition(userPart(key, mode)) !== undefined);
+        if (first) await deletePart({ start: first, end }, (key) => sectionOf(userPart(key, mode)) !== undefined);
+        if (last === undefined) return;
+        start = end;
       }
-      const keys = found.filter((key) => !isLock(key));
-      left -= keys.length;
-      if (keys.length > 0) await this.#writer.write(new BatchWrite([], keys), call.options, call);
-      const last = found[most - 1];
-      if (last === undefined) return;
-      start = nextKey(last);
-    }
+    };
+    // Even a client that sees the keys of locks leaves them to their holders.
+    const isLock = locksIn(range, mode);
+    await deletePart(range, (key) => !isLock(key));
   }
 
   #write<T>(operation: string, write: SingleWrite<T>, options: OperationOptions): Promise<T> {

@@ -1,0 +1,33 @@
+/** Recognizes the pairs of collections among a program's own. Keys are in the user's form. Pure. */
+import { isJsonObject } from "../../base/index.js";
+import { decodeArrayKey } from "../../format/codec/index.js";
+import { markedValue } from "../values/read.js";
+import { type Fields, parsed } from "./recognize.js";
+
+/** PERSISTED: the second part of a key. */
+export const SECTION = { index: "#index", migration: "#migration", record: "#record" } as const;
+
+/** PERSISTED: the member that marks a definition, and holds the version of its format. */
+export const DEFINITION_MARK = "rutileCollection";
+
+/** Returns the name of the collection whose definition would have this key. */
+export function nameOfDefinition(key: Uint8Array): string | undefined {
+  const parts = key.indexOf(0) === key.length - 1 ? decodeArrayKey(key) : undefined;
+  return parts?.length === 1 && typeof parts[0] === "string" ? parts[0] : undefined;
+}
+
+/** Returns the collection and section to which a key would belong. Hot path of imports and plain writes. */
+export function sectionOf(key: Uint8Array): { readonly name: string; readonly section: string } | undefined {
+  if (key[key.indexOf(0) + 2] !== SECTION.record.charCodeAt(0)) return undefined;
+  const [name, part] = decodeArrayKey(key) ?? [];
+  const section = Object.values(SECTION).find((it) => it === part);
+  return typeof name === "string" && section !== undefined ? { name, section } : undefined;
+}
+
+/** Returns the members of a value that is marked as a definition, in any format. */
+export function definitionFields(bytes: Uint8Array | undefined): Fields | undefined {
+  if (bytes === undefined || !Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).includes(DEFINITION_MARK))
+    return undefined;
+  const fields = markedValue(bytes)?.value ?? parsed(bytes);
+  return isJsonObject(fields) && typeof fields[DEFINITION_MARK] === "number" ? fields : undefined;
+}
