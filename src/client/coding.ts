@@ -4,9 +4,10 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { EMPTY_BYTES, equalBytes, errorMessage, invalidValueText, rethrowAssertion } from "../base/index.js";
-import { decodeArrayKey, decodeCounter, isMarked, type KeyPart, quoteKey } from "../format/codec/index.js";
+import { decodeArrayKey, isMarked, type KeyPart, quoteKey } from "../format/codec/index.js";
 import { BYTES_EXPECTED, isBytes, type ScanCall, toBytes } from "./arguments.js";
 import { ClientError, invalidArgument, type UserKey, userKeyOf } from "./errors.js";
+import { parseJson } from "./json_integers.js";
 import { jsonText } from "./json_text.js";
 import type { KeyMode } from "./key_mode.js";
 import {
@@ -85,7 +86,7 @@ export interface Coding<F extends Form> {
   readonly isSame: (stored: Uint8Array, given: Uint8Array) => boolean;
   /** Only in a view that can store undefined: returns whether `stored` decodes to undefined, like a missing key. */
   readonly isUndefined?: (stored: Uint8Array) => boolean;
-  /** Whether the view stores a bigint so that it reads as one. */
+  /** Whether the view stores every bigint so that it reads as one. */
   readonly hasBigints?: true;
 }
 
@@ -214,7 +215,7 @@ export const TEXT: Coding<TextForm> = {
 function isSameJson(stored: Uint8Array, given: Uint8Array): boolean {
   if (equalBytes(stored, given)) return true;
   try {
-    return jsonText("the value", JSON.parse(UTF8.decode(stored))) === UTF8.decode(given);
+    return jsonText("the value", parseJson(UTF8.decode(stored))) === UTF8.decode(given);
   } catch (error) {
     rethrowAssertion(error);
     return false;
@@ -278,17 +279,12 @@ function writerOf(write: Coding<Form>["bytes"], isSame: Coding<Form>["isSame"]):
 
 const writeJson: Coding<Form>["bytes"] = (what, given) => toBytes(what, jsonText(what, given));
 
-/** A counter that a number would round is a bigint. JSON.stringify() writes no such text. */
-function parseJson(bytes: Uint8Array): unknown {
-  const text = decodeText(bytes);
-  const value: unknown = JSON.parse(text);
-  if (typeof value !== "number" || Number.isSafeInteger(value) || String(value) === text) return value;
-  return decodeCounter(bytes) ?? value;
-}
-
 export const JSON_TEXT: Coding<JsonForm> = {
   key: textKey,
-  value: readerOf(parseJson, () => "JSON"),
+  value: readerOf(
+    (bytes) => parseJson(decodeText(bytes)),
+    () => "JSON",
+  ),
   noValue: undefined,
   bytes: writeJson,
   stored: writerOf(writeJson, isSameJson),

@@ -29,6 +29,7 @@ export {
   exportScannerOf,
   type PairWithTtl,
 } from "./export_scanner.js";
+export { jsonInteger, parseJson } from "./json_integers.js";
 export { keyModeOf } from "./key_mode.js";
 export { freeLock, type LockUser, lockUsers } from "./locks/catalog.js";
 export { isPassing } from "./locks/errors.js";

@@ -5,6 +5,7 @@
 import { types } from "node:util";
 import { describeGiven, errorMessage, invalidValueText } from "../base/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
+import { jsonInteger } from "./json_integers.js";
 
 const CARRIED = "a value that JSON can represent";
 const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
@@ -19,8 +20,8 @@ interface Step {
 
 /**
  * Returns the JSON of `given`; `what` names it in an error. An object with toJSON, such as a Date,
- * is written as that method says, and a property that is undefined is left out. Throws
- * InvalidArgument, which names the place within `given`.
+ * is written as that method says, and a property that is undefined is left out. A bigint is written
+ * with its digits if it is read back as a bigint. Throws InvalidArgument, which names the place within `given`.
  */
 export function jsonText(what: string, given: unknown): string {
   const path: Step[] = [];
@@ -30,7 +31,7 @@ export function jsonText(what: string, given: unknown): string {
     const problem = value === undefined && isProperty ? undefined : problemWith(value, this, name);
     if (problem !== undefined) throw invalidArgument(problem(placeOf(what, path, name)));
     if (typeof value === "object" && value !== null) path.push({ value, name });
-    return value;
+    return typeof value === "bigint" ? JSON.rawJSON(`${value}`) : value;
   }
   try {
     return JSON.stringify(given, check);
@@ -56,7 +57,10 @@ function problemWith(value: unknown, holder: Holder, name: string): Problem | un
     case "number":
       return Number.isFinite(value) ? undefined : refused(value);
     case "bigint":
-      return (place) => `${place} cannot be represented in JSON: it is ${describeGiven(value)}; use String()`;
+      if (typeof jsonInteger(`${value}`) === "bigint") return undefined;
+      return (place) =>
+        `${place} cannot be represented in JSON: it is ${describeGiven(value)}, which would be read back as a number; ` +
+        "use Number(), String() or the values view";
     case "object": {
       const original = holder[name];
       if (ArrayBuffer.isView(original) || types.isAnyArrayBuffer(original)) {

@@ -17,7 +17,7 @@ import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import { listOption } from "../repeats.js";
 import { DATE_EXPECTED, parseDate } from "./fields.js";
-import { jsonLine } from "./json_lines.js";
+import { jsonLine, storedJsonLine } from "./json_lines.js";
 
 const HELP = `
 A value has the type of its field. If the field has several types, write 7, 7n, true, 0x00ff, or '"7"' for a string.
@@ -148,7 +148,10 @@ async function printRecords(
   };
   for (const text of texts) equal.push(await nextValue(text));
   const [from, to] = await Promise.all([start, end].map((text) => (text === undefined ? text : nextValue(text))));
-  await context.printLines(order.scan({ ...rest, equal, start: from, end: to }), jsonLine);
+  await context.printLines(
+    order.scan({ ...rest, equal, start: from, end: to }),
+    definition.view === "json" ? storedJsonLine : jsonLine,
+  );
 }
 
 async function checkIndexes(

@@ -21,6 +21,13 @@ export function jsonLine(value: unknown): string {
   return escapeControls(JSON.stringify(value, inJson) ?? "null");
 }
 
+/** Like jsonLine(), for what the json view has read. Its bigints were JSON's numbers, and stay so. */
+export function storedJsonLine(value: unknown): string {
+  return escapeControls(
+    JSON.stringify(value, (_, it: unknown) => (typeof it === "bigint" ? JSON.rawJSON(`${it}`) : it)),
+  );
+}
+
 /** Returns the members for a stored value: its data if a view has written it, or else its text, or else its bytes. */
 function valueMember(bytes: Uint8Array): string {
   const marked = markedValue(bytes);

@@ -16,10 +16,10 @@ const isRecord = (value: Uint8Array | undefined): boolean => value !== undefined
 /** Returns the bytes that a view stores for a value of the command line. */
 export async function storedIn(view: ViewName | undefined, given: Uint8Array): Promise<Uint8Array> {
   if (view !== "values") return given;
-  const { VALUES } = await import("../../client/internal.js");
+  const { parseJson, VALUES } = await import("../../client/internal.js");
   let value: unknown;
   try {
-    value = JSON.parse(utf8Decode(given).replace(/^\uFEFF/, ""));
+    value = parseJson(utf8Decode(given).replace(/^\uFEFF/, ""));
   } catch (error) {
     rethrowAssertion(error);
     throw new InvalidArgumentError(

@@ -18,7 +18,7 @@ export interface TypeTest {
   readonly what: string;
   readonly given: unknown;
   readonly part: KeyPart;
-  /** "numeric": a bound that selects both numbers and bigints. */
+  /** "numeric": a value that compares with both numbers and bigints. */
   readonly use: "equal" | "bound" | "numeric" | "stem";
   /** The position of the field. */
   readonly at: number;

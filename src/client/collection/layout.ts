@@ -15,6 +15,7 @@ import {
 } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import type { Coding, JsonForm, ValuesForm } from "../coding.js";
+import { jsonInteger } from "../json_integers.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { SECTION } from "../records/collection_keys.js";
 import type { Entry, Expiry } from "../txn/expiry.js";
@@ -104,6 +105,17 @@ export class CollectionLayout {
     this.records = this.rangeOf([SECTION.record]);
   }
 
+  /** Returns whether a value is beyond 2^53 in the json view, which reads most such integers as bigints, but not all. */
+  isLongInteger(part: KeyPart): boolean {
+    const isNumeric = typeof part === "bigint" || typeof part === "number";
+    return isNumeric && this.shape.view === "json" && Math.abs(Number(part)) > Number.MAX_SAFE_INTEGER;
+  }
+
+  /** A program must find such an integer by a bigint, whichever type it has. */
+  asStored(part: KeyPart): KeyPart {
+    return typeof part === "bigint" && this.isLongInteger(part) ? jsonInteger(`${part}`) : part;
+  }
+
   keyOf(parts: readonly KeyPart[]): Uint8Array {
     return this.mode.toWire(encodeArrayKey([this.name, ...parts]));
   }
@@ -113,7 +125,7 @@ export class CollectionLayout {
   }
 
   recordKey(parts: readonly KeyPart[]): Uint8Array {
-    return this.keyOf([SECTION.record, ...parts]);
+    return this.keyOf([SECTION.record, ...parts.map((part) => this.asStored(part))]);
   }
 
   /** Returns the key of a record that has not been validated; undefined if its fields give none. */

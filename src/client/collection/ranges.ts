@@ -124,8 +124,15 @@ export class RecordOrder {
       const field = fields[at] as FieldShape;
       const partFor = (what: string, value: unknown): KeyPart => {
         if (value === null && field.nulls) return storedPart(field, null);
-        const part = toPart(what, value);
-        tests.push({ what, given: value, part, use: "equal", at, holders });
+        const part = this.layout.asStored(toPart(what, value));
+        tests.push({
+          what,
+          given: value,
+          part,
+          use: this.layout.isLongInteger(part) ? "numeric" : "equal",
+          at,
+          holders,
+        });
         return storedPart(field, part);
       };
       const parts = choicesIn(`equal[${at}]`, choice, partFor);

@@ -12,6 +12,7 @@ import {
   queueSectionOf,
   TIMER_PARTS,
 } from "../../format/codec/index.js";
+import { parseJson } from "../json_integers.js";
 import { jsonText } from "../json_text.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -162,7 +163,7 @@ export function isLockKey(key: Uint8Array): boolean {
 /** Returns undefined if the bytes are not valid JSON. */
 export function parsed(json: Uint8Array): unknown {
   try {
-    return JSON.parse(utf8Decode(json));
+    return parseJson(utf8Decode(json));
   } catch (error) {
     rethrowAssertion(error);
     return undefined;

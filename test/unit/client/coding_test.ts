@@ -5,6 +5,7 @@ import * as assert from "uvu/assert";
 import { utf8, utf8Decode } from "../../../src/base/index.js";
 import { JSON_TEXT } from "../../../src/client/coding.js";
 import { ClientError, KeyExistsError } from "../../../src/client/index.js";
+import { keyModeOf } from "../../../src/client/internal.js";
 
 const stored = (value: unknown): string => utf8Decode(JSON_TEXT.bytes("the value", value));
 
@@ -45,6 +46,7 @@ const LOSSY: readonly (readonly [unknown, RegExp])[] = [
   [() => 1, /a function/],
   [Symbol("s"), /a symbol/],
   [1n, /cannot be represented in JSON/],
+  [10n ** 18n, /would be read back as a number/],
   [{ toJSON: () => new Map() }, /a Map/],
 ];
 
@@ -74,6 +76,32 @@ test("json stores what JSON.stringify writes for everything else", () => {
     ...[Object("text"), JSON.parse('{"then": 1, "": {"": 2}}')],
   ];
   for (const value of values) assert.is(stored(value), JSON.stringify(value));
+});
+
+const read = (text: string): unknown => JSON_TEXT.value(utf8(text), utf8("key"), keyModeOf("V1", "txn", 0));
+
+test("json reads an integer that a number would change as a bigint, wherever it is, and writes its digits", () => {
+  for (const integer of [2n ** 53n + 1n, -1234567890123456789n, 2n ** 60n, 10n ** 21n, 10n ** 400n]) {
+    assert.is(read(`${integer}`), integer);
+    // The search for long integers looks only at some positions.
+    for (let shift = 0; shift < 34; shift++) {
+      const pad = "7".repeat(shift);
+      for (const value of [[pad, integer], [pad, [integer, 1]], { [pad]: { a: 0.1 + 0.2, b: integer } }]) {
+        assert.equal(read(stored(value)), value);
+      }
+      assert.equal(read(`[${" ".repeat(shift)}\n${integer} ]`), [integer]);
+    }
+  }
+  const ids = '{"id":1234567890123456789,"like a number":1234567890123456800,"text":"a, 1234567890123456789"}';
+  assert.is(stored(read(ids)), ids);
+  assert.ok(JSON_TEXT.isSame(utf8(ids.replace(":", ": ")), utf8(ids)));
+  assert.not.ok(JSON_TEXT.isSame(utf8("[9007199254740993]"), utf8("[9007199254740992]")));
+});
+
+test("json reads every number that it has written as that number", () => {
+  const numbers = [2 ** 53, -(2 ** 60), 1e20, 1e21, 1.7e308, 1e-7 / 3, 1772373900123 * 1e6];
+  assert.equal(read(stored(numbers)), numbers);
+  assert.equal(read(stored([...numbers, 2n ** 64n])), [...numbers, 2n ** 64n]);
 });
 
 test("an error shows a key as text if it is text, and never as control codes", () => {
