@@ -1,162 +1,170 @@
 /** `rutile ctl import --collection`: turns rows into the pairs of a collection's records. */
 import { InvalidArgumentError } from "commander";
-import { ToolError, utf8 } from "../../base/index.js";
-import { ClientError } from "../../client/index.js";
+import { ToolError } from "../../base/index.js";
+import { type Client, ClientError } from "../../client/index.js";
 import {
   type ClientConfig,
   CODINGS,
   CollectionLayout,
   type CollectionView,
   collectionsOf,
-  fieldOf,
   findDefinition,
   keyModeOf,
   openCollection,
-  type RecordShape,
-  SECTION,
+  type StoredIndex,
   shapeProblem,
   unlessInvalid,
   withJobs,
 } from "../../client/internal.js";
 import { arrayPrefixRange, quoteKey } from "../../format/codec/index.js";
-import { type ColumnChoice, DataError, quoted, TYPE_FLAGS, withClient } from "../../tools/import_export/index.js";
-import { DATE_EXPECTED, parseDate } from "../work/fields.js";
+import {
+  type ColumnChoice,
+  DataError,
+  type DataPair,
+  looseName,
+  quoted,
+  withClient,
+} from "../../tools/import_export/index.js";
+import type { DateChoice } from "../work/fields.js";
+import { KnownField } from "./known_fields.js";
+import { RecordReader } from "./record_reader.js";
 
-export interface RecordFlags {
+export interface RecordFlags extends ColumnChoice, DateChoice {
   readonly collection?: string;
-  readonly keyColumn?: string | undefined;
   readonly view?: CollectionView;
-  readonly numbers?: readonly string[] | undefined;
-  readonly booleans?: readonly string[] | undefined;
-  readonly dates?: readonly string[] | undefined;
 }
 
-/** A string, or an integer that a number may not keep. */
-const STRING_OR_LONG_INTEGER = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[]\s*)(-?\d{16,})(?![\d.eE])/g;
+/** How many of a collection's first records show the types of its fields. */
+const SAMPLED_MAX = 32;
 
-const TYPE_NAMES = { strings: "a string", numbers: "a number", booleans: "a boolean", dates: "a Date" };
-
-/** Returns undefined for a type that no column has. */
-function typeOf(value: unknown): keyof typeof TYPE_NAMES | undefined {
-  if (value instanceof Date) return "dates";
-  return (["strings", "numbers", "booleans"] as const).find((type) => type === `${typeof value}s`);
+interface Sample {
+  readonly records: readonly unknown[];
+  /** The first part of the greatest key. */
+  readonly lastKey: unknown;
+  readonly isEmpty: boolean;
 }
 
-/** Replaces the string at a path with its Date. */
-function reviveDate(record: unknown, path: string): void {
-  const text = fieldOf(record, path);
-  if (text === undefined || text === null) return;
-  const time = parseDate(`${text}`);
-  if (time === undefined) throw new DataError(`${quoted(`${text}`)} in ${quoted(path)} is not ${DATE_EXPECTED}`);
-  const dot = path.lastIndexOf(".");
-  Object.assign((dot < 0 ? record : fieldOf(record, path.slice(0, dot))) as object, { [path.slice(dot + 1)]: time });
+/** Reads the first records and the last, and those at both ends of each index, because its values sort by type. */
+function sampleOf(client: Client, layout: CollectionLayout, indexes: readonly StoredIndex[]): Promise<Sample> {
+  return client.transaction(async (txn) => {
+    const scan = (range: { start: Uint8Array; end: Uint8Array }, limit: number, reverse = false) =>
+      txn.scan(withJobs({ start: range.start, end: range.end, limit, reverse })).toArray();
+    const [first, last] = await Promise.all([scan(layout.records, SAMPLED_MAX), scan(layout.records, 1, true)]);
+    const ends = indexes.flatMap(({ name }) =>
+      [false, true].map((reverse) => scan(layout.entriesOf(name), 1, reverse)),
+    );
+    const owners = (await Promise.all(ends))
+      .flat()
+      .map(({ key, value }) => unlessInvalid(() => layout.ownerOf(key, value)));
+    const indexed = await txn.batchGet(owners.flatMap((parts) => (parts ? [layout.recordKey(parts)] : [])));
+    const values = [...indexed, ...[...first, ...last].map(({ value }) => value)];
+    const records = values.map((value) => value && unlessInvalid(() => layout.decode(layout.records.start, value)));
+    return { records, lastKey: last[0] && layout.partsOf(last[0].key)[0], isEmpty: first.length === 0 };
+  });
 }
 
 export class RecordImport {
   private creation: Promise<unknown> | undefined;
-  private readonly layout: CollectionLayout;
+  private readonly reader: RecordReader;
 
+  /** `indexes`: undefined if the collection does not exist yet. */
   private constructor(
-    name: string,
-    shape: RecordShape,
-    private readonly stored: Awaited<ReturnType<typeof findDefinition>>,
+    private readonly layout: CollectionLayout,
+    private readonly indexes: readonly StoredIndex[] | undefined,
+    private readonly sample: Sample,
     private readonly flags: RecordFlags,
-    private readonly first: Uint8Array | undefined,
   ) {
-    // The keys of an import have no keyspace.
-    this.layout = new CollectionLayout(name, shape, keyModeOf("V1", "txn", 0));
+    const { key, view } = layout.shape;
+    const record = new KnownField(view === "values");
+    for (const path of key) record.addIndexed(path);
+    const indexed = new Set(indexes?.flatMap(({ on }) => on.map(({ field }) => record.addIndexed(field))));
+    for (const stored of sample.records) record.learn(stored);
+    this.reader = new RecordReader(record, indexed, { ...flags, view });
   }
 
   /** Reads the collection's definition. The flags must agree with it, or else give that of a new collection. */
-  static async open(config: ClientConfig, name: string, flags: RecordFlags): Promise<RecordImport> {
-    const [stored, [first]] = await withClient(config, async (client) => {
-      const head = (...parts: string[]) =>
-        client.transaction((txn) => txn.scan(withJobs({ ...arrayPrefixRange(parts), limit: 1 })).toArray());
+  static open(config: ClientConfig, name: string, flags: RecordFlags): Promise<RecordImport> {
+    return withClient(config, async (client) => {
       // In this order, the keys of a collection that another import creates meanwhile do not count as other keys.
-      const others = await head(name);
-      const definition = await findDefinition(collectionsOf(client), name);
-      return [definition, definition ? await head(name, SECTION.record) : others] as const;
-    });
-    if (stored === undefined && first !== undefined) {
-      const problem = `its prefix holds other keys, such as ${quoteKey(first.key)}`;
-      throw new ToolError(`cannot create the collection ${quoted(name)}: ${problem}; choose another name`);
-    }
-    const key = flags.keyColumn?.split(",") ?? stored?.key;
-    if (key === undefined) {
-      throw new ToolError(
-        `there is no collection ${quoted(name)}; to create it, name the field of its key with --key-column`,
+      const [other] = await client.transaction((txn) =>
+        txn.scan(withJobs({ ...arrayPrefixRange([name]), limit: 1 })).toArray(),
       );
-    }
-    const shape = { key, view: flags.view ?? stored?.view ?? "json" };
-    const problem = stored && shapeProblem(stored, shape);
-    if (problem) throw new ToolError(`collection ${quoted(name)}: ${problem}; omit --key-column and --view`);
-    if (flags.dates !== undefined && shape.view === "json") {
-      throw new InvalidArgumentError("--dates needs a collection of the values view; JSON keeps dates as strings");
-    }
-    return new RecordImport(name, shape, stored, flags, first?.value);
+      const stored = await findDefinition(collectionsOf(client), name);
+      if (stored === undefined && other !== undefined) {
+        const problem = `its prefix holds other keys, such as ${quoteKey(other.key)}`;
+        throw new ToolError(`cannot create the collection ${quoted(name)}: ${problem}; choose another name`);
+      }
+      const key = flags.keyColumn?.split(",") ?? stored?.key ?? flags.numberRows?.split(",");
+      if (key === undefined) {
+        const fix = "to create it, name the field of its key with --key-column, or pass --number-rows id";
+        throw new ToolError(`there is no collection ${quoted(name)}; ${fix}`);
+      }
+      // --key-column may spell the stored key as the file does.
+      const isStoredKey = stored !== undefined && looseName(stored.key.join(".")) === looseName(key.join("."));
+      const shape = { key: isStoredKey ? stored.key : key, view: flags.view ?? stored?.view ?? "json" };
+      const problem = stored && shapeProblem(stored, shape);
+      if (problem) throw new ToolError(`collection ${quoted(name)}: ${problem}; omit --key-column and --view`);
+      if (flags.bigints !== undefined && shape.view === "json") {
+        throw new InvalidArgumentError(
+          "--bigints needs a collection of the values view; in JSON, --numbers keeps all digits",
+        );
+      }
+      // The keys of an import have no keyspace.
+      const layout = new CollectionLayout(name, shape, keyModeOf("V1", "txn", 0));
+      const indexes = stored?.indexes.filter(({ state }) => state !== "dropping");
+      return new RecordImport(layout, indexes, await sampleOf(client, layout, indexes ?? []), flags);
+    });
   }
 
   get choice(): ColumnChoice {
-    const records = {
+    const records: ColumnChoice["records"] = {
       key: this.layout.shape.key,
-      checkColumns: (names: readonly string[]) => this.checkColumns(names),
-      pairOf: (json: string) => this.pairOf(json),
+      pairOf: (json, table, notes) => this.pairOf(this.reader.recordOf(json, table, notes)),
+      end: (notes) => this.reader.end(notes),
     };
     return { records, rowAsJson: true, keyColumn: undefined };
+  }
+
+  /** Reads a file until it has had every name that the flags give a type, so that a mistyped one writes nothing. */
+  async preview(batches: AsyncIterable<unknown>): Promise<void> {
+    if (this.reader.hasSeenTyped) return;
+    for await (const _ of batches) if (this.reader.hasSeenTyped) return;
+  }
+
+  /**
+   * Throws DataError if the number of a row is the key of another record, as it is for a second file. An equal record
+   * is no obstacle, so that an import can be repeated or resumed. `firstChange` finds a pair that changes a key.
+   */
+  async checkNumbers(firstChange: () => Promise<DataPair | undefined>): Promise<void> {
+    const { firstNumber, numberRows } = this.flags;
+    const { isEmpty, lastKey } = this.sample;
+    const isInKey = this.layout.shape.key.some((field) => looseName(field) === looseName(numberRows ?? ""));
+    const pair = isInKey && firstNumber === undefined && !isEmpty ? await firstChange() : undefined;
+    if (pair === undefined) return;
+    const next = Number.isSafeInteger(lastKey) && this.layout.shape.key.length === 1 ? ` ${Number(lastKey) + 1}` : "";
+    const fix = `to add the rows, pass --first-number${next}; to replace the records, pass --first-number 1`;
+    throw new DataError(`the number of this row is the key of another record; ${fix}`, pair);
   }
 
   /** Creates the collection if it is new. Call it before the first write, so that a bad file creates nothing. */
   async create(config: ClientConfig): Promise<void> {
     const { name, shape } = this.layout;
-    if (this.stored !== undefined) return;
+    if (this.indexes !== undefined) return;
     this.creation ??= withClient(config, (client) =>
       openCollection(collectionsOf(client), CODINGS[shape.view], name, { key: shape.key }),
     );
     await this.creation;
   }
 
-  /**
-   * A table has no types, and the schema is not stored, so the first record stands in for it. Otherwise a forgotten
-   * flag would write the record "7" beside the record 7.
-   */
-  private checkColumns(names: readonly string[]): void {
-    const { first, flags, layout } = this;
-    const record = first && unlessInvalid(() => layout.decode(layout.records.start, first));
-    for (const name of names) {
-      const stored = typeOf(fieldOf(record, name));
-      const given = TYPE_FLAGS.find((flag) => flags[flag]?.includes(name)) ?? "strings";
-      if (stored === undefined || stored === given) continue;
-      const fix = stored === "strings" ? `omit it from --${given}` : `add it to --${stored}`;
-      throw new DataError(
-        `${quoted(name)} is ${TYPE_NAMES[stored]} in the collection's first record, but would be ` +
-          `${TYPE_NAMES[given]} here; ${fix}, or import JSON to store another type`,
-      );
-    }
-  }
-
   /** Throws DataError if the record fits neither the key nor an index. */
-  private pairOf(json: string): { key: Uint8Array; value: Uint8Array } {
+  private pairOf(record: unknown): { key: Uint8Array; value: Uint8Array } {
     const { layout } = this;
     try {
-      const version = layout.versionOf("the record", { value: this.bytesOf(json), expiry: undefined });
-      for (const index of this.stored?.indexes ?? []) if (index.state !== "dropping") layout.entryKeys(index, version);
-      if (version.parts.some((part) => Number.isInteger(part) && !Number.isSafeInteger(part))) {
-        throw new DataError("the key has more digits than a number keeps; write it as a string");
-      }
+      const version = layout.encode("the record", record, undefined);
+      for (const index of this.indexes ?? []) layout.entryKeys(index, version);
       return { key: version.key, value: version.bytes };
     } catch (error) {
       throw error instanceof ClientError ? new DataError(error.withoutRemedy) : error;
     }
-  }
-
-  private bytesOf(json: string): Uint8Array {
-    if (this.layout.shape.view === "json") return utf8(json);
-    for (const [, digits] of json.matchAll(STRING_OR_LONG_INTEGER)) {
-      if (digits !== undefined && `${Number(digits)}` !== digits)
-        throw new DataError(`${digits} has more digits than a number keeps; write it as a string`);
-    }
-    const record: unknown = JSON.parse(json);
-    for (const path of this.flags.dates ?? []) reviveDate(record, path);
-    return this.layout.coding.bytes("the record", record);
   }
 }

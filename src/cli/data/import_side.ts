@@ -40,10 +40,10 @@ function either(raw: Writer, txn: Writer): Writer {
 }
 
 /**
- * Returns an error if one of the pairs would change a transactional key. A key that already holds its pair is not
+ * Returns the first of the pairs that would change a transactional key. A key that already holds its pair is not
  * changed, so that an import can be repeated or resumed.
  */
-async function clashAmong(snapshot: Snapshot, pairs: readonly DataPair[]): Promise<DataError | undefined> {
+async function firstChangeIn(snapshot: Snapshot, pairs: readonly DataPair[]): Promise<DataPair | undefined> {
   const stored = await snapshot.batchGet(pairs.map(({ key }) => key));
   const isChangedBy = async ({ expires, key, value }: DataPair, at: number): Promise<boolean> => {
     const old = stored[at];
@@ -53,10 +53,7 @@ async function clashAmong(snapshot: Snapshot, pairs: readonly DataPair[]): Promi
   for (let from = 0; from < pairs.length; from += TTLS_ASKED_MAX) {
     const part = pairs.slice(from, from + TTLS_ASKED_MAX);
     const pair = part[(await Promise.all(part.map((it, i) => isChangedBy(it, from + i)))).indexOf(true)];
-    if (pair === undefined) continue;
-    const cause = "the file names no key_kind, and may be an export of raw keys by 0.7.0 or earlier";
-    const fix = "pass --no-txn to import raw keys, or --txn to overwrite the keys of open()";
-    return new DataError(`${quoted(pair.key)} is an existing key of open(), but ${cause}; ${fix}`, pair);
+    if (pair !== undefined) return pair;
   }
   return undefined;
 }
@@ -103,8 +100,16 @@ export class ImportSide {
   private async clashOf(pairs: readonly DataPair[]): Promise<DataError | undefined> {
     const doubtful = pairs.filter(({ mayBeRaw }) => mayBeRaw);
     if ((await this.usualKind(doubtful)) !== true || doubtful.length === 0) return undefined;
+    const pair = await this.firstChange(doubtful);
+    const cause = "the file names no key_kind, and may be an export of raw keys by 0.7.0 or earlier";
+    const fix = "pass --no-txn to import raw keys, or --txn to overwrite the keys of open()";
+    return pair && new DataError(`${quoted(pair.key)} is an existing key of open(), but ${cause}; ${fix}`, pair);
+  }
+
+  /** Returns the first of the pairs that would change a transactional key. */
+  async firstChange(pairs: readonly DataPair[]): Promise<DataPair | undefined> {
     const snapshot = await this.client?.snapshot();
-    return snapshot && clashAmong(snapshot, doubtful).finally(() => snapshot.close());
+    return snapshot && firstChangeIn(snapshot, pairs).finally(() => snapshot.close());
   }
 
   /** Returns the next pairs of the file, each with the kind as which it is written. Throws DataError. */

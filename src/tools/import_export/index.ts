@@ -1,17 +1,28 @@
 export { type Batch, bytesOf, firstKeyOf } from "./batch.js";
 export { type Exported, type ExportPlan, exportPairs } from "./export.js";
 export {
+  booleanOf,
   type ColumnChoice,
   DataError,
   type DataPair,
+  DECIMAL_MARKS,
+  EPOCH_FIX,
+  EPOCH_UNITS,
   FORMAT_NAMES,
   FORMATS,
   type FormatName,
   formatOf,
+  looseName,
+  type Notes,
+  numberJson,
   quoted,
+  type Table,
   type Totals,
+  TYPE_FLAGS,
+  type TypeChoice,
+  type TypeFlag,
+  templateColumns,
 } from "./format/index.js";
-export { TYPE_FLAGS, templateColumns } from "./format/row.js";
 export {
   checkInHistory,
   historyOf,

@@ -85,11 +85,11 @@ async function assertSizes(rig: Rig, isTxn: boolean, ttlSeconds: number): Promis
     isTxn ? client.transaction((txn) => txn.put(key, value, options)) : client.put(key, value, options);
   const flags = [isTxn ? "--txn" : "--no-txn"];
   const key = "k".repeat(await greatest(KEY_BYTES, (length) => put("k".repeat(length), "v")));
-  await assertBoth(rig, `${key},v,${ttlSeconds}`, flags);
-  await assertBoth(rig, `${key}k,v,${ttlSeconds}`, flags, /: line 3: the key .*max-key-size/);
+  await assertBoth(rig, `${key},v,${ttlSeconds || ""}`, flags);
+  await assertBoth(rig, `${key}k,v,${ttlSeconds || ""}`, flags, /: line 3: the key .*max-key-size/);
   const value = "v".repeat(await greatest(ENTRY_BYTES, (length) => put("name", "v".repeat(length))));
-  await assertBoth(rig, `name,${value},${ttlSeconds}`, flags);
-  await assertBoth(rig, `name,${value}v,${ttlSeconds}`, flags, /: line 3: the value of "name" has/);
+  await assertBoth(rig, `name,${value},${ttlSeconds || ""}`, flags);
+  await assertBoth(rig, `name,${value}v,${ttlSeconds || ""}`, flags, /: line 3: the value of "name" has/);
 }
 
 test("API V1: sizes of both kinds of keys, no TTLs, and flags that do not fit", async () => {

@@ -112,9 +112,8 @@ onDirectory("rows of CSV, JSON and JSON Lines become records with entries", asyn
   assert.match(await refusal(jsonl([{ di: 1 }])), /no member "id"/);
   for (const text of ['{"id":1,}', "7"])
     assert.match(await refusal(file("a.jsonl", text)), /line 1: .*; each row must be a JSON object/);
-  assert.match(await refusal(file("a.jsonl", '{"id":12345678901234567890}')), /more digits/);
   assert.match(await refusal(file("a.csv", "id\n4.50x\n"), "--numbers", "id"), /line 2: .* is not a number/);
-  assert.match(await refusal(file("a.csv", "id;n\n1;1.200\n"), "--numbers", "id,n"), /line 2: .* write 1200 or 1.2000/);
+  assert.match(await refusal(file("a.csv", "id;n\n1;1.200\n"), "--numbers", "id,n"), /line 2: .* --decimal-mark/);
   assert.match(await refusal(file("a.csv", "id\n1\n"), "--numbers", "di"), /no column "di"/);
   assert.match(await refusal(jsonl([customer(8)]), "--key-column", "email"), /stored with the key/);
   // The record "1" would be written beside the record 1.
@@ -123,6 +122,91 @@ onDirectory("rows of CSV, JSON and JSON Lines become records with entries", asyn
   assert.match(await refusal(file("a.csv", "id,since\n1,2\n"), "--numbers", "id,since"), /omit it from --numbers/);
   assert.equal([await all.count(), await audit(db)], [6, ALL_READY]);
 });
+
+onDirectory("long ids keep their digits in keys, in indexes and through every rewrite", async ({ ctl, db }) => {
+  const all = await db.json.collection("post", { key: "id", indexes: { by: { on: "by.id", unique: true } } });
+  // The json view reads the last one as a number.
+  const ids = [1234567890123456789n, 1234567890123456790n, 1234567890123456800n];
+  await ctl(
+    "import",
+    file("a.csv", `ID,By.ID\n${ids.map((id) => `${id},${id}\n`).join("")}`),
+    "--collection",
+    "post",
+    "--numbers",
+    "id,by.id",
+  );
+  await all.migrate("m", (old) => ({ ...old, n: 1 }));
+  for (const id of ids) {
+    await all.update(id, (old) => ({ ...old, n: 2 }));
+    const record = await all.index("by").get(id);
+    assert.equal(
+      await all
+        .index("by")
+        .scan({ equal: [id] })
+        .toArray(),
+      [record],
+    );
+    await all.put(record ?? {});
+  }
+  assert.is(
+    await ctl("collection", "scan", "post"),
+    ids.map((id) => `{"id":${id},"by":{"id":${id}},"n":2}`).join("\n"),
+  );
+  assert.not.match(await ctl("collection", "check", "post"), "wrong");
+  await ctl("put", "v", `{"id":${ids[0]}}`, "--view", "values");
+  assert.equal(await db.values.get("v"), { id: ids[0] });
+});
+
+onDirectory(
+  "an import learns a field from its index, and writes nothing if a flag is mistyped",
+  async ({ ctl, db, flags }) => {
+    const all = await db.values.collection("user", {
+      key: "id",
+      indexes: { email: { on: "email", unique: true }, seats: { on: "seats" } },
+    });
+    await all.batchPut(Array.from({ length: 50 }, (_, id) => (id === 40 ? { id, seats: 3 } : { id })));
+    const command = [
+      "import",
+      file("a.csv", "ID,Email,Seats\n50,a@x,3\n"),
+      "--collection",
+      "user",
+      "--key-column",
+      "ID",
+    ];
+    assert.match(await refused(...flags, ...command, "--numbers", "id"), /"seats" is a number .* --numbers/);
+    await ctl(...command, "--numbers", "id,seats");
+    assert.equal(await all.index("email").get("a@x"), { id: 50, email: "a@x", seats: 3 });
+    const long = jsonl(
+      Array.from({ length: 40 }, (_, i) => ({ id: 100 + i, since: "2026-03-01", text: "x".repeat(20_000) })),
+    );
+    assert.match(await refused(...flags, "import", long, "--collection", "user", "--dates", "sinse"), /"sinse"/);
+    assert.is(await all.count(), 51);
+  },
+);
+
+onDirectory(
+  "--number-rows gives a table a key, and a second file replaces no record unasked",
+  async ({ ctl, db, flags }) => {
+    const command = (text: string) => ["import", file("a.csv", text), "--collection", "visit", "--number-rows", "n"];
+    await ctl(...command("page\na\na\n"));
+    await ctl(...command("page\na\na\n"));
+    assert.match(await refused(...flags, ...command("page\nb\n")), /line 2: .* to add the rows, pass --first-number 3/);
+    await ctl(...command("page\nb\n"), "--first-number", "3");
+    const visits = await db.json.collection("visit", { key: "n" });
+    assert.equal(
+      await visits.scan().toArray(),
+      ["a", "a", "b"].map((page, i) => ({ n: i + 1, page })),
+    );
+    await ctl("import", file("a.csv", "value\nx\n"), "--key", '["row",{n}]', "--number-rows", "n");
+    assert.is(await db.text.get(["row", 1]), "x");
+    for (const wrong of [
+      ["--dates", "page", "--time-zone", "Mars"],
+      ["--time-zone", "UTC"],
+      ["--bigints", "page"],
+    ])
+      assert.is((await runCtl(...flags, ...command("page\n1\n"), ...wrong)).code, 2, wrong.join(" "));
+  },
+);
 
 onDirectory("--key builds array keys from columns", async ({ ctl, db, flags }) => {
   const path = file("a.csv", "id,zone,value\n7,{eu},a\n10,us,b\n");
@@ -167,8 +251,6 @@ test("an import creates a missing directory, and a missing collection unless its
   await done(...flags, path, "--key-column", "sensor,at", "--view", "values", "--dates", "at", "--numbers", "n");
   assert.match(await refused(...flags, path, "--numbers", "n"), /"at" is a Date .* add it to --dates/);
   assert.match(await refused(...flags, path, "--numbers", "n", "--dates", "at,ta"), /no column "ta"/);
-  const long = file("a.jsonl", '{"sensor":"b","at":"","text":"12345678901234567891","n":-9007199254740993}');
-  assert.match(await refused(...flags, long), /line 1: -9007199254740993 has more digits/);
   await using db = await open(dir, { config: SMALL });
   const events = await db.values.collection("event", { key: ["sensor", "at"], indexes: { n: { on: "n" } } });
   assert.equal(await events.index("n").scan().toArray(), [{ sensor: "a", at: new Date("2026-03-01T14:05:00Z"), n: 1 }]);

@@ -34,7 +34,31 @@ const READ: readonly (readonly [string, Content, string, (readonly RegExp[])?, C
   ["a.csv", "key,value,ttl_ms\na,1,60\n", "a=1", [/column "ttl_ms" is not read; see --ttl-col/]],
   ["a.csv", "key,value,ttl\na,1,-1\nb,2,3600.0\nc,3,-1.0\nd,4, \n", "a=1 b=2+3600 c=3 d=4"],
   ["a.csv", "key,value,ttl\na,1,soon\n", "a=1", [], { ttl: false }],
-  ["a.csv", `key,value,expires\na,1,${NOW}000\n`, `a=1+${NOW * 999}`, [/^line 2: expires counts/]],
+  ["a.csv", `key,value,expires,key_kind\na,1,${NOW}000,raw\n`, `a=1+${NOW * 999}`, [/^line 2: expires counts/]],
+  ["a.csv", `key,value,expires\na,1,${NOW + 59}001\n`, "a=1+60", [], { epoch: "ms" }],
+  ["a.csv", "key,value,ttl,expires\na,1,0,\nb,2,,0\n", "a=1 b=2", [], { zeroTtl: "never" }],
+  ["a.csv", "key,value,ttl,expires\na,1,0,\nb,2,,0\n", `a=1+0 b=2+${1 - NOW}`, [], { zeroTtl: "expired" }],
+  ["a.csv", "key,value\n[1],a\n[2],b\n", "[1]=a [2]=b", [/are strings; for array keys, pass --array/]],
+  ["a.csv", "key,value\na,'-'\n", "a='-'"],
+  ["a.csv", "key,value\na,'=1\n", "a='=1", [/keep their apostrophe/]],
+  ["a.csv", "Key;Value;Key64;Value64\na;'-';;\n", "a=-'"],
+  ["a.csv", "key,value\na,C:\\new\nb,NULL\n", "a=C:\\new b=NULL"],
+  ["a.tsv", "key\tvalue\na\tC:\\new\n", "a=C:\\new", [], { escapes: false }],
+  [
+    "a.tsv",
+    'key\tvalue\na\t"1\r\\\n\\\\x41\\0\nb\t\\N\nc\t\\\\N\\',
+    'a="1\r\n\\x41\0 b= c=\\N\\',
+    [],
+    { escapes: true },
+  ],
+  [
+    "a.csv",
+    "key,N\na,9007199254740993.0\n",
+    'a={"key":"a","N":9007199254740993}',
+    [],
+    { rowAsJson: true, numbers: ["n"] },
+  ],
+  ["a.csv", "key,n\na,NULL\n", 'a={"key":"a","n":null}', [], { rowAsJson: true, null: ["NULL"] }],
   ["a.csv", ",key,value\n0,a,1\n", "a=1", [/column "" is not read/]],
   ["a.csv", 'key,value,"Unit\nprice"\na,"1\r\n2",3\n', "a=1\r\n2", [/"Unit\\nprice"/]],
   ["a.csv", '"May" report, final\n;\nkey;value\na;1,5\n', "a=1,5", [/header is on line 3/]],
@@ -119,6 +143,13 @@ const REFUSED: readonly (readonly [string, Content, RegExp, ColumnChoice?])[] = 
   ["a.csv", "key,value\n", /^line 1: no column "life"/, { ttlColumn: "life" }],
   ["a.csv", "key,a,a\n", /^line 1: the column "a" appears twice/, { rowAsJson: true }],
   ["a.csv", 'key,value,ttl\na,"1\n2",\nb,2,3.000\n', /^line 4: ttl is "3.000"/],
+  ["a.csv", "key,value,ttl\na,1,0\n", /^line 2: ttl is 0, .* --zero-ttl/],
+  ["a.jsonl", '{"key":"a","value":"1","expires":0}', /^line 1: expires is 0, .* --zero-ttl/],
+  ["a.csv", `key,value,expires\na,1,${NOW}000\n`, /^line 2: expires counts seconds, .* --epoch/],
+  ["a.csv", `key,value,expires\na,1,${NOW}000000000\n`, /^line 2: expires counts seconds, .* --epoch/],
+  ["a.tsv", "key\tvalue\na\t1\\n2\n", /^line 2: .* --escapes, and otherwise --no-escapes/],
+  ["a.tsv", "key\tvalue\na\t1\\\n2\nb\n", /^line 4: the row ends/, { escapes: true }],
+  ["a.jsonl", '{"id":9007199254740993,"value":1}', /does not fit a number in an array key/, { keyTemplate: "[{id}]" }],
   ["a.csv", "key,value,ttl\na,1,0.5\n", /^line 2: ttl is "0.5"/],
   ["a.csv", Buffer.from("\ufeffkey,value\na,1\nb,\ud800\n", "utf16le"), /^line 3: the text is not UTF/],
   ["a.json", '[{"key":"a","value":1},{"value":1}]', /^line 1, item 2: no member key/],
@@ -203,6 +234,15 @@ test("a record may be cut anywhere after the head of its file", async () => {
       assert.is(shown(await readFileAs("-", chunks())), 'a"😀=1\r\n2 b=é');
     }
   }
+});
+
+test("an escape may be cut anywhere after the head of its file", async () => {
+  const bytes = Buffer.from(`key\tvalue\n${"\n".repeat(HEAD_BYTES)}a\t1\\\n2\\\t\\\\\nb\t\\N\n`);
+  const chunks = async function* (): AsyncGenerator<Uint8Array> {
+    yield bytes.subarray(0, -20);
+    yield* chunksOf(bytes.subarray(-20), 1);
+  };
+  assert.is(shown(await readFileAs("-", chunks(), { escapes: true })), "a=1\n2\t\\ b=");
 });
 
 test("a value is accepted exactly if JSON.parse accepts it, and keeps its meaning", async () => {

@@ -1,5 +1,6 @@
 /** Reads the records of a table with csv-parse, and adds their lines, the limits, and messages in our terms. */
 import type { CsvError, Parser } from "csv-parse";
+import { countMaskedLineEnds, ESCAPES_FIX, escapeMasker } from "./escapes.js";
 import { COLUMNS_MAX, DataError, RECORD_BYTES_MAX, TOO_LONG } from "./pair.js";
 import { countLineEnds, LINE_ENDS } from "./text.js";
 
@@ -9,6 +10,8 @@ export interface Dialect {
   readonly hasBlanks: boolean;
   /** False: a quote is an ordinary character. */
   readonly hasQuotes: boolean;
+  /** Whether a backslash escapes the next character. The cells of a Row still have their escapes. */
+  readonly hasEscapes: boolean;
 }
 
 export interface Row {
@@ -21,7 +24,7 @@ export interface Row {
 
 export const NO_QUOTES_FIX = "if quotes are ordinary characters in this file, pass --no-quotes";
 const OPEN_QUOTE = `a quote is opened and never closed; ${NO_QUOTES_FIX}`;
-const AFTER_QUOTE = `text follows the closing quote; a quote within a quoted cell is written ""; ${NO_QUOTES_FIX}`;
+const AFTER_QUOTE = `text follows the closing quote; a quote within a quoted cell is written ""; ${ESCAPES_FIX}; ${NO_QUOTES_FIX}`;
 const TOO_WIDE = `the record has more than the limit of ${COLUMNS_MAX} cells`;
 
 function messageOf({ code, index }: CsvError): string {
@@ -60,6 +63,7 @@ export class CellReader {
   private pending: Buffer[] = [];
   private offset = 0;
   private fedBytes = 0;
+  private readonly mask: ReturnType<typeof escapeMasker> | undefined;
 
   /** `Csv` is passed in because the library is loaded on demand. With `isSingle`, only the first record is read. */
   constructor(
@@ -69,10 +73,12 @@ export class CellReader {
     isSingle = false,
   ) {
     this.content = new RegExp(`[\\S${dialect.separator}]`);
+    this.mask = dialect.hasEscapes ? escapeMasker() : undefined;
     this.parser = new Csv({
       delimiter: dialect.separator,
       quote: dialect.hasQuotes ? '"' : false,
-      record_delimiter: LINE_ENDS,
+      // MySQL does not escape a carriage return in a cell.
+      record_delimiter: dialect.hasEscapes ? LINE_ENDS.filter((end) => end !== "\r") : LINE_ENDS,
       // People write 24" and {"a":1} in cells without quotes.
       relax_quotes: true,
       // Allows white space around the quotes of a cell. Only with it does a relaxed parser refuse text after them.
@@ -93,12 +99,12 @@ export class CellReader {
    * iterator throws DataError with the line.
    */
   async read(text?: string): Promise<Iterable<Row>> {
+    const chunk = Buffer.from(this.mask?.(text) ?? text ?? "");
+    this.pending.push(chunk);
+    this.fedBytes += chunk.length;
     const failure = await new Promise<Error | null | undefined>((resolve) => {
-      if (text === undefined) return void this.parser.end((error?: Error | null) => resolve(error));
-      const chunk = Buffer.from(text);
-      this.pending.push(chunk);
-      this.fedBytes += chunk.length;
-      this.parser.write(chunk, resolve);
+      if (text !== undefined) this.parser.write(chunk, resolve);
+      else this.parser.end(chunk, (error?: Error | null) => resolve(error));
     });
     return this.rows(failure);
   }
@@ -118,7 +124,7 @@ export class CellReader {
       const text = bytes.toString("utf8", this.offset - first, end - first);
       const before = this.emptyLinesOf(text);
       const line = this.line + countLineEnds(before);
-      this.line += countLineEnds(text);
+      this.line += countLineEnds(text) + (this.dialect.hasEscapes ? countMaskedLineEnds(text) : 0);
       this.offset = end;
       if (cells.length > COLUMNS_MAX) throw new DataError(TOO_WIDE, { line });
       let length = text.length;

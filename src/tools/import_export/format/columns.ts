@@ -1,11 +1,11 @@
 /** Which columns of a table, or members of a JSON object, are the fields of a pair. */
-import { FIELDS, type Field } from "./fields.js";
+import { type ExpiryChoice, FIELDS, type Field } from "./fields.js";
 import type { Notes } from "./notes.js";
 import { DataError, quoted } from "./pair.js";
-import { type RowChoice, TYPE_FLAGS, templateColumns } from "./row.js";
+import { indexOfName, looseName, type RowChoice, TYPE_FLAGS, templateColumns } from "./row.js";
 
 /** What the flags of an import say about columns. */
-export interface ColumnChoice extends RowChoice {
+export interface ColumnChoice extends RowChoice, ExpiryChoice {
   readonly keyColumn?: string | undefined;
   readonly valueColumn?: string | undefined;
   readonly ttlColumn?: string | undefined;
@@ -13,6 +13,10 @@ export interface ColumnChoice extends RowChoice {
   readonly columns?: readonly string[] | undefined;
   /** Whether the cells of a table may be quoted. Undefined: they may, but see `checkQuotes` in csv.ts. */
   readonly quotes?: boolean | undefined;
+  /** Whether a backslash in a table is an escape. Undefined: it is not, but see `textOf` in csv.ts. */
+  readonly escapes?: boolean | undefined;
+  /** The texts of cells that have no value. */
+  readonly null?: readonly string[] | undefined;
   /** Whether the keys are the texts of arrays. */
   readonly array?: boolean | undefined;
   /** False: expiry times are not read. */
@@ -47,11 +51,18 @@ function keyColumns({ keyTemplate, records }: ColumnChoice): readonly string[] {
   return records?.key ?? (keyTemplate === undefined ? [] : templateColumns(keyTemplate));
 }
 
+/** Returns whether the flags name no column that a row must have, because the row's number is its key. */
+export function needsNoColumn(choice: ColumnChoice): boolean {
+  const { numberRows, rowAsJson } = choice;
+  return rowAsJson === true && numberRows !== undefined && keyColumns(choice).every((name) => name === numberRows);
+}
+
 /** Returns the first of those columns that is not among `names`. A nested field of a record may lie within a member. */
 function lackedByKey(names: readonly string[], choice: ColumnChoice): string | undefined {
   const holds = (name: string, column: string): boolean =>
     name === column || (choice.records !== undefined && column.startsWith(`${name}.`));
-  return keyColumns(choice).find((column) => !names.some((name) => holds(name, column)));
+  const isLacked = (column: string): boolean => !names.some((name) => holds(looseName(name), looseName(column)));
+  return keyColumns(choice).find((column) => column !== choice.numberRows && isLacked(column));
 }
 
 /** Returns the fields that flags have taken over, so that columns of these names are not read. */
@@ -118,20 +129,26 @@ export function missingText(
   const chosen = choice[`${field}Column`];
   const found = names.length === 0 ? "there are none" : `the ${part}s are ${listed(names)}`;
   const lacked = field === "key" ? lackedByKey(names, choice) : undefined;
-  if (lacked !== undefined) return `no ${part} ${quoted(lacked)}, which the key needs; ${found}`;
+  const numbering = choice.records === undefined ? "" : "; for rows without a key, pass --number-rows";
+  if (lacked !== undefined) return `no ${part} ${quoted(lacked)}, which the key needs; ${found}${numbering}`;
   const whole = field === "value" ? ", or pass --row-as-json" : "";
   const name = chosen === undefined ? field : quoted(chosen);
   return `no ${part} ${name}; ${found}. Choose one with --${field}-column${whole}`;
 }
 
-/** Throws DataError if a flag gives a type to a column that a table lacks, or the types do not fit a collection. */
+/** Returns the names to which a flag gives a type, but which a table lacks. */
+export function lackedByTypes(names: readonly string[], choice: ColumnChoice): { flag: string; name: string }[] {
+  const typed = TYPE_FLAGS.flatMap((flag) => choice[flag]?.map((name) => ({ flag, name })) ?? []);
+  return typed.filter(({ name }) => name !== choice.numberRows && indexOfName(names, name) < 0);
+}
+
+/** Throws DataError if a flag gives a type to a column that a table lacks. */
 export function checkTyped(names: readonly string[], choice: ColumnChoice): void {
-  for (const flag of TYPE_FLAGS) {
-    const lacked = choice[flag]?.find((name) => !names.includes(name));
-    if (lacked !== undefined)
-      throw new DataError(`no column ${quoted(lacked)}, which --${flag} names; the columns are ${listed(names)}`);
-  }
-  choice.records?.checkColumns(names);
+  const [lacked] = lackedByTypes(names, choice);
+  if (lacked === undefined) return;
+  throw new DataError(
+    `no column ${quoted(lacked.name)}, which --${lacked.flag} names; the columns are ${listed(names)}`,
+  );
 }
 
 /** Names the columns that are not read, each once in a file. */
@@ -143,7 +160,7 @@ export function noteUnread(
   notes: Notes,
 ): void {
   if (choice.rowAsJson === true) return;
-  const read = new Set([...layout.values(), ...keyColumns(choice).map((column) => names.indexOf(column))]);
+  const read = new Set([...layout.values(), ...keyColumns(choice).map((column) => indexOfName(names, column))]);
   const isWaived = (name: string): boolean => choice.ttl === false && ["ttl", "expires"].includes(plainName(name));
   const unread = names.filter((name, i) => !read.has(i) && !isWaived(name) && notes.isNew(`unread ${quoted(name)}`));
   if (unread.length === 0) return;

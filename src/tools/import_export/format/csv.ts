@@ -1,10 +1,11 @@
 /**
  * CSV with a header line. A spreadsheet runs cells that begin with "=" and the like as formulas: such
- * a cell gets an apostrophe in front, which reading removes. Bytes that spreadsheets or line-end
+ * a cell gets an apostrophe in front, which reading an export removes. Bytes that spreadsheets or line-end
  * converters change are written as base64.
  */
 import { EMPTY_BYTES, utf8 } from "../../../base/index.js";
-import { CellReader, inQuotes, NO_QUOTES_FIX, type Row } from "./cells.js";
+import { parseArrayKey } from "../../../format/codec/index.js";
+import { CellReader, type Dialect, inQuotes, NO_QUOTES_FIX, type Row } from "./cells.js";
 import {
   checkTyped,
   choosesColumns,
@@ -16,11 +17,12 @@ import {
   plainName,
   type ReadOptions,
 } from "./columns.js";
-import { findTable } from "./csv_header.js";
+import { findTable, OFTEN_PLAIN } from "./csv_header.js";
+import { ESCAPED_NULL, ESCAPES_FIX, seemsEscaped, unescaped } from "./escapes.js";
 import { checkFitsText, FIELDS, type Field, type Fields, keyFields, kindName, pairOf, textOrBase64 } from "./fields.js";
 import { Notes } from "./notes.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
-import { recordRow, rowFields, typedRow } from "./row.js";
+import { RowFields, rowMaker, type Table } from "./row.js";
 import { openText } from "./text.js";
 
 const COLUMNS = ["key", "value", "key64", "value64", "expires", "key_kind"] as const satisfies Field[];
@@ -59,11 +61,9 @@ export function csvEncoder(isTxn: boolean): Encoder {
   };
 }
 
-function textOf(cell: string): string {
-  return cell.startsWith("'") && FORMULA.test(cell) ? cell.slice(1) : cell;
-}
+const isGuarded = (cell: string): boolean => cell.startsWith("'") && FORMULA.test(cell);
 
-interface Header {
+interface Header extends Table {
   /** Up to the last column that has a name. */
   readonly names: readonly string[];
   readonly layout: Layout;
@@ -71,6 +71,9 @@ interface Header {
   readonly plain: readonly string[];
   /** The kind of all rows, if the header tells it. */
   readonly kind: string | undefined;
+  /** Whether the file is an export of ours, in which apostrophes guard formulas. */
+  readonly isExport: boolean;
+  readonly rowOf: ReturnType<typeof rowMaker>;
 }
 
 function namesOf(cells: readonly string[]): string[] {
@@ -85,19 +88,20 @@ function isBlank({ cells, source }: Row): boolean {
   return cells.every((cell) => cell === "" || (!/[!-\uffff]/.test(cell) && !source.includes(inQuotes(cell))));
 }
 
-/** Separators of files that databases and awk write without quoting, and spreadsheets with it. */
-const OFTEN_PLAIN = ["\t", "|"];
-
 /** Makes pairs of the records of a table. */
 class Rows {
   private header: Header | undefined;
+  private readonly separator: string;
+  private readonly rowFields: RowFields;
 
   constructor(
-    private readonly separator: string,
+    private readonly dialect: Dialect,
     private readonly nowSeconds: number,
     private readonly options: ReadOptions,
     private readonly notes: Notes,
   ) {
+    this.separator = dialect.separator;
+    this.rowFields = new RowFields(options, notes);
     if (options.columns !== undefined) this.header = this.headerOf(options.columns);
   }
 
@@ -110,12 +114,13 @@ class Rows {
     else if (this.isHeaderAgain(header, row)) {
       this.header = this.headerOf(row.cells);
       notes.once("header", `line ${row.line} repeats the header; such lines are not imported as pairs`);
-    } else pairs.push(pairOf(this.fields(header, row), row, this.nowSeconds, notes));
+    } else pairs.push(pairOf(this.fields(header, row), row, this.nowSeconds, notes, this.options));
   }
 
   /** In a file without quoting, a cell that begins with a quote would take in all rows up to the next quote. */
   private checkQuotes({ line, source }: Row): void {
-    if (this.options.quotes !== undefined || !OFTEN_PLAIN.includes(this.separator) || !source.includes('"')) return;
+    const isAssumed = this.options.quotes === undefined && this.dialect.hasQuotes;
+    if (!isAssumed || !OFTEN_PLAIN.includes(this.separator) || !source.includes('"')) return;
     if (/[\r\n]/.test(source)) {
       throw new DataError(`a quote opens a cell of several lines; if that is meant, pass --quotes; ${NO_QUOTES_FIX}`);
     }
@@ -137,7 +142,9 @@ class Rows {
     checkTyped(names, options);
     noteUnread(names, layout, "column", options, this.notes);
     const kind = !choosesColumns(options) && names.join() === OLD_RAW_HEADER ? kindName(false) : undefined;
-    return { names, layout, plain: names.map(plainName), kind };
+    const [plain, table] = [names.map(plainName), { names, separator: this.separator }];
+    const isExport = plain.includes("key64") && plain.includes("value64");
+    return { ...table, layout, plain, kind, isExport, rowOf: rowMaker(table, options) };
   }
 
   /**
@@ -150,16 +157,39 @@ class Rows {
     const cells = row.cells.map(plainName);
     const names = namesOf(cells);
     if (names.length === plain.length && names.every((it, i) => it === plain[i])) return true;
-    const isOurs = cells.every(isField) && new Set(cells).size === cells.length;
+    const isOurs =
+      this.options.numberRows === undefined && cells.every(isField) && new Set(cells).size === cells.length;
     return isOurs && missingIn(cells, this.options).length === 0;
   }
 
-  private fields({ kind, layout, names }: Header, { cells, source }: Row): Fields {
+  /** Returns undefined for a cell without a value. Throws DataError if it is not clear what the cell means. */
+  private textOf({ isExport }: Header, cell: string): string | undefined {
+    const { escapes, null: nulls, rowAsJson } = this.options;
+    if (nulls?.includes(cell) === true) return undefined;
+    if (escapes === true && cell.includes("\\")) return cell === ESCAPED_NULL ? undefined : unescaped(cell);
+    if (isExport) return isGuarded(cell) ? cell.slice(1) : cell;
+    if (escapes === undefined && seemsEscaped(cell, this.separator)) {
+      throw new DataError(`the cell ${quoted(cell)} has a backslash; ${ESCAPES_FIX}, and otherwise --no-escapes`);
+    }
+    if (cell === "NULL" && nulls === undefined && rowAsJson === true) {
+      throw new DataError(`a cell is NULL; if that means no value, pass --null NULL, and otherwise --null ""`);
+    }
+    if (rowAsJson !== true && isGuarded(cell) && !cell.endsWith("'")) {
+      const why = "an export would have the columns key64 and value64";
+      this.notes.once("apostrophe", `cells such as ${quoted(cell)} keep their apostrophe, because ${why}`);
+    }
+    return cell;
+  }
+
+  private fields(header: Header, { cells, source }: Row): Fields {
+    const { kind, layout, names } = header;
     if (cells.length < names.length) {
       const fix = `if it is complete, add a ${quoted(this.separator)} for each empty cell`;
       const isQuoted = this.options.quotes === undefined && source.includes('"');
       const problem = `the row ends after ${cells.length} of ${names.length} cells, and may be cut off`;
-      throw new DataError([problem, fix, ...(isQuoted ? [NO_QUOTES_FIX] : [])].join("; "));
+      const isEscaped = this.options.escapes === undefined && source.endsWith("\\");
+      const fixes = [fix, ...(isEscaped ? [ESCAPES_FIX] : []), ...(isQuoted ? [NO_QUOTES_FIX] : [])];
+      throw new DataError([problem, ...fixes].join("; "));
     }
     for (let i = names.length; i < cells.length; i++) {
       if (cells[i]?.trim() === "") continue;
@@ -168,13 +198,16 @@ class Rows {
     }
     const fields: Fields = { isArray: this.options.array, key_kind: kind };
     for (const [field, index] of layout) {
-      const cell = cells[index];
-      if (cell !== undefined && cell !== "") fields[field] = textOf(cell);
+      const text = this.textOf(header, cells[index] ?? "");
+      if (text !== undefined && text !== "") fields[field] = text;
     }
-    const { keyTemplate, records, rowAsJson } = this.options;
+    const { array, keyTemplate, rowAsJson } = this.options;
+    if (!header.isExport && array === undefined && fields.key64 === undefined && parseArrayKey(fields.key ?? "")) {
+      this.notes.once("array", `keys such as ${quoted(`${fields.key}`)} are strings; for array keys, pass --array`);
+    }
     if (rowAsJson === true || keyTemplate !== undefined) {
-      const row = typedRow(names, cells.map(textOf), this.separator, this.options);
-      Object.assign(fields, rowFields(records === undefined ? row : recordRow(row), this.options));
+      const row = header.rowOf(cells.map((cell) => this.textOf(header, cell)));
+      Object.assign(fields, this.rowFields.of(row, header));
     }
     if (layout.has("value") && fields.value64 === undefined) fields.value ??= "";
     return fields;
@@ -191,7 +224,7 @@ export function csvDecoder(nowSeconds: number, options: ReadOptions = {}): Decod
       const { dialect, line, offset, titles } = await findTable(Parser, file, options);
       if (titles > 0) notes.say(`the header is on line ${line}; the lines above it are ignored`);
       const reader = new CellReader(Parser, dialect, line);
-      const rows = new Rows(dialect.separator, nowSeconds, options, notes);
+      const rows = new Rows(dialect, nowSeconds, options, notes);
       let pairs: DataPair[] = [];
       const read = async (text?: string): Promise<void> => {
         for (const row of await reader.read(text)) atPlace(row, () => rows.take(row, pairs));
@@ -206,6 +239,7 @@ export function csvDecoder(nowSeconds: number, options: ReadOptions = {}): Decod
         pairs = [];
       }
       await read();
+      options.records?.end(notes);
       yield pairs;
     } finally {
       await file.close();

@@ -2,16 +2,20 @@
 import type { Parser } from "csv-parse";
 import { KIB } from "../../../base/index.js";
 import { CellReader, type Dialect } from "./cells.js";
-import { type ColumnChoice, missingIn, missingText } from "./columns.js";
+import { type ColumnChoice, checkTyped, lackedByTypes, missingIn, missingText, needsNoColumn } from "./columns.js";
 import { atPlace, DataError } from "./pair.js";
 import { HEAD_BYTES, LINE_END, type TextFile } from "./text.js";
 
 const SEPARATORS = [",", ";", "\t", "|"] as const;
+/** Separators of files that databases and awk write without quoting, and spreadsheets with it. */
+export const OFTEN_PLAIN = ["\t", "|"];
 /** What Excel writes above the header to name the separator. */
 const SEPARATOR_LINE = /^"?sep=.?"?$/i;
 const BLANK_LINE = /^[\s,;|"]*$/;
 /** Lines with text among which the header is looked for. */
 const SEARCHED_MAX = 50;
+/** Lines with text that are compared with a first line, to see whether that may be a title. */
+const COMPARED_MAX = 5;
 
 export interface TableStart {
   readonly dialect: Dialect;
@@ -59,16 +63,44 @@ async function candidateAt(
   return { ...start, names: row.cells.map((cell) => cell.trim()), dialect };
 }
 
-function dialectOf({ text }: TextLine, separator: string, { quotes }: ColumnChoice): Dialect {
+function dialectOf({ text }: TextLine, separator: string, { escapes = false, quotes }: ColumnChoice): Dialect {
   const [, ...later] = text.split(separator);
   const hasBlanks = later.length > 0 && later.every((cell) => cell.startsWith(" "));
-  return { separator, hasBlanks, hasQuotes: quotes !== false };
+  return {
+    separator,
+    hasBlanks,
+    hasQuotes: quotes ?? !(escapes && OFTEN_PLAIN.includes(separator)),
+    hasEscapes: escapes,
+  };
 }
 
 /** Returns how near a line is to a header: by the fields that it names, then by its cells. */
 function rankOf({ line, names }: Candidate, choice: ColumnChoice): [lacks: number, cells: number] {
   if (choice.columns !== undefined) return [0, -Math.abs(names.length - choice.columns.length)];
-  return [atPlace({ line }, () => missingIn(names, choice)).length, names.length];
+  const lacked = needsNoColumn(choice)
+    ? lackedByTypes(names, choice)
+    : atPlace({ line }, () => missingIn(names, choice));
+  return [lacked.length, names.length];
+}
+
+const widthOf = (names: readonly string[]): number => names.findLastIndex((name) => name !== "") + 1;
+
+/** Where no flag names a column, only its width tells a title from a header. Throws DataError if it may be a title. */
+async function checkNoTitle(Csv: typeof Parser, file: TextFile, first: Candidate, choice: ColumnChoice): Promise<void> {
+  const width = widthOf(first.names);
+  // Later lines may lie within a quoted cell, and the reader of the rows refuses those that are too wide.
+  for (const start of textLines(file)
+    .drop(1)
+    .take(width === 1 ? COMPARED_MAX : 1)) {
+    for (const separator of width === 1 ? SEPARATORS : [first.dialect.separator]) {
+      const next = await candidateAt(Csv, file, start, dialectOf(start, separator, choice)).catch((error: unknown) => {
+        if (!(error instanceof DataError)) throw error;
+      });
+      if (next === undefined || widthOf(next.names) <= width) continue;
+      const problem = `line ${next.line} has more cells, so this line may be a title`;
+      throw new DataError(`${problem}; to mark the header, name one of its columns in --strings or --numbers`, first);
+    }
+  }
 }
 
 /** Throws DataError, which lists the columns of the line that looks most like a header. */
@@ -92,13 +124,18 @@ export async function findTable(Csv: typeof Parser, file: TextFile, choice: Colu
     }
     // The first row of a file without a header is data, whose fault must not make another separator win.
     if (choice.columns !== undefined && best?.cells !== 0 && failure !== undefined) throw failure;
-    if (best?.lacks === 0) return best.candidate;
+    if (best?.lacks === 0) {
+      const isGuess = needsNoColumn(choice) && choice.columns === undefined && lackedByTypes([], choice).length === 0;
+      if (isGuess) await checkNoTitle(Csv, file, best.candidate, choice);
+      return best.candidate;
+    }
     // Without a header there is no title either: the first line is data.
     if (choice.columns !== undefined) break;
   }
   if (failure !== undefined && (best === undefined || best.cells < 2)) throw failure;
   if (best === undefined) throw new DataError("the file is empty; it should begin with key,value");
   const { line, names } = best.candidate;
+  if (needsNoColumn(choice)) atPlace({ line }, () => checkTyped(names, choice));
   const [field = "key"] = missingIn(names, choice);
   const fix = "a file without a header needs --columns, such as key,value";
   throw new DataError(`${missingText(field, "column", names, choice)}; ${fix}`, { line });

@@ -92,12 +92,26 @@ const WHOLE = /^(-1|\+?\d{1,20})(?:[.,]0{1,20})?$/;
 /** 3.000 is three in one country and three thousand in another. */
 const AMBIGUOUS = /^\+?[1-9]\d{0,2}[.,]000$/;
 
-/** Returns 0 for no time, and for -1, which Redis gives to a key that never expires. */
-function secondsOf(given: string | undefined, name: "ttl" | "expires"): number {
+/** How many of each unit make a second. */
+export const EPOCH_UNITS = { s: 1, ms: 1e3, us: 1e6, ns: 1e9 } as const;
+export const EPOCH_FIX = `pass --epoch with its unit: ${Object.keys(EPOCH_UNITS).join(", ")}`;
+
+/** What the flags of an import say about expiry times. */
+export interface ExpiryChoice {
+  /** The unit of times that count from 1970. */
+  readonly epoch?: keyof typeof EPOCH_UNITS | undefined;
+  /** What 0 means: Redis gives it to a key in its last second, and memcached to a key that never expires. */
+  readonly zeroTtl?: "never" | "expired" | undefined;
+}
+
+/** Returns undefined for no time, and for -1, which Redis gives to a key that never expires. */
+function countOf(given: string | undefined, name: "ttl" | "expires", { zeroTtl }: ExpiryChoice): number | undefined {
   const text = given?.trim() ?? "";
-  if (text === "") return 0;
-  const whole = AMBIGUOUS.test(text) ? undefined : WHOLE.exec(text)?.[1];
-  if (whole !== undefined) return Math.max(0, Number(whole));
+  if (text === "") return undefined;
+  const count = Number(AMBIGUOUS.test(text) ? undefined : WHOLE.exec(text)?.[1]);
+  if (count > 0 || (count === 0 && zeroTtl === "expired")) return count;
+  if (count < 0 || (count === 0 && zeroTtl === "never")) return undefined;
+  if (count === 0) throw new DataError(`${name} is 0, which is ambiguous; pass --zero-ttl never or --zero-ttl expired`);
   const unit = name === "expires" ? "seconds since 1970" : "seconds from now";
   const expected = `whole ${unit} in plain digits, or -1 or nothing for never`;
   throw new DataError(`${name} is ${quoted(text)}; expected ${expected}`);
@@ -109,25 +123,33 @@ function isTxnKind(kind: string): boolean {
   throw new DataError(`key_kind is ${quoted(name)}; expected "raw" or "txn"`);
 }
 
-/** These times, taken as milliseconds, lie between the years 2001 and 2286. */
-const LIKE_MILLISECONDS = { from: 1e12, to: 1e13 };
+/** As milliseconds, this time is in 2001. */
+const LIKE_MILLISECONDS_MIN = 1e12;
+
+/** Returns Unix seconds, or 0 for never. */
+function expiryOf(fields: Fields, place: Place, nowSeconds: number, notes: Notes, choice: ExpiryChoice): number {
+  const [ttl, time] = [countOf(fields.ttl, "ttl", choice), countOf(fields.expires, "expires", choice)];
+  if (ttl !== undefined && time !== undefined) throw new DataError("both expires and ttl are given; keep one");
+  if (time === undefined) return ttl === undefined ? 0 : nowSeconds + ttl;
+  if (time >= LIKE_MILLISECONDS_MIN && choice.epoch === undefined) {
+    const problem = `expires counts seconds, so ${time} is after the year 30000`;
+    // An export names the kind of each pair, and must be read whatever times the store held.
+    if (fields.key_kind === undefined) throw new DataError(`${problem}; ${EPOCH_FIX}`);
+    if (time < 10 * LIKE_MILLISECONDS_MIN) notes.once("milliseconds", `${placeText(place)}: ${problem}; see --epoch`);
+  }
+  return Math.max(1, Math.ceil(time / EPOCH_UNITS[choice.epoch ?? "s"]));
+}
 
 /**
  * Returns the pair that fields describe; `ttl` counts from `nowSeconds`. Throws DataError without a
  * place.
  */
-export function pairOf(fields: Fields, place: Place, nowSeconds: number, notes: Notes): DataPair {
+export function pairOf(fields: Fields, place: Place, nowSeconds: number, notes: Notes, choice: ExpiryChoice): DataPair {
   const key = fields.stored?.key ?? keyOf(fields);
   if (key === undefined || key.length === 0) throw new DataError("there is no key");
   const value = fields.stored?.value ?? bytesOf(fields, "value");
   if (value === undefined) throw new DataError("there is no value; write an empty value as an empty string");
-  const ttl = secondsOf(fields.ttl, "ttl");
-  const time = secondsOf(fields.expires, "expires");
-  if (ttl > 0 && time > 0) throw new DataError("both expires and ttl are given; keep one");
-  if (time >= LIKE_MILLISECONDS.from && time < LIKE_MILLISECONDS.to && notes.isNew("milliseconds")) {
-    notes.say(`${placeText(place)}: expires counts seconds, so ${time} is after the year 30000`);
-  }
-  const expires = Math.min(ttl > 0 ? nowSeconds + ttl : time, EXPIRES_MAX);
+  const expires = Math.min(expiryOf(fields, place, nowSeconds, notes, choice), EXPIRES_MAX);
   const pair = { key, value, expires, line: place.line, item: place.item };
   return fields.key_kind === undefined ? pair : { isTxn: isTxnKind(fields.key_kind), ...pair };
 }

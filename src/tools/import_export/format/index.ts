@@ -8,6 +8,9 @@ import { headText, peek } from "./text.js";
 
 export { encodeBlock } from "./binary.js";
 export type { ColumnChoice } from "./columns.js";
+export { EPOCH_FIX, EPOCH_UNITS } from "./fields.js";
+export type { Notes } from "./notes.js";
+export { DECIMAL_MARKS, numberJson } from "./numbers.js";
 export {
   DataError,
   type DataPair,
@@ -17,6 +20,15 @@ export {
   quoted,
   type Totals,
 } from "./pair.js";
+export {
+  booleanOf,
+  looseName,
+  type Table,
+  TYPE_FLAGS,
+  type TypeChoice,
+  type TypeFlag,
+  templateColumns,
+} from "./row.js";
 
 interface Format {
   readonly encoder: Encoder;

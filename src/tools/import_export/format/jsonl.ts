@@ -18,7 +18,7 @@ import { hasEtcdHeader, type JsonObject, JsonReader, type Member } from "./json_
 import { Notes } from "./notes.js";
 import { oldExportMarker } from "./old_export.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
-import { rowFields } from "./row.js";
+import { RowFields, TYPE_FLAGS } from "./row.js";
 import { openText } from "./text.js";
 
 const isAnyText = (): boolean => true;
@@ -52,12 +52,14 @@ class Objects {
   private layout: Layout = new Map();
   private hasSeenTtl = false;
   private readonly notes: Notes;
+  private readonly rowFields: RowFields;
 
   constructor(
     private readonly nowSeconds: number,
     private readonly options: ReadOptions,
   ) {
     this.notes = new Notes(options.note);
+    this.rowFields = new RowFields(options, this.notes);
   }
 
   /** Returns the pair of an object; undefined for what etcdctl prints around pairs. */
@@ -68,12 +70,13 @@ class Objects {
       return undefined;
     }
     const fields = object.isEtcdPair ? this.etcdFields(object) : this.fields(object);
-    return pairOf(fields, object, this.nowSeconds, this.notes);
+    return pairOf(fields, object, this.nowSeconds, this.notes, this.options);
   }
 
   /** A member may be missing in some objects, so a mistyped name shows only at the end. */
   end(): void {
-    const { ttlColumn } = this.options;
+    const { records, ttlColumn } = this.options;
+    records?.end(this.notes);
     if (ttlColumn === undefined || this.hasSeenTtl) return;
     this.notes.say(`no object has the member ${quoted(ttlColumn)}, so no pair expires`);
   }
@@ -102,7 +105,7 @@ class Objects {
       else if (field === "key") Object.assign(fields, nestedKeyFields(text));
       else throw new DataError(`${field} is an object or an array; only a key or a value may be one`);
     }
-    Object.assign(fields, rowFields(object, options));
+    Object.assign(fields, this.rowFields.of(object));
     // null beside value64 is a member that is not used; alone it is a value like any other.
     if (layout.has("value") && fields.value64 === undefined) fields.value ??= "null";
     return fields;
@@ -129,23 +132,30 @@ export function jsonlDecoder(nowSeconds: number, options: ReadOptions = {}): Dec
   return async function* decode(source) {
     const file = await openText(source);
     try {
-      const flag = (["columns", "numbers", "booleans"] as const).find((name) => options[name] !== undefined);
-      if (flag !== undefined) throw new DataError(`--${flag} is for tables, not JSON`);
+      if (options.columns !== undefined) throw new DataError("--columns is for tables, not JSON");
+      const flag = [...TYPE_FLAGS, "null" as const].find((name) => options[name] !== undefined);
+      if (flag !== undefined && options.records === undefined) {
+        throw new DataError(`--${flag} is for tables, or for JSON with --collection`);
+      }
       const reader = await JsonReader.open(
         choosesColumns(options) ? "each row must be a JSON object" : 'a pair looks like {"key":"a","value":"1"}',
       );
       const objects = new Objects(nowSeconds, options);
       const marked = oldExportMarker(file.head);
+      let pairs: DataPair[] = [];
       for await (const text of file.chunks) {
-        const pairs: DataPair[] = [];
         for (const object of reader.read(text)) {
           const pair = atPlace(object, () => objects.take(object));
           if (pair !== undefined) pairs.push(pair);
         }
+        // A short file of records is one batch, so that none of it is written if a flag names no member.
+        if (file.isShort && options.records !== undefined) continue;
         yield marked(pairs);
+        pairs = [];
       }
       reader.end();
       objects.end();
+      if (pairs.length > 0) yield pairs;
     } finally {
       await file.close();
     }

@@ -1,85 +1,91 @@
 /** A row of a table, or an object of JSON, as a whole: the types of its cells, and keys that are built from them. */
 import { parseArrayKey } from "../../../format/codec/index.js";
 import type { Fields } from "./fields.js";
+import { nestedKeyFields } from "./json_key.js";
 import { type JsonObject, jsonOf, type Member, memberJson } from "./json_reader.js";
+import type { Notes } from "./notes.js";
+import { type NumberChoice, numberJson } from "./numbers.js";
 import { DataError, type DataPair, quoted } from "./pair.js";
 
 export type WholeRow = Pick<JsonObject, "names" | "members">;
 
+/** The flags that give columns a type. Only the records of a collection have bigints and Dates. */
+export const TYPE_FLAGS = ["strings", "numbers", "bigints", "booleans", "dates"] as const;
+export type TypeFlag = (typeof TYPE_FLAGS)[number];
+export type TypeChoice = NumberChoice & { readonly [Flag in TypeFlag]?: readonly string[] | undefined };
+
+export interface Table {
+  readonly names: readonly string[];
+  readonly separator: string;
+}
+
 /** What the flags of an import say about whole rows. */
-export interface RowChoice {
+export interface RowChoice extends TypeChoice {
   /** Whether the value is the whole row, as a JSON object. */
   readonly rowAsJson?: boolean | undefined;
   /** Builds an array key from columns, as in ["customer",{id}]. */
   readonly keyTemplate?: string | undefined;
+  /** The name of a further column, which counts the rows from `firstNumber` or 1. */
+  readonly numberRows?: string | undefined;
+  readonly firstNumber?: number | undefined;
   /** With it and `rowAsJson`, rows are the records of a collection whose key has these fields. */
   readonly records?: {
     readonly key: readonly string[];
-    /** Throws DataError if the columns of a table would give fields the wrong types. */
-    checkColumns(names: readonly string[]): void;
-    pairOf(json: string): Pick<DataPair, "key" | "value">;
+    /** The cells of a table are still strings in `json`. Throws DataError. */
+    pairOf(json: string, table: Table | undefined, notes: Notes): Pick<DataPair, "key" | "value">;
+    /** Called after the last row. Throws DataError. */
+    end(notes: Notes): void;
   };
-  /** The columns of a table whose cells are not strings. */
-  readonly numbers?: readonly string[] | undefined;
-  readonly booleans?: readonly string[] | undefined;
-  /** The fields of records that become Dates. */
-  readonly dates?: readonly string[] | undefined;
 }
 
-/** The flags that give the columns of a table a type. */
-export const TYPE_FLAGS = ["numbers", "booleans", "dates"] as const;
+/** Returns what the spellings of one name have in common, such as createdAt, created_at and "Created at". */
+export function looseName(name: string): string {
+  return name.toLowerCase().replace(/(?<=[^.])[\s_-]/g, "");
+}
+
+/** Returns the position of a name, or else of another spelling of it; -1 if there is neither. */
+export function indexOfName(names: readonly string[], name: string): number {
+  const at = names.indexOf(name);
+  return at >= 0 ? at : names.map(looseName).indexOf(looseName(name));
+}
 
 const NULL: Member = { kind: "literal", text: "null" };
-const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
-const BOOLEANS = { true: /^(true|t|yes|y|1)$/i, false: /^(false|f|no|n|0)$/i };
-
-const LIKE_THOUSANDS = /^[+-]?[1-9]\d{0,2}\.\d{3}$/;
+const TRUE = /^(true|t|yes|y|1)$/i;
+const FALSE = /^(false|f|no|n|0)$/i;
 /** A column such as "No." or "Price incl. VAT" is one field. */
 const PATH = /^[^.]+(\.[^.\s][^.]*)+$/;
 
-function numberText(name: string, cell: string, separator: string): string {
-  // Spreadsheets separate cells with semicolons where the comma is the decimal mark.
-  if (separator === ";" && LIKE_THOUSANDS.test(cell)) {
-    const fix = `write ${cell.replace(".", "")} or ${cell}0, or separate the cells with commas`;
-    throw new DataError(`the point of ${quoted(cell)} in the column ${quoted(name)} may separate thousands; ${fix}`);
-  }
-  const number = NUMBER.test(cell) ? Number(cell) : Number.NaN;
-  const isRounded = /^[+-]?\d+$/.test(cell) && !Number.isSafeInteger(number);
-  if (Number.isFinite(number) && !isRounded) return `${number}`;
-  const problem = isRounded ? "has more digits than a number keeps" : "is not a number such as 7 or -4.5";
-  throw new DataError(
-    `${quoted(cell)} in the column ${quoted(name)} ${problem}; correct it, or omit it from --numbers`,
-  );
+/** Throws DataError. */
+export function booleanOf(cell: string, name: string): boolean {
+  if (TRUE.test(cell) || FALSE.test(cell)) return TRUE.test(cell);
+  const fix = "name it in --strings, or pass --null if this text means no value";
+  throw new DataError(`${quoted(cell)} in ${quoted(name)} is not a boolean such as true, no or 1; ${fix}`);
 }
 
-function booleanText(name: string, cell: string): string {
-  const [text] = Object.entries(BOOLEANS).find(([, spelling]) => spelling.test(cell)) ?? [];
-  if (text !== undefined) return text;
-  throw new DataError(`${quoted(cell)} in the column ${quoted(name)} is not a boolean such as true, no or 1`);
-}
-
-/** Cells stay text unless a flag names their column: 007 and 4,50 cannot be told from numbers. Throws DataError. */
-export function typedRow(
-  names: readonly string[],
-  cells: readonly string[],
-  separator: string,
+/**
+ * Returns a function that makes a row of cells; an undefined cell has no value. Cells stay text unless a flag names
+ * their column, because 007 and 4,50 cannot be told from numbers. The function throws DataError.
+ */
+export function rowMaker(
+  { names, separator }: Table,
   choice: RowChoice,
-): WholeRow {
-  const members = names.map((name, i): Member => {
-    const text = cells[i] ?? "";
-    const read = choice.numbers?.includes(name)
-      ? numberText
-      : choice.booleans?.includes(name)
-        ? booleanText
-        : undefined;
-    if (read === undefined) return { kind: "string", text };
-    return text.trim() === "" ? NULL : { kind: "literal", text: read(name, text.trim(), separator) };
-  });
-  return { names: [...names], members };
+): (cells: readonly (string | undefined)[]) => WholeRow {
+  const columnsOf = (flag: TypeFlag): Set<number> =>
+    new Set(choice.records === undefined ? choice[flag]?.map((name) => indexOfName(names, name)) : []);
+  const [numbers, booleans] = [columnsOf("numbers"), columnsOf("booleans")];
+  const memberOf = (cell: string | undefined, name: string, i: number): Member => {
+    if (cell === undefined) return NULL;
+    if (!numbers.has(i) && !booleans.has(i)) return { kind: "string", text: cell };
+    const text = cell.trim();
+    if (text === "") return NULL;
+    const json = numbers.has(i) ? numberJson(text, name, choice, separator) : `${booleanOf(text, name)}`;
+    return { kind: "literal", text: json };
+  };
+  return (cells) => ({ names: [...names], members: names.map((name, i) => memberOf(cells[i], name, i)) });
 }
 
 /** Returns the record for a row of a table. It has no field for an empty cell, and "address.city" is a nested field. */
-export function recordRow({ members, names }: WholeRow): WholeRow {
+function recordRow({ members, names }: WholeRow): WholeRow {
   const groups = new Map<string, WholeRow | Member>();
   for (const [i, name] of names.entries()) {
     const member = members[i] as Member;
@@ -116,15 +122,47 @@ export function templateColumns(template: string): string[] {
   return parseArrayKey(sample) === undefined ? [] : columns;
 }
 
-/** Returns the fields of a pair that come from its whole row. Throws DataError. */
-export function rowFields(row: WholeRow, { keyTemplate, records, rowAsJson }: RowChoice): Fields {
-  if (records !== undefined) return { stored: records.pairOf(jsonOf(row)) };
-  const fields: Fields = rowAsJson === true ? { value: jsonOf(row) } : {};
-  if (keyTemplate === undefined) return fields;
-  const key = filledIn(keyTemplate, (column) => {
-    const member = row.members[row.names.indexOf(column)] ?? NULL;
-    if (member.text !== "" && memberJson(member) !== NULL.text) return memberJson(member);
-    throw new DataError(`${quoted(column)} is empty, but --key needs it`);
-  });
-  return { ...fields, key, isArray: true };
+/** Returns the JSON of the part of a key that a column gives. */
+function partJson({ members, names }: WholeRow, column: string): string {
+  const member = members[indexOfName(names, column)] ?? NULL;
+  const json = memberJson(member);
+  if (member.text === "" || json === NULL.text) throw new DataError(`${quoted(column)} is empty, but --key needs it`);
+  const id = json.startsWith("{") ? nestedKeyFields(json).key : undefined;
+  if (id !== undefined) return JSON.stringify(id);
+  if (member.kind !== "literal" || parseArrayKey(`[${json}]`) !== undefined) return json;
+  const fix = "omit it from --numbers, or use --collection or --key-column";
+  throw new DataError(`${quoted(json)} in ${quoted(column)} does not fit a number in an array key; ${fix}`);
+}
+
+/** Gives the rows of one file the fields of a pair that come from the whole row. */
+export class RowFields {
+  private number: number;
+
+  constructor(
+    private readonly choice: RowChoice,
+    private readonly notes: Notes,
+  ) {
+    this.number = choice.firstNumber ?? 1;
+  }
+
+  /** Call it once for each row, in order. Throws DataError. */
+  of(given: WholeRow, table?: Table): Fields {
+    const { keyTemplate, records, rowAsJson } = this.choice;
+    const row = this.numbered(given);
+    if (records !== undefined)
+      return { stored: records.pairOf(jsonOf(table ? recordRow(row) : row), table, this.notes) };
+    const fields: Fields = rowAsJson === true ? { value: jsonOf(row) } : {};
+    if (keyTemplate === undefined) return fields;
+    return { ...fields, key: filledIn(keyTemplate, (column) => partJson(row, column)), isArray: true };
+  }
+
+  private numbered(row: WholeRow): WholeRow {
+    const { numberRows } = this.choice;
+    if (numberRows === undefined) return row;
+    const taken = row.names[indexOfName(row.names, numberRows)];
+    if (taken !== undefined)
+      throw new DataError(`the row already has ${quoted(taken)}; give --number-rows another name`);
+    const number: Member = { kind: "literal", text: `${this.number++}` };
+    return { names: [numberRows, ...row.names], members: [number, ...row.members] };
+  }
 }
