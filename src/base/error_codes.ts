@@ -122,8 +122,8 @@ export const ERROR_CODES = {
     remedy: "Run the command that the message names, or choose another --data-dir.",
   },
   "RUTILE:Start:Insecure": {
-    cause: "A member that needs a secret or certificates was started without them.",
-    remedy: "Give the secret or the certificates, or start with --insecure.",
+    cause: "A member that needs a secret, certificates or access rules was started without them.",
+    remedy: "Give them, or start with --insecure.",
   },
   "RUTILE:Start:Restore": {
     cause: "A restore of the data directory has not finished, or cannot begin.",

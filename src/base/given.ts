@@ -2,16 +2,21 @@
  * Arguments that a caller got wrong: what was given, what is accepted, and which option was meant.
  * For APIs that programs without types call; each throws its own error.
  */
+
 import { nearestName } from "./nearest.js";
+import { withoutSecrets } from "./secrets.js";
 
 /** Letters of a text that an error quotes. */
 const QUOTED_MAX = 40;
+const SEARCHED_MAX = 1024;
 
 /** Returns in a few words what `given` is; the content of objects is left out. */
 export function describeGiven(given: unknown): string {
   switch (typeof given) {
     case "string": {
-      const shown = given.length > QUOTED_MAX ? `${given.slice(0, QUOTED_MAX)}…` : given;
+      // Secrets go first: a URL that is cut no longer shows where its password ends.
+      const text = withoutSecrets(given.slice(0, SEARCHED_MAX));
+      const shown = text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text;
       return `the string ${JSON.stringify(shown)}`;
     }
     case "number":

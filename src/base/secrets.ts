@@ -18,8 +18,8 @@ export function withoutClusterSecrets(text: string): string {
 
 /** The name of a parameter that holds a key, in the spellings of BR and of the environment. */
 const KEY_PARAMETER = /(?:(?:access|secret)[-_]?key(?:[-_]?id)?|session[-_]?token)(?:=|%3d)/i;
-const KEY_VALUES = new RegExp(`(${KEY_PARAMETER.source})[^\\s']+`, "gi");
-const S3_QUERY = /(\bs3:[^\s?]{0,2048}\?)[^\s']+/gi;
+const KEY_VALUES = new RegExp(`(${KEY_PARAMETER.source})[^\\s'"]+`, "gi");
+const S3_QUERY = /(\bs3:[^\s?]{0,2048}\?)[^\s'"]+/gi;
 const USER_AND_PASSWORD = /(:\/+)[^\s/:]{1,256}:[^\s@]{1,256}@/g;
 
 export function namesSecret(text: string): boolean {

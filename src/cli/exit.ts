@@ -1,7 +1,7 @@
 /**
  * Exit codes, and how a failure is reported: one clear line on stderr, never a stack trace first.
  */
-import { AssertionError, ERROR_CODES, errorMessage, TikvError, withoutKeysIn } from "../base/index.js";
+import { AssertionError, ERROR_CODES, errorMessage, TikvError, withoutKeysIn, withoutSecrets } from "../base/index.js";
 
 /** 130 and 143 stand for a second SIGINT or SIGTERM, which ends a stop that is under way. */
 export const EXIT = { ok: 0, failed: 1, usage: 2 } as const;
@@ -17,7 +17,7 @@ export function hideKeysOnExit(): void {
  * Returns the line that reports `error`: what, where, and what to do unless the message says so.
  */
 function failureLine(error: unknown): string {
-  const message = shown(errorMessage(error).split("\n", 1)[0] as string);
+  const message = shown(withoutSecrets(errorMessage(error)).split("\n", 1)[0] as string);
   if (!(error instanceof TikvError) || message.includes(";")) return message;
   return `${message}; ${ERROR_CODES[error.code].remedy}`;
 }
@@ -38,7 +38,7 @@ export function tolerateClosedPipes(): void {
 export function exitFailed(error: unknown): never {
   console.error(`rutile: ${failureLine(error)}`);
   const isBug = error instanceof AssertionError || error instanceof TypeError;
-  if (isBug && error.stack !== undefined) console.error(shown(error.stack));
+  if (isBug && error.stack !== undefined) console.error(shown(withoutSecrets(error.stack)));
   process.exit(EXIT.failed);
 }
 

@@ -25,6 +25,7 @@ import { backupLocation, readBackupKey } from "../engine/external_storage/index.
 import type { RunOptions } from "../node/index.js";
 import { EXIT, exitFailed, exitRemoved, hideKeysOnExit } from "./exit.js";
 import { type FlagSet, type GeneralFlags, keyFlagValues } from "./flags.js";
+import { withOwnSecret } from "./own_keys.js";
 import { readyBlock } from "./ready_block.js";
 
 /**
@@ -78,7 +79,7 @@ export async function prepare<R extends Role>(
     return undefined;
   }
   if (values["security.redact-info-log"]) hideKeysOnExit();
-  return loaded.config;
+  return withOwnSecret(loaded.config);
 }
 
 function openPortsText(addresses: readonly string[], command: Command): string {

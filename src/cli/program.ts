@@ -1,6 +1,6 @@
 /** The command tree of `rutile`: commands, help, usage errors. Each command is in its own file. */
 import { Command, CommanderError } from "commander";
-import { hasClusterSecret, VERSION, withoutSecrets } from "../base/index.js";
+import { VERSION, withoutSecrets } from "../base/index.js";
 import { registerCert } from "./cert.js";
 import { EXIT, exitFailed, tolerateClosedPipes } from "./exit.js";
 import { CTL_DESCRIPTION } from "./flags.js";
@@ -72,7 +72,8 @@ function writeUsageError(text: string, path: string, write: (line: string) => vo
 /** Runs the command that `args` name and sets the exit code. */
 export async function run(args: readonly string[]): Promise<void> {
   // Every user of the machine can read a command line, and `ctl dashboard` or `ctl watch` runs for hours.
-  if (args.some(hasClusterSecret)) process.title = ["rutile", ...args.map(withoutSecrets)].join(" ");
+  const shown = args.map(withoutSecrets);
+  if (shown.some((word, at) => word !== args[at])) process.title = ["rutile", ...shown].join(" ");
   tolerateClosedPipes();
   try {
     await (await createProgram(args)).parseAsync(args, { from: "user" });

@@ -32,6 +32,12 @@ function tryIt(info: ReadyInfo): string {
   return `${ctl(info)} put hello world`;
 }
 
+/** Returns how a program connects, if it needs a file of secrets. */
+function programRows({ pd, tls }: ReadyInfo): (readonly [string, string])[] {
+  if (tls?.secretFile === undefined) return [];
+  return [["program", `open("rutile://${pd}", { tls: { secretFile: ${JSON.stringify(tls.secretFile)} } })`]];
+}
+
 const IN_MEMORY = "in memory, gone with the process";
 
 /** Returns the block; `seconds` is the time from the start of the process to the first request. */
@@ -46,6 +52,7 @@ export function readyBlock(info: ReadyInfo, seconds: number): string {
   if (info.hint !== undefined) rows.push(["hint", info.hint]);
   if (info.key_mode !== undefined) rows.push(["keys", info.key_mode]);
   if (info.warning !== undefined) rows.push(["WARNING", info.warning]);
+  if (pd !== null) rows.push(...programRows({ ...info, pd }));
   if (pd !== null && info.store !== null) {
     rows.push(["try it", tryIt({ ...info, pd })]);
   } else if (pd !== null) {
@@ -70,7 +77,7 @@ export function upBlock(info: UpInfo, seconds: number): string {
   if (info.engine !== null) rows.push(["engine", info.engine]);
   if (info.hint !== undefined) rows.push(["hint", info.hint]);
   if (info.test_api !== null) rows.push(["test api", `http://${info.test_api}/cluster`]);
-  rows.push(["try it", tryIt(info)]);
+  rows.push(...programRows(info), ["try it", tryIt(info)]);
   return block(rows, seconds, info.not_ready);
 }
 

@@ -2,12 +2,13 @@
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { FlagValue } from "../base/config/index.js";
-import { PD_PORT, PORT_MAX, STATUS_PORT, STORE_PORT } from "../base/index.js";
+import { type FlagValue, hasOwnSecret } from "../base/config/index.js";
+import { PD_PORT, PORT_MAX, STATUS_PORT, STORE_PORT, TikvError } from "../base/index.js";
 import type { UpOptions, UpOutput } from "../node/index.js";
 import { addFlags, type GeneralFlags, UP_DIR_DEFAULT } from "./flags.js";
+import { certificateFolderOf, claimCertificateFolder } from "./own_keys.js";
 import { prepare, runOptions } from "./prepare.js";
 import { upBlock } from "./ready_block.js";
 import { listOption } from "./repeats.js";
@@ -87,6 +88,10 @@ async function up(command: Command): Promise<void> {
   const tlsDir = flags.tls === true ? certificateDir(flags) : undefined;
   const config = await prepare(command, "start", "up", [...labels, ...tlsValues(tlsDir)]);
   if (config === undefined) return;
+  if (flags.testApi !== undefined && hasOwnSecret(config)) {
+    const text = "this system cannot tell local users apart, so all of them could use --test-api; add --insecure";
+    throw new TikvError("RUTILE:Start:Insecure", text);
+  }
   const inMemory = flags.memory === true || config.values["engine.binding"] === "memory";
   const options: UpOptions = {
     stores: flags.stores,
@@ -103,7 +108,10 @@ async function up(command: Command): Promise<void> {
   const joining = { where: "up", text, members: ["pd"], isAboutFiles: false } as const;
   const unmet = wantsOthers(config.values) ? [...config.unmet, joining] : config.unmet;
   checkDemands(unmet, { pd: state, store: state }, { error });
-  if (tlsDir !== undefined) writeCertificates({ ...CERTIFICATES, dir: tlsDir });
+  if (tlsDir !== undefined) {
+    if (flags.memory !== true) claimCertificateFolder(flags.dataDir ?? UP_DIR_DEFAULT);
+    writeCertificates({ ...CERTIFICATES, dir: tlsDir });
+  }
   const unused = [...config.given].filter((key) => CHOSEN_KEYS.has(key));
   if (unused.length > 0) {
     const keys = unused.join(", ");
@@ -122,9 +130,9 @@ async function up(command: Command): Promise<void> {
   }
 }
 
-/** Returns where the certificates are: with the data, else in a folder that goes with the process. */
+/** Returns where the certificates are: in a lasting folder, or in one that goes with a cluster in memory. */
 function certificateDir({ dataDir = UP_DIR_DEFAULT, memory }: UpFlags): string {
-  if (memory !== true) return resolve(dataDir, "tls");
+  if (memory !== true) return certificateFolderOf(dataDir);
   const dir = mkdtempSync(join(tmpdir(), "rutile-up-"));
   process.on("exit", () => rmSync(dir, { recursive: true, force: true }));
   return dir;

@@ -13,7 +13,14 @@ import {
   startPd,
   startStandbyPd,
 } from "../pd/index.js";
-import { type Front, HostAgent, hostHooks, type PdFronts, systemPorts } from "../pd/membership/index.js";
+import {
+  type Front,
+  HostAgent,
+  hostHooks,
+  type PdFronts,
+  removeStoredKeys,
+  systemPorts,
+} from "../pd/membership/index.js";
 import { addressOf } from "../pd_client/index.js";
 import { awaitLeadersBackup } from "./continuous_backup/follower.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
@@ -134,6 +141,7 @@ export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: E
     return { pd, ownTso: pd, startBackup };
   }
   const logger = env.logger.child({ component: "host" });
+  if (role.dir !== "") removeStoredKeys(role.dir, logger);
   const settings = hostSettings(config, role, logger);
   if (role.dir !== "") checkDataDir(role.dir);
   const onFatal = (error: unknown): void => {

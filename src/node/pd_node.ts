@@ -10,6 +10,7 @@ import { addressOf } from "../pd_client/index.js";
 import { certificateGate } from "../rpc/access/index.js";
 import type { Link } from "../rpc/link/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
+import { keyPathInEffect } from "./continuous_backup/kept_target.js";
 import type { NodeBackup } from "./continuous_backup/start.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { pdConfigJson } from "./effective_config.js";
@@ -128,7 +129,11 @@ export async function startPdNode(
     metrics,
     metricsText: () => metrics.scrape(),
     settings: (kept) => {
-      const inEffect = { ...config, ...kept, "log.level": level, "backup.continuous": backup?.target ?? "" };
+      const inEffect = {
+        ...{ ...config, ...kept, "log.level": level },
+        "backup.continuous": backup?.target ?? "",
+        "backup.key-path": keyPathInEffect(config["backup.key-path"], dataDir),
+      };
       return pdConfigJson(inEffect, engine?.binding ?? config["engine.binding"]);
     },
     setLogLevel: (wanted) => {

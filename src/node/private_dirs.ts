@@ -2,21 +2,25 @@
  * Closes folders with data to other users at the first start there. They may be open because an earlier version
  * or the user has created them. Rights that the owner grants afterwards stay.
  *
- * PERSISTED: the empty file RUTILE_PRIVATE, in the folder of PD and in that of a store's engine.
+ * PERSISTED: an empty file in the folder of PD and in that of a store's engine: RUTILE_PRIVATE, or RUTILE_GROUP
+ * below a setgid folder, where versions up to 0.8.0 wrote the former and closed nothing.
  */
 import { chmodSync, existsSync, lstatSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, type Logger, rethrowAssertion } from "../base/index.js";
-import { isBelowSetgid, isClutter } from "../base/os/index.js";
+import { folderMode, isClutter, isOfSharingGroup } from "../base/os/index.js";
 
-const MARK_FILE = "RUTILE_PRIVATE";
 const STICKY = 0o1000;
-const GROUP_AND_OTHERS = 0o077;
+const SETGID = 0o2000;
 /** What Rutile puts into the folders around its engines; see layout.ts. */
 const OWN_NAMES = [
   /^((pd|store)(-\d+)?|etcd|tls|db|snap)$/,
   /^(OWNER|RESTORING|GROWN_BY_UP|RUTILE_\w+|online-config\.json|\.(knock|write-probe)-.*)$/,
 ];
+
+function markIn(folder: string): string {
+  return join(folder, isOfSharingGroup(folder) ? "RUTILE_GROUP" : "RUTILE_PRIVATE");
+}
 
 /** A user may name a folder with other files, such as the home folder, or one where members of several users lie. */
 function holdsOnlyData(folder: string): boolean {
@@ -28,9 +32,10 @@ function holdsOnlyData(folder: string): boolean {
 
 function close(folder: string, logger: Logger): void {
   const mode = statSync(folder, { throwIfNoEntry: false })?.mode ?? 0;
+  const allowed = folderMode(folder);
   // A sticky folder, such as /tmp, is meant for everybody.
-  if ((mode & GROUP_AND_OTHERS) === 0 || (mode & STICKY) !== 0 || isBelowSetgid(folder)) return;
-  chmodSync(folder, mode & 0o700);
+  if ((mode & 0o777 & ~allowed) === 0 || (mode & STICKY) !== 0) return;
+  chmodSync(folder, mode & (SETGID | allowed));
   logger.info("the folder is now closed to other users", { folder });
 }
 
@@ -43,7 +48,11 @@ function tryClosing(dir: string, logger: Logger, work: () => void): boolean {
     return true;
   } catch (error) {
     rethrowAssertion(error);
-    const fields = { folder: dir, reason: errorMessage(error), remedy: "as its owner, run chmod go-rwx on it" };
+    const fields = {
+      folder: dir,
+      reason: errorMessage(error),
+      remedy: "as its owner, run chmod o-rwx on it, and g-rwx unless it is shared",
+    };
     logger.warn("cannot close the directory to other users", fields);
     return false;
   }
@@ -51,7 +60,7 @@ function tryClosing(dir: string, logger: Logger, work: () => void): boolean {
 
 /** Closes a member's `data`, whose first folder gets the mark, and its `dir` unless that has other uses. */
 export function closeMemberOnce(dir: string, data: readonly [string, ...string[]], logger: Logger): void {
-  const mark = join(data[0], MARK_FILE);
+  const mark = markIn(data[0]);
   if (existsSync(mark)) return;
   const isClosed = tryClosing(dir, logger, () => {
     for (const folder of data) close(folder, logger);
@@ -72,7 +81,7 @@ export function closeMemberOnce(dir: string, data: readonly [string, ...string[]
 export function closeClusterOnce(dir: string, logger: Logger): void {
   if (!existsSync(dir)) return;
   tryClosing(dir, logger, () => {
-    const hasMark = readdirSync(dir).some((name) => existsSync(join(dir, name, "db", MARK_FILE)));
+    const hasMark = readdirSync(dir).some((name) => existsSync(markIn(join(dir, name, "db"))));
     if (!hasMark && holdsOnlyData(dir)) close(dir, logger);
   });
 }

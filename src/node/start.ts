@@ -68,7 +68,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
   const inMemory = run.memory || values["engine.binding"] === "memory";
   const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
   const states = { pd: dataState("pd", dirs.pd), store: dataState("store", dirs.store) };
-  refuseLostSecurity(values, [dirs.pd, dirs.store]);
+  refuseLostSecurity(config, [dirs.pd, dirs.store]);
   checkDemands(config.unmet, states, env.logger);
   await startAndAnnounce(env, async () => {
     // While PD opens its directory, Node might fail by itself, with a message that names no remedy.
@@ -119,7 +119,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
     if (isWhole) await openServerIpc(dirs.base, pd.advertisedAddress, env);
     startBackup(graceMs);
-    rememberSecurity(values, [dirs.pd, dirs.store], env.logger);
+    rememberSecurity(config, [dirs.pd, dirs.store], env.logger);
     const storePart =
       store === undefined ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs) } : storeInfo(store, dirs.base);
     const info = { ...pdInfo(pd), ...storePart, ...shownTls(values) };

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { keyModeName, type Loaded, type TlsPaths, tlsPaths } from "../base/config/index.js";
 import { isUnexpanded, Prng, reportedElsewhere, UNEXPANDED_TEXT } from "../base/index.js";
+import { hasTcpTable } from "../base/os/index.js";
 import type { ApiVersionName, Client, ConnectOptions, KeyLike } from "../client/index.js";
 import { connectClient, defaultKind } from "../client/internal.js";
 import { accessListOf } from "../engine/index.js";
@@ -115,7 +116,7 @@ export class Cluster {
     this.#backend = new Kind(loaded, { dataDir: this.#dataDir, stores, nowMs }, hooks);
     const { pids } = this.#backend;
     const pdDir = this.#dataDir === "" ? "" : join(this.#dataDir, "pd");
-    this.#gate = loaded.values["security.insecure"] ? undefined : localUsersGate(accessListOf, pdDir);
+    this.#gate = loaded.values["security.insecure"] || !hasTcpTable() ? undefined : localUsersGate(accessListOf, pdDir);
     this.#fronts = new Fronts({
       gate: this.#tlsPaths === undefined ? this.#gate : undefined,
       network: this.#network,

@@ -1,5 +1,6 @@
 /** The options of a Cluster, and their conversion to a configuration. */
-import { type Loaded, loadProgramKeys } from "../base/config/index.js";
+import { hasChosenSecurity, type Loaded, loadProgramKeys } from "../base/config/index.js";
+import { hasTcpTable } from "../base/os/index.js";
 import { type CertificatePaths, pathsIn } from "../node/index.js";
 import { SERVER_NAME } from "../rpc/tls/index.js";
 
@@ -81,8 +82,15 @@ export function clusterConfig(options: ClusterOptions, tlsDir?: string): Loaded<
     value,
   }));
   const loaded = loadProgramKeys(keys, labels);
-  if (loaded.ok) return loaded.value;
-  throw new ClusterError(loaded.error);
+  if (!loaded.ok) throw new ClusterError(loaded.error);
+  const { given, values } = loaded.value;
+  if (hasChosenSecurity(values) || hasTcpTable()) return loaded.value;
+  // Members would make a secret for themselves, which the clients under test do not have.
+  return {
+    ...loaded.value,
+    values: { ...values, "security.insecure": true },
+    given: new Set([...given, "security.insecure"]),
+  };
 }
 
 function tlsKeys({ ca, cert, key }: CertificatePaths): Readonly<Record<string, string>> {

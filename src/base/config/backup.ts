@@ -78,7 +78,7 @@ export const CONTINUOUS_FIELDS = {
     ),
   ),
   "backup.key-path": filePath(
-    "File with the key that encrypts the continuous backup and the backups made by db.backup().",
+    "File with the key that encrypts the continuous backup, and the backups of db.backup() and rutile ctl.",
   ),
   "backup.restore-if-empty": bool(
     false,

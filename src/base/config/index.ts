@@ -36,7 +36,7 @@ export {
   withoutScheme,
 } from "./schema.js";
 export { checkTikv, keyModeName, TIKV_FIELDS, type TikvConfig } from "./tikv.js";
-export { checksClients, checkTls, hasChosenSecurity, type TlsPaths, tlsPaths } from "./tls.js";
+export { checksClients, checkTls, hasChosenSecurity, hasOwnSecret, type TlsPaths, tlsPaths } from "./tls.js";
 export { formatProblem, parseToml, readTomlFile } from "./toml.js";
 export type { Member, UnmetDemand } from "./unused/demands.js";
 export { KNOWN_KEYS } from "./unused/known_keys.js";
@@ -46,5 +46,6 @@ export {
   SECRET_FILE_VARIABLE,
   SECRET_VARIABLE,
   type Variables,
+  variableOf,
   withoutKeyVariables,
 } from "./variables.js";

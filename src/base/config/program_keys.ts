@@ -1,5 +1,5 @@
 /** A configuration that a program gives as an object, with the keys of the file. */
-import { err, nearestName, ok, type Result } from "../index.js";
+import { err, nearestName, ok, type Result, withoutSecrets } from "../index.js";
 import { MEMBERSHIP_FIELDS } from "./membership.js";
 import { type Loaded, loadConfig, ROLE_MEMBERS, START_FIELDS } from "./roles.js";
 import { unmetDemands } from "./unused/demands.js";
@@ -39,5 +39,5 @@ export function loadProgramKeys(
   if (missing !== undefined) return err(`${missing[0]}: given null; omit the setting to use its default`);
   const flags = given.map(([key, value]) => ({ flag: "config", key, value: toml(value) }));
   const loaded = loadConfig("start", undefined, [...flags, ...moreFlags]);
-  return loaded.ok ? ok(loaded.config) : err(loaded.problems.map(({ text }) => text).join("; "));
+  return loaded.ok ? ok(loaded.config) : err(loaded.problems.map(({ text }) => withoutSecrets(text)).join("; "));
 }

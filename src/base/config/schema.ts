@@ -85,7 +85,7 @@ export function online<T>(field: Field<T>): Field<T> {
   return { ...field, online: true };
 }
 
-/** Marks a key whose value a directory records. To give its default is then not the same as to omit it. */
+/** Marks a key that a directory remembers. To give its default is then not the same as to omit it. */
 export function kept<T>(field: Field<T>): Field<T> {
   return { ...field, isKept: true };
 }

@@ -2,7 +2,7 @@
 import { ok } from "../index.js";
 import { accessRules } from "./access.js";
 import { SHORTHAND_FIELDS } from "./membership.js";
-import { bool, field, filePath, oneOf, quote, texts } from "./schema.js";
+import { bool, field, filePath, kept, oneOf, quote, texts } from "./schema.js";
 
 /** "auto" chooses at start. */
 const ENGINE_BINDINGS = ["auto", "librocksdb", "rocksdb", "memory"] as const;
@@ -37,10 +37,16 @@ export const SHARED_FIELDS = {
     "This process's certificate (PEM), for the connections that it accepts and makes; empty = none.",
   ),
   "security.key-path": filePath("The private key of security.cert-path (PEM, not encrypted)."),
-  "security.cert-allowed-cn": texts(
-    "Common names of certificates that clients may use; empty = any certificate that the CA has signed.",
+  "security.cert-allowed-cn": kept(
+    texts(
+      "Common names of certificates that clients may use; empty = any certificate that the CA has signed. " +
+        "A directory that had names requires this key.",
+    ),
   ),
-  "security.access-rules": accessRules(
-    "Access rules, each of which lets one client read, write or administer keys with a prefix; none = no restrictions.",
+  "security.access-rules": kept(
+    accessRules(
+      "Access rules, each of which lets one client read, write or administer keys with a prefix; " +
+        "none = no restrictions. A directory that had rules requires this key.",
+    ),
   ),
 } as const;

@@ -73,6 +73,17 @@ export function hasChosenSecurity(values: TlsValues): boolean {
   return checksClients(values) || values["security.insecure"];
 }
 
+/** Returns whether the secret is one that the process has chosen, because the user gave none (cli/own_secret.ts). */
+export function hasOwnSecret({
+  given,
+  values,
+}: {
+  readonly given: ReadonlySet<string>;
+  readonly values: TlsValues;
+}): boolean {
+  return values["security.secret-file"] !== "" && !given.has("security.secret-file");
+}
+
 /** Keys whose addresses may be written as URLs. */
 export const URL_KEYS = ["pd.endpoints", "join", "client-urls", "advertise-client-urls"] as const;
 

@@ -5,17 +5,20 @@
 import { isUtf8 } from "node:buffer";
 import { readFileSync, statSync } from "node:fs";
 import { parse, TomlError } from "smol-toml";
-import { errorMessage, MIB, rethrowAssertion, utf8Decode, withoutClusterSecrets } from "../index.js";
+import { errorMessage, MIB, rethrowAssertion, utf8Decode, withoutSecrets } from "../index.js";
 import { isTable, type TomlValue } from "./schema.js";
 
 /** A configuration file larger than this is a mistake (a log, a database), not a configuration. */
 const CONFIG_FILE_BYTES_MAX = MIB;
 
 /** A line whose value is text without quotes, as an address or a path often is typed. */
-const BARE_TEXT = /^\s*([\w.-]+)\s*=\s*([^\s"'[{#][^\s"'#]*)\s*(?:#.*)?$/;
+const BARE_TEXT = /^\s*([\w.-]+)\s*=\s*[^\s"'[{#][^\s"'#]*\s*(?:#.*)?$/;
 
 /** Quotes and spaces as word processors and web pages change them. */
 const TYPOGRAPHIC = /[\u00A0\u202F\u2018-\u201F]/;
+
+/** The name of a table's entry whose value may be a secret, even if the name is misspelt. */
+const SENSITIVE_NAME = /sec|pass|pwd|tok|cred|key(?!space)/i;
 
 /** An error or a warning. */
 export interface Problem {
@@ -36,7 +39,7 @@ export type ReadResult =
 
 /** Returns "where: text". */
 export function formatProblem(problem: Problem): string {
-  return withoutClusterSecrets(`${problem.where}: ${problem.text}`);
+  return withoutSecrets(`${problem.where}: ${problem.text}`);
 }
 
 /** Reads and parses `file`; a byte order mark is skipped, an empty file is an empty document. */
@@ -79,9 +82,8 @@ export function parseToml(text: string, file: string): ReadResult {
       return broken(`${file}:${error.line}`, what);
     }
     const bare = BARE_TEXT.exec(line);
-    if (bare !== null) {
-      return broken(`${file}:${error.line}`, `put the string in quotes: ${bare[1]} = "${bare[2]}"`);
-    }
+    // The value may be a password.
+    if (bare !== null) return broken(`${file}:${error.line}`, `put the string in quotes: ${bare[1]} = "…"`);
     const reason = error.message.split("\n", 1)[0]?.replace(/^Invalid TOML document: /, "");
     return broken(`${file}:${error.line}`, `not valid TOML at column ${error.column}: ${reason}`);
   }
@@ -91,7 +93,7 @@ function broken(where: string, text: string): ReadResult {
   return { ok: false, problems: [{ where, text }] };
 }
 
-/** Returns a value as TOML text, cut to 80 characters; for "given …" in problems. */
+/** Returns a value as TOML text, without secrets and cut to 80 characters; for "given …" in problems. */
 export function showValue(value: TomlValue): string {
   const full = show(value);
   // Somebody may give the key itself where its path is expected.
@@ -100,11 +102,11 @@ export function showValue(value: TomlValue): string {
 }
 
 function show(value: TomlValue): string {
-  if (typeof value === "string") return JSON.stringify(value);
+  if (typeof value === "string") return JSON.stringify(withoutSecrets(value));
   if (value instanceof Date) return value.toISOString();
   if (Array.isArray(value)) return `[${value.map(show).join(", ")}]`;
   if (isTable(value)) {
-    const pairs = Object.entries(value).map(([key, item]) => `${key} = ${show(item)}`);
+    const pairs = Object.entries(value).map(([key, item]) => `${key} = ${SENSITIVE_NAME.test(key) ? "…" : show(item)}`);
     return pairs.length === 0 ? "{}" : `{ ${pairs.join(", ")} }`;
   }
   return String(value);

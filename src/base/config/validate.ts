@@ -98,7 +98,8 @@ class Validation {
     const names = [...Object.keys(this._fields), ...this.unused, ...this.sections];
     const near = nearestName(key, names);
     const hint = near === undefined ? "expected a setting listed by --print-default-config" : undefined;
-    const text = `unknown key ${key} (given ${showValue(value)}); ${hint ?? `did you mean ${near}?`}`;
+    // Without its value: people guess keys for passwords.
+    const text = `unknown key ${key}; ${hint ?? `did you mean ${near}?`}`;
     this.problems.push({ where, text });
   }
 }

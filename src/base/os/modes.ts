@@ -4,31 +4,38 @@
  */
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { rethrowAssertion } from "../index.js";
 
 const SETGID = 0o2000;
 
 /**
- * Returns whether `path`, which need not exist, is a setgid folder or lies below one. That is how an owner shares data
- * with a group. All parents count: macOS does not pass the bit on, and Linux passes it only to new folders.
+ * Returns whether `path`, which need not exist, has the group of a setgid folder in which it lies. That is how an owner
+ * shares data with a group. All parents count, because macOS passes on the group but not the bit.
  */
-export function isBelowSetgid(path: string): boolean {
+export function isOfSharingGroup(path: string): boolean {
   try {
-    let at = resolve(path);
+    const wanted = resolve(path);
+    let at = wanted;
     while (!existsSync(at) && dirname(at) !== at) at = dirname(at);
+    const nearest = statSync(at);
+    // In a folder without the bit, Linux gives a new file the group of its creator.
+    const getsOwnGroup = at !== wanted && process.platform === "linux" && (nearest.mode & SETGID) === 0;
+    const gid = getsOwnGroup ? process.getegid?.() : nearest.gid;
     for (at = realpathSync(at); ; at = dirname(at)) {
       const found = statSync(at);
-      if (found.isDirectory() && (found.mode & SETGID) !== 0) return true;
+      if (found.isDirectory() && (found.mode & SETGID) !== 0 && found.gid === gid) return true;
       if (dirname(at) === at) return false;
     }
-  } catch {
+  } catch (error) {
+    rethrowAssertion(error);
     // A sandbox hides the further parents.
     return false;
   }
 }
 
-/** Returns the mode for a new folder: private, except below a setgid folder, where the umask decides. */
+/** Returns the most rights that a folder may have: its owner's, and below a setgid folder those of that group. */
 export function folderMode(path: string): number {
-  return isBelowSetgid(path) ? 0o777 : 0o700;
+  return isOfSharingGroup(path) ? 0o770 : 0o700;
 }
 
 /** As `folderMode`, for a file. */

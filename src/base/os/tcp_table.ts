@@ -1,6 +1,6 @@
 /** Linux's tables of TCP sockets, which show the user and the inode of each end of a connection on this machine. */
 import { closeSync, openSync, readFileSync, readv } from "node:fs";
-import { endianness } from "node:os";
+import { endianness, release } from "node:os";
 import { rethrowAssertion } from "../index.js";
 
 /** Not /proc/net, which systemd's ProcSubset hides. An IPv6 socket is in the second even if it speaks IPv4. */
@@ -78,6 +78,14 @@ function openTable(table: string): number | undefined {
     if (SHORTAGES.has((error as NodeJS.ErrnoException).code)) throw error;
     return undefined;
   }
+}
+
+/** Returns whether this system tells the user of a socket. WSL 1 has the tables, but lists nothing in them. */
+export function hasTcpTable(): boolean {
+  const fd = openTable(TABLES[0]);
+  if (fd === undefined) return false;
+  closeSync(fd);
+  return !release().endsWith("-Microsoft");
 }
 
 function readInto(pieces: readonly Buffer[], fd: number): Promise<number> {

@@ -1,4 +1,4 @@
-/** Folders outside the package that hold code, for a package that is installed read-only. */
+/** The user's own folders: for code if the package is read-only, and for keys that belong in no data directory. */
 import { lstatSync } from "node:fs";
 import { homedir } from "node:os";
 import { isAbsolute, join } from "node:path";
@@ -16,14 +16,23 @@ function homeFolder(): string {
   }
 }
 
-/** Returns Rutile's folder in the user's cache, which may not exist yet. Throws if the user has no cache. */
-export function userCacheFolder(): string {
-  const cache = process.env.XDG_CACHE_HOME || join(homeFolder(), ".cache");
-  if (!isAbsolute(cache)) throw new Error("neither HOME nor XDG_CACHE_HOME is an absolute path");
-  return join(cache, "rutile");
+function userFolder(variable: string, inHome: string): string {
+  const parent = process.env[variable] || join(homeFolder(), inHome);
+  if (!isAbsolute(parent)) throw new Error(`neither HOME nor ${variable} is an absolute path`);
+  return join(parent, "rutile");
 }
 
-/** Throws if another user could put code into `folder`. Checks nothing on Windows. */
+/** Returns Rutile's folder in the user's cache, which may not exist yet. Throws if the user has no cache. */
+export function userCacheFolder(): string {
+  return userFolder("XDG_CACHE_HOME", ".cache");
+}
+
+/** As `userCacheFolder`, for files that must last. */
+export function userConfigFolder(): string {
+  return userFolder("XDG_CONFIG_HOME", ".config");
+}
+
+/** Throws if another user could put files into `folder`. Checks nothing on Windows. */
 export function checkPrivate(folder: string): void {
   if (process.geteuid === undefined) return;
   const found = lstatSync(folder);

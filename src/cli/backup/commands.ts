@@ -1,6 +1,6 @@
 /** `rutile ctl backup`: makes a backup, and tells what one holds. */
 import type { Command } from "commander";
-import { backUp } from "../../tools/backup/index.js";
+import { backUp, keyOfStore } from "../../tools/backup/index.js";
 import type { CtlContext } from "../ctl/context.js";
 import { addRestoreCommand } from "./restore.js";
 import { inSession, KEY_FLAG, type KeyFlags, keyOfFlags, noteBeside, reportFiles } from "./shared.js";
@@ -38,7 +38,7 @@ export function addBackupCommands(ctl: Command, context: CtlContext): void {
     .action((given: string, flags: KeyFlags) =>
       inSession(context, async (session) => {
         const manifest = await backUp(given, session, {
-          key: keyOfFlags(flags),
+          key: keyOfFlags(flags) ?? (await keyOfStore(session, "--key-file")),
           note: noteBeside(context, session),
         });
         session.progress.end();

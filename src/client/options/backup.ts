@@ -13,7 +13,7 @@ export interface BackupOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * Encrypts the backup with the key in this file.
-   * @default backup.key-path in the config of open()
+   * @default backup.key-path of open() or of the directory
    */
   readonly keyFile?: string | undefined;
 }

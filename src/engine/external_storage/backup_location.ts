@@ -91,7 +91,7 @@ function inFolder(folder: string): BackupLocation {
     stream: async (name) => (await input(name))?.chunks(),
     output: (name, identity, saveMs) => openOutput(pathOf(name), identity, saveMs),
     replace: (name, bytes) =>
-      onFile("write", pathOf(name), () => replaceFile(pathOf(name), bytes, { mode: fileMode(folder) })),
+      onFile("write", pathOf(name), () => replaceFile(pathOf(name), bytes, { mode: fileMode(pathOf(name)) })),
     createNew: (name, bytes) => onFile("write", pathOf(name), () => createNewFile(pathOf(name), bytes)),
     remove,
     removeAll: () => onFile("remove", folder, () => rm(folder, { recursive: true, force: true })),

@@ -4,6 +4,8 @@ import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { KEY_BYTES } from "./sealed.js";
 
 const FILE_BYTES_MAX = 1024;
+/** A key as hex or base64, also after it was resolved as a path. */
+const KEY_TEXT = /([0-9a-f]{64}|[\w+/-]{43}=)$/i;
 
 /** Returns the key: 32 bytes, as hex, as base64, or as they are. `name` is the setting that gives the path. */
 export function readBackupKey(path: string, name: string): Uint8Array {
@@ -15,6 +17,8 @@ export function readBackupKey(path: string, name: string): Uint8Array {
     bytes = found.size <= FILE_BYTES_MAX && !found.isCharacterDevice() ? readFileSync(path) : Buffer.alloc(0);
   } catch (error) {
     rethrowAssertion(error);
+    if (KEY_TEXT.test(path))
+      throw refusal("this looks like the key itself; write it to a file, and give that file's path");
     throw refusal(`cannot read ${path}: ${errorMessage(error)}`);
   }
   // Without marks of byte order, spaces and the zeros of UTF-16, in which PowerShell saves.

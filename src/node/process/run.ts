@@ -97,7 +97,7 @@ export async function runStore(config: Loaded<"store">, run: RunOptions): Promis
   const inMemory = run.memory || values["engine.binding"] === "memory";
   const dataDir = inMemory ? "" : values["storage.data-dir"];
   refuseUnfinishedMember(dataDir);
-  refuseLostSecurity(values, [dataDir]);
+  refuseLostSecurity(config, [dataDir]);
   if (dataDir !== "") checkStoreDir(dataDir);
   checkDemands(config.unmet, { store: dataState("store", dataDir) }, env.logger);
   const pdEndpoints = values["pd.endpoints"];
@@ -108,7 +108,7 @@ export async function runStore(config: Loaded<"store">, run: RunOptions): Promis
   try {
     await startAndAnnounce(env, async () => {
       const store = await startTikvNode({ config: values, given, dataDir, pdEndpoints }, { ...env, fatal });
-      rememberSecurity(values, [dataDir], env.logger);
+      rememberSecurity(config, [dataDir], env.logger);
       return { pd: null, ...storeInfo(store, dataDir), ...shownTls(values) };
     });
   } catch (error) {
@@ -127,7 +127,7 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
   const hasNone = values["etcd.endpoints"].length > 0 && !config.given.has("data-dir");
   const dataDir = inMemory || hasNone ? "" : values["data-dir"];
   refuseUnfinishedMember(dataDir);
-  refuseLostSecurity(values, [dataDir]);
+  refuseLostSecurity(config, [dataDir]);
   warnOfNoRestore(values, "PD runs apart from its stores", env.logger);
   if (dataDir !== "" && values["etcd.endpoints"].length === 0) checkPdDir(dataDir);
   // Without a directory, nothing tells a first start from a restart, which must not fail.
@@ -136,7 +136,7 @@ export async function runPd(config: Loaded<"pd">, run: RunOptions): Promise<void
     const role = { dir: dataDir, flag: "--client-urls", joinsByFlag: run.joinsByFlag === true };
     const { pd, startBackup } = await startHostNode(config, role, env);
     startBackup(PD_GRACE_MS);
-    rememberSecurity(values, [dataDir], env.logger);
+    rememberSecurity(config, [dataDir], env.logger);
     return {
       ...pdInfo(pd),
       ...noStoreInfo(pd, values["etcd.endpoints"].length > 0 ? "" : dataDir),

@@ -2,12 +2,13 @@
 import { readdirSync, readFileSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import type { Socket } from "node:net";
+import { formatAddress } from "../../base/config/index.js";
 import { rethrowAssertion } from "../../base/index.js";
 import { type AccessListOf, mayOpen } from "../ipc/index.js";
 import { forbid, type UserGate } from "../net/index.js";
 import { NOT_ADMITTED_TEXT } from "../tls/index.js";
 import { httpNeed } from "./needs.js";
-import { PeerUsers } from "./peer_user.js";
+import { type PeerUser, PeerUsers } from "./peer_user.js";
 
 const ROOT = 0;
 /** The table belongs to the machine, so all ports share its reads. */
@@ -44,11 +45,27 @@ function userMayOpen(dir: string, engine: string, uid: number, listOf: AccessLis
   }
 }
 
+/** Returns why a peer is not admitted, and the remedy that applies only to that cause, with its comma. */
+function refusalOf(
+  user: PeerUser,
+  { localAddress: host = "", localPort: port = 0 }: Socket,
+): { cause: string; remedy: string } {
+  if (typeof user === "number") {
+    const cause = `the connection is from user ${user}`;
+    return { cause, remedy: "run clients, proxies and all members as such a user, " };
+  }
+  if (user !== "unlisted") return { cause: "this system does not tell the user of the connection", remedy: "" };
+  return {
+    cause: "the connection has passed a port redirect or other address translation, which hides its user",
+    remedy: `connect directly to ${formatAddress({ host, port })}, `,
+  };
+}
+
 /**
  * Returns a gate that admits root, the user of this process, and users who may open a member's `dir`; "" is in memory.
  * `engine` is the folder of its RocksDB. If `listOf` throws, the directory admits nobody.
  */
-export function localUsersGate(listOf: AccessListOf, dir: string, engine = dir): UserGate {
+export function localUsersGate(listOf: AccessListOf, dir: string, engine = dir, peers = PEERS): UserGate {
   /** Kept for one turn, in which one read of the table may have found thousands of connections. */
   const rights = new Map<number, boolean>();
   const hasRights = (uid: number): boolean => {
@@ -59,17 +76,17 @@ export function localUsersGate(listOf: AccessListOf, dir: string, engine = dir):
     return may;
   };
   return async (socket) => {
-    const user = await PEERS.userOf(socket);
+    const user = await peers.userOf(socket);
     const own = process.geteuid?.() ?? ROOT;
     if (user === "gone") socket.destroy();
-    if (user === "untold" || user === ROOT || user === own) return undefined;
+    if (user === ROOT || user === own) return undefined;
     if (typeof user === "number" && hasRights(user)) return undefined;
     const admitted = own === ROOT ? "root" : `root and user ${own}`;
     const others = dir === "" ? "" : ", and users who may open the server's data directory";
-    const peer = typeof user === "number" ? `is from user ${user}` : "is from no known user of this machine";
+    const { cause, remedy } = refusalOf(user, socket);
     return (
       `${NOT_ADMITTED_TEXT}: without a secret or a CA it admits only ${admitted}${others}, ` +
-      `but the connection ${peer}; run clients and all members as such a user, give them a secret (rutile secret), ` +
+      `but ${cause}; ${remedy}give clients and all members a secret (rutile secret), ` +
       "or set security.insecure (--insecure) on the server"
     );
   };

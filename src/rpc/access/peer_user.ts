@@ -4,7 +4,8 @@ import { rethrowAssertion } from "../../base/index.js";
 import { TCP_STATE, tableEnd, tcpRowBatches } from "../../base/os/index.js";
 
 /**
- * A user's id, or why there is none. "gone": the peer has closed its socket. "untold": the system has no table, as on
+ * A user's id, or why there is none. "gone": the peer has closed its socket. "unlisted": the peer's socket has
+ * other ends, because addresses were translated on the way. "untold": the system has no table, as on
  * macOS, Windows, WSL 1, Android and in some sandboxes.
  */
 export type PeerUser = number | "gone" | "unlisted" | "untold";

@@ -9,3 +9,4 @@ export type { KeySelection } from "./restore/selection.js";
 export { type Undone, undo } from "./restore/undo.js";
 export { backUp, type Session } from "./snapshot/backup.js";
 export { filesByPart, type Manifest, readManifest, verifiedBackup } from "./snapshot/manifest.js";
+export { keyOfStore } from "./snapshot/store_key.js";

@@ -105,7 +105,7 @@ test("--config-check reports all problems and warnings, or that there are none",
   assert.is(bad.code, 1);
   assert.equal(bad.stderr.replaceAll(file, "F").split("\n"), [
     "rutile: warning: F: raftstore.prevote is a setting of TiKV or PD that Rutile does not use",
-    'rutile: F: unknown key server.adddr (given "h:1"); did you mean server.addr?',
+    "rutile: F: unknown key server.adddr; did you mean server.addr?",
     'rutile: F: raftstore.capacity: given "1GBB", expected a size with units B, KiB, MiB, GiB, such as "8MiB"',
     "",
   ]);

@@ -3,13 +3,18 @@
  * @full
  * @variants ETCD=system,3.6
  */
-import { readFileSync, writeFileSync } from "node:fs";
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, NULL_LOGGER, utf8 } from "../../../src/base/index.js";
 import { etcdserverpb, type MethodInfo, methodInfo } from "../../../src/format/pb/index.js";
 import { REAL_CLOCK } from "../../../src/node/index.js";
 import { readDatabase, readMembers } from "../../../src/pd/membership/etcd/database.js";
+import { UnnamedFiles } from "../../../src/pd/membership/etcd/key_files.js";
 import { databaseIn, freeAddress, OwnMember, tend } from "../../../src/pd/membership/etcd/member.js";
 import { askPeer } from "../../../src/pd/membership/etcd/peer.js";
 import { findEtcd } from "../../../src/pd/membership/etcd/program.js";
@@ -127,6 +132,33 @@ withEtcd("upkeep shrinks a file of free pages, and ends the alarm of a full one"
     assert.ok(before.sizeBytes > 8 * MIB && after.sizeBytes < 2 * MIB, `${before.sizeBytes} to ${after.sizeBytes}`);
     await call(PUT, { key: utf8("after"), value: utf8("1") });
   });
+});
+
+test("key files without a name skip a folder that fails, and can be rewritten", () => {
+  const dir = tmpDir("keys");
+  const files = new UnnamedFiles(["/no/such/folder", dir]);
+  assert.is(files.write("key", "a long text"), files.write("key", "short"));
+  assert.equal([readFileSync(`/proc/self/fd/${files.descriptors[0]}`, "utf8"), readdirSync(dir)], ["short", []]);
+  files.remove();
+  assert.throws(() => new UnnamedFiles(["/no/such/folder"]).write("key", ""), /make \/no\/such\/folder writable/);
+});
+
+test("temporary key files are private, and go when their process is killed", async () => {
+  const module = (name: string): string => import.meta.resolve(`../../../src/pd/membership/etcd/${name}.js`);
+  const program = `
+    import { EtcdChild } from "${module("child")}";
+    import { TemporaryFiles } from "${module("key_files")}";
+    const files = new TemporaryFiles();
+    new EtcdChild(["sleep", "600"], undefined, files, { clock: { monotonicMs: () => 0 } });
+    console.log(files.write("key", "text"));`;
+  const parent = spawn(process.execPath, ["--input-type=module", "-e", program], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  const path = `${(await once(parent.stdout, "data"))[0]}`.trim();
+  const modes = [path, dirname(path)].map((it) => statSync(it).mode & 0o777);
+  parent.kill("SIGKILL");
+  assert.equal(modes, [0o600, 0o700]);
+  await eventually("the folder is gone", () => !existsSync(dirname(path)));
 });
 
 test.run();

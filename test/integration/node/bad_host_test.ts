@@ -69,7 +69,7 @@ test("256 open files: a warning, and the process serves", async () => {
 test("wrong configuration files end a start with a line each, without a stack", async () => {
   const dir = tmpDir("config");
   const files: readonly (readonly [string, string | Uint8Array, RegExp])[] = [
-    ["unknown", "[server]\naddres = 1\n", /unknown: unknown key server\.addres .*server\.addr\?$/],
+    ["unknown", "[server]\naddres = 1\n", /unknown: unknown key server\.addres; .*server\.addr\?$/],
     ["huge", Buffer.alloc(100 * MIB, 0x23), /huge: is 104857600 bytes/],
   ];
   for (const [name, content, line] of files) {

@@ -1,9 +1,9 @@
 /**
- * Other users cannot read what Rutile writes, unless it lies below a setgid folder.
+ * Other users cannot read what Rutile writes, except the group of a setgid folder in which it lies.
  * @full
  */
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -13,6 +13,7 @@ import { open } from "../../../src/open/index.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { copyFixture } from "../../support/engine/fixture.js";
 import { LogLines } from "../../support/log_lines.js";
+import { canBeOthers, STRANGER } from "../../support/open/users.js";
 import { ANY_PORTS, Rutile } from "../../support/process/rutile.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -35,7 +36,7 @@ function openToAll(dir: string): string {
 
 for (const [where, rootMode, folder, file] of [
   ["private", 0o755, "700", "600"],
-  ["left to the umask below a setgid folder", 0o2775, "775", "664"],
+  ["for the group alone below a setgid folder", 0o2775, "770", "660"],
 ] as const) {
   test(`data, backups, exports and logs are ${where}`, async () => {
     const root = tmpDir("private");
@@ -72,11 +73,23 @@ test("the first writer closes an existing directory, and rights that are granted
   assert.is(modesOf(dir, FOLDERS), "755");
 });
 
-test("an existing directory with the setgid bit stays open", async () => {
+test("an existing setgid directory stays open to its group alone, also if 0.8.0 has marked it", async () => {
   const dir = openToAll(copyFixture("open_0_3"));
   chmodSync(dir, 0o2755);
+  for (const engine of ["pd", "store/db"]) writeFileSync(join(dir, engine, "RUTILE_PRIVATE"), "");
   await visit(dir);
-  assert.is(modesOf(dir, FOLDERS.slice(0, -1)), "755");
+  assert.is(modesOf(dir, FOLDERS.slice(0, -1)), "750");
+  assert.is(statSync(dir).mode & 0o2000, 0o2000);
+});
+
+(canBeOthers() ? test : test.skip)("below a setgid folder, another group gets no rights", async () => {
+  const root = tmpDir("private");
+  chownSync(root, 0, STRANGER);
+  chmodSync(root, 0o2775);
+  mkdirSync(join(root, "plain"));
+  execFileSync("chmod", ["g-s", join(root, "plain")]);
+  await visit(join(root, "plain/data"));
+  assert.is(modesOf(join(root, "plain/data"), FOLDERS), "700");
 });
 
 test("a folder that has other files, or is sticky, stays open around the private data", async () => {

@@ -21,8 +21,11 @@ const hosts = [1, 2, 3].map((number) => machines.at(number));
 const [OLD, NEW] = [newSecret(), newSecret()];
 const urlWith = (...secrets: string[]) => `rutile://${secrets}@${hosts.map(({ address }) => address)}`;
 const status = (...secrets: string[]) => `rutile ctl --pd ${urlWith(...secrets)} status`;
-const peerCertificate = ({ pdDir, file }: Machine) =>
-  readFileSync(`${pdDir}/etcd-${file?.roster.epoch}/peer.pem`, "utf8");
+const peerCertificate = ({ etcdPid }: Machine) => {
+  const [, fd] =
+    /--peer-cert-file=\/proc\/self(\/fd\/\d+)/.exec(readFileSync(`/proc/${etcdPid}/cmdline`, "utf8")) ?? [];
+  return readFileSync(`/proc/${etcdPid}${fd}`, "utf8");
+};
 
 /** Gives the hosts `secrets`, and waits until `observed` has changed on each. */
 async function give(secrets: string[], observed: (host: Machine) => unknown): Promise<void> {

@@ -1,6 +1,6 @@
 /** A server with a secret: who gets in, what it shows, and what its directory remembers. */
-import { readFileSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, globSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { inspect } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -79,6 +79,9 @@ test("only those with the secret or a certificate from it get in, and the direct
   await server.stop();
   assert.not.match([...shown, server.stdout, server.stderr].join(), secret.slice(8, 20));
 
+  const withoutRules = new Rutile(args, { cwd, env: { RUTILE_SECRET: secret } });
+  assert.is((await withoutRules.exited).code, 1);
+  assert.match(withoutRules.stderr, /was served with security.access-rules, .*RUTILE_SECURITY_ACCESS_RULES='\[\]'/);
   const plain = new Rutile(args, { cwd });
   assert.is((await plain.exited).code, 1);
   assert.match(plain.stderr, "was served with a secret or certificates");
@@ -86,6 +89,93 @@ test("only those with the secret or a certificate from it get in, and the direct
     const again = new Rutile([...args, ...more], { cwd });
     assert.is((await runCtl("--pd", `${(await again.ready()).pd}`, "get", "k")).out, "v", `${more}`);
     await again.stop();
+  }
+});
+
+/** Returns the files below `dir` that hold a secret or a private key. */
+function keysIn(dir: string): string[] {
+  const holdsKey = (path: string): boolean =>
+    statSync(path, { throwIfNoEntry: false })?.isFile() === true &&
+    /PRIVATE KEY|rutsec_/.test(readFileSync(path, "latin1"));
+  // The logs of etcd and RocksDB are large, and come and go.
+  return globSync(join(dir, "**")).filter((path) => !/\.(wal|tmp|log)$/.test(path) && holdsKey(path));
+}
+
+(etcdPresent() ? test : test.skip)("the directory of a running host holds no key, and loses an old one", async () => {
+  const [env, dirs] = [{ RUTILE_SECRET: newSecret() }, [tmpDir("first"), tmpDir("second")] as const];
+  const start = (dir: string, ...more: string[]) =>
+    new Rutile(["pd", "--client-urls", "127.0.0.1:0", "--data-dir", dir, ...more], { env });
+  const first = start(dirs[0]);
+  const joining = ["--join", `${(await first.ready()).pd}`];
+  const old = join(dirs[1], "etcd-9");
+  mkdirSync(old);
+  for (const name of ["peer-key.pem", "pd-key.pem"]) writeFileSync(join(old, name), "PRIVATE KEY");
+  const second = start(dirs[1], ...joining);
+  try {
+    await second.ready();
+    await eventually("both run etcd", () => dirs.every((dir) => globSync(join(dir, "*/data/member/wal")).length > 0));
+    assert.equal(dirs.flatMap(keysIn), []);
+    assert.match(second.stderr, "replace the cluster's secret");
+  } finally {
+    await Promise.all([first.kill(), second.kill()]);
+  }
+});
+
+test("rutile up --tls keeps its certificates apart from the data, and takes old ones along", async () => {
+  const [dir, home] = [tmpDir("up"), tmpDir("home")];
+  const authority = async (): Promise<string> => {
+    const line = ["up", "--tls", "--stores", "1", "--base-port", "0", "--data-dir", dir];
+    const up = new Rutile(line, { env: { XDG_CONFIG_HOME: home } });
+    const { tls } = await up.ready().finally(() => up.stop());
+    assert.equal(keysIn(dir), []);
+    return `${tls?.ca}`;
+  };
+  const path = await authority();
+  const text = readFileSync(path, "utf8");
+  renameSync(dirname(path), join(dir, "tls"));
+  assert.is(readFileSync(await authority(), "utf8"), text);
+});
+
+/** Stands in for macOS and Windows. */
+const NO_TCP_TABLE = `const fs = require("node:fs");
+const { openSync } = fs;
+fs.openSync = (path, ...rest) => openSync(String(path).startsWith("/proc/self/net/") ? "/no/table" : path, ...rest);
+require("node:module").syncBuiltinESMExports();`;
+
+test("a server that cannot tell local users apart makes a secret, which replaces none of the user's", async () => {
+  const cwd = tmpDir("no-table");
+  // Only a preload of this name reaches the members of `up`.
+  const [preload, secretFile] = [join(cwd, ".pnp.cjs"), join(cwd, "config/rutile/secret")];
+  writeFileSync(preload, NO_TCP_TABLE);
+  const env = { XDG_CONFIG_HOME: join(cwd, "config"), NODE_OPTIONS: `--require ${preload}` };
+  const start = (...more: string[]) => new Rutile(["start", ...ANY_PORTS, ...more], { cwd, env });
+  const served = async (server: Rutile, work: (pd: string) => Promise<void>): Promise<void> =>
+    work(`${(await server.ready()).pd}`).finally(() => server.stop());
+  const isPrivate = async (pd: string): Promise<void> => {
+    assert.match(await open(`rutile://${pd}`).then(String, String), "put the cluster's secret in the URL");
+    const db = await open(`rutile://${pd}`, { tls: { secretFile } });
+    await db.put("k", "v").finally(() => db.close());
+  };
+
+  const first = start();
+  await served(first, isPrivate);
+  assert.match(first.stdout, `--secret-file ${secretFile} dashboard`);
+  assert.match(first.stdout, `{ tls: { secretFile: "${secretFile}" } }`);
+  assert.equal([statSync(secretFile).mode & 0o777, keysIn(join(cwd, "rutile-data"))], [0o600, []]);
+  assert.not.ok(existsSync(join(cwd, "rutile-data/pd/RUTILE_SECURE")));
+  const secret = readFileSync(secretFile, "utf8");
+  const up = ["up", "--memory", "--stores", "1", "--base-port", "0"];
+  await served(new Rutile(up, { cwd, env }), isPrivate);
+  assert.is(readFileSync(secretFile, "utf8"), secret);
+  await served(start("--insecure"), async (pd) => assert.is((await runCtl("--pd", pd, "get", "k")).out, "v"));
+
+  writeFileSync(join(cwd, "rutile-data/pd/RUTILE_SECURE"), "");
+  for (const [refused, why] of [
+    [start(), "was served with a secret"],
+    [new Rutile([...up, "--test-api", "0"], { cwd, env }), "add --insecure"],
+  ] as const) {
+    assert.is((await refused.exited).code, 1);
+    assert.match(refused.stderr, why);
   }
 });
 

@@ -9,9 +9,9 @@ import { etcdVariables } from "./program.js";
 /**
  * Node cannot ask the kernel to end a child with its parent. So a shell leaves a reader on a pipe from
  * this process, and then becomes etcd. The pipe ends without a line only if this process has died.
- * On Windows, children end with their parent anyway.
+ * Then the reader also removes the folder $0, if there is one. On Windows, children end with their parent anyway.
  */
-const TIED = '(read -r line <&3 || kill -KILL $$) >/dev/null 2>&1 & exec "$@" 3<&-';
+const TIED = '(read -r line <&3 || { kill -KILL $$; [ -z "$0" ] || rm -rf "$0"; }) >/dev/null 2>&1 & exec "$@" 3<&-';
 const IS_WINDOWS = process.platform === "win32";
 
 const RESTART_MIN_MS = 100;
@@ -46,6 +46,16 @@ export interface ChildDeps {
   readonly onExit: (reason: string, failedStarts: number) => void;
 }
 
+/** The number of the first of `descriptors` in the child. The standard streams and the pipe come before it. */
+export const FIRST_INHERITED = 4;
+
+/** What a child gets besides its flags. */
+export interface Inheritance {
+  readonly descriptors: readonly number[];
+  /** It is removed if this process dies while the child runs. */
+  readonly folder?: string;
+}
+
 export type Command = readonly [program: string, ...flags: string[]];
 
 export class EtcdChild {
@@ -62,6 +72,7 @@ export class EtcdChild {
   constructor(
     command: Command,
     private readonly again: () => Promise<Command>,
+    private readonly inheritance: Inheritance,
     private readonly deps: ChildDeps,
   ) {
     this.launch(command);
@@ -102,10 +113,11 @@ export class EtcdChild {
 
   private launch(command: Command): void {
     const { clock, logger } = this.deps;
-    const [program, ...args] = IS_WINDOWS ? command : ["/bin/sh", "-c", TIED, "etcd", ...command];
+    const { descriptors, folder = "" } = this.inheritance;
+    const [program, ...args] = IS_WINDOWS ? command : ["/bin/sh", "-c", TIED, folder, ...command];
     const child = spawn(program as string, args, {
       env: etcdVariables(),
-      stdio: ["ignore", "ignore", "pipe", "pipe"],
+      stdio: ["ignore", "ignore", "pipe", "pipe", ...descriptors],
       // In a group of its own, Ctrl-C does not end it ahead of the store and PD.
       detached: !IS_WINDOWS,
     });

@@ -7,7 +7,6 @@ import { type AddressInfo, createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { formatAddress, type Host } from "../../../base/config/index.js";
 import { DAY_MS, errorMessage, MIB, rethrowAssertion, TikvError } from "../../../base/index.js";
-import { replaceFileSync } from "../../../base/os/index.js";
 import { raiseAssertion, retry, startInterval, type Timer } from "../../../base/timers/index.js";
 import { LOOPBACK } from "../../../rpc/net/index.js";
 import {
@@ -21,6 +20,7 @@ import type { EtcdOptions } from "../../index.js";
 import type { Member } from "../ports.js";
 import { EtcdApi } from "./api.js";
 import { type ChildDeps, type Command, EtcdChild } from "./child.js";
+import { type KeyFiles, newKeyFiles } from "./key_files.js";
 import { type EtcdProgram, etcdFlags, type MemberPlan } from "./program.js";
 
 /** PERSISTED: all keys of PD begin with it. */
@@ -35,7 +35,7 @@ const AUTHORITY_POLL_MS = 1000;
 
 export interface MemberSettings extends Pick<MemberPlan, "initialCluster" | "name" | "peerUrl" | "token"> {
   readonly program: EtcdProgram;
-  /** Has etcd's data and certificates, and nothing else. */
+  /** Has etcd's data, and nothing else. */
   readonly dir: string;
   readonly peerListen: Host;
   readonly leaseMs: number;
@@ -70,28 +70,23 @@ export function freeAddress(wanted: Host): Promise<Host> {
   });
 }
 
-function writeOwnCertificates(dir: string): TlsFiles {
-  const nowMs = Date.now();
+/** Returns the texts with which PD and its member trust each other. */
+function issueOwnCertificates(): TlsFiles {
   // A clock adjustment must not lock a PD out of its own etcd.
-  const valid = { from: new Date(0), until: new Date(nowMs + 36_500 * DAY_MS) };
+  const valid = { from: new Date(0), until: new Date(Date.now() + 36_500 * DAY_MS) };
   const authority = issueAuthority({ name: "etcd of this host", ...valid });
   const { cert, key } = issueCertificate(authority, { name: "pd", hosts: [LOOPBACK], ...valid });
-  return writePem(dir, "pd", { ca: authority.cert, cert, key });
+  return { ca: authority.cert, cert, key };
 }
 
-function writePem(dir: string, name: string, { ca = "", cert = "", key = "" }: TlsFiles): TlsFiles {
-  mkdirSync(dir, { recursive: true, mode: 0o700 });
-  const write = (suffix: string, text: string): string => {
-    const path = resolve(dir, `${name}${suffix}.pem`);
-    replaceFileSync(path, text, { mode: 0o600, isDurable: false });
-    return path;
-  };
+function writePem(files: KeyFiles, name: string, { ca = "", cert = "", key = "" }: TlsFiles): TlsFiles {
+  const write = (suffix: string, text: string): string => files.write(`${name}${suffix}.pem`, text);
   return { ca: write("-ca", ca), cert: write("", cert), key: write("-key", key) };
 }
 
 /** Returns the files for the peer port. etcd reads only files, so the certificates of a secret are written for it. */
-function peerFiles(dir: string, certificates: Certificates): TlsFiles {
-  return certificates.hasSecret ? writePem(dir, "peer", certificates.current().texts) : certificates.source;
+function peerFiles(files: KeyFiles, certificates: Certificates): TlsFiles {
+  return certificates.hasSecret ? writePem(files, "peer", certificates.current().texts) : certificates.source;
 }
 
 /** Defragments a member whose file is mostly free pages, and ends the alarm of a full one. */
@@ -109,13 +104,19 @@ export class OwnMember implements Member {
   private readonly watch: Timer | undefined;
   private failure: string | undefined;
 
-  private constructor(settings: MemberSettings, plan: MemberPlan, deps: ChildDeps) {
+  private constructor(
+    settings: MemberSettings,
+    plan: MemberPlan,
+    own: TlsFiles,
+    private readonly files: KeyFiles,
+    deps: ChildDeps,
+  ) {
     const names = { ca: "etcd's authority", cert: "its certificate", key: "its key" };
     const tls: ClientTls = {
-      certificates: new Certificates(plan.clientTls, names),
+      certificates: new Certificates(own, names),
       serverName: "",
     };
-    const { dir, peers, findAgain, leaseMs, program } = settings;
+    const { peers, findAgain, leaseMs, program } = settings;
     this.options = {
       endpoints: [plan.clientAddress],
       prefix: OWN_PREFIX,
@@ -130,8 +131,8 @@ export class OwnMember implements Member {
     };
     const commandOf = (found: EtcdProgram): Command => [found.path, ...etcdFlags(plan, found)];
     const again = async (): Promise<Command> => commandOf((await findAgain?.()) ?? program);
-    this.child = new EtcdChild(commandOf(program), again, { ...deps, onExit });
-    this.watch = peers && this.watchCertificates(dir, peers, deps);
+    this.child = new EtcdChild(commandOf(program), again, files, { ...deps, onExit });
+    this.watch = peers && this.watchCertificates(peers, deps);
     // PD reports an unresponsive member, and the next round retries.
     this.upkeep = startInterval(() => void tend(this.api).catch(rethrowAssertion), UPKEEP_MS);
   }
@@ -140,12 +141,20 @@ export class OwnMember implements Member {
   static async start(settings: MemberSettings, deps: ChildDeps): Promise<OwnMember> {
     const peerListenAddress = formatAddress(await freeAddress(settings.peerListen));
     const dataDir = resolve(settings.dir, DATA);
-    const clientTls = writeOwnCertificates(settings.dir);
     const clientAddress = formatAddress(await freeAddress({ host: LOOPBACK, port: 0 }));
     const { dir, peers } = settings;
-    const peerTls = peers && { files: peerFiles(dir, peers.certificates), name: peers.name };
-    const plan = { ...settings, dataDir, clientAddress, peerListenAddress, clientTls, peerTls };
-    return new OwnMember(settings, plan, deps);
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
+    const own = issueOwnCertificates();
+    const files = newKeyFiles(dir);
+    try {
+      const clientTls = writePem(files, "pd", own);
+      const peerTls = peers && { files: peerFiles(files, peers.certificates), name: peers.name };
+      const plan = { ...settings, dataDir, clientAddress, peerListenAddress, clientTls, peerTls };
+      return new OwnMember(settings, plan, own, files, deps);
+    } catch (error) {
+      files.remove();
+      throw error;
+    }
   }
 
   async serving(signal: AbortSignal): Promise<void> {
@@ -164,11 +173,11 @@ export class OwnMember implements Member {
     this.watch?.stop();
     this.api.close();
     await this.child.stop();
+    this.files.remove();
   }
 
   /** etcd reads its certificate for each connection, but its CA only at the start. */
   private watchCertificates(
-    dir: string,
     { certificates, delayMs }: NonNullable<MemberSettings["peers"]>,
     { clock, logger }: ChildDeps,
   ): Timer {
@@ -178,7 +187,7 @@ export class OwnMember implements Member {
     return startInterval(() => {
       const loaded = certificates.current();
       try {
-        if (loaded !== written) peerFiles(dir, certificates);
+        if (loaded !== written) peerFiles(this.files, certificates);
       } catch (error) {
         raiseAssertion(error);
         logger.error("cannot write etcd's new certificates; the old ones stay", { reason: errorMessage(error) });

@@ -17,6 +17,7 @@ import { ClusterSource } from "../continuous/cluster_source.js";
 import type { ContinuousPlan, TellNews, WriterOrder } from "../continuous/plan.js";
 import { LogWriter } from "../continuous/writer.js";
 import { backUp, type Session } from "../snapshot/backup.js";
+import { keyOfStore } from "../snapshot/store_key.js";
 
 /** A shared directory may be between two owners. */
 const VISIT_PACE = { pauseMs: 100, triesMax: 300 };
@@ -63,10 +64,9 @@ async function sessionWith(source: BackupSource, progress: ProgressLine): Promis
 }
 
 async function backUpOnce({ keyFile, source, target }: BackupTask): Promise<BackupResult> {
-  const key = keyFile === undefined ? undefined : readBackupKey(keyFile, "the key");
-  const manifest = await backUp(target, await sessionWith(source, new Cancellation(asked.signal)), {
-    key,
-  });
+  const given = keyFile === undefined ? undefined : readBackupKey(keyFile, "the key");
+  const session = await sessionWith(source, new Cancellation(asked.signal));
+  const manifest = await backUp(target, session, { key: given ?? (await keyOfStore(session, "the option keyFile")) });
   const files = manifest.files.filter(({ kind }) => kind !== "etcd");
   return {
     timestamp: BigInt(manifest.timestamp),

@@ -332,7 +332,8 @@ test("with a key, every kind of backup is encrypted, and a change or another key
     await db.backup(ofCall);
   });
   await done("--data-dir", shop.dir, "backup", ofCtl, "--key-file", keyFile);
-  await done("--data-dir", shop.dir, "backup", plain);
+  const unkeyed = await open(":memory:");
+  await unkeyed.backup(plain).finally(() => unkeyed.close());
   assert.match(await refused("backup", "verify", plain, "--key-file", keyFile), /is not encrypted/);
   for (const place of [shop.target, ofCall, ofCtl]) {
     const files = readdirSync(place, { recursive: true })

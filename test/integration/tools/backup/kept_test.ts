@@ -13,7 +13,7 @@ import { open } from "../../../../src/open/index.js";
 import { withPdDirectory } from "../../../../src/pd/index.js";
 import { keyPath, loadClusterId, recordChange } from "../../../../src/pd/storage/index.js";
 import { failureOf } from "../../../support/backup/half_way.js";
-import { type Config, done, restored } from "../../../support/backup/moments.js";
+import { type Config, done, refused, restored } from "../../../support/backup/moments.js";
 import { withBucket } from "../../../support/backup/s3_bucket.js";
 import { Shop } from "../../../support/backup/shop.js";
 import { LogLines } from "../../../support/log_lines.js";
@@ -107,6 +107,32 @@ test("a program and a server without the setting continue with the same key, and
   assert.equal(await restored(shop.target, "--key-file", keyFile), ["a=3", "b=ctl"]);
   rmSync(keyFile);
   assert.match(await put(shop.dir, "4"), /has a fault: backup.key-path: cannot read/);
+});
+
+test("a backup without a key of its own uses that of the directory, and is refused by a server", async () => {
+  const keyFile = join(tmpDir("key"), "key");
+  writeFileSync(keyFile, "ab".repeat(32));
+  const shop = new Shop({ "backup.key-path": keyFile });
+  await shop.with((db) => db.put("a", "1"));
+  const at = (name: string): string => join(shop.folder, name);
+  for (const readOnly of [false, true]) {
+    const db = await open(shop.dir, { config: PATIENT, readOnly });
+    await db.backup(at(`${readOnly}`)).finally(() => db.close());
+  }
+  await done("--data-dir", shop.dir, "backup", at("ctl"));
+  const server = await startRutile({ dataDir: shop.dir });
+  const db = await open(`rutile://${server.ready.pd}`);
+  try {
+    assert.match(await failureOf(db.backup(at("refused"))), /has backup.key-path, .* the option keyFile/);
+    assert.match(await refused("--pd", `${server.ready.pd}`, "backup", at("refused")), /key-path, .* --key-file/);
+    const pasted = await failureOf(db.backup(at("refused"), { keyFile: "ab".repeat(32) }));
+    assert.equal([/the key itself/.test(pasted), /abab/.test(pasted), existsSync(at("refused"))], [true, false, false]);
+    await db.backup(at("served"), { keyFile });
+  } finally {
+    await db.close().finally(server.stop);
+  }
+  for (const name of ["false", "true", "ctl", "served"])
+    await done("backup", "verify", at(name), "--key-file", keyFile);
 });
 
 test('a copy does not write to the target, a moved directory needs the setting, and "" ends the backup', async () => {

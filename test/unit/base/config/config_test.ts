@@ -22,7 +22,7 @@ import {
   type Validated,
   validate,
 } from "../../../../src/base/config/index.js";
-import { MIB } from "../../../../src/base/index.js";
+import { describeGiven, MIB } from "../../../../src/base/index.js";
 import { tmpDir } from "../../../support/tmp.js";
 
 const test = suite("config");
@@ -47,21 +47,18 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "a mistyped key of TiKV",
     "[raftstore]\n\n# a comment\nraft-log-gc-treshold = 50\n",
-    [
-      "f.toml: unknown key raftstore.raft-log-gc-treshold (given 50); did you mean " +
-        "raftstore.raft-log-gc-threshold?",
-    ],
+    ["f.toml: unknown key raftstore.raft-log-gc-treshold; did you mean " + "raftstore.raft-log-gc-threshold?"],
   ],
   [
     "a mistyped section",
     '[sever]\naddr = "127.0.0.1:1"\n',
-    ['f.toml: unknown key sever.addr (given "127.0.0.1:1"); did you mean server.addr?'],
+    ["f.toml: unknown key sever.addr; did you mean server.addr?"],
   ],
-  ["an empty unknown section", "[storrage]\n", ["f.toml: unknown key storrage (given {}); did you mean storage?"]],
+  ["an empty unknown section", "[storrage]\n", ["f.toml: unknown key storrage; did you mean storage?"]],
   [
     "a key like no other",
     "quux-frobnicate-all = true\n",
-    ["f.toml: unknown key quux-frobnicate-all (given true); expected a setting listed by --print-default-config"],
+    ["f.toml: unknown key quux-frobnicate-all; expected a setting listed by --print-default-config"],
   ],
   ["a value where a section belongs", "server = 3\n", ["f.toml: server: given 3, expected a section [server]"]],
   [
@@ -210,7 +207,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
   [
     "an address without quotes",
     "[server]\naddr = 127.0.0.1:20160 # here\n",
-    ['f.toml:2: put the string in quotes: addr = "127.0.0.1:20160"'],
+    ['f.toml:2: put the string in quotes: addr = "…"'],
   ],
   [
     "quotes from a word processor",
@@ -239,7 +236,7 @@ const BAD: readonly (readonly [string, string, readonly string[]])[] = [
     "several problems at once: all are told, in order",
     "unknown-a = 1\n[log]\nlevel = 7\n[storage]\nenable-ttl = 1\n",
     [
-      "f.toml: unknown key unknown-a (given 1); expected a setting listed by --print-default-config",
+      "f.toml: unknown key unknown-a; expected a setting listed by --print-default-config",
       'f.toml: log.level: given 7, expected one of "debug", "info", "warn", "error"',
       "f.toml: storage.enable-ttl: given 1, expected true or false",
     ],
@@ -251,6 +248,26 @@ for (const [name, text, expected] of BAD) {
     assert.equal(linesOf(text), expected);
   });
 }
+
+test("no problem quotes a secret, wherever it was typed", () => {
+  const url = "s3://b/p?access-key=hidden&secret-access-key=hidden";
+  for (const text of [
+    `backup.continuous = ${url}`,
+    `backup.continous = "${url}"`,
+    `backup = "${url}"`,
+    `server.addr = "s3://id:${"hidden/".repeat(15)}@bucket"`,
+    `pd.endpoints = ["https://user:hidden@host:2379"]`,
+    "etcd.password = hidden",
+    'etcd.pasword = "hidden"',
+    'security.access-rules = [{ token = "hidden", prefix = "", allow = "read" }]',
+    '[[security]]\nsecret = "hidden"',
+  ]) {
+    const lines = linesOf(text);
+    assert.ok(lines.length > 0, text);
+    assert.not.match(lines.join(), "hidden", text);
+  }
+  assert.not.match(describeGiven(`s3://id:${"hidden".repeat(9)}@bucket`), "hidden");
+});
 
 test("keys of TiKV and PD that are not used get one warning each and start", () => {
   const checked = storeConfig(
@@ -355,7 +372,7 @@ test("the printed defaults parse back to the defaults", () => {
     assert.equal(checked.warnings, []);
     assert.equal(checked.values, defaultsOf(fields));
     for (const [key, { doc }] of Object.entries(fields))
-      assert.is(checked.given.has(key), !doc.includes("recorded in the data directory"), key);
+      assert.is(checked.given.has(key), !/recorded in the data directory|directory that had/.test(doc), key);
   }
   assert.match(printConfig(PD_FIELDS, defaultsOf(PD_FIELDS)), '\n# continuous = ""\n');
 });

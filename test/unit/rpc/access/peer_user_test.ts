@@ -6,6 +6,7 @@ import { networkInterfaces } from "node:os";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
 import { type TcpRow, tableEnd, tcpRowBatches } from "../../../../src/base/os/index.js";
+import { localUsersGate } from "../../../../src/rpc/access/local_users.js";
 import { PeerUsers } from "../../../../src/rpc/access/peer_user.js";
 import { eventually } from "../../../support/eventually.js";
 import { requires } from "../../../support/requires.js";
@@ -73,6 +74,16 @@ test("only a system without a table cannot tell; a read that fails admits nobody
     yield await Promise.reject(new Error("EMFILE"));
   });
   assert.is(await failing.userOf(accepted), "gone");
+});
+
+test("a gate refuses a peer whose user it cannot learn, and names the cause", async () => {
+  const one = await pair();
+  const refusal = async (users: PeerUsers) => `${await localUsersGate(() => undefined, "", "", users)(one.accepted)}`;
+  // Behind a redirect, the peer's row has the port that it has dialled.
+  const redirected = await refusal(reading([rowOf(one, { remote: tableEnd("127.0.0.1", 80) })]));
+  assert.match(redirected, /port redirect.*rutile secret.*--insecure/);
+  assert.match(redirected, `connect directly to 127.0.0.1:${one.accepted.localPort},`);
+  assert.match(await refusal(new PeerUsers(async function* () {})), "this system does not tell the user");
 });
 
 if (requires("Linux's table of sockets", () => existsSync("/proc/net/tcp"))) {
