@@ -143,7 +143,9 @@ export class Client<F extends Form = BytesForm> extends PairOperations<F> {
    * retried; the call throws CommitUndetermined instead.
    */
   async transaction<T>(work: (txn: Transaction<F>) => Promise<T>, options: TransactionOptions = {}): Promise<T> {
-    return ADMISSION.runTransaction(() => this.#transactions().run(this.#coding, work, options));
+    return ADMISSION.runTransaction(() =>
+      this.#transactions().run(this.#coding, work, options, { call: "transaction()" }),
+    );
   }
 
   /** Begins a transaction. End it with commit() or rollback(); see also transaction(). */

@@ -56,15 +56,7 @@ export function userKeyOf(key: Uint8Array): UserKey {
 
 /** Ends the message of an error with another remedy. */
 export function replaceRemedy(error: ClientError, remedy: string): void {
-  replaceMessage(error, `${error.withoutRemedy}. ${remedy}`);
-}
-
-/** Ends the message of an error with a further remedy. */
-export function addRemedy(error: ClientError, remedy: string): void {
-  replaceMessage(error, `${error.message} ${remedy}`);
-}
-
-function replaceMessage(error: ClientError, text: string): void {
+  const text = `${error.withoutRemedy}. ${remedy}`;
   const { message, stack = "" } = error;
   error.message = text;
   error.stack = stack.replace(message, () => text);

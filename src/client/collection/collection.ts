@@ -119,7 +119,7 @@ export class OpenCollection extends OrderedRecords {
       if (!versions.some(isPending)) return newest(versions as RecordVersion[]);
       return this.#pending(records, Promise.all(versions).then(newest));
     };
-    return this.#change("put", options, prepare, (writer, changes) => writer.write(changes));
+    return this.#change("batchPut", options, prepare, (writer, changes) => writer.write(changes));
   }
 
   update(key: unknown, change: (old: unknown) => unknown, options: RecordPutOptions = {}): Promise<unknown> {
@@ -149,13 +149,13 @@ export class OpenCollection extends OrderedRecords {
       return next.record;
     };
     // Otherwise a new TTL could bring back a record that has expired since it was read.
-    return this.#change("put", options, prepare, write, "serializable");
+    return this.#change("update", options, prepare, write, "serializable");
   }
 
   delete(key: unknown, options: RecordOptions = {}): Promise<boolean> {
     const prepare = (): RecordChange[] => [this.#place("the key", key)];
     return this.#change(
-      "call",
+      "delete",
       options,
       prepare,
       async (writer, changes) => (await deleteExisting(writer, changes)) > 0,
@@ -167,7 +167,7 @@ export class OpenCollection extends OrderedRecords {
       const places = readList("keys", keys, (key, i) => this.#place(`keys[${i}]`, key));
       return [...new Map(places.map((place) => [mapKey(place.key), place])).values()];
     };
-    return this.#change("call", options, prepare, deleteExisting);
+    return this.#change("batchDelete", options, prepare, deleteExisting);
   }
 
   async drop(options: OperationOptions = {}): Promise<void> {
@@ -235,7 +235,7 @@ export class OpenCollection extends OrderedRecords {
       const changes = version.then((it) => [changeTo(it)]);
       return this.#pending([record], changes);
     };
-    return this.#change("put", options, prepare, async (writer, changes) => {
+    return this.#change(mustBeNew ? "insert" : "put", options, prepare, async (writer, changes) => {
       const [{ key, next }] = changes as [RecordChange];
       if (mustBeNew && writer.get(key) !== undefined) throw new KeyExistsError(writer.layout.mode.fromWire(key));
       await writer.write(changes);
@@ -297,14 +297,17 @@ export class OpenCollection extends OrderedRecords {
 
   /** Runs a write in the transaction of `options`, or in its own. `write` finds the records of its changes loaded. */
   async #change<T>(
-    call: "put" | "call",
+    method: "put" | "insert" | "batchPut" | "update" | "delete" | "batchDelete",
     options: RecordOptions,
     prepare: () => Prepared,
     write: (writer: CollectionWriter, changes: readonly RecordChange[]) => Promise<T>,
     isolation: IsolationName = "snapshot",
   ): Promise<T> {
     const store = this.#store;
-    const [limits, given] = [limitsOf(call, options), joined(store, options)];
+    const [limits, given] = [
+      limitsOf(method === "delete" || method === "batchDelete" ? "call" : "put", options),
+      joined(store, options),
+    ];
     const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>, as?: "guess" | "check"): Promise<T> => {
       const work = async (writer: CollectionWriter): Promise<T> => {
         const changes = isPending(prepared) ? await writer.awaitSchema(prepared) : prepared;
@@ -324,7 +327,7 @@ export class OpenCollection extends OrderedRecords {
     }
     const commit = (changes: RecordChange[]): Promise<T> => {
       const transact = (as?: "guess" | "check"): Promise<T> =>
-        store.run({ isolation, ...limits }, (open) => open.change(() => runIn(open, changes, as)));
+        store.run({ isolation, ...limits }, (open) => open.change(() => runIn(open, changes, as)), method);
       // A record that expires must read the entries that it gives up, which are usually the ones that it takes.
       if (changes.some(({ next }) => next === undefined || next.expiry !== undefined)) return transact();
       return transact("guess").catch((error: unknown) => {

@@ -101,15 +101,19 @@ async function deleteInPages(
   let [cursor, count, size]: [string | undefined, number, number] = [undefined, 0, PAGE];
   while (count < limit) {
     let attempts = 0;
-    const page = await store.run({ ...options, retry: STEP_RETRIES }, (open) => {
-      // From its third attempt on, a retry has locked its page. If it still conflicts, new records keep entering that
-      // page, and fewer enter a smaller one.
-      if (++attempts > 3) size = Math.ceil(size / 2);
-      return CollectionWriter.run(store, open, {}, async (writer) => {
-        const found = await select({ open, latched: writer.call.view }, cursor, Math.min(size, limit - count));
-        return { cursor: found.cursor, count: await deleteSelected(writer, open, found.records) };
-      });
-    });
+    const page = await store.run(
+      { ...options, retry: STEP_RETRIES },
+      (open) => {
+        // From its third attempt on, a retry has locked its page. If it still conflicts, new records keep entering that
+        // page, and fewer enter a smaller one.
+        if (++attempts > 3) size = Math.ceil(size / 2);
+        return CollectionWriter.run(store, open, {}, async (writer) => {
+          const found = await select({ open, latched: writer.call.view }, cursor, Math.min(size, limit - count));
+          return { cursor: found.cursor, count: await deleteSelected(writer, open, found.records) };
+        });
+      },
+      "deleteRange",
+    );
     [cursor, count, size] = [page.cursor, count + page.count, Math.min(PAGE, 2 * size)];
     if (cursor === undefined) break;
   }

@@ -58,8 +58,9 @@ export function transact<T>(
   { transactions }: CollectionHost,
   options: TransactionOptions,
   work: (open: OpenTransaction) => Promise<T>,
+  call?: string,
 ): Promise<T> {
-  return transactions.runUntraced(work, { isolation: "snapshot", ...options });
+  return transactions.runUntraced(work, { isolation: "snapshot", ...options }, call);
 }
 
 /** Who uses a collection: a program, with the indexes that it declares, or the command that restores the definition. */
@@ -179,7 +180,8 @@ export class CollectionStore {
     throw latest instanceof Error ? latest : changed(definitionKey, undefined, mode);
   }
 
-  run<T>(options: TransactionOptions, work: (open: OpenTransaction) => Promise<T>): Promise<T> {
-    return transact(this.host, options, work);
+  /** `method`: the program's call, if that changes records. */
+  run<T>(options: TransactionOptions, work: (open: OpenTransaction) => Promise<T>, method?: string): Promise<T> {
+    return transact(this.host, options, work, method && `${method}() of the collection "${this.layout.name}"`);
   }
 }

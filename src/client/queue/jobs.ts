@@ -104,7 +104,7 @@ export class Jobs {
     options: OperationOptions & { readonly retry?: number },
   ): Promise<T> {
     const own = { isolation: "snapshot", assertions: "strict", ...options } as const;
-    return this.#common.transactions.run(BYTES, work, own, EXEMPT);
+    return this.#common.transactions.run(BYTES, work, own, { admission: EXEMPT });
   }
 
   /** Runs `work`, which reads `keys` before it writes, after earlier calls of this client or transaction on them. */

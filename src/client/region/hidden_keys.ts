@@ -4,7 +4,7 @@ import { RELOAD } from "./request.js";
 import type { Page, PagePair, ReadPage, ScanDeps } from "./scan.js";
 
 /** Takes a key in request form. Without a value, the key's shape alone decides. */
-export type IsHidden = (key: Uint8Array, value: Uint8Array | undefined, expiresTs?: PagePair["expiresTs"]) => boolean;
+export type IsHidden = (key: Uint8Array, value: Uint8Array | undefined) => boolean;
 
 /** While a scan skips hidden keys, its pages grow up to this many keys. */
 const SKIPPED_KEYS_MAX = 8192;
@@ -28,7 +28,7 @@ export function withoutHidden(
     if (page !== RELOAD && keyOnly && skipping === 0 && page.pairs.some(hasQueueShape))
       page = await depsOf(false).readPage(region, range, limit, op);
     if (page === RELOAD) return page;
-    const pairs = page.pairs.filter(({ expiresTs, key, value }) => !isHidden(key, value, expiresTs));
+    const pairs = page.pairs.filter(({ key, value }) => !isHidden(key, value));
     skipping = Math.min(2 * (page.pairs.length - pairs.length), SKIPPED_KEYS_MAX);
     return firstOf(page, pairs, limit);
   };

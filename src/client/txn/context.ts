@@ -194,6 +194,10 @@ class RunningCommits {
   #isClosed = false;
   readonly #drained = new AbortController();
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /** Throws Closed during close(), because a commit that began then could be cut off with an unknown outcome. */
   begin(): void {
     if (this.#isClosed) throw closedError();

@@ -39,23 +39,10 @@ export function locksOf(errors: readonly kvrpcpb.KeyError[], startTs: bigint, mo
   });
 }
 
-function isUnwritten({ conflict }: kvrpcpb.KeyError, reason: kvrpcpb.WriteConflict.Reason): boolean {
-  return conflict?.reason === reason && toBigInt(conflict.conflictCommitTs) === 0n;
-}
-
-/** Whether a lock request has met a held range that is long by its `longHoldMs`. */
-export function isLongHold(error: kvrpcpb.KeyError): boolean {
-  return isUnwritten(error, kvrpcpb.WriteConflict.Reason.NotLockedKeyConflict);
-}
-
-/** Whether the error is a conflict on a key that nobody has written, but that is locked or held. */
-export function isInUse(error: kvrpcpb.KeyError): boolean {
-  return isUnwritten(error, kvrpcpb.WriteConflict.Reason.PessimisticRetry) || isLongHold(error);
-}
-
-/** Returns the key at which a held range or a shared lock has stopped a write, if that is the error. */
-export function keyOfReaders(error: kvrpcpb.KeyError): Uint8Array | undefined {
-  return (isInUse(error) ? error.conflict?.key : error.locked?.sharedLockInfos?.[0]?.key) ?? undefined;
+/** Whether the error is a conflict on a key that nobody has written, but that is locked or kept for another client. */
+export function isInUse({ conflict }: kvrpcpb.KeyError): boolean {
+  const { PessimisticRetry } = kvrpcpb.WriteConflict.Reason;
+  return conflict?.reason === PessimisticRetry && toBigInt(conflict.conflictCommitTs) === 0n;
 }
 
 /** Returns what to throw for a key error, with user keys. */

@@ -1,42 +1,39 @@
 /**
- * The state and the rules of one transaction, behind the public class in transaction.ts. Keys are in request form, and
- * arguments are already checked.
+ * The state of one transaction and the order of its calls, behind the public class in transaction.ts. Keys are in
+ * request form, and arguments are already checked.
  *
  * Invariant: calls take effect in call order, whether or not the caller awaits them. Each call enters the latch queue
  * before its first await.
  */
 
-import { assert, compareBytes, equalBytes, rethrowAssertion, TikvError, withDefaults } from "../../base/index.js";
+import { assert, rethrowAssertion, TikvError } from "../../base/index.js";
 import { offAbort, onAbort } from "../../base/timers/index.js";
 import { type Addition, COUNTER_BYTES_MAX, quoteKey } from "../../format/codec/index.js";
 import { ADMISSION, type Admission } from "../admission.js";
-import { mapKey } from "../arguments.js";
-import { addRemedy, ClientError, readOnlyError, withCaller, withLongKey } from "../errors.js";
+import { ClientError, readOnlyError, withCaller, withLongKey } from "../errors.js";
 import { fixedAs, type OptionRule } from "../options/rules.js";
-import type { BeginOptions, CommitOptions, IsolationName, LockKeysOptions, LockOptions } from "../options/txn.js";
+import type { BeginOptions, CommitOptions, LockKeysOptions, LockOptions } from "../options/txn.js";
 import { type Backoffer, beforeEnd } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
-import { CommitWithAdds } from "./add/commit.js";
 import { PendingAdds } from "./add/pending.js";
-import { type CommitMutation, choosePrimary, fitsAsyncCommit, leavesLock, toMutations } from "./commit/plan.js";
-import type { CommitInput } from "./commit/prewrite.js";
-import { commitTwoPhase, inWindows } from "./commit/two_phase.js";
 import type { LatchedCall } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
-import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError, WriteConflictError } from "./errors.js";
+import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError, type WriteConflictError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
 import type { Guard } from "./isolation/guard.js";
-import { Horizon } from "./isolation/horizon.js";
-import { ReadSet, type UnlockedReads } from "./isolation/read_set.js";
-import { SerialCheck } from "./isolation/serial_check.js";
+import { Isolation } from "./isolation/isolation.js";
+import { explainLostRead, type LostRead, lostReadOf, type UsedKeys } from "./isolation/lost_read.js";
 import type { LockResolver } from "./lock/resolver.js";
-import { LockedKeys } from "./locked_keys.js";
 import { KeyLatches, type KeySpan } from "./order/latches.js";
 import { type ReadView, readMany, readOne } from "./own_reads.js";
-import { PessimisticLocks } from "./pessimistic.js";
+import { LockTurns } from "./pessimistic/lock_turns.js";
+import { LockedKeys } from "./pessimistic/locked_keys.js";
+import { PessimisticLocks } from "./pessimistic/locks.js";
+import { AdvanceLocks } from "./retry/advance_locks.js";
 import type { LockedStart } from "./retry/locked_start.js";
-import { checkNoQueue, reconcileLocks } from "./retry/locked_start.js";
-import { type KnownValues, SnapshotReader } from "./snapshot_reader.js";
+import { OutsideWrites } from "./retry/outside_writes.js";
+import { SnapshotReader } from "./snapshot_reader.js";
+import { TxnCommit } from "./txn_commit.js";
 import { UnionStore } from "./union_store.js";
 
 /**
@@ -46,9 +43,6 @@ import { UnionStore } from "./union_store.js";
  * - undetermined: ended; whether it was committed is unknown.
  */
 export type TxnState = "active" | "committing" | "committed" | "rolledBack" | "undetermined";
-
-/** A getForUpdate also locks the keys of up to this many calls that are queued behind it. */
-const LOCKS_AHEAD_MAX = 255;
 
 /** The internal options with which a transaction begins. */
 export interface Opening {
@@ -61,8 +55,8 @@ export interface Opening {
   readonly mayRetry?: boolean;
   /** Only for a retry: the locks that it took in advance. The transaction reads at their for_update_ts. */
   readonly start?: LockedStart | undefined;
-  /** Only for a retry: how far its horizon (isolation/horizon.ts) lies ahead of its snapshot. */
-  readonly horizonMs?: number | undefined;
+  /** The call of the program that it serves, as a message names it. The library's own transactions have none. */
+  readonly call?: string | undefined;
 }
 
 export class OpenTransaction {
@@ -76,42 +70,33 @@ export class OpenTransaction {
   readonly admission: Admission;
   /** Refuses options of a call that ask for another way to read or lock. */
   readonly rule: OptionRule;
+  readonly isolation: Isolation;
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #options: BeginOptions;
-  readonly #isolation: IsolationName;
-  #guard: Guard | undefined;
-  readonly #horizon: Horizon | undefined;
+  readonly #call: string | undefined;
   readonly #own = new UnionStore();
   readonly #adds = new PendingAdds();
-  readonly #snapshot: SnapshotReader;
   /** Returns the time since `lockTs`. */
   readonly #elapsedMs: () => number;
   /** Only for a pessimistic transaction or a retry. */
   readonly #locks: PessimisticLocks | undefined;
   /** Only for a pessimistic transaction. */
   readonly #locked: LockedKeys | undefined;
-  /** Whether endLease() has begun to release the locks. */
-  #hasUnlocked = false;
-  #leaseError: WriteConflictError | undefined;
+  /** Only for a retry. */
+  readonly #advance: AdvanceLocks | undefined;
   /** Stops holding GC back. */
   readonly #releaseGc: () => void;
   #state: TxnState = "active";
   #isStartRecent = false;
   #committed: Promise<bigint | undefined> | undefined;
   readonly #latches: KeyLatches;
-  /** Undefined if the prewrite's conflict check is all that the isolation level requires. */
-  readonly #reads: ReadSet | undefined;
-  /** The same, at every level: an add to a key that was read must conflict. */
-  readonly #seen: ReadSet;
-  /** The end of the latest lock call; lock calls run one at a time. */
-  #lastLocking: Promise<unknown> = Promise.resolve();
-  /** The keys of the latest consecutive getForUpdate calls without options. Such calls share their requests. */
-  #lockGroup: Uint8Array[] | undefined;
+  /** Created by the first lock call. */
+  #turns: LockTurns | undefined;
+  /** The keys of the lock calls that a rollback has cut short. */
+  #unfinishedKeys: readonly Uint8Array[] = [];
   /** The writes and lock calls in flight. */
   readonly #changes = new Set<Promise<unknown>>();
-  /** The keys of checkAtCommit(), unless the transaction is serializable and checks all its reads. */
-  #checked: ReadSet | undefined;
   #atCommit: ((nowTs: bigint) => void)[] | undefined;
 
   /** `startTs` must be a timestamp that PD has just issued. */
@@ -120,49 +105,37 @@ export class OpenTransaction {
     options: BeginOptions,
     context: TxnClientContext,
     resolver: LockResolver,
-    { admission = ADMISSION, guard, horizonMs, isManual = false, mayRetry = false, start }: Opening = {},
+    { admission = ADMISSION, call, guard, isManual = false, mayRetry = false, start }: Opening = {},
   ) {
     assert(start === undefined || start.locks.forUpdateTs === startTs, "a retry reads after its locks");
     this.startTs = startTs;
     this.lockTs = start?.locks.startTs ?? startTs;
     this.isPessimistic = options.pessimistic ?? false;
-    this.#isolation = options.isolation ?? context.options.isolation;
-    this.rule = fixedAs(this.#isolation, this.isPessimistic);
-    const isSerializable = this.#isolation === "serializable";
-    const checksReads = isSerializable || (this.isPessimistic && this.#isolation === "snapshot");
-    this.#reads = checksReads ? new ReadSet() : undefined;
-    this.#seen = this.#reads ?? new ReadSet();
+    const [level, { isPessimistic }] = [options.isolation ?? context.options.isolation, this];
+    this.rule = fixedAs(level, isPessimistic);
+    this.isolation = new Isolation({ level, isPessimistic, startTs, guard, known: start?.known }, context, resolver);
     this.mayRetry = mayRetry;
     this.isManual = isManual;
     this.admission = admission;
-    this.#guard = guard;
-    this.#horizon = horizonMs === undefined ? undefined : new Horizon(startTs, horizonMs);
+    this.#call = call;
     // A copy: the caller may change its object for the next transaction.
     this.#options = { ...options };
     this.#context = context;
     this.#resolver = resolver;
-    this.#snapshot = this.#readerAt(startTs, start?.known);
-    this.#releaseGc = context.gcHold.add(this.#snapshot, startTs);
-    this.#latches = new KeyLatches(context.options.pendingMax);
-    const { managedTtlMs } = context.options;
+    const { lockWaitMs, managedTtlMs, pendingMax } = context.options;
     const locks =
-      start?.locks ?? (this.isPessimistic ? new PessimisticLocks(startTs, context, resolver, managedTtlMs) : undefined);
+      start?.locks ?? (isPessimistic ? new PessimisticLocks(startTs, context, resolver, managedTtlMs) : undefined);
+    if (locks !== undefined && start === undefined) context.holders.add(locks);
+    this.#releaseGc = context.gcHold.add(this.isolation.snapshot, startTs);
+    this.#latches = new KeyLatches(pendingMax);
     const beganMs = context.parts.time.nowMs();
     this.#elapsedMs = locks?.elapsedMs ?? (() => context.parts.time.nowMs() - beganMs);
     this.#locks = locks;
-    if (locks === undefined) return;
-    context.holders.add(locks);
+    this.#advance = start && new AdvanceLocks(start.locks, this.#own, isPessimistic);
     if (start !== undefined && options.signal) onAbort(options.signal, this.#onAbort);
-    if (!this.isPessimistic) return;
-    this.#locked = new LockedKeys(locks, {
-      context,
-      own: this.#own,
-      reads: this.#reads,
-      startTs,
-      readerAt: (ts) => this.#readerAt(ts),
-      isSerializable,
-      lockWaitMs: options.lockWaitMs ?? context.options.lockWaitMs,
-    });
+    if (locks === undefined || !isPessimistic) return;
+    const { isolation, own } = this;
+    this.#locked = new LockedKeys(locks, { context, own, isolation, lockWaitMs: options.lockWaitMs ?? lockWaitMs });
   }
 
   get state(): TxnState {
@@ -170,57 +143,39 @@ export class OpenTransaction {
   }
 
   get firstReads(): readonly Uint8Array[] {
-    return this.#snapshot.firstReads;
+    return this.isolation.snapshot.firstReads;
   }
 
-  get isSerializable(): boolean {
-    return this.#isolation === "serializable";
+  usedKeys(): UsedKeys {
+    const { isSerializable, seen } = this.isolation;
+    const written = [...this.#own.writes().map(({ key }) => key), ...this.#unfinishedKeys];
+    return { written, reads: isSerializable ? seen.without(written) : undefined };
   }
 
-  /**
-   * Returns the keys that the transaction has written or locked, and its other reads if the isolation level tracks
-   * them.
-   */
-  usedKeys(): { readonly written: readonly Uint8Array[]; readonly reads: UnlockedReads | undefined } {
-    const written = this.#own.writes().map(({ key }) => key);
-    return { written, reads: this.#reads?.without(written) };
+  /** Returns the read on which its commit has failed with `error`, if any. */
+  lostRead(error: unknown, used = this.usedKeys()): LostRead | undefined {
+    return this.#committed && lostReadOf(error, used, this.#context.parts.mode);
   }
 
-  /** Returns the keys that the transaction has written or locked, and then those to which it only adds. */
-  changedKeys(): Uint8Array[] {
-    return [...this.#own.writes(), ...this.#adds.mutations()].map(({ key }) => key);
+  /** Whether another transaction's write of `key` since the snapshot keeps it from committing. */
+  conflictsOn(key: Uint8Array): boolean {
+    const { isSerializable, seen } = this.isolation;
+    return (isSerializable && seen.mayBeStale(key)) || (!this.isPessimistic && this.#own.has(key));
   }
 
   /** Whether it has begun with locks, for which the program has not asked. */
   get hasLockedInAdvance(): boolean {
-    return this.lockTs !== this.startTs;
+    return this.#advance !== undefined;
   }
 
-  /** Set once endLease() has released the locks of a pessimistic retry. Its lock calls and its commit throw this. */
+  /** See AdvanceLocks.leaseError. */
   get leaseError(): WriteConflictError | undefined {
-    return this.#leaseError;
+    return this.#advance?.leaseError;
   }
 
-  /** Set if the function has missed a key that has not expired yet. Unless it commits, its outcome does not count. */
-  get horizonError(): WriteConflictError | undefined {
-    return this.#horizon?.conflict(this.#context.parts.mode);
-  }
-
-  /**
-   * Gives up the locks that a retry has taken in advance. An optimistic retry can still commit, because the stores
-   * check unlocked keys for conflicts. A pessimistic retry keeps its locks if its function has asked for all of them by
-   * now. Otherwise it fails, because its other locks depend on its primary.
-   */
+  /** See AdvanceLocks.endLease(). */
   endLease(): void {
-    const locks = this.#locks;
-    if (locks === undefined || this.#state !== "active") return;
-    if (this.isPessimistic) {
-      if (locks.holdsOnly(this.usedKeys().written)) return;
-      const key = this.#context.parts.mode.fromWire(locks.primary as Uint8Array);
-      this.#leaseError = new WriteConflictError(key, 0n, 0n, "the retry has outlasted the lease of its locks");
-    }
-    this.#hasUnlocked = true;
-    void locks.unlock();
+    if (this.#state === "active") this.#advance?.endLease(this.#context.parts.mode);
   }
 
   /** The commit will throw anyway, so the locks need not stay until a function that ignores the signal returns. */
@@ -241,16 +196,14 @@ export class OpenTransaction {
     this.#isStartRecent = true;
   }
 
-  /** Makes the commit fail if a key has changed since the snapshot, at every isolation level. It takes no lock. */
+  /** See Isolation.checkAtCommit(). */
   checkAtCommit(key: Uint8Array): void {
-    if (!this.isSerializable) this.#checked ??= new ReadSet();
-    (this.#checked ?? this.#reads)?.add(key);
+    this.isolation.checkAtCommit(key);
   }
 
-  /** Makes the commit fail unless a key has a certain value then. The transaction need not have read the key. */
+  /** See Isolation.guardBy(). */
   guardBy(guard: Guard): void {
-    assert(this.#guard === undefined, "a transaction has one guard");
-    this.#guard = guard;
+    this.isolation.guardBy(guard);
   }
 
   /** Registers `step`, which runs at the start of the commit and may change the writes, using a new timestamp. */
@@ -325,22 +278,21 @@ export class OpenTransaction {
       for (const key of wires) this.#own.lock(key);
       return returnValues ? readMany(this.readView(options), wires) : [];
     }
-    const isPlain = returnValues && wires.length === 1 && Object.keys(options).length === 1;
-    const group = (isPlain && this.#lockGroup) || [];
-    const place = isPlain ? group.push(wires[0] as Uint8Array) : 0;
-    // The calls of a group wait together, so each call's timeout and lock wait count from when it was made.
-    const calledMs = this.#elapsedMs();
-    const earlyOp = place > 1 ? this.#beginCall(options) : undefined;
-    const locking = this.#locking(wires, options, async (turnOp) => {
-      const op = earlyOp ?? turnOp;
-      const ahead = group.slice(place, place + LOCKS_AHEAD_MAX);
-      const waitedMs = place > 1 ? this.#elapsedMs() - calledMs : 0;
-      const values = await locked.lock(wires, { ...options, returnValues, ahead, waitedMs }, op);
-      if (returnValues) this.#reads?.refresh(wires);
+    const lock = async (grouped: Parameters<LockedKeys["lock"]>[1], op: Backoffer) => {
+      const values = await locked.lock(wires, grouped, op);
+      if (returnValues) this.isolation.reads?.refresh(wires);
       return values;
+    };
+    const isPlain = returnValues && wires.length === 1 && Object.keys(options).length === 1;
+    if (!isPlain) return this.#locking(wires, options, (op) => lock(options, op));
+    return this.#lockTurns().runInGroup(wires[0] as Uint8Array, ({ ahead, isFirst }) => {
+      // The calls of a group wait together, so each call's timeout and lock wait count from when it was made.
+      const [calledMs, earlyOp] = [this.#elapsedMs(), isFirst ? undefined : this.#newOp(options)];
+      return this.#inTurn(wires, options, (op) => {
+        const waitedMs = isFirst ? 0 : this.#elapsedMs() - calledMs;
+        return lock({ returnValues, ahead: ahead(), waitedMs }, earlyOp ?? op);
+      });
     });
-    this.#lockGroup = isPlain ? group : undefined;
-    return locking;
   }
 
   /**
@@ -348,7 +300,8 @@ export class OpenTransaction {
    * the key, and a pessimistic one must have locked it.
    */
   entryForUpdate(key: Uint8Array): Promise<Entry | undefined> {
-    const reader = this.#locked ? this.#readerAt(this.#locked.locks.forUpdateTs) : this.#snapshot;
+    const { isolation } = this;
+    const reader = this.#locked ? isolation.readerAt(this.#locked.locks.forUpdateTs) : isolation.snapshot;
     return reader.getEntry(key, this.#beginCall({}));
   }
 
@@ -390,7 +343,7 @@ export class OpenTransaction {
    */
   async insert(key: Uint8Array, value: Uint8Array, options: LockOptions, expiry?: Expiry): Promise<void> {
     // An insert tells whether the key exists, even if it leaves no lock in the end.
-    if (this.#isolation === "serializable") this.#reads?.add(key);
+    if (this.isolation.isSerializable) this.isolation.seen.add(key);
     const insert = (): void => {
       if (this.#own.insert(key, value, this.isPessimistic, expiry)) return;
       throw new KeyExistsError(this.#context.parts.mode.fromWire(key));
@@ -409,8 +362,12 @@ export class OpenTransaction {
     const op = this.#beginCall(options);
     this.#context.commits.begin();
     this.#state = "committing";
+    if (this.#locks !== undefined) this.#context.holders.remove(this.#locks);
     this.#committed = this.#commit(options, isSingleCall, op);
-    return this.#committed;
+    if (this.#call === undefined) return this.#committed;
+    const keys = (): Uint8Array[] => this.#changedKeys(true);
+    const hasWritten = (commitTs: bigint | undefined): boolean => commitTs !== undefined;
+    return OutsideWrites.note(this.#context, this.#committed, { call: this.#call, keys, hasWritten });
   }
 
   /** If a commit is in flight, waits for it and throws its error. */
@@ -418,83 +375,59 @@ export class OpenTransaction {
     if (this.#state === "committing") await this.#committed;
   }
 
-  /** Extends the remedy of an error that the program will get, if only the check of reads has failed the commit. */
-  suggestSnapshot(error: unknown): void {
-    if (!(error instanceof WriteConflictError && this.isSerializable && this.#committed !== undefined)) return;
-    const wire = this.#context.parts.mode.toWire(error.key);
-    if (this.#own.writes().some(({ key }) => equalBytes(key, wire))) return;
-    addRemedy(
-      error,
-      'If the transaction may commit although what it has only read changes, pass isolation: "snapshot".',
-    );
-  }
-
   async #commit(options: CommitOptions, isSingleCall: boolean, op: Backoffer): Promise<bigint | undefined> {
-    let hasBegun = false;
-    let committed: readonly CommitMutation[] = [];
+    const commit = this.#newCommit(isSingleCall);
     try {
       if (this.#changes.size > 0 || this.#atCommit || !this.#latches.isIdle) await this.#completeWrites(op);
       if (!this.#adds.isEmpty) await this.#applyUsedAdds(op);
       this.#adds.checkCommit();
-      const hasAdds = !this.#adds.isEmpty;
-      const advanceLocks = this.hasLockedInAdvance && (hasAdds || !this.#own.isEmpty) ? this.#locks : undefined;
-      if (advanceLocks && this.#leaseError) throw this.#leaseError;
-      // While other locks name the primary, it is part of the commit even if this attempt has not written it.
-      if (advanceLocks && !this.#hasUnlocked) this.#own.lock(advanceLocks.primary as Uint8Array);
-      const inserted = advanceLocks && !this.isPessimistic ? await reconcileLocks(advanceLocks, this.#own, op) : [];
-      // Its prewrite may be a pessimistic one; see reconcileLocks().
-      if (hasAdds) for (const { key, mustBeAbsent } of this.#own.writes()) if (mustBeAbsent) this.#own.lock(key);
-      const absent = [...inserted, ...this.#own.keepLocksOfUndoneInserts()];
-      if (absent.length > 0) await this.#checkAbsent(absent, op);
-      const input = this.#commitInput(options, isSingleCall);
-      if (this.#horizon?.hasHidden && !input?.mutations.some(leavesLock)) throw this.horizonError;
-      if (input === undefined) {
-        this.#guard?.check();
-        this.#state = "committed";
-        return undefined;
-      }
-      // change() has not checked the writes that were made to `own` directly.
-      if (this.#context.options.isReadOnly) throw readOnlyError();
-      if (this.mayRetry && this.#locks === undefined && !this.#context.retrying.isEmpty) {
-        const keys = this.#own.writes().map(({ key }) => key);
-        checkNoQueue(keys, this.#context);
-      }
-      const [context, resolver] = [this.#context, this.#resolver];
-      const commit = (): Promise<bigint | undefined> => {
-        hasBegun = true;
-        if (!hasAdds) return commitTwoPhase(input, context, resolver, op);
-        const held = this.#hasUnlocked ? undefined : this.#locks;
-        const unchecked = this.isSerializable ? undefined : this.#seen;
-        return new CommitWithAdds(input, { context, resolver, snapshotTs: this.startTs, held, unchecked }, op).run();
-      };
-      // A single write has already entered the limits on calls and bytes in flight. Adds wait for locks outside them.
-      const holdsLocks = this.#locks !== undefined;
-      const commitTs = await (isSingleCall || hasAdds ? commit() : inWindows(input, holdsLocks, context, op, commit));
-      committed = input.mutations;
+      const commitTs = await commit.run(options, isSingleCall, op);
       this.#state = "committed";
-      return this.#own.isReadOnly && !hasAdds ? undefined : commitTs;
+      return commitTs;
     } catch (error) {
       // After an unexpected error in the middle of the protocol, the outcome is unknown.
-      const isOpen = error instanceof CommitUndeterminedError || (hasBegun && !(error instanceof TikvError));
+      const isOpen = error instanceof CommitUndeterminedError || (commit.hasBegun && !(error instanceof TikvError));
       this.#state = isOpen ? "undetermined" : "rolledBack";
-      if (this.isManual) this.suggestSnapshot(error);
-      throw this.#withLongKey(error, () => this.changedKeys());
+      const lost = this.isManual ? lostReadOf(error, this.usedKeys(), this.#context.parts.mode) : undefined;
+      if (lost !== undefined) explainLostRead(lost, this.#context.parts.mode);
+      throw this.#withLongKey(error, () => this.#changedKeys(false));
     } finally {
       this.#end();
       // This is safe even if the outcome is unknown. It removes no prewritten lock, and a delayed prewrite takes a
       // missing lock again only if nothing was written to the key since.
-      if (this.#locks !== undefined) await this.#locks.release(committed);
+      if (this.#locks !== undefined) await this.#locks.release(commit.committed);
       this.#context.commits.end();
     }
   }
 
+  #newCommit(isSingleCall: boolean): TxnCommit {
+    return new TxnCommit({
+      context: this.#context,
+      resolver: this.#resolver,
+      options: this.#options,
+      lockTs: this.lockTs,
+      nowTs: isSingleCall || this.#isStartRecent ? this.startTs : undefined,
+      elapsedMs: this.#elapsedMs,
+      mayRetry: this.mayRetry,
+      isolation: this.isolation,
+      own: this.#own,
+      adds: this.#adds,
+      locks: this.#locks,
+      locked: this.#locked,
+      advance: this.#advance,
+    });
+  }
+
+  /** Returns the keys of its writes and adds; unless `areWritten`, also those that it only locks. */
+  #changedKeys(areWritten: boolean): Uint8Array[] {
+    const writes = this.#own.writes().filter(({ key }) => !areWritten || this.#own.get(key) !== undefined);
+    return [...writes, ...this.#adds.mutations()].map(({ key }) => key);
+  }
+
   /** Applies the adds to keys that the transaction has used in any other way. Those keys conflict as usual. */
   #applyUsedAdds(op: Backoffer): Promise<void> | undefined {
-    const locks = this.#locks;
     const isUsed = (key: Uint8Array): boolean =>
-      this.#own.has(key) ||
-      this.#seen.mayBeStale(key) ||
-      (locks !== undefined && (locks.has(key) || locks.shares(key)));
+      this.#own.has(key) || this.isolation.seen.mayBeStale(key) || this.#locks?.has(key) === true;
     const taken = this.#adds.takeIf(isUsed);
     return taken.length === 0 ? undefined : this.#adds.apply(this.#latchedCall({}, op), taken);
   }
@@ -518,62 +451,10 @@ export class OpenTransaction {
     for (const step of this.#atCommit) step(nowTs);
   }
 
-  /** Throws KeyExists if a read finds one of the keys. */
-  async #checkAbsent(keys: readonly Uint8Array[], op: Backoffer): Promise<void> {
-    const taken = await (await this.#reader(op)).firstPresent(keys, op);
-    if (taken !== undefined) throw new KeyExistsError(this.#context.parts.mode.fromWire(taken));
-  }
-
   #end(): void {
     this.#releaseGc();
-    if (this.#locks === undefined) return;
-    this.#context.holders.remove(this.#locks);
-    if (this.#options.signal) offAbort(this.#options.signal, this.#onAbort);
-  }
-
-  #commitInput(options: CommitOptions, isSingleCall: boolean): CommitInput | undefined {
-    const own = withDefaults(this.#options, options);
-    const { asyncCommit, assertions, onePc } = withDefaults(this.#context.options, own);
-    const locks = this.#locks;
-    const mutations = toMutations(this.#own.writes(), locks?.keys ?? new Set());
-    if (!this.#adds.isEmpty) {
-      for (const add of this.#adds.mutations()) mutations.push(add);
-      mutations.sort((a, b) => compareBytes(a.key, b.key));
-    }
-    const primary = primaryOf(mutations, locks?.primary);
-    if (primary === undefined) return undefined;
-    const horizon = this.#horizon?.hasHidden ? this.#horizon : undefined;
-    const serialCheck = this.#serialCheck(mutations, horizon);
-    return {
-      serialCheck,
-      onCommitTs: locks?.endHold,
-      startTs: this.lockTs,
-      mayRetry: this.mayRetry,
-      nowTs: isSingleCall || this.#isStartRecent ? this.startTs : undefined,
-      mutations,
-      primary,
-      isPessimistic: this.isPessimistic,
-      // The store checks unlocked keys for versions above this timestamp, so for them it must be the snapshot's.
-      forUpdateTs: this.#locked?.locks.forUpdateTs ?? (locks ? this.startTs : 0n),
-      expectedLocks: locks?.expected,
-      maxCommitTs: serialCheck?.maxCommitTs,
-      hiddenExpireTs: horizon?.leastCommitTs,
-      sizeBytes: this.#own.sizeBytes + this.#adds.sizeBytes,
-      elapsedMs: this.#elapsedMs,
-      assertions,
-      modes: {
-        onePc: onePc && !horizon && mutations.some(leavesLock),
-        async: serialCheck?.hasReads !== true && asyncCommit && !horizon && fitsAsyncCommit(mutations),
-      },
-    };
-  }
-
-  #serialCheck(mutations: readonly CommitMutation[], horizon: Horizon | undefined): SerialCheck | undefined {
-    const reads = this.#isolation === "serializable" ? this.#reads : (this.#checked ?? (this.#guard && new ReadSet()));
-    if (reads === undefined) return undefined;
-    // An optimistic prewrite checks each key that it locks.
-    const open = reads.without(this.#locked?.unchanged ?? mutations.filter(leavesLock).map(({ key }) => key));
-    return new SerialCheck(open, this.startTs, this.#context, this.#resolver, { guard: this.#guard, horizon });
+    if (this.#turns !== undefined) this.#unfinishedKeys = this.#turns.unfinishedKeys;
+    if (this.#advance !== undefined && this.#options.signal) offAbort(this.#options.signal, this.#onAbort);
   }
 
   /** Performs a write under the latch of its key. A pessimistic transaction locks the key first. */
@@ -599,34 +480,27 @@ export class OpenTransaction {
     });
   }
 
-  /** Returns the snapshot of a read that begins now. */
-  async #reader(op: Backoffer): Promise<SnapshotReader> {
-    if (this.#isolation !== "readCommitted") return this.#snapshot;
-    return this.#readerAt(await this.#context.timestamp(op));
-  }
-
-  #readerAt(ts: bigint, known?: KnownValues): SnapshotReader {
-    const onExpiry = this.#isolation === "serializable" ? this.#reads?.onExpiry : undefined;
-    return new SnapshotReader(ts, this.#context, this.#resolver, { onExpiry, known, horizon: this.#horizon });
-  }
-
   /** Runs `work` under the latches of `keys`, after all earlier lock calls have ended. */
   #locking<T>(keys: KeySpan, options: OperationOptions, work: (op: Backoffer) => Promise<T>): Promise<T> {
+    return this.#lockTurns().run(keys, this.#inTurn(keys, options, work));
+  }
+
+  #lockTurns(): LockTurns {
     this.#checkActive();
-    const before = this.#lastLocking;
-    this.#lockGroup = undefined;
-    const locking = this.#latches.run(keys, async () => {
-      await before;
+    this.#turns ??= new LockTurns(this.#latches);
+    return this.#turns;
+  }
+
+  /** Returns what a lock call does when its turn has come. */
+  #inTurn<T>(keys: KeySpan, options: OperationOptions, work: (op: Backoffer) => Promise<T>): () => Promise<T> {
+    return async () => {
       if (this.#state !== "committing") this.#checkActive();
       // A call that failed because endLease() released the locks reports that reason instead.
       return work(this.#newOp(options)).catch((error: unknown) => {
         rethrowAssertion(error);
-        throw this.#leaseError ?? this.#withLongKey(error, () => ("start" in keys ? [] : keys));
+        throw this.leaseError ?? this.#withLongKey(error, () => ("start" in keys ? [] : keys));
       });
-    });
-    // Assertions: the caller gets the error through `locking`.
-    this.#lastLocking = locking.catch(() => before);
-    return locking;
+    };
   }
 
   /** Reads or changes the own writes under the latches of `span`. */
@@ -651,9 +525,9 @@ export class OpenTransaction {
       admission: this.admission,
       mode: this.#context.parts.mode,
       own: (span, op, look) => this.#step(span, op, () => look(this.#own)),
-      reads: this.#seen,
-      checksReads: this.#reads !== undefined,
-      reader: (op) => this.#reader(op),
+      reads: this.isolation.seen,
+      checksReads: this.isolation.reads !== undefined,
+      reader: (op) => this.isolation.reader(op),
       newOp: () => this.#newOp(options),
     };
   }
@@ -698,10 +572,4 @@ export class OpenTransaction {
     if (all > txnBytesMax) throw new TxnTooLargeError("the transaction", all, txnBytesMax);
     return earlierBytes + entry;
   }
-}
-
-/** Returns the primary's key as it is in `mutations`: the first locked key, if that is part of the commit. */
-function primaryOf(mutations: readonly CommitMutation[], locked: Uint8Array | undefined): Uint8Array | undefined {
-  if (locked === undefined) return choosePrimary(mutations);
-  return mutations.find(({ key }) => mapKey(key) === mapKey(locked))?.key ?? choosePrimary(mutations);
 }

@@ -15,7 +15,6 @@ import { TXN_BATCH_GET_KEYS_MAX } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { CachedRegion } from "../region/cache.js";
 import { type ChunkLimit, type Keyed, sendChunks } from "../region/chunks.js";
-import { withoutHidden } from "../region/hidden_keys.js";
 import { type Attempts, RELOAD } from "../region/request.js";
 import {
   encodedPage,
@@ -30,7 +29,6 @@ import { freshAttempts, type TxnClientContext } from "./context.js";
 import { readDirect } from "./direct/calls.js";
 import { WriteConflictError } from "./errors.js";
 import { type Entry, type Expiry, expiryAt, secondsLeft } from "./expiry.js";
-import type { Horizon } from "./isolation/horizon.js";
 import type { OnExpiry } from "./isolation/read_set.js";
 import { locksOf } from "./key_error.js";
 import type { LockResolver } from "./lock/resolver.js";
@@ -66,8 +64,6 @@ export interface ReaderOptions {
   readonly known?: KnownValues | undefined;
   /** Called with the expiry of each value that a get finds. */
   readonly onExpiry?: OnExpiry | undefined;
-  /** Hides the values that expire until then. */
-  readonly horizon?: Horizon | undefined;
   /**
    * The start_ts of a transaction that may hold locks while it reads. The reader ignores those locks. The lock of a
    * younger transaction is a conflict, as in a prewrite, because the younger one may be waiting for this one.
@@ -171,23 +167,17 @@ export class SnapshotReader {
    * expire have `expiresTs`.
    */
   scanDeps(keyOnly: boolean, reverse: boolean, newOp: () => Backoffer, needs: ScanNeeds = {}): ScanDeps {
-    const { horizon } = this.#options;
-    const how = { reverse, ...needs, ...(horizon && { needExpiry: true, needSum: false }) };
-    const depsOf = (only: boolean): ScanDeps => ({
+    const how = { keyOnly, reverse, ...needs };
+    return {
       locator: this.#context.parts.locator,
       newOp,
-      readPage: (region, range, limit, op) => this.#readPage(region, range, { limit, keyOnly: only, ...how }, op),
-    });
-    return withoutHidden(
-      depsOf,
-      keyOnly,
-      horizon && ((key, _, expiresTs) => horizon.hides(key, toBigInt(expiresTs ?? 0))),
-    );
+      readPage: (region, range, limit, op) => this.#readPage(region, range, { limit, ...how }, op),
+    };
   }
 
   #readDirect(keys: readonly Uint8Array[], op: Backoffer): Promise<ReadResponse | undefined> | undefined {
     // A direct read cannot carry a list of locks to ignore or read through.
-    if (keys.length === 0 || this.#options.horizon || this.#nextAttempts() !== undefined) return undefined;
+    if (keys.length === 0 || this.#nextAttempts() !== undefined) return undefined;
     if (this.firstReads.length + keys.length <= PREFETCHED_KEYS_MAX) this.firstReads.push(...keys);
     return (this.#takeKnown(keys) ?? readDirect(this.#context, keys, op, this.ts))?.then((response) => {
       const { onExpiry } = this.#options;
@@ -218,7 +208,11 @@ export class SnapshotReader {
     const body = { key, version: fromBigInt(this.ts), ...needs, ...this.#ownNeeds };
     for (;;) {
       const response = await sender.sendTo(key, "Get", body, op, this.#nextAttempts());
-      if (response.error === null) return !response.notFound && this.#sees(key, response) ? response : undefined;
+      if (response.error === null) {
+        if (response.notFound) return undefined;
+        this.#options.onExpiry?.(key, toBigInt(response.expiresTs));
+        return response;
+      }
       await this.#resolveLocks([response.error], op);
     }
   }
@@ -241,7 +235,8 @@ export class SnapshotReader {
       for (const pair of response.pairs) {
         const { error, key, value } = pair;
         if (error === null) {
-          if (this.#sees(key, pair)) take(pair);
+          this.#options.onExpiry?.(key, toBigInt(pair.expiresTs));
+          take(pair);
           bytes += key.length + value.length;
           continue;
         }
@@ -256,15 +251,7 @@ export class SnapshotReader {
   }
 
   get #ownNeeds(): { readonly needExpiry: true } | undefined {
-    return (this.#options.onExpiry ?? this.#options.horizon) && { needExpiry: true };
-  }
-
-  /** Returns whether a get may return a value that it has found, and then reports its expiry. */
-  #sees(key: Uint8Array, found: Pick<kvrpcpb.KvPair, "expiresTs">): boolean {
-    const { horizon, onExpiry } = this.#options;
-    if (horizon?.hides(key, toBigInt(found.expiresTs))) return false;
-    onExpiry?.(key, toBigInt(found.expiresTs));
-    return true;
+    return this.#options.onExpiry && { needExpiry: true };
   }
 
   async #readPage(

@@ -4,21 +4,19 @@ import { setMaxListeners } from "node:events";
 import { isDate } from "node:util/types";
 import { FUNCTION, invalidValueText, problemOf, rethrowAssertion } from "../../base/index.js";
 import { composeTsUnchecked, TS_MAX } from "../../format/codec/index.js";
-import { type Admission, EXEMPT } from "../admission.js";
+import { EXEMPT } from "../admission.js";
 import { BYTES, type Coding, type Form } from "../coding.js";
 import type { ClientParts } from "../connect.js";
 import { type ClientError, closedError, invalidArgument, readOnlyError } from "../errors.js";
 import type { Lock } from "../options/lock.js";
 import { checkOptions, NO_EXPIRY, NO_RANGE, OF_SNAPSHOT, takes, WITH_VALUES } from "../options/rules.js";
-import { type BeginOptions, RETRIES_DEFAULT, type TransactionOptions, type TxnClientOptions } from "../options/txn.js";
+import type { BeginOptions, TransactionOptions, TxnClientOptions } from "../options/txn.js";
 import type { Backoffer } from "../region/backoff.js";
 import type { OperationOptions } from "../types.js";
 import { TxnClientContext } from "./context.js";
-import { isRetryable } from "./errors.js";
 import { type Guard, splitGuard } from "./isolation/guard.js";
 import { LockResolver } from "./lock/resolver.js";
 import { type Opening, OpenTransaction } from "./open_transaction.js";
-import { explainFailure } from "./order/own_calls.js";
 import type { LockedStart } from "./retry/locked_start.js";
 import { Retries } from "./retry/retries.js";
 import { TxnPairs } from "./single/pairs.js";
@@ -100,7 +98,11 @@ export class Transactions {
   /** Begins a transaction. */
   async begin<F extends Form>(coding: Coding<F>, given: BeginOptions): Promise<Transaction<F>> {
     const { guard, options } = splitGuard(given, this.guards);
-    return new Transaction(await this.#open(options, { guard, isManual: true }), this.#context.parts, coding);
+    return new Transaction(
+      await this.#open(options, { guard, isManual: true, call: "a transaction of begin()" }),
+      this.#context.parts,
+      coding,
+    );
   }
 
   async #open(options: BeginOptions, opening: Opening = {}): Promise<OpenTransaction> {
@@ -122,14 +124,14 @@ export class Transactions {
     coding: Coding<F>,
     work: (txn: Transaction<F>) => Promise<T>,
     given: TransactionOptions,
-    admission?: Admission,
+    { admission, call }: Pick<Opening, "admission" | "call"> = {},
   ): Promise<T> {
     const problem = problemOf("the work", work, FUNCTION);
     if (problem !== undefined) throw invalidArgument(problem);
     const { guard, options } = splitGuard(given, this.guards);
     checkOptions(options, BEGIN_NAMES, RUN_NAMES);
-    const retries = new Retries(this.#context, this.#resolver);
-    const runAll = (): Promise<T> => this.#runAll(coding, work, options, { admission, guard }, retries);
+    const retries = new Retries(options, this.#context, this.#resolver);
+    const runAll = (): Promise<T> => this.#runAll(coding, work, options, { admission, call, guard }, retries);
     const counts = () => ({
       "rutile.transaction.runs": retries.runs,
       "rutile.transaction.wait_ms": Math.round(retries.waitedMs),
@@ -138,47 +140,35 @@ export class Transactions {
   }
 
   /** Like run(), for a caller that has a span of its own, and whose options are checked. */
-  runUntraced<T>(work: (open: OpenTransaction) => Promise<T>, options: TransactionOptions): Promise<T> {
+  runUntraced<T>(work: (open: OpenTransaction) => Promise<T>, options: TransactionOptions, call?: string): Promise<T> {
     const { parts } = this.#context;
-    const retries = new Retries(this.#context, this.#resolver);
+    const retries = new Retries(options, this.#context, this.#resolver);
     const untraced = parts.spans ? { ...parts, spans: undefined } : parts;
-    return this.#runAll(BYTES, (txn) => work(innerOf(txn)), options, {}, retries, untraced);
+    return this.#runAll(BYTES, (txn) => work(innerOf(txn)), options, { call }, retries, untraced);
   }
 
   async #runAll<F extends Form, T>(
     coding: Coding<F>,
     work: (txn: Transaction<F>) => Promise<T>,
     options: TransactionOptions,
-    { admission, guard }: Opening,
+    opening: Opening,
     retries: Retries,
     parts = this.#context.parts,
   ): Promise<T> {
-    let retriesLeft = options.retry ?? RETRIES_DEFAULT;
     let start: LockedStart | undefined;
     let open: OpenTransaction | undefined;
     try {
       for (;;) {
-        const mayRetry = retriesLeft > 0 && retries.takesLocks;
-        open = await this.#open(options, { admission, guard, mayRetry, start, horizonMs: retries.horizonMs });
+        open = await this.#open(options, { ...opening, mayRetry: retries.willLock, start });
         const txn = new Transaction(open, parts, coding);
         try {
           const result = await retries.follow(open, () => work(txn));
           await (txn.state === "active" ? txn.commit() : open.awaitCommit());
-          if (txn.state === "rolledBack" && open.horizonError) throw open.horizonError;
           return result;
-        } catch (thrown) {
+        } catch (error) {
           await txn.rollback();
-          rethrowAssertion(thrown);
-          const error = (txn.state === "rolledBack" && !isRetryable(thrown) && open.horizonError) || thrown;
-          explainFailure(error, open.lockTs, retries.hasLeaseExpired);
-          retries.onFailure(error);
-          if (txn.state !== "rolledBack" || !isRetryable(error)) throw error;
-          // The program has not asked for the lease, so its end must not use up the last retry.
-          if (error !== open.leaseError && retriesLeft-- <= 0) {
-            open.suggestSnapshot(error);
-            throw error;
-          }
-          start = await retries.next(open, options);
+          rethrowAssertion(error);
+          start = await retries.next(open, error);
         }
       }
     } finally {
@@ -216,8 +206,8 @@ export class Transactions {
   }
 
   /**
-   * Waits at most closeTimeoutMs for the commits in flight and their background work. Then pending operations throw.
-   * Connections stay open.
+   * Releases the locks of open transactions, and waits at most closeTimeoutMs for the commits in flight and the
+   * background work. Then pending operations throw. Connections stay open.
    */
   close(): Promise<void> {
     this.#closed ??= this.#finish();
@@ -225,9 +215,12 @@ export class Transactions {
   }
 
   async #finish(): Promise<void> {
-    const { background, commits, gcHold, options, parts } = this.#context;
+    const { background, commits, gcHold, holders, options, parts } = this.#context;
     const untilMs = parts.time.nowMs() + options.closeTimeoutMs;
-    await commits.close(options.closeTimeoutMs, parts.time);
+    const committed = commits.close(options.closeTimeoutMs, parts.time);
+    // The commits in flight may be waiting for these locks.
+    holders.close();
+    await committed;
     await background.drain(Math.max(0, untilMs - parts.time.nowMs()));
     await gcHold.close();
     this.#closing.abort();

@@ -23,7 +23,6 @@ import {
   packWrite,
   pageRequestOf,
   prewritePartOf,
-  rangeHoldOf,
   readOf,
   responseFrame,
   stampRequestOf,
@@ -102,7 +101,6 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const { body: lock, need } = message("KvPessimisticLock", kvrpcpb.PessimisticLockRequest, given);
     return { need, also: like("KvBatchGet", { keys: reads }), body: packLockRead({ lock, reads }) };
   },
-  hold: (request) => ({ need: { right: "write", keys: inOrder(rangeHoldOf(request).ranges) } }),
 };
 
 const BY_PATH = new Map<string, Judge>([

@@ -28,8 +28,6 @@ export const DIRECT = {
   lock: "/link/Lock",
   /** The same, and then a read at a new timestamp. */
   lockRead: "/link/LockRead",
-  /** Keeps writers out of ranges. The response is empty. Stores of 0.7.0 lack it. */
-  hold: "/link/Hold",
 } as const;
 
 const WRITES = new Set<string>([

@@ -29,20 +29,6 @@ export interface CheckedWrite {
   readonly reads: CheckedReads;
 }
 
-/** Replaces the hold of the transaction `startTs`. Without ranges, it ends that hold. */
-export interface RangeHold {
-  /** The kvrpcpb.Context of any Region of the store. */
-  readonly context: Uint8Array;
-  readonly startTs: bigint;
-  /** The start_ts of the other transactions that may write. */
-  readonly passing: readonly bigint[];
-  readonly holdMs: number;
-  /** When the transaction expects to end the hold itself. */
-  readonly expectedMs: number;
-  /** Sorted and disjoint. An empty end is no bound. */
-  readonly ranges: readonly KeyRange[];
-}
-
 export interface LockReadRequest {
   /** A PessimisticLockRequest. */
   readonly lock: Uint8Array;
@@ -72,12 +58,6 @@ export interface LockResponse {
 export const LOCKED_KEYS_MAX = 4096;
 /** The maximum number of keys and ranges that one CheckedWrite checks. */
 export const CHECKED_READS_MAX = 1024;
-/** How long a hold outlives its client. A longer one must be requested again. */
-export const RANGE_HOLD_MS_MAX = 20_000;
-/** How long holds may delay a pessimistic transaction, or a writer that keeps other locks: 90% of lockWaitMs. */
-export const HOLD_PATIENCE_MS = 9000;
-/** The response to a hold while it is the turn of the writers. Any other response is empty. */
-export const HOLD_LATER = Uint8Array.of(1);
 /** The maximum number of keys that one LockRead reads. */
 export const PREFETCHED_KEYS_MAX = 64;
 
@@ -90,28 +70,6 @@ function packRanges(ranges: readonly KeyRange[]): [starts: Uint8Array, ends: Uin
 function rangesOf(starts: Part, ends: Part): KeyRange[] {
   const endKeys = listOf(ends);
   return listOf(starts).map((start, i) => ({ start, end: required(endKeys[i]) }));
-}
-
-export function packRangeHold({ context, expectedMs, holdMs, passing, ranges, startTs }: RangeHold): Uint8Array {
-  return packParts([
-    context,
-    partOf(startTs),
-    packParts(passing.map(partOf)),
-    ...[holdMs, expectedMs].map((ms) => partOf(BigInt(Math.ceil(ms)))),
-    ...packRanges(ranges),
-  ]);
-}
-
-export function rangeHoldOf(bytes: Uint8Array): RangeHold {
-  const [context, start, passing, ms, expected, starts, ends] = required(partsOf(bytes));
-  return {
-    context: required(context),
-    startTs: required(numberOf(start)),
-    passing: listOf(passing).map((ts) => required(numberOf(ts))),
-    holdMs: Number(required(numberOf(ms))),
-    expectedMs: Number(required(numberOf(expected))),
-    ranges: rangesOf(starts, ends),
-  };
 }
 
 export function packPrewritePart(part: PrewritePart): Uint8Array {

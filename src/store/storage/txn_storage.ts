@@ -17,7 +17,7 @@ import {
 } from "../../base/index.js";
 import { checksumWith, type Kernels } from "../../base/kernel/index.js";
 import type { CfName, Engine } from "../../engine/index.js";
-import { dataEndKey, dataKey, dataRange, TS_MAX } from "../../format/codec/index.js";
+import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import { DELETION_ORDER } from "../jobs/index.js";
 import { type FeedGap, openKernelScan, openVersionScan, type PointList, putGap } from "../mvcc/index.js";
@@ -43,22 +43,14 @@ import { CommitDelay } from "./lock/commit_delay.js";
 import { CommitWaits, finishingIn } from "./lock/commit_waits.js";
 import { ContendedKeys } from "./lock/contended_keys.js";
 import { DeadlockDriver, type OpenDeadlockTransport } from "./lock/deadlock.js";
-import { heldError, KeyHolds } from "./lock/key_holds.js";
+import { KeyHolds } from "./lock/key_holds.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
-import { type RangeHoldRequest, RangeHolds } from "./lock/range_holds.js";
 import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
 import { checkReads, keysOfReads } from "./read/commit_reads.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
-import {
-  ReadPreparer,
-  type ReadPreparerDeps,
-  readPointOf,
-  refuseRange,
-  type SafeTsSource,
-  unwrap,
-} from "./read/prepare.js";
+import { ReadPreparer, type ReadPreparerDeps, readPointOf, type SafeTsSource, unwrap } from "./read/prepare.js";
 import { TxnScans } from "./read/scan.js";
 import type { ReadPool } from "./read_pool.js";
 import type { FeedGaps } from "./region/feed_gaps.js";
@@ -71,9 +63,8 @@ import type { Reply } from "./request.js";
 import type { ScanRows } from "./scan_rows.js";
 import type { SlowCommands } from "./slow_commands.js";
 import { AddRounds } from "./txn/add_rounds.js";
-import { checkTxnKeySize, checkTxnRange, textOfInvalid } from "./txn/check.js";
+import { checkTxnRange, textOfInvalid } from "./txn/check.js";
 import type { TxnDeps } from "./txn/deps.js";
-import { newExecDetails } from "./txn/details.js";
 import { failed } from "./txn/errors.js";
 import { Flashbacks } from "./txn/flashback.js";
 import { MemoryLockKeeper } from "./txn/lock_keeper.js";
@@ -145,7 +136,6 @@ export class RaftTxnStorage implements TxnStorage {
   readonly adds: AddRounds;
   readonly commitDelay: CommitDelay;
   readonly commitWaits: CommitWaits;
-  private readonly rangeHolds: RangeHolds<TxnContext>;
   private readonly contention: ContendedKeys;
   private readonly preparer: ReadPreparer;
   private readonly readDeps: ReadPreparerDeps;
@@ -202,13 +192,6 @@ export class RaftTxnStorage implements TxnStorage {
     const manager = new LockManager({ waitForLockTimeoutMs, wakeUpDelayMs, waitersMax: WAITERS_MAX }, this.deadlocks);
     this.manager = manager;
     this.holds = new KeyHolds(options.txn, deps);
-    this.rangeHolds = new RangeHolds({
-      ...deps,
-      expiryOf: async (ctx, key) => {
-        const reply = await this.reads.get({ ...ctx, isolation: "rc" }, key, TS_MAX, newExecDetails());
-        return reply.ok ? (reply.value.expiresTs ?? 0n) : undefined;
-      },
-    });
     this.waits = new LockWaitDriver({
       ...deps,
       metrics: lockMetrics,
@@ -230,7 +213,6 @@ export class RaftTxnStorage implements TxnStorage {
       maxTs: this.maxTs,
       lockWaits: this.waits,
       holds: this.holds,
-      rangeHolds: this.rangeHolds,
       memoryLocks: this.memoryLocks,
     });
     this.adds = new AddRounds({
@@ -238,9 +220,7 @@ export class RaftTxnStorage implements TxnStorage {
       scheduler: this.scheduler,
       commitDelay: this.commitDelay,
       commitWaits: this.commitWaits,
-      isHeld: (command, keys) =>
-        (!this.rangeHolds.isEmpty && this.rangeHolds.obstacle(command, keys) !== undefined) ||
-        (!this.holds.isEmpty && this.holds.obstacle(command, keys) !== undefined),
+      isHeld: (command, keys) => !this.holds.isEmpty && this.holds.obstacle(command, keys) !== undefined,
     });
     this.flashbacks = new Flashbacks(deps, (ctx, request, details) => this.scheduler.run(ctx, request, details));
     txnMetrics.bind(() => this.gauges());
@@ -332,24 +312,6 @@ export class RaftTxnStorage implements TxnStorage {
         checkReads(this.readDeps, ctx, reads, commitTs);
     const ctx = this.across(given, keysOfReads(reads));
     return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
-  }
-
-  hold(ctx: TxnContext, request: RangeHoldRequest): boolean {
-    // The bounds stay in memory, so they may be no longer than keys.
-    const isRefused = ({ end, start }: KeyRange): boolean =>
-      (refuseRange(this.readDeps, "hold", ctx, start, end) ??
-        checkTxnKeySize([start, end], this.options.maxKeySizeBytes)) !== undefined;
-    // The context of another cluster names no Region.
-    if (ctx.regionId === 0 || request.ranges.some(isRefused)) return true;
-    const isSet = this.rangeHolds.set(request);
-    // Writers that wait for a lock there must learn of the hold too.
-    if (isSet && request.ranges.length > 0) {
-      this.waits.interrupt((blocked) => {
-        const hold = this.rangeHolds.obstacle(blocked, [blocked.wait.key]);
-        return hold && heldError(blocked.request, hold);
-      });
-    }
-    return isSet;
   }
 
   readRanges<T>(
@@ -521,7 +483,6 @@ export class RaftTxnStorage implements TxnStorage {
     this.maxTs.stop();
     this.waits.close();
     this.holds.close();
-    this.rangeHolds.close();
     this.deadlocks.close();
   }
 }

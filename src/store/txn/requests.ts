@@ -223,12 +223,6 @@ export interface AcquirePessimisticLockRequest {
   readonly currentMs?: number | undefined;
   /** Transactions whose primaries the client has found alive. The TTLs of their other locks mean nothing. */
   readonly liveTxns?: readonly bigint[];
-  /** Unless it is for a first lock, the wait ends when one holder has kept the key for so long. */
-  readonly holderWaitMs?: number | undefined;
-  /** The longest wait for a range that a retry holds. If that will not suffice, it does not wait. */
-  readonly longHoldMs?: number | undefined;
-  /** A hold ends if it would keep the request waiting for longer. */
-  readonly patienceMs?: number | undefined;
   readonly returnValues: boolean;
   readonly checkExistence: boolean;
   readonly minCommitTs: bigint;

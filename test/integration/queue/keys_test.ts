@@ -8,7 +8,7 @@ import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { PessimisticLocks } from "../../../src/client/txn/pessimistic.js";
+import { PessimisticLocks } from "../../../src/client/txn/pessimistic/locks.js";
 import type { JobState, KeyPart, Queue, Transaction } from "../../../src/open/index.js";
 import { eventually } from "../../support/eventually.js";
 import { gate, HOUR_MS, inEachPlace, NONE, nowMsOf, reaches, refusalOf, upTo } from "./support.js";

@@ -38,7 +38,7 @@ export const EXPIRY_BUGS: readonly Bug[] = [
   {
     name: "lock_reads_expired",
     what: "a pessimistic lock returns a value that has expired since its transaction began",
-    file: "src/client/txn/pessimistic.ts",
+    file: "src/client/txn/pessimistic/lock_pass.ts",
     workload: "expiry",
     edits: [{ find: "if (expiresTs === 0n)", replace: "if (expiresTs >= 0n)" }],
   },

@@ -6,7 +6,7 @@ import { err, toHex } from "../../../src/base/index.js";
 import type { StoreRpc } from "../../../src/client/ports.js";
 import { type CommandName, unaryMethod } from "../../../src/client/rpc/commands.js";
 import type { DirectPort } from "../../../src/client/rpc/direct_port.js";
-import { DIRECT, isDirectWrite } from "../../../src/rpc/link/index.js";
+import { isDirectWrite } from "../../../src/rpc/link/index.js";
 import { type SimOptions, scaled } from "../options.js";
 import type { PortsDeps } from "../txn/ports.js";
 
@@ -77,13 +77,12 @@ export function lateRpc(rpc: StoreRpc, deps: LateDeps, onLate: () => void): Stor
   return { send, close: () => rpc.close() };
 }
 
-/** Returns `port` with writes and holds that arrive late, and with others whose answers are lost. */
+/** Returns `port` with writes that arrive late, and with others whose answers are lost. */
 export function latePort(port: DirectPort, deps: LateDeps, onLate: () => void): DirectPort {
   const { host, prng } = deps;
   const call: DirectPort["call"] = async (path, request, patience, address) => {
     const isOvertaken = patience.mostMs <= IMPATIENT_MS;
-    const changesStore = isDirectWrite(path) || path === DIRECT.hold;
-    if (!changesStore || !(isOvertaken || prng.ratio(1, LATE_EVERY.prewrite)))
+    if (!isDirectWrite(path) || !(isOvertaken || prng.ratio(1, LATE_EVERY.prewrite)))
       return port.call(path, request, patience, address);
     const arrive = () => port.call(path, request, { ...patience, signal: undefined }, address);
     if (isOvertaken) await new Promise<void>((resolve) => host.after(IMPATIENT_MS + 1, resolve));

@@ -12,10 +12,10 @@ import { DRAWN_FROM } from "../options.js";
 import { GATE_SEEDS, isFailure, runRange, seedShare } from "./fleet.js";
 
 const CALLS_MIN = 10;
-const { add, checkedWrite, hold, lockRead, read, scan, stamp, update, write } = DIRECT;
+const { add, checkedWrite, lockRead, read, scan, stamp, update, write } = DIRECT;
 const CALLS_OF = {
   single: [read, write, update, scan],
-  serializable: [read, checkedWrite, hold],
+  serializable: [read, checkedWrite, lockRead],
   sums: [add],
   locks: [checkedWrite],
   queues: [stamp],

@@ -21,14 +21,10 @@ test("every wait has a cause and ends in time, and the seeds have each case", as
 
 for (const [seed, rule] of [
   [81, "a reader does not wait for a lock that is gone, whose rollback has left no record at the primary"],
-  [214, "a function of 15 s commits by its third run"],
-  [286, "a retry does not keep its first locks behind a slow holder"],
-  [314, "a third run waits for younger writers in what it reads"],
-  [414, "a hold protects an expiring key that outlives the run"],
+  [214, "a slow function commits by its third run"],
   [485, "getForUpdate calls that are made together share their timeoutMs"],
   [734, "no request waits behind a lock that has expired"],
-  [1025, "a retry does not wait for the expired lock of a dead client in what it reads"],
-  [1500, "a writer that gives up opens a shared lock to readers again"],
+  [1178, "a client that dies just after an undetermined commit keeps its keys as long as in one"],
 ] as const)
   test(rule, async () => {
     assert.equal((await runRange(seed, seed + 1, ARGS)).filter(isFailure), []);

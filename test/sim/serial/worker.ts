@@ -126,7 +126,7 @@ export class SerialWorker implements StepWorker {
           await steps(txn);
           record.commitTs = await txn.commit();
         };
-        // The third attempt holds the ranges that the second has read.
+        // The third attempt locks keys that the second has only read.
         await client.transaction(committing, { ...options, retry: 2 });
       } else {
         begun = await client.begin(options);

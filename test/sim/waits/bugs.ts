@@ -2,7 +2,7 @@
 import type { Bug } from "../bugs/bug.js";
 
 const RETRIES = "src/client/txn/retry/retries.ts";
-const PESSIMISTIC = "src/client/txn/pessimistic.ts";
+const KEY_CHOICE = "src/client/txn/retry/key_choice.ts";
 
 const BUGS: readonly Omit<Bug, "workload">[] = [
   {
@@ -12,15 +12,15 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
     edits: [{ find: "() => rollBack(input, locks, context)", replace: "async () => {}" }],
   },
   {
-    name: "waits_readers_in_single_file",
-    what: "a retry locks the keys that it only reads exclusively",
-    file: RETRIES,
-    edits: [{ find: 'this.#recentlyContended(unlocked()).slice(0, 1), "shared"', replace: 'unlocked(), "exclusive"' }],
+    name: "waits_report_delays_writers",
+    what: "the retry of a slow function locks the keys that it only reads",
+    file: KEY_CHOICE,
+    edits: [{ find: "last.isShort && !last.isFirst", replace: "!last.isFirst" }],
   },
   {
     name: "waits_retry_without_heartbeat",
     what: "the locks of a retry expire while its function runs",
-    file: PESSIMISTIC,
+    file: "src/client/txn/pessimistic/locks.ts",
     edits: [{ find: "this.#heartbeat.start(primary);", replace: "" }],
   },
   {
@@ -37,7 +37,7 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
   {
     name: "waits_abandoned_lock_stays",
     what: "a lock that the store grants after its caller has given up is not released",
-    file: PESSIMISTIC,
+    file: "src/client/txn/pessimistic/requests.ts",
     edits: [
       {
         find: "const released = sent.then(async () => ",
@@ -48,8 +48,8 @@ const BUGS: readonly Omit<Bug, "workload">[] = [
   {
     name: "waits_reader_starves",
     what: "no run locks the keys that it only reads",
-    file: RETRIES,
-    edits: [{ find: "reads === undefined || !(wasInterrupted || protectsReads)", replace: "true" }],
+    file: KEY_CHOICE,
+    edits: [{ find: "last.isShort && !last.isFirst", replace: "false" }],
   },
 ];
 
@@ -76,20 +76,20 @@ const RETRY_BUGS: readonly Omit<Bug, "workload">[] = [
   {
     name: "retries_expire_restores_key",
     what: "a key that a retry has locked in advance is read at the time of that lock",
-    file: "src/client/txn/locked_keys.ts",
+    file: "src/client/txn/pessimistic/locked_keys.ts",
     edits: [{ find: "await this.locks.renew(op);", replace: ";" }],
   },
   {
     name: "retries_lease_never_ends",
     what: "a retry keeps its locks while its function's call follows a batch that waits for them",
     file: RETRIES,
-    edits: [{ find: "run.endLease();", replace: ";" }],
+    edits: [{ find: "attempt.endLease();", replace: ";" }],
   },
   {
     name: "retries_blocked_function_starves",
     what: "the locks of every retry expire while its function blocks the event loop",
     file: RETRIES,
-    edits: [{ find: "this.runs > 1 ? this.#leaseMs : 0", replace: "0" }],
+    edits: [{ find: "last.isFirst ? 0 : this.#leaseMs", replace: "0" }],
   },
 ];
 

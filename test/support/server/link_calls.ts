@@ -46,15 +46,6 @@ export function requestOf(
         additions: new Map([[1, [plus(1, { min: 0, ttlSeconds: 60 })]]]),
       }),
     checkedWrite: () => checkedRequestOf(wireContext, first, { keys: [key] }, startTs),
-    hold: () =>
-      link.packRangeHold({
-        context,
-        startTs: id,
-        passing: [id + 1n],
-        holdMs: 0,
-        expectedMs: 0,
-        ranges: [{ start: first, end: key }],
-      }),
     update: () =>
       link.packUpdate(startTs, {
         context,

@@ -63,7 +63,6 @@ export class FakeTxnStorage implements TxnStorage {
   readonly across: TxnStorage["across"] = (context) => context;
   readonly checkOf: TxnStorage["checkOf"] = () => () => undefined;
   readonly adds: TxnStorage["adds"] = { commit: async () => invalidRequest("not faked") };
-  readonly hold: TxnStorage["hold"] = () => true;
   readonly commitDelay: TxnStorage["commitDelay"] = { run: (commit) => commit() };
   readonly commitWaits: TxnStorage["commitWaits"] = { around: (run) => run() };
 

@@ -4,7 +4,7 @@
  */
 import { RecentMap } from "../../../base/index.js";
 import { mapKey } from "../../arguments.js";
-import type { PessimisticLocks } from "../../txn/pessimistic.js";
+import type { PessimisticLocks } from "../../txn/pessimistic/locks.js";
 import { lockThenBegin } from "../../txn/retry/locked_start.js";
 import type { OperationOptions } from "../../types.js";
 import type { Jobs } from "../jobs.js";
@@ -93,8 +93,8 @@ export class ContendedJobs {
    */
   async #lock(key: Uint8Array, options: OperationOptions): Promise<PessimisticLocks> {
     const { context, resolver } = this.#jobs;
-    const exclusive = [context.parts.mode.toWire(key)];
-    const wanted = { exclusive, shared: [], reads: [], isPessimistic: false, waitMs: Infinity };
+    const keys = [context.parts.mode.toWire(key)];
+    const wanted = { keys, reads: [], isPessimistic: false, waitMs: Infinity };
     return (await lockThenBegin(wanted, context, resolver, context.newOp(options))).locks;
   }
 

@@ -35,7 +35,7 @@ import { SerialCheck } from "../isolation/serial_check.js";
 import { errorOf } from "../key_error.js";
 import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { PessimisticLocks } from "../pessimistic.js";
+import { PessimisticLocks } from "../pessimistic/locks.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 
 /** What a commit needs of its transaction, besides its input. */

@@ -9,7 +9,6 @@
  *
  * Invariant: all values of a transaction count from one origin, so values with equal TTLs expire together.
  */
-import { tsPhysical } from "../../../format/codec/index.js";
 import type { CommitMutation } from "./plan.js";
 
 /** An origin younger than this is not worth replacing by a round trip to PD. */
@@ -34,15 +33,13 @@ export class ExpiryOrigin {
   /** How long after the origin the transaction may commit. */
   readonly #slackMs: number;
   readonly #elapsedMs: () => number;
-  readonly #leastTs: bigint;
   #checkMs = 0;
   #ts = 0n;
   /** Counts from the start of the transaction. */
   #takenMs = 0;
   #renewals = 0;
 
-  /** `leastTs`: a timestamp for which the commit will wait. */
-  constructor(all: readonly CommitMutation[], sizeBytes: number, elapsedMs: () => number, leastTs = 0n) {
+  constructor(all: readonly CommitMutation[], sizeBytes: number, elapsedMs: () => number) {
     this.mutations = all.filter((mutation) => lifeOf(mutation) < Infinity);
     const lostMs = this.mutations.reduce(
       (ms, mutation) => Math.min(ms, lifeOf(mutation) * 1000 * LOST_SHARE_MAX),
@@ -50,7 +47,6 @@ export class ExpiryOrigin {
     );
     this.#slackMs = lostMs + all.length / KEYS_PER_MS + sizeBytes / BYTES_PER_MS;
     this.#elapsedMs = elapsedMs;
-    this.#leastTs = leastTs;
   }
 
   get ts(): bigint {
@@ -65,7 +61,7 @@ export class ExpiryOrigin {
   /** Sets the origin before the first prewrite: to the commit's `nowTs` if that is fresh, else to a new one. */
   async begin(nowTs: bigint | undefined, timestamp: () => Promise<bigint>): Promise<void> {
     if (this.mutations.length === 0) return;
-    if (nowTs !== undefined && nowTs >= this.#leastTs && !this.#isOlder(FRESH_MS)) this.#ts = nowTs;
+    if (nowTs !== undefined && !this.#isOlder(FRESH_MS)) this.#ts = nowTs;
     else this.#set(await timestamp());
   }
 
@@ -86,8 +82,8 @@ export class ExpiryOrigin {
   }
 
   #set(ts: bigint): void {
-    this.#ts = ts > this.#leastTs ? ts : this.#leastTs;
-    this.#takenMs = this.#elapsedMs() + Number(tsPhysical(this.#ts) - tsPhysical(ts));
+    this.#ts = ts;
+    this.#takenMs = this.#elapsedMs();
   }
 
   #isOlder(ms: number): boolean {

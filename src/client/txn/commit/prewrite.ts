@@ -43,8 +43,6 @@ export interface CommitInput {
   readonly maxCommitTs?: bigint | undefined;
   /** The first expiry of a counter from which a sum was computed. commit_ts must be below it. */
   readonly sumsExpireTs?: bigint | undefined;
-  /** The least commit_ts of a transaction that has read up to a horizon. It may lie in the future. */
-  readonly hiddenExpireTs?: bigint | undefined;
   /** Bytes of keys and values. */
   readonly sizeBytes: number;
   /** Returns the time since the transaction began. */
@@ -54,8 +52,6 @@ export interface CommitInput {
   readonly modes: { readonly onePc: boolean; readonly async: boolean };
   /** Only for a serializable transaction. */
   readonly serialCheck?: SerialCheck | undefined;
-  /** Called when two phases have chosen commit_ts. Later commits of others cannot fail the check of reads. */
-  readonly onCommitTs?: (() => void) | undefined;
 }
 
 /** A direct call of by_store.ts, and its outcome. */
@@ -91,7 +87,7 @@ export class PrewritePhase {
     this.#context = context;
     this.#resolver = resolver;
     this.#locksPrimary = input.mutations.some(({ key }) => key === input.primary);
-    this.#origin = new ExpiryOrigin(input.mutations, input.sizeBytes, input.elapsedMs, input.hiddenExpireTs);
+    this.#origin = new ExpiryOrigin(input.mutations, input.sizeBytes, input.elapsedMs);
   }
 
   /** The mutations that are locked, or that a request without a response may lock, now or later. */
@@ -153,10 +149,9 @@ export class PrewritePhase {
 
   /** Throws WriteConflict unless the reads of the transaction still hold at `commitTs`, or TxnAborted. */
   async checkReads(commitTs: bigint, op: Backoffer): Promise<void> {
-    const { onCommitTs, serialCheck, startTs, sumsExpireTs } = this.#input;
+    const { serialCheck, startTs, sumsExpireTs } = this.#input;
     if (sumsExpireTs !== undefined && sumsExpireTs <= commitTs)
       throw new TxnAbortedError(startTs, "a counter has expired during its commit");
-    onCommitTs?.();
     if (serialCheck !== undefined) this.#origin.allowForCheck(await serialCheck.run(startTs, commitTs, op));
   }
 

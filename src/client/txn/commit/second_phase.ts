@@ -101,12 +101,6 @@ export class Committer {
       await op.wait("maxTsNotSynced", `PD has not reached the timestamp ${this.#leastTs} of a locked key`);
       commitTs = await this.#context.timestamp(op);
     }
-    const { hiddenExpireTs = 0n } = this.#input;
-    // All keys were locked before PD reached that timestamp, so it is as good as a timestamp that PD issues now.
-    if (commitTs < hiddenExpireTs) {
-      await this.#context.reach(hiddenExpireTs, op);
-      commitTs = hiddenExpireTs;
-    }
     await this.#locks.checkReads(commitTs, op);
     return commitTs;
   }

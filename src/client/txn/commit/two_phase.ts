@@ -4,16 +4,15 @@
  */
 
 import { rethrowAssertion } from "../../../base/index.js";
-import { fromBigInt, kvrpcpb } from "../../../format/pb/index.js";
-import { LOCK_TTL_MS, STORE_WAIT_MS, UNDO_WAIT_MS } from "../../options/txn.js";
+import { fromBigInt } from "../../../format/pb/index.js";
+import { LOCK_TTL_MS, UNDO_WAIT_MS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import { RELOAD } from "../../region/request.js";
 import { freshAttempts, type TxnClientContext } from "../context.js";
-import { CommitUndeterminedError, DeadlockError, WriteConflictError } from "../errors.js";
-import { errorOf, keyOfReaders } from "../key_error.js";
+import { CommitUndeterminedError } from "../errors.js";
+import { errorOf } from "../key_error.js";
 import { fenceOwn } from "../lock/fence.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { PessimisticLocks } from "../pessimistic.js";
 import { prewriteByStore } from "./by_store.js";
 import { Heartbeat } from "./heartbeat.js";
 import { type CommitMutation, leavesLock, lockedKeysOf, mayCommit, minCommitTsOf } from "./plan.js";
@@ -63,9 +62,6 @@ async function commit(
   // it.
   if (!context.undetermined.isEmpty) await context.undetermined.fence(lockedKeysOf(input.mutations), "blind", op);
   const sent = await prewriteByStore(input, context, op);
-  const mayQueue = !input.mayRetry && input.forUpdateTs === 0n && input.mutations.every(leavesLock);
-  const awaited = mayQueue ? awaitedKey(sent) : undefined;
-  if (awaited !== undefined) return commitAfterReaders(input, awaited, context, resolver, op);
   const [first] = sent;
   if (first?.isOnePc && first.outcome.kind === "written") return first.outcome.commitTs;
   if (first !== undefined && sent.every(({ outcome }) => outcome.kind === "written"))
@@ -87,46 +83,6 @@ export function endLater(input: CommitInput, hasSentDirect: boolean, context: Tx
   const isBlind = input.mutations.some(({ additions }) => additions !== undefined);
   if (hasSentDirect) context.undetermined.add(input.startTs, lockedKeysOf(input.mutations), isBlind);
   return context.background.run("end a commit", () => decide(input, context));
-}
-
-/**
- * If only the shared locks and held ranges of retries have kept the direct calls from locking any key, returns a key
- * at which they have done so.
- */
-function awaitedKey(sent: readonly DirectPrewrite[]): Uint8Array | undefined {
-  const keys = sent.map(({ outcome }) =>
-    "error" in outcome ? keyOfReaders(kvrpcpb.KeyError.decode(outcome.error)) : undefined,
-  );
-  return keys.every(Boolean) ? keys[0] : undefined;
-}
-
-/**
- * Another transaction's read is no conflict. If no next attempt would queue for the keys, the commit does so itself.
- * Its mutations do not name these locks, so the stores still check each key for versions above start_ts.
- * It takes no other lock before `awaited`, because others would have to wait for that lock meanwhile.
- */
-async function commitAfterReaders(
-  input: CommitInput,
-  awaited: Uint8Array,
-  context: TxnClientContext,
-  resolver: LockResolver,
-  op: Backoffer,
-): Promise<bigint | undefined> {
-  const { elapsedMs, mutations, primary, startTs } = input;
-  const locks = PessimisticLocks.ofCommit(startTs, elapsedMs(), context, resolver);
-  let committed: readonly CommitMutation[] = [];
-  try {
-    await locks.lock({ keys: lockedKeysOf(mutations), primary, awaited, waitMs: Infinity, leaseMs: STORE_WAIT_MS }, op);
-    const commitTs = await commit({ ...input, forUpdateTs: startTs }, context, resolver, op);
-    committed = mutations;
-    return commitTs;
-  } catch (error) {
-    // The program has not asked for these locks, and expects a conflict from an optimistic commit.
-    if (!(error instanceof DeadlockError)) throw error;
-    throw new WriteConflictError(error.key, error.heldBy, 0n, "locked by another transaction");
-  } finally {
-    await locks.release(committed);
-  }
 }
 
 /**

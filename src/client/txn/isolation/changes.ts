@@ -83,7 +83,7 @@ function conflictOf(key: Uint8Array, was: Version | undefined, is: Version | und
   return isGone ? new ExpiredRead(key, times.mode) : changed(key, is, times.mode);
 }
 
-/** The one conflict that no lock or hold prevents. */
+/** The one conflict that no lock prevents. */
 export class ExpiredRead extends WriteConflictError {
   constructor(key: Uint8Array, mode: KeyMode) {
     super(mode.fromWire(key), 0n, 0n, "expired since this transaction read it");

@@ -17,15 +17,7 @@ import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
 import { checkKeys, checkRange, ExpiredRead } from "./changes.js";
 import type { Guard } from "./guard.js";
-import type { Horizon } from "./horizon.js";
 import type { UnlockedReads } from "./read_set.js";
-
-/** What only some transactions have. */
-interface Conditions {
-  readonly guard?: Guard | undefined;
-  /** Set if the reads have left out keys that expire until then. */
-  readonly horizon?: Horizon | undefined;
-}
 
 export class SerialCheck {
   readonly #reads: UnlockedReads;
@@ -33,21 +25,13 @@ export class SerialCheck {
   readonly #context: TxnClientContext;
   readonly #resolver: LockResolver;
   readonly #guard: Guard | undefined;
-  readonly #horizon: Horizon | undefined;
 
-  constructor(
-    reads: UnlockedReads,
-    readTs: bigint,
-    context: TxnClientContext,
-    resolver: LockResolver,
-    { guard, horizon }: Conditions = {},
-  ) {
+  constructor(reads: UnlockedReads, readTs: bigint, context: TxnClientContext, resolver: LockResolver, guard?: Guard) {
     this.#reads = reads;
     this.#readTs = readTs;
     this.#context = context;
     this.#resolver = resolver;
     this.#guard = guard;
-    this.#horizon = horizon;
   }
 
   /** Whether anything must be read again. If so, the only prewrite that may commit by itself is a CheckedWrite. */
@@ -76,8 +60,8 @@ export class SerialCheck {
     const { firstExpiry, keys, ranges, seesJobs } = this.#reads;
     const { mode } = this.#context.parts;
     if (firstExpiry !== undefined && firstExpiry.expiresTs <= commitTs) throw new ExpiredRead(firstExpiry.key, mode);
-    const readerAt = (ts: bigint, horizon?: Horizon): SnapshotReader =>
-      new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: lockTs, horizon });
+    const readerAt = (ts: bigint): SnapshotReader =>
+      new SnapshotReader(ts, this.#context, this.#resolver, { ofTxn: lockTs });
     let compared = 0;
     let failure: { readonly error: unknown } | undefined;
     const onProgress = (count: number): void => {
@@ -86,7 +70,7 @@ export class SerialCheck {
       compared += count;
       op.restart();
     };
-    const times = { earlier: readerAt(this.#readTs, this.#horizon), later: readerAt(commitTs), mode, onProgress };
+    const times = { earlier: readerAt(this.#readTs), later: readerAt(commitTs), mode, onProgress };
     this.#guard?.check();
     this.#guard?.confirm(await times.later.get(this.#guard.key, op));
     const checks = [

@@ -11,8 +11,6 @@ export interface LockView {
   readonly ttlMs: bigint;
   readonly txnSize: bigint;
   readonly isPessimistic: boolean;
-  /** Whether readers share the lock. The other fields then describe at most the first of them. */
-  readonly isShared: boolean;
   readonly forUpdateTs: bigint;
   readonly isAsync: boolean;
   readonly minCommitTs: bigint;
@@ -28,7 +26,6 @@ export function lockView(info: kvrpcpb.LockInfo): LockView {
     ttlMs: toBigInt(info.lockTtl),
     txnSize: toBigInt(info.txnSize),
     isPessimistic: info.lockType === kvrpcpb.Op.PessimisticLock,
-    isShared: info.sharedLockInfos.length > 0,
     forUpdateTs: toBigInt(info.lockForUpdateTs),
     isAsync: info.useAsyncCommit,
     minCommitTs: toBigInt(info.minCommitTs),

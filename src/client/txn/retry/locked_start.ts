@@ -13,27 +13,17 @@ import { mapKey } from "../../arguments.js";
 import { ClientError } from "../../errors.js";
 import { RETRY_LOCK_TTL_MS, TXN_CLIENT_DEFAULTS } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
+import type { Keyed } from "../../region/chunks.js";
 import type { TxnClientContext } from "../context.js";
 import { shareOf, storeParts } from "../direct/routes.js";
-import { DeadlockError, isRetryable, WriteConflictError } from "../errors.js";
+import { isRetryable, WriteConflictError } from "../errors.js";
 import type { LockResolver } from "../lock/resolver.js";
-import { PessimisticLocks } from "../pessimistic.js";
+import { PessimisticLocks } from "../pessimistic/locks.js";
 import type { KnownValues } from "../snapshot_reader.js";
-import type { UnionStore } from "../union_store.js";
-import { type AttemptHold, DrainRounds, type HeldRanges } from "./range_holds.js";
-
-/**
- * A holder that keeps a key for longer is running its function. The attempt's other keys are usually still free after
- * that, so it does not keep their writers waiting meanwhile.
- */
-const FIRST_LEASE_MS = 70;
 
 export interface WantedLocks {
-  /** Not empty. No key is in both lists, or twice in one. */
-  readonly exclusive: readonly Uint8Array[];
-  readonly shared: readonly Uint8Array[];
-  /** Ranges that nobody may write during the attempt. */
-  readonly held?: HeldRanges | undefined;
+  /** Distinct, and not empty. */
+  readonly keys: readonly Uint8Array[];
   /** Keys that the attempt is likely to read. They are fetched together with the last lock. */
   readonly reads: readonly Uint8Array[];
   /** Whether the locks belong to a pessimistic transaction, and so get its longer TTL. */
@@ -52,7 +42,6 @@ export interface LockedStart {
   readonly locks: PessimisticLocks;
   /** The values of `reads` that a store has returned, at the locks' for_update_ts. */
   readonly known: KnownValues | undefined;
-  readonly hold?: AttemptHold;
 }
 
 /** Waits for the locks. After an error, no lock is held and no request is left waiting. */
@@ -62,22 +51,14 @@ export async function lockThenBegin(
   resolver: LockResolver,
   op: Backoffer,
 ): Promise<LockedStart> {
-  const all = [...wanted.exclusive, ...wanted.shared].sort(compareBytes);
-  // All retries lock in key order, and so never deadlock each other. The exception is a shared key below the first
-  // exclusive key, because the primary is locked first and cannot be shared. After a deadlock, the lowest key becomes
-  // the primary.
-  let primary = wanted.exclusive.reduce((a, b) => (compareBytes(a, b) <= 0 ? a : b));
-  const rounds = wanted.held && new DrainRounds(wanted.held, context, op);
+  // All retries lock in key order, and so never deadlock each other.
+  const keys = wanted.keys.toSorted(compareBytes);
   for (;;) {
     try {
-      const start = await attempt(primary, all, wanted, { context, rounds, resolver, op });
-      if (!(start.hold && rounds?.mustYield(start.hold))) return start;
-      await start.locks.release();
-      await rounds.yield(start.hold, resolver);
+      return await attempt({ ...wanted, keys }, context, resolver, op);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      if (!isRetryable(error)) throw explained(error, primary, all.length, context);
-      if (error instanceof DeadlockError) primary = all[0] as Uint8Array;
+      if (!isRetryable(error)) throw explained(error, keys[0] as Uint8Array, keys.length, context);
       // The pause lets the other transaction get ahead.
       await op.wait("txnLockFast", error.withoutRemedy);
     }
@@ -98,40 +79,24 @@ function explained(error: ClientError, first: Uint8Array, count: number, { parts
   });
 }
 
-interface Surroundings {
-  readonly context: TxnClientContext;
-  readonly resolver: LockResolver;
-  readonly op: Backoffer;
-  /** Only with held ranges. */
-  readonly rounds: DrainRounds | undefined;
-}
-
 async function attempt(
-  primary: Uint8Array,
-  all: readonly Uint8Array[],
-  { isPessimistic, leaseMs = Infinity, queuesHere, reads: likelyReads, shared, ttlMinMs = 0, waitMs }: WantedLocks,
-  { context, op, rounds, resolver }: Surroundings,
+  { isPessimistic, keys, leaseMs, queuesHere, reads: likelyReads, ttlMinMs = 0, waitMs }: WantedLocks,
+  context: TxnClientContext,
+  resolver: LockResolver,
+  op: Backoffer,
 ): Promise<LockedStart> {
   const { managedTtlMs } = context.options;
   const ttlMs = isPessimistic ? managedTtlMs : Math.min(managedTtlMs, Math.max(RETRY_LOCK_TTL_MS, ttlMinMs));
   const locks = new PessimisticLocks(await context.timestamp(op), context, resolver, ttlMs);
   locks.holdGcUntilRelease();
-  const keys = [primary, ...all.filter((key) => key !== primary)];
   try {
-    if (queuesHere) await locks.queueAsRetry(primary, op);
-    const reads = rounds ? [] : readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
-    const sharedKeys = shared.filter((key) => key !== primary);
-    const firstLeaseMs = leaseMs < Infinity ? FIRST_LEASE_MS : undefined;
+    context.holders.add(locks);
+    if (queuesHere) await locks.queueAsRetry(keys[0] as Uint8Array, op);
+    const reads = readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     // Other retries make up the queue, so it must fail only a program that has chosen to wait less than the default.
     const isPerHolder = isPessimistic && waitMs >= TXN_CLIENT_DEFAULTS.lockWaitMs;
-    const read = await locks.lockBeforeReading(
-      { keys, leaseMs, firstLeaseMs, waitMs, isPerHolder },
-      sharedKeys,
-      reads,
-      op,
-    );
-    if (rounds === undefined) return { locks, known: read && knownValues(reads, read) };
-    return { locks, known: undefined, hold: await locks.hold(rounds.next(), op) };
+    const read = await locks.lockBeforeReading({ keys, leaseMs, waitMs, isPerHolder }, reads, op);
+    return { locks, known: read && knownValues(reads, read) };
   } catch (error) {
     await locks.release();
     throw error;
@@ -158,31 +123,11 @@ function knownValues(keys: readonly Uint8Array[], read: Uint8Array): KnownValues
 }
 
 /**
- * Before the commit of an optimistic retry, reconciles the locks that it took in advance with the writes that it has
- * made. Returns the keys that the caller must verify to be absent in its snapshot.
+ * Throws WriteConflict if retries of this client hold or wait for the key of one of the `writes`. The store would report the
+ * same conflict, so this only saves a request: nothing has been sent, and the next attempt queues for that key.
  */
-export async function reconcileLocks(locks: PessimisticLocks, own: UnionStore, op: Backoffer): Promise<Uint8Array[]> {
-  const writes = own.writes();
-  await locks.unshare(
-    writes.map(({ key }) => key),
-    op,
-  );
-  const inserts = writes.filter(({ mustBeAbsent }) => mustBeAbsent).map(({ key }) => key);
-  // An insert that was deleted again must still be checked, and a pessimistic prewrite can only check keys that it
-  // locks.
-  for (const key of inserts) own.lock(key);
-  // A store does not check the versions of a locked key, so the client must check that it can be inserted. No version
-  // can be newer than the snapshot, which was taken under the lock.
-  return inserts.filter((key) => locks.has(key));
-}
-
-/**
- * Throws WriteConflict if retries of this client hold or wait for one of the written `keys`. The store would report the
- * same conflict, so this only saves a request: nothing has been sent, and the next attempt queues for that key. Do not
- * pass keys that were only read, because a lock does not conflict with a read.
- */
-export function checkNoQueue(keys: readonly Uint8Array[], { parts, retrying }: TxnClientContext): void {
-  const key = keys.find((it) => retrying.has(it));
+export function checkNoQueue(writes: readonly Keyed[], { parts, retrying }: TxnClientContext): void {
+  const key = writes.find((it) => retrying.has(it.key))?.key;
   if (key !== undefined)
     throw new WriteConflictError(parts.mode.fromWire(key), 0n, 0n, "locked by another transaction");
 }

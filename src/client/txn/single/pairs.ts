@@ -25,6 +25,7 @@ import { hiddenIn, locksIn } from "../internal_keys.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { KeySpan } from "../order/latches.js";
 import { checkPlainWrite, openedCollections } from "../plain_writes.js";
+import { OutsideWrites } from "../retry/outside_writes.js";
 import { checkKeyCount } from "../size_limits.js";
 import { byMapKey, type SnapshotReader } from "../snapshot_reader.js";
 import { sumRange } from "../sums/range_sum.js";
@@ -38,6 +39,15 @@ import { BatchWrite, ExpireWrite, SwapWrite } from "./writes.js";
 const KEYS_AT_ONCE = 1024;
 /** The pages of a long scan on a directory grow to this size, because each has a fixed cost in the store. */
 const PAGE_PAIRS_MAX = 4096;
+
+/** By the name of their spans: the single writes, as a message names them. */
+const WRITES = {
+  Put: "put()",
+  Delete: "delete()",
+  Batch: "a batch",
+  CompareAndSwap: "compareAndSwap()",
+  Expire: "expire()",
+};
 
 export class TxnPairs implements PairAccess {
   readonly mode: KeyMode;
@@ -99,7 +109,8 @@ export class TxnPairs implements PairAccess {
 
   increment(key: Uint8Array, addition: Addition, options: IncrementOptions): Promise<bigint> {
     checkPlainWrite(this.mode, key);
-    return this.#traced("Increment", () => this.#counters.add(key, addition, options));
+    const adding = this.#traced("Increment", () => this.#counters.add(key, addition, options));
+    return OutsideWrites.note(this.#context, adding, { call: "increment()", keys: () => [key] });
   }
 
   swap(swap: Swap, options: PutOptions): Promise<CasResult> {
@@ -260,7 +271,10 @@ export class TxnPairs implements PairAccess {
         const keys = found.filter(isWanted);
         const { names, write } = pageDeletion(mode, range, keys);
         left -= keys.length;
-        if (keys.length > 0) await this.#writer.write(write, call.options, call);
+        if (keys.length > 0) {
+          const deleting = this.#writer.write(write, call.options, call);
+          await OutsideWrites.note(this.#context, deleting, { call: "deleteRange()", keys: () => keys });
+        }
         const last = found[most - 1];
         const end = last === undefined ? part.end : nextKey(last);
         for (const name of names) openedCollections(mode).delete(name);
@@ -276,8 +290,10 @@ export class TxnPairs implements PairAccess {
     await deletePart(range, (key) => !isLock(key));
   }
 
-  #write<T>(operation: string, write: SingleWrite<T>, options: OperationOptions): Promise<T> {
+  #write<T>(operation: keyof typeof WRITES, write: SingleWrite<T>, options: OperationOptions): Promise<T> {
     for (const key of write.keys) this.#counters.endRound(key);
-    return this.#traced(operation, () => this.#writer.write(write, options));
+    const writing = this.#traced(operation, () => this.#writer.write(write, options));
+    const { hasWritten, keys } = write;
+    return OutsideWrites.note(this.#context, writing, { call: WRITES[operation], keys: () => keys, hasWritten });
   }
 }

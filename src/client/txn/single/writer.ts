@@ -32,6 +32,8 @@ export interface SingleWrite<T> {
   readonly keys: readonly Uint8Array[];
   /** The size of its values. */
   readonly bytes: number;
+  /** Whether a call with this result has changed its keys. The default is true. */
+  readonly hasWritten?: (result: T) => boolean;
   /** Lets the store do the whole write. Returns undefined if that has had no effect. Throws CommitUndetermined. */
   tryDirect(context: TxnClientContext, op: Backoffer): Promise<Outcome<T> | undefined>;
   /** Reads and writes in `txn`, without committing it. It is called once for each attempt. */
@@ -169,9 +171,9 @@ export class SingleWriter {
     reads: readonly Uint8Array[],
     op: Backoffer,
   ): Promise<LockedStart> {
-    const exclusive = [...new Map(keys.map((key) => [mapKey(key), key])).values()];
+    const distinct = [...new Map(keys.map((key) => [mapKey(key), key])).values()];
     const waitMs = options.lockWaitMs ?? Infinity;
-    const wanted = { exclusive, shared: [], reads, isPessimistic: false, waitMs };
+    const wanted = { keys: distinct, reads, isPessimistic: false, waitMs };
     return lockThenBegin(wanted, this.#context, this.#resolver, op);
   }
 

@@ -53,6 +53,7 @@ export class BatchWrite implements SingleWrite<void> {
 export class SwapWrite implements SingleWrite<CasResult> {
   readonly keys: readonly Uint8Array[];
   readonly bytes: number;
+  readonly hasWritten = ({ swapped }: CasResult): boolean => swapped;
   readonly #swap: Swap;
   readonly #ttl: number;
 
@@ -95,6 +96,7 @@ export class SwapWrite implements SingleWrite<CasResult> {
 export class ExpireWrite implements SingleWrite<boolean> {
   readonly keys: readonly [Uint8Array];
   readonly bytes = 0;
+  readonly hasWritten = (exists: boolean): boolean => exists;
   readonly #ttl: number;
 
   constructor(key: Uint8Array, ttl: number) {

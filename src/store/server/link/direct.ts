@@ -3,7 +3,7 @@
  * meets anything unusual is declined, and the client asks again in the way that reports why. Hot path.
  */
 
-import { concatBytes, EMPTY_BYTES, equalBytes, latin1, utf8 } from "../../../base/index.js";
+import { concatBytes, equalBytes, latin1, utf8 } from "../../../base/index.js";
 import {
   decodeCounter,
   encodeArrayKey,
@@ -20,7 +20,6 @@ import {
   type CheckedReads,
   checkedWriteOf,
   DECLINED,
-  HOLD_LATER,
   type LinkCaller,
   type LinkResponse,
   lockReadOf,
@@ -32,7 +31,6 @@ import {
   prewritePartOf,
   READ_BYTES_MAX,
   type ReadRequest,
-  rangeHoldOf,
   readOf,
   type Seen,
   type StampedPair,
@@ -46,7 +44,7 @@ import {
 import { newExecDetails } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
-import { type DirectCommits, decoded, encodedRange, type PrewriteTerms } from "./commits.js";
+import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
 import { lockInOrder } from "./locks.js";
 import { BATCH_GET, GET, LOCK, readPairs, SCAN, type ThrottleRead, valuesOf } from "./reads.js";
 
@@ -197,12 +195,6 @@ export class DirectCalls {
   lockRead(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkResponse> {
     const { lock, reads } = lockReadOf(bytes);
     return this.locking(lock, reads, admit, caller);
-  }
-
-  hold(bytes: Uint8Array): LinkResponse {
-    const { context, ranges, ...hold } = rangeHoldOf(bytes);
-    const request = { ranges: ranges.map(encodedRange), ...hold };
-    return this.context.storage.txn.hold(this.commits.contextOf(context).ctx, request) ? EMPTY_BYTES : HOLD_LATER;
   }
 
   private locking(

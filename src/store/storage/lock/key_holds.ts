@@ -41,32 +41,15 @@ interface Conflicts {
   readonly lastMs: number;
 }
 
-/** A key that is held for the transaction `startTs`. */
-export interface Obstacle {
+interface Hold {
   /** Encoded. */
   readonly key: Uint8Array;
   readonly startTs: bigint;
-  /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
-  readonly delayed: Set<() => void>;
-  /** Only for a held range: how long a lock request may wait. */
-  readonly rangeWaitMs?: number;
-}
-
-interface Hold extends Obstacle {
   readonly forUpdateTs: bigint;
   readonly beganMs: number;
+  /** Bounded by the scheduler's quotas: a delayed command stays admitted. */
+  readonly delayed: Set<() => void>;
   readonly cancelTimer: () => void;
-}
-
-/** Returns the conflict of a request with a hold. Without a commit_ts, notLockedKeyConflict has no other use. */
-export function heldError(
-  { primary, startTs }: Pick<LockRequest, "primary" | "startTs">,
-  hold: Obstacle,
-  isLongHold = false,
-): TxnError {
-  const conflict = { conflictStartTs: hold.startTs, conflictCommitTs: 0n, key: keyToRaw(hold.key) };
-  const reason = isLongHold ? "notLockedKeyConflict" : "pessimisticRetry";
-  return { kind: "writeConflict", reason, primary, startTs, ...conflict };
 }
 
 /** Returns the request, if it is for a lock, and another client has made it without fair locking. */
@@ -164,18 +147,17 @@ export class KeyHolds {
    * wait does. It must not stay longer, because the client has chosen the TTL of its locks by that wait, and can renew
    * none of them before it has the answer. `deadlineMs` is set if it has already waited for a lock.
    */
-  delay(hold: Obstacle, request: LockRequest, deadlineMs: number | undefined, answer: (error: TxnError) => void): void {
+  delay(hold: Hold, request: LockRequest, deadlineMs: number | undefined, answer: (error: TxnError) => void): void {
     const { clock, timers } = this.deps;
     const waitMs = deadlineMs === undefined ? request.waitTimeoutMs || Infinity : deadlineMs - clock.monotonicMs();
-    const end = (isLongHold = false): void => {
+    const end = (): void => {
       cancel();
       hold.delayed.delete(end);
-      answer(heldError(request, hold, isLongHold));
+      const { primary, startTs } = request;
+      const conflict = { conflictStartTs: hold.startTs, conflictCommitTs: 0n, key: keyToRaw(hold.key) };
+      answer({ kind: "writeConflict", reason: "pessimisticRetry", primary, startTs, ...conflict });
     };
-    const mostMs = Math.min(waitMs, this.options.waitForLockTimeoutMs, hold.rangeWaitMs ?? Infinity);
-    // A request whose wait has been cut short by another limit has more time for this hold.
-    const isLong = hold.rangeWaitMs === mostMs || hold.rangeWaitMs === Infinity;
-    const cancel = timers.after(Math.max(DELAY_MIN_MS, mostMs), () => end(isLong));
+    const cancel = timers.after(Math.max(DELAY_MIN_MS, Math.min(waitMs, this.options.waitForLockTimeoutMs)), end);
     hold.delayed.add(end);
   }
 

@@ -22,7 +22,7 @@ import type { TxnDeps } from "./deps.js";
 import { newExecDetails } from "./details.js";
 import { invalidRequest } from "./errors.js";
 import type { TxnScheduler } from "./scheduler.js";
-import type { AddCall, AddReply, TxnContext, TxnReply } from "./types.js";
+import type { AddCall, AddReply, TxnReply } from "./types.js";
 
 const ROUND_COMMITS_MAX = 256;
 /** Unless a single commit has more. */
@@ -41,7 +41,7 @@ interface AddRoundsDeps extends Pick<TxnDeps, "concurrencyManager" | "kv"> {
   readonly scheduler: Pick<TxnScheduler, "latches" | "runLatched">;
   readonly commitDelay: Pick<CommitDelay, "onCommand">;
   /** Whether a prewrite would have to yield to a hold. */
-  readonly isHeld: (command: Command & { readonly ctx: TxnContext }, keys: readonly Uint8Array[]) => boolean;
+  readonly isHeld: (command: Command, keys: readonly Uint8Array[]) => boolean;
   readonly commitWaits: CommitWaits;
 }
 

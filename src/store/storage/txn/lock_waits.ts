@@ -85,17 +85,6 @@ export class LockWaitDriver implements LockWaits {
     this.carryOut(nowMs, this.deps.manager.withdraw(nowMs, rollback));
   }
 
-  /** Ends the waits for which `errorOf` returns an error. */
-  interrupt(errorOf: (blocked: BlockedRequest) => TxnError | undefined): void {
-    const nowMs = this.deps.clock.monotonicMs();
-    for (const [token, { blocked }] of [...this.waiting]) {
-      const error = errorOf(blocked);
-      if (error === undefined) continue;
-      this.deps.manager.cancel(nowMs, token);
-      this.carryOut(nowMs, [{ type: "answer", token, error }]);
-    }
-  }
-
   /** Whether requests wait; if none does, new locks need not be reported. */
   get hasWaiters(): boolean {
     return this.waiting.size > 0;
@@ -123,7 +112,12 @@ export class LockWaitDriver implements LockWaits {
   close(): void {
     this.closed = true;
     this.cancelTimer?.();
-    this.interrupt(({ wait }) => ({ kind: "keyIsLocked", lock: wait.lock }));
+    const nowMs = this.deps.clock.monotonicMs();
+    for (const [token, { blocked }] of [...this.waiting]) {
+      this.deps.manager.cancel(nowMs, token);
+      const error = { kind: "keyIsLocked", lock: blocked.wait.lock } as const;
+      this.carryOut(nowMs, [{ type: "answer", token, error }]);
+    }
   }
 
   private carryOut(nowMs: number, effects: readonly LockWaitEffect[]): void {

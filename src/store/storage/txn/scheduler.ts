@@ -64,7 +64,6 @@ import type {
   WaitOutcome,
   WriteResult,
 } from "../../txn/index.js";
-import { heldError } from "../lock/key_holds.js";
 import { placeFailure } from "../region/key_check.js";
 import type { Reply } from "../request.js";
 import { type Running, TxnAdmission } from "./admission.js";
@@ -250,9 +249,9 @@ export class TxnScheduler {
    * its keys. Ends the members whose deadline has passed.
    */
   private takeSnapshot<K extends TxnCommandKind>(group: readonly Member<K>[]): void {
-    const { clock, holds, kv, rangeHolds, txnMetrics } = this.deps;
+    const { clock, holds, kv, txnMetrics } = this.deps;
     const askedMs = clock.turnMs();
-    const free = holds.isEmpty && rangeHolds.isEmpty ? group : group.filter((member) => this.passesHolds(member));
+    const free = holds.isEmpty ? group : group.filter((member) => this.passesHolds(member));
     const asking = this.refuseSome(free, ({ deadlineMs }) => (askedMs < deadlineMs ? undefined : deadlineFailure()));
     const [first] = asking;
     if (first === undefined) return;
@@ -275,20 +274,17 @@ export class TxnScheduler {
   /**
    * Sets a lock request aside, without its latches, while one of its keys is held for another client. A prewrite must
    * wait in its client instead: here its lifetimes would run down, and a caller that gives up could not learn its
-   * outcome. In a held range it conflicts, because the holder's reads may be waiting for its other locks.
+   * outcome.
    */
   private passesHolds<K extends TxnCommandKind>({ release, task }: Member<K>): boolean {
-    const { holds, rangeHolds } = this.deps;
+    const { holds } = this.deps;
     const { ctx, keys, lockDeadlineMs } = task;
     const request: TxnRequest = task.request;
-    const ofRange = rangeHolds.obstacle(task, keys);
-    const hold = ofRange ?? holds.obstacle(task, keys);
+    const hold = holds.obstacle(task, keys);
     if (hold === undefined) return true;
     if (request.kind === "acquirePessimisticLock") {
       holds.delay(hold, request, lockDeadlineMs, (error) => this.answer(task, txnFailure(error, ctx.regionId)));
       this.passWakeUp(task);
-    } else if (ofRange !== undefined && request.kind === "prewrite") {
-      this.end(task, txnFailure(heldError(request, ofRange), ctx.regionId));
     } else this.end(task, txnRegionFailure(KEY_IS_HELD));
     release();
     return false;

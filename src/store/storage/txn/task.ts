@@ -20,7 +20,6 @@ import type { CommitDelay } from "../lock/commit_delay.js";
 import type { CommitWaits } from "../lock/commit_waits.js";
 import type { ContendedKeys } from "../lock/contended_keys.js";
 import type { KeyHolds } from "../lock/key_holds.js";
-import type { RangeHolds } from "../lock/range_holds.js";
 import type { TxnDeps } from "./deps.js";
 import type { MemoryLockKeeper } from "./lock_keeper.js";
 import type { MaxTs } from "./max_ts.js";
@@ -38,7 +37,6 @@ export interface SchedulerDeps extends TxnDeps {
   readonly commitWaits: CommitWaits;
   readonly contention: ContendedKeys;
   readonly holds: KeyHolds;
-  readonly rangeHolds: RangeHolds<TxnContext>;
   readonly memoryLocks: MemoryLockKeeper;
 }
 

@@ -26,7 +26,6 @@ import type {
 } from "../../txn/index.js";
 import type { CommitDelay } from "../lock/commit_delay.js";
 import type { CommitWaits } from "../lock/commit_waits.js";
-import type { RangeHoldRequest } from "../lock/range_holds.js";
 import type { Query } from "../query_request.js";
 import type { RegionSpan } from "../region/span.js";
 import type { Reply, RequestContext, TxnStorageError } from "../request.js";
@@ -291,8 +290,6 @@ export interface TxnStorage {
   /** Returns the check of reads in any Regions of this store; see read/commit_reads.ts. */
   checkOf(ctx: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck>;
   readonly adds: { commit(call: AddCall): Promise<AddReply> };
-  /** Keeps writers out of ranges; see lock/range_holds.ts. A request that this store must not serve has no effect. */
-  hold(ctx: TxnContext, request: RangeHoldRequest): boolean;
   readonly commitDelay: Pick<CommitDelay, "run">;
   readonly commitWaits: Pick<CommitWaits, "around">;
   readonly maxTs: { readonly pdClockMs: number; tryRaise(ts: bigint): boolean };

@@ -64,17 +64,6 @@ function compareDue(a: Due, b: Due): number {
   return a.atMs - b.atMs || ("waiter" in a ? 1 : 0) - ("waiter" in b ? 1 : 0);
 }
 
-/** Returns when a wait ends unless its lock changes hands. */
-function dueMsOf({ contested, deadlineMs, sinceMs, wait: { lock, request } }: Waiter): number {
-  const { currentMs, holderWaitMs, isFirstLock } = request;
-  if (isFirstLock || holderWaitMs === undefined) return deadlineMs;
-  const { forUpdateTs } = lock.lock;
-  const ageMs = currentMs && forUpdateTs ? Math.max(0, currentMs - Number(tsPhysical(forUpdateTs))) : 0;
-  // The holder may have spent that time in a queue itself, so it counts only in part.
-  const takenMs = contested.takenMs || sinceMs - Math.min(ageMs, holderWaitMs / 2);
-  return Math.min(deadlineMs, takenMs + holderWaitMs);
-}
-
 /** Waits that one tick ends: a few milliseconds of work, even if thousands are due together. */
 const TICK_EFFECTS_MAX = 512;
 
@@ -239,13 +228,8 @@ export class LockManager {
           effects.push(this.wake(nowMs, woken));
         }
       } else if (this.waiters.get(due.waiter.token) === due.waiter) {
-        const { waiter } = due;
-        const atMs = dueMsOf(waiter);
-        if (atMs > nowMs) this.dues.push({ atMs, waiter });
-        else {
-          this.end(nowMs, waiter);
-          effects.push(answer(waiter.token, timedOut(nowMs, waiter)));
-        }
+        this.end(nowMs, due.waiter);
+        effects.push(answer(due.waiter.token, timedOut(nowMs, due.waiter)));
       }
     }
     return effects;
@@ -296,7 +280,7 @@ export class LockManager {
     this.digests.set(digest(waiter.keyHash, waiter.startTs), waiter);
     this.queues.push(waiter);
     const { dues } = this;
-    dues.push({ atMs: dueMsOf(waiter), waiter });
+    dues.push({ atMs: deadlineMs, waiter });
     if (dues.length > STALE_DUE_MAX + 3 * this.waiters.size) {
       dues.init(dues.toArray().filter((due) => "queueId" in due || this.waiters.has(due.waiter.token)));
     }

@@ -8,7 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { err, ok, utf8 } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
-import { PessimisticLocks } from "../../../../src/client/txn/pessimistic.js";
+import { PessimisticLocks } from "../../../../src/client/txn/pessimistic/locks.js";
 import { encodeBytes } from "../../../../src/format/codec/index.js";
 import { fromBigInt } from "../../../../src/format/pb/index.js";
 import { type Client, OutOfBoundsError, open, WriteConflictError } from "../../../../src/open/index.js";

@@ -19,6 +19,7 @@ import { eventually } from "../../../support/eventually.js";
 import { usePlace } from "../../../support/open/places.js";
 import { lockCalls, openWithHeldLeases, stepped } from "../../../support/open/stepped.js";
 import { failure } from "../../../support/txn/cluster.js";
+import { elsewhere } from "../../../support/txn/elsewhere.js";
 
 type Txn = Transaction<JsonForm>;
 const NO_WAIT: object = { lockWaitMs: 0 };
@@ -134,7 +135,7 @@ for (const [name, call] of Object.entries({
       const runs = await retryOn("m", async (run) => {
         if (run > 2) return;
         const before = count();
-        batch = batchOf(client, "m", key);
+        batch = elsewhere(() => batchOf(client, "m", key));
         await eventually("the batch waits", () => count() > before);
         await call(key);
       }).finally(() => batch);
@@ -208,7 +209,7 @@ each("a retry that waits for a lock lets the holder write the keys that the retr
   mock.method(RegionSender.prototype, "sendDirect", lockFirst);
   retry.next();
   await eventually("the retry asks again for the other key", () => count() > before + 1);
-  await other.put("first", 2, NO_WAIT);
+  await other.put("first", 2);
   await holder.commit();
   await retry.reaches(3);
   assert.is((await failure(other.put("first", 3, NO_WAIT))).code, "RUTILE:Client:LockTimeout");
@@ -256,13 +257,13 @@ each("a retry whose lease has ended commits, unless its keys have changed since 
     leases.pop()?.end();
     if (isChanged) await other.increment("sum", 100);
     late.next();
-    if (isChanged) assert.match((await failure(late.result)).message, "may write the key on db");
+    if (isChanged) assert.is((await failure(late.result)).code, "KV:Storage:WriteConflict");
     else await late.result;
     assert.is(await db.get("sum"), isChanged ? 110 : 11);
   }
 });
 
-each("a serializable retry that has given its hold up still checks its reads", async () => {
+each("a serializable retry that has given its locks up still checks its reads", async () => {
   const { leases } = await holdLeases();
   let runs = 0;
   const work = async (txn: Txn) => {
@@ -273,32 +274,6 @@ each("a serializable retry that has given its hold up still checks its reads", a
   };
   await db.transaction(work, { isolation: "serializable" });
   assert.equal([runs, await db.batchGet(["copy", "source"])], [4, [3, "taken"]]);
-});
-
-each("a retry can write a key whose shared lock is slow to be released", async () => {
-  const { leases } = await holdLeases();
-  const { send } = RegionSender.prototype;
-  let [runs, isDelayed, deliver] = [0, false, () => {}];
-  mock.method(RegionSender.prototype, "send", async function (this: RegionSender, ...given: Parameters<typeof send>) {
-    if (given[1] === "PessimisticRollback" && runs === 5 && !isDelayed) {
-      isDelayed = true;
-      await new Promise<void>((go) => {
-        deliver = go;
-      });
-    }
-    return send.apply(this, given);
-  });
-  const work = async (txn: Txn) => {
-    await txn.put("delayed copy", (await txn.get("delayed")) ?? 0);
-    // After the conflict of a second attempt, that of the next transaction shares the key.
-    if (++runs === 3) return;
-    if (runs < 5) return other.put("delayed", runs);
-    leases.pop()?.end();
-    await txn.put("delayed", "taken");
-  };
-  await db.transaction(work);
-  await db.transaction(work, { retry: 1 }).finally(() => deliver());
-  assert.equal(await db.batchGet(["delayed copy", "delayed"]), [4, "taken"]);
 });
 
 each("after its lease, a retry does not conflict on a key that only the attempt before has written", async () => {
@@ -461,6 +436,93 @@ each("the locks of a third attempt outlast a function that blocks the event loop
     await (runs < 3 ? other.put("count", 0) : failure(other.put("count", 0, NO_WAIT)));
   });
   assert.is(runs, 3);
+});
+
+each("close() releases the locks of open retries, of waiting ones, and of pessimistic transactions", async () => {
+  await holdLeases();
+  const blocker = await other.begin({ pessimistic: true });
+  await blocker.put("close/d", 1);
+  const isFree = (key: string) =>
+    other.put(key, 2, NO_WAIT).then(
+      () => true,
+      () => false,
+    );
+  const waiting = failure(db.transaction((txn) => txn.lockKeys(["close/c", "close/d"]), { pessimistic: true }));
+  await eventually("it has its first lock", async () => !(await isFree("close/c")));
+  await (await db.begin({ pessimistic: true })).put("close/b", 1);
+  const closeAndWrite = async (): Promise<void> => {
+    await db.close();
+    for (const key of ["close/a", "close/b"]) await other.put(key, 2, NO_WAIT);
+    await eventually("the store releases what the waiting call has locked", () => isFree("close/c"));
+  };
+  const errors = [await failure(retryOn("close/a", closeAndWrite)), await waiting];
+  assert.equal(
+    errors.map(({ code }) => code),
+    ["RUTILE:Client:Closed", "RUTILE:Client:Closed"],
+  );
+  await blocker.rollback();
+});
+
+each("a transaction that loses on its own function's write is not run again, and names that call", async () => {
+  const accounts = await db.collection("account", { key: "id", indexes: { cents: { on: "cents" } } });
+  const read = (txn: Txn) => txn.get("own");
+  const manual = async (): Promise<void> => {
+    const txn = await db.begin();
+    await txn.put("own", 1);
+    await txn.commit();
+  };
+  const charge = () => accounts.update(1, (old) => ({ ...old, cents: Number(old.cents) - 10 }));
+  const cases: [string, (txn: Txn) => Promise<unknown>, () => Promise<unknown>, TransactionOptions?][] = [
+    ["put()", read, () => db.put("own", 1)],
+    ["put()", (txn) => txn.count({ prefix: "ow" }), () => db.put("own", 1)],
+    ["put()", (txn) => txn.put("own", 2), () => db.put("own", 1), { isolation: "snapshot" }],
+    ["put()", read, () => db.put("own", 1), { pessimistic: true }],
+    ["put()", read, () => db.transaction(() => db.put("own", 1))],
+    // The store names the key that another client has written.
+    ["put()", (txn) => txn.batchGet(["a", "own", "z"]), () => batchOf(other, "a", "z").then(() => db.put("own", 1))],
+    ["delete()", read, () => db.delete("own")],
+    ["a batch", read, () => batchOf(db, "another", "own")],
+    ["increment()", read, () => db.increment("own")],
+    ["compareAndSwap()", read, () => db.compareAndSwap("own", 0, 1)],
+    ["expire()", read, () => db.expire("own", 600)],
+    ["deleteRange()", read, () => db.deleteRange({ prefix: "own" })],
+    ["transaction()", read, () => db.transaction((txn) => txn.add("own", 1))],
+    ["begin()", read, manual],
+    ['update() of the collection "account"', (txn) => accounts.get(1, { txn }), charge],
+    ['update() of the collection "account"', (txn) => accounts.index("cents").count({ txn }), charge],
+  ];
+  for (const [i, [call, use, write, how]] of cases.entries()) {
+    await Promise.all([db.put("own", 0), accounts.put({ id: 1, cents: 1000 })]);
+    let runs = 0;
+    const work = async (txn: Txn): Promise<void> => {
+      runs++;
+      await use(txn);
+      await write();
+      await txn.put("receipt", 1);
+    };
+    const error = await failure(db.transaction(() => db.transaction(work, how)));
+    assert.equal([error.code, runs], ["KV:Storage:WriteConflict", 1], `case ${i}`);
+    assert.ok(error.message.includes(call) && error.message.includes("{ txn }"), error.message);
+  }
+});
+
+each("a function's own call that changes none of the transaction's keys does not prevent a retry", async () => {
+  await db.put("kept", 0);
+  const calls = [
+    () => db.put("audit", 1),
+    () => db.compareAndSwap("kept", undefined, 1),
+    () => db.transaction((txn) => txn.get("kept")),
+    () => failure(db.increment("kept", 1, { max: -1 })),
+    () => elsewhere(() => db.put("kept", 1)),
+  ];
+  for (const [i, call] of calls.entries()) {
+    let runs = 0;
+    await db.transaction(async (txn) => {
+      await txn.increment("kept");
+      if (++runs === 1) await call().then(() => other.put("kept", 0));
+    });
+    assert.is(runs, 2, `call ${i}`);
+  }
 });
 
 test.run();

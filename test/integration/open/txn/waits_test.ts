@@ -38,23 +38,25 @@ async function holderOf(key: string, how: TransactionOptions = {}) {
   return holder;
 }
 
-each("readers of a key run side by side, and hold its writers up only in a third run", async () => {
+each("readers of a key hold its writers up only from their third run on, and take turns then", async () => {
   await db.put("price", 1);
   const orders = [0, 1, 2, 3].map((id) =>
     stepped(db, async (txn) => txn.put(["order", id], await txn.get("price")), SERIALIZABLE),
   );
+  const [first, ...others] = orders;
   for (const run of [1, 2]) {
     for (const order of orders) await order.reaches(run);
-    await db.put("price", run + 1);
-    for (const order of orders) order.next();
+    await db.put("price", run + 1, { lockWaitMs: 0 } as object);
+    for (const order of run === 1 ? orders : [first]) order?.next();
   }
-  for (const order of orders) await order.reaches(3);
+  await first?.reaches(3);
   const refused = await failure(db.put("price", 0, { lockWaitMs: 0, ttlSeconds: Infinity } as object));
   assert.is(refused.code, "RUTILE:Client:LockTimeout");
   await db.transaction(async (txn) => txn.put("newcomer", await txn.get("price")), SERIALIZABLE);
-  const raise = db.put("price", 4);
   for (const order of orders) order.next();
-  await Promise.all([raise, ...orders.map(({ result }) => result)]);
+  await Promise.all(others.map((order) => order.reaches(3).then(order.next)));
+  await Promise.all(orders.map(({ result }) => result));
+  await db.put("price", 4, { lockWaitMs: 0 } as object);
   assert.equal(await db.batchGet([["order", 0], ["order", 3], "newcomer", "price"]), [3, 3, 3, 4]);
 });
 
@@ -197,7 +199,7 @@ each("a retry that inserts a key which it has locked finds its value", async () 
   assert.is(await db.get("name"), "taken");
 });
 
-each("a retry may write a key that it shares, and leave one alone that it has locked", async () => {
+each("a retry may write a key that it has only read before, and leave one alone that it has locked", async () => {
   for (const pessimistic of [false, true]) {
     let runs = 0;
     // Another key each time: the client remembers on which ones its retries have lost.

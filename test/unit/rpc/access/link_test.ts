@@ -2,7 +2,7 @@
 import { status } from "@grpc/grpc-js";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { type KeyRange, Prng, utf8 } from "../../../../src/base/index.js";
+import { Prng, utf8 } from "../../../../src/base/index.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { AccessRules } from "../../../../src/rpc/access/index.js";
 import { checkLink } from "../../../../src/rpc/access/link.js";
@@ -28,7 +28,6 @@ const RIGHTS: Record<DirectName, "read" | "write"> = {
   lock: "write",
   lockRead: "write",
   checkedWrite: "write",
-  hold: "write",
   add: "write",
 };
 
@@ -120,17 +119,6 @@ test("a checked write needs to read each key, range and pair that it checks, and
   for (const [i, other] of others.entries()) assert.not.ok(checks({ ...allowed, ...other }), `case ${i}`);
 });
 
-test("a hold needs to write each of its ranges, and its end needs a rule", () => {
-  const holds = (name: string, ...ranges: KeyRange[]): boolean => {
-    const hold = { context: utf8(""), startTs: 1n, passing: [], holdMs: 1, expectedMs: 1, ranges };
-    return may(MIXED, name, link.DIRECT.hold, link.packRangeHold(hold));
-  };
-  const own = range("app/", "app0");
-  assert.equal([holds("mixed", own), holds("mixed"), holds("stranger")], [true, true, false]);
-  for (const [i, other] of [range("shared/", "shared0"), ...BEYOND].entries())
-    assert.not.ok(holds("mixed", own, other), `case ${i}`);
-});
-
 test("timestamps need a rule, a look needs only to read, and every other route needs admin", () => {
   const body = new Uint8Array(16);
   assert.equal(
@@ -169,10 +157,9 @@ const KEYS_OF = {
     const starts = reads.ranges.map(({ start }) => start);
     return [...KEYS_OF.write(write), ...reads.keys, ...starts, ...(reads.held ? [reads.held.key] : [])];
   },
-  hold: (body: Uint8Array): Uint8Array[] => link.rangeHoldOf(body).ranges.map(({ start }) => start),
 };
 
-for (const name of ["write", "checkedWrite", "hold"] as const) {
+for (const name of ["write", "checkedWrite"] as const) {
   test(`whatever is damaged, no ${name} that goes on has a key of others`, () => {
     const seed = seedOf(1);
     const prng = new Prng(BigInt(seed));

@@ -14,7 +14,6 @@ const PARSERS = [
   link.pageRequestOf,
   link.writeOf,
   link.checkedWriteOf,
-  link.rangeHoldOf,
   link.updateOf,
   link.stampRequestOf,
   link.firstPageResponseOf,

@@ -10,7 +10,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type KeyRange, MIB, Prng, utf8 } from "../../../../../src/base/index.js";
 import { API_VERSION, TS_MAX } from "../../../../../src/format/codec/index.js";
-import { CLIENT_SOURCE, fromBigInt, kvrpcpb, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
+import { fromBigInt, kvrpcpb, methodInfo, toBigInt } from "../../../../../src/format/pb/index.js";
 import { callUnary } from "../../../../../src/pd_client/index.js";
 import * as link from "../../../../../src/rpc/link/index.js";
 import type { RaftTxnStorage } from "../../../../../src/store/storage/txn_storage.js";
@@ -37,8 +37,6 @@ import { REAL_CLOCK } from "../../../../support/time/clocks.js";
 
 const { DIRECT, LINK_MESSAGE, LINK_PATH } = link;
 const KEYS = [utf8("a"), utf8("b")] as const;
-/** The routes whose responses show whether they were served. That of a hold does not. */
-const ANSWERING = DIRECT_NAMES.filter((name) => name !== "hold");
 /** SETTINGS_INITIAL_WINDOW_SIZE = 0: the server may send no byte of a body. */
 const NO_WINDOW = Buffer.from([0, 4, 0, 0, 0, 0]);
 
@@ -115,7 +113,7 @@ const routeServes = (served: Served, calls: LinkCalls, name: DirectName, keys: K
 
 /** Writes are declined until the store has seen a timestamp, and has agreed on expiries. */
 async function servesAll(served: Served, calls: LinkCalls, keys: readonly [Uint8Array, Uint8Array] = KEYS) {
-  for (const name of ANSWERING) await eventually(name, () => routeServes(served, calls, name, keys));
+  for (const name of DIRECT_NAMES) await eventually(name, () => routeServes(served, calls, name, keys));
 }
 
 test("each route keeps to the transactional keys of API V2, and to its cluster", () =>
@@ -125,7 +123,7 @@ test("each route keeps to the transactional keys of API V2, and to its cluster",
     await servesAll(served, calls, within("x\0\0\x01"));
     const v1 = { ...served.context, apiVersion: API_VERSION.V1 };
     const foreign = { ...served.context, clusterId: fromBigInt(12345n) };
-    for (const name of ANSWERING) {
+    for (const name of DIRECT_NAMES) {
       const answers = await calls.call(
         callOf(served, name, within("r\0\0\x01")),
         callOf(served, name, within("")),
@@ -283,7 +281,7 @@ for (const [what, guard] of Object.entries(GUARDS)) {
       const { context: wrong, keys = KEYS } = await guard(served, disk);
       const context = { ...served.context, ...wrong };
       let refused = 0;
-      for (const name of ANSWERING) {
+      for (const name of DIRECT_NAMES) {
         const expected = await asTransaction(served, name, keys, (ts) => methodServes(name, client, context, keys, ts));
         assert.is(await routeServes(served, calls, name, keys, context), expected, name);
         refused += Number(!expected);
@@ -407,55 +405,6 @@ test("a checked write that is not written leaves nothing, whatever it asks the s
       [],
     );
   }));
-
-test("a hold keeps to its cluster, its kind of keys and its bounds, and ends by itself", () => {
-  const disk = { isLeftOut: false, watch: () => {} };
-  const options = { serverDeps: { timestamps, disk: disk as never }, storage: { apiVersion: API_VERSION.V2 } };
-  return serving(options, async (served) => {
-    const calls = new LinkCalls(served.connect());
-    const own = "x\0\0\x01";
-    const keys = [utf8(`${own}a`), utf8(`${own}b`)] as const;
-    await servesAll(served, calls, keys);
-    const startTs = timestamps(1);
-    const around = range(own, `${own}z`);
-    const hold = (ranges: KeyRange[], wrong: kvrpcpb.IContext = {}, holdMs = 60_000) => {
-      const context = kvrpcpb.Context.encode({ ...served.context, ...wrong }).finish();
-      return calls.call([
-        DIRECT.hold,
-        link.packRangeHold({ context, startTs, passing: [], holdMs, expectedMs: holdMs, ranges }),
-      ]);
-    };
-    const write = (requestSource = CLIENT_SOURCE) =>
-      outcomeOf(calls, DIRECT.write, requestOf("write", { ...served.context, requestSource }, keys, timestamps(2)));
-    const idle = [
-      () => hold([around], { clusterId: 12345 }),
-      () => hold([around], { apiVersion: API_VERSION.V1 }),
-      () => hold([range("", "")]),
-      () => hold([range("r", `${own}z`)]),
-      () => hold([range(`${own}z`, own)]),
-      () => hold([around, range(own, own + "z".repeat(9000))]),
-      // More than the memory that a store gives to all holds.
-      () => hold(Array(70_000).fill(around)),
-      async () => {
-        disk.isLeftOut = true;
-        await hold([around]);
-        disk.isLeftOut = false;
-      },
-    ];
-    for (const [i, ask] of idle.entries()) {
-      await ask();
-      assert.is(await write(), "written", `case ${i}`);
-    }
-    await hold([around]);
-    await hold([], { clusterId: 12345 });
-    assert.equal([await write(), await write("another client")], ["conflict", "written"]);
-    await hold([]);
-    assert.is(await write(), "written");
-    await hold([around]);
-    await hold([around], {}, 1);
-    await eventually("the shorter hold has replaced it, and ends", async () => (await write()) === "written");
-  });
-});
 
 for (const enableRequestBatch of [true, false]) {
   test(`each route that reads waits for the budget, and no answer is huge; kernels: ${enableRequestBatch}`, () => {

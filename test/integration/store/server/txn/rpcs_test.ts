@@ -344,9 +344,6 @@ test("KvPessimisticLock: values and flags in normal mode, one result in force-lo
       allowLockWithConflict: false,
       resourceGroupTag: k("tag"),
       currentMs: undefined,
-      holderWaitMs: undefined,
-      longHoldMs: undefined,
-      patienceMs: undefined,
       liveTxns: [],
     });
   });

@@ -70,16 +70,6 @@ test("timeout: min(request, wait-for-lock-timeout), 0 = the latter -> the waiter
   }
 });
 
-test("holderWaitMs ends the wait for a later lock, and counts anew for each holder", () => {
-  const waits = new Waits();
-  const first = waits.wait(10, waitFor("k", 10, 5, { ...FORCE, holderWaitMs: 70, isFirstLock: true }));
-  const later = waits.wait(10, waitFor("k", 11, 5, { ...FORCE, holderWaitMs: 70 }));
-  waits.manager.acquired(60, encode("k"), pessimisticLock("k", 6));
-  const endedAt = (nowMs: number): number[] => waits.manager.tick(nowMs).map(({ token }) => token);
-  assert.equal([80, 129, 130, 1009, 1010].map(endedAt), [[], [], [later], [], [first]]);
-  waits.mustBeEmpty();
-});
-
 test("release: the head gets WriteConflict(PessimisticRetry) of the transaction that let go", () => {
   const waits = new Waits();
   const token = waits.wait(0, waitFor("k", 10, 5));

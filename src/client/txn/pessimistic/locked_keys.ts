@@ -1,19 +1,19 @@
 /**
  * The locking operations of a pessimistic transaction: take locks, read the newest values, and refuse a write that
- * would overwrite another transaction's change unseen. One call runs at a time. The requests are in pessimistic.ts.
+ * would overwrite another transaction's change unseen. One call runs at a time. The locks are in locks.ts.
  */
 
-import { mapKey } from "../arguments.js";
-import type { LockKeysOptions, LockOptions } from "../options/txn.js";
-import type { Backoffer } from "../region/backoff.js";
-import type { TxnClientContext } from "./context.js";
-import { KeyExistsError } from "./errors.js";
-import type { Entry } from "./expiry.js";
-import { changed, checkKeys } from "./isolation/changes.js";
-import type { ReadSet } from "./isolation/read_set.js";
-import type { LockedValues, LockRequest, PessimisticLocks } from "./pessimistic.js";
-import type { SnapshotReader } from "./snapshot_reader.js";
-import type { UnionStore } from "./union_store.js";
+import { mapKey } from "../../arguments.js";
+import type { LockKeysOptions, LockOptions } from "../../options/txn.js";
+import type { Backoffer } from "../../region/backoff.js";
+import type { TxnClientContext } from "../context.js";
+import { KeyExistsError } from "../errors.js";
+import type { Entry } from "../expiry.js";
+import { changed, checkKeys } from "../isolation/changes.js";
+import type { Isolation } from "../isolation/isolation.js";
+import type { UnionStore } from "../union_store.js";
+import type { LockedValues, LockRequest } from "./lock_pass.js";
+import type { PessimisticLocks } from "./locks.js";
 
 /** How many keys of a batch are checked for newer versions concurrently. */
 const CHECKS_AT_ONCE = 64;
@@ -22,11 +22,7 @@ const CHECKS_AT_ONCE = 64;
 export interface LockedKeysDeps {
   readonly context: TxnClientContext;
   readonly own: UnionStore;
-  readonly reads: ReadSet | undefined;
-  /** The timestamp of the snapshot. */
-  readonly startTs: bigint;
-  readonly readerAt: (ts: bigint) => SnapshotReader;
-  readonly isSerializable: boolean;
+  readonly isolation: Isolation;
   /** The default for calls without their own `lockWaitMs`. */
   readonly lockWaitMs: number;
 }
@@ -57,12 +53,12 @@ export class LockedKeys {
 
   /** Locks a key, and returns its newest value with the expiry. Throws what `checkNotStale` throws. */
   async lockEntry(key: Uint8Array, options: LockOptions, op: Backoffer): Promise<Entry | undefined> {
-    const { own, readerAt } = this.#deps;
+    const { isolation, own } = this.#deps;
     const [value] = await this.lock([key], { ...options, returnValues: true }, op);
     await this.checkNotStale(key, op);
     if (value === undefined) return undefined;
     if (own.get(key) !== undefined) return { value, expiry: own.expiryOf(key) };
-    return readerAt(this.locks.forUpdateTs).getEntry(key, op);
+    return isolation.readerAt(this.locks.forUpdateTs).getEntry(key, op);
   }
 
   /** Locks the keys of a batch. Throws what `checkNotStale` throws. */
@@ -91,13 +87,18 @@ export class LockedKeys {
    * since. A write that is computed from the old value would undo that change.
    */
   async checkNotStale(key: Uint8Array, op: Backoffer): Promise<void> {
-    const { context, own, readerAt, reads, startTs } = this.#deps;
+    const { context, isolation, own } = this.#deps;
+    const { reads, snapshot } = isolation;
     const { forUpdateTs } = this.locks;
     if (own.get(key) !== undefined || !reads?.mayBeStale(key)) return;
     // If the key was locked at start_ts, the store has already verified that there is no newer version.
-    if (forUpdateTs !== startTs) {
+    if (forUpdateTs !== snapshot.ts) {
       const { mode } = context.parts;
-      await checkKeys([key], { earlier: readerAt(startTs), later: readerAt(forUpdateTs), mode }, op);
+      await checkKeys(
+        [key],
+        { earlier: isolation.readerAt(snapshot.ts), later: isolation.readerAt(forUpdateTs), mode },
+        op,
+      );
     }
     this.#unchanged.set(mapKey(key), key);
   }
@@ -107,9 +108,9 @@ export class LockedKeys {
    * not notice: it checks nothing if nothing is locked, and the key may have been deleted again by then.
    */
   async #checkInSnapshot(key: Uint8Array, op: Backoffer): Promise<void> {
-    const { context, isSerializable, readerAt, startTs } = this.#deps;
-    if (!isSerializable) return;
-    const value = await readerAt(startTs).get(key, op);
+    const { context, isolation } = this.#deps;
+    if (!isolation.isSerializable) return;
+    const value = await isolation.readerAt(isolation.snapshot.ts).get(key, op);
     if (value === undefined) throw changed(key, undefined, context.parts.mode);
   }
 
@@ -135,15 +136,15 @@ export class LockedKeys {
     mustBeAbsent: boolean,
     op: Backoffer,
   ): Promise<LockedValues> {
-    const { isSerializable, lockWaitMs, reads } = this.#deps;
+    const { isolation, lockWaitMs } = this.#deps;
     const request = {
       keys,
       waitMs: Math.max(0, (options.lockWaitMs ?? lockWaitMs) - (options.waitedMs ?? 0)),
       returnValues: options.returnValues ?? false,
       mustBeAbsent,
       ahead: options.ahead,
-      isPushable: !isSerializable,
-      onExpiry: reads?.onExpiry,
+      isPushable: !isolation.isSerializable,
+      onExpiry: isolation.reads?.onExpiry,
     };
     return this.locks.lock(request, op);
   }
@@ -153,12 +154,12 @@ export class LockedKeys {
    * requests, then reads.
    */
   async #newest(keys: readonly Uint8Array[], known: LockedValues, op: Backoffer): Promise<(Uint8Array | undefined)[]> {
-    const { own, readerAt } = this.#deps;
+    const { isolation, own } = this.#deps;
     const unknown = keys.filter((key) => !known.has(mapKey(key)) && own.get(key) === undefined);
     // No commit can change a locked key, but its value may have expired since it was locked. At the old for_update_ts,
     // `expire` or `increment` would restore a key that a get has already found gone.
     if (unknown.length > 0) await this.locks.renew(op);
-    const read = await readerAt(this.locks.forUpdateTs).batchGet(unknown, op);
+    const read = await isolation.readerAt(this.locks.forUpdateTs).batchGet(unknown, op);
     return keys.map((key) => {
       const written = own.get(key);
       if (written !== undefined) return written.value;
