@@ -22,10 +22,9 @@ export function meet(some: readonly string[] = [], others: readonly string[] = [
 }
 
 /** A waiter counts as a holder: it may have some of its keys, and is ahead in the queues of the others. */
-export function locksOut({ share, write }: Keys, other: Phase): boolean {
-  return [other.holds, other.wants].some(
-    (held) => meet(write, held.write) || meet(write, held.share) || meet(share, held.write),
-  );
+export function locksOut(wanted: Keys, other: Phase): boolean {
+  const lockedOf = ({ share = [], write = [] }: Keys): string[] => [...write, ...share];
+  return [other.holds, other.wants].some((held) => meet(lockedOf(wanted), lockedOf(held)));
 }
 
 function blockersOf(waiter: Party, present: readonly Party[]): Party[] {

@@ -1,7 +1,19 @@
 /** The rules on what calls have written, and after how many runs: 4 to 6. */
-import { type Call, type History, isCalm, SLACK_MS, type Version, type Violation, type Write } from "./history.js";
+import { meet } from "./causes.js";
+import {
+  type Call,
+  ENDS_BY_CALLER,
+  type History,
+  isCalm,
+  type Run,
+  SLACK_MS,
+  SLACK_US,
+  type Version,
+  type Violation,
+  type Write,
+} from "./history.js";
 
-/** A run that meets no new key may be the second or the third. */
+/** A run that writes no new key may be the second or the third. Each key that it only reads may cost a further one. */
 const REPEATS_MAX = 2;
 
 interface Authored {
@@ -94,17 +106,31 @@ export function hasExpiry({ checked }: Call, fromMs: number, toMs: number, { ver
   });
 }
 
+/** Whether another call may have written a key during the run that no retry would lock. */
+function mayLoseUnlockable(call: Call, { span, unlockable }: Run, { calls }: History): boolean {
+  if (span === undefined) return false;
+  return calls
+    .flatMap((other) => (other === call ? [] : other.phases))
+    .filter(({ fromUs, toUs }) => toUs > span.fromUs - SLACK_US && fromUs < span.commit.fromUs + SLACK_US)
+    .some(({ wants }) => meet(unlockable, wants.write));
+}
+
 export function checkRuns(history: History): Violation[] {
   return history.calls.flatMap((call) => {
     const known = new Set<string>();
     let repeats = 0;
-    for (const [i, { clockMs, keys }] of call.runs.entries()) {
+    const isEndedByCaller = ENDS_BY_CALLER.includes(call.phases.at(-1)?.error ?? "");
+    for (const [i, { clockMs, keys }] of (isEndedByCaller ? call.runs.slice(0, -1) : call.runs).entries()) {
       const before = call.runs[i - 1];
       const isRepeat = before !== undefined && [...keys].every((key) => known.has(key));
-      if (isRepeat && !hasExpiry(call, before.clockMs, clockMs, history) && !before.mayHaveExpired) repeats++;
+      const isExcused = (lost: Run): boolean =>
+        lost.mayHaveExpired ||
+        hasExpiry(call, lost.clockMs, clockMs, history) ||
+        mayLoseUnlockable(call, lost, history);
+      if (isRepeat && !isExcused(before)) repeats++;
       for (const key of keys) known.add(key);
     }
-    if (repeats <= REPEATS_MAX || !isCalm(call, history)) return [];
+    if (repeats <= REPEATS_MAX + call.gotten.length || !isCalm(call, history)) return [];
     return [{ rule: 6, call, text: `runs ${call.runs.length} times on the same keys` } as const];
   });
 }

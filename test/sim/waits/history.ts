@@ -4,7 +4,7 @@
 export interface Keys {
   /** Written, or locked for a write. */
   readonly write?: readonly string[];
-  /** Only read, by a serializable transaction that may keep writers away. */
+  /** Only read, by a retry that may lock them. */
   readonly share?: readonly string[];
   /** Only read, which takes no lock. */
   readonly read?: readonly string[];
@@ -53,10 +53,12 @@ export interface Phase {
 export interface Run {
   /** PD's time at its start_ts. */
   readonly clockMs: number;
-  /** The keys that it has got as far as. */
+  /** The keys that it has got as far as writing or locking. */
   readonly keys: Set<string>;
   /** Set if its function has come to its end: when that began, and the phase that follows it. */
   span?: { readonly fromUs: number; readonly commit: Phase };
+  /** The keys that its commit checks, and that no retry locks after such a run: it has scanned them, or is slow. */
+  unlockable?: readonly string[];
   /** The phase in which its function has awaited a call on its client. */
   inner?: Phase;
   /** Whether it is a retry that may have given its locks up at the end of its lease. */
@@ -85,6 +87,8 @@ export interface Call {
   readonly runs: Run[];
   /** The keys whose expiry is a conflict for it. */
   readonly checked: string[];
+  /** The keys that it gets and does not write, if its commit checks them. */
+  readonly gotten: string[];
   writes: Write[];
   /** Whether its caller has asked for no retry. */
   readonly mayConflict: boolean;
@@ -126,6 +130,9 @@ export interface Violation {
   readonly call: Call;
   readonly text: string;
 }
+
+/** The errors with which a caller's deadline or signal ends a wait. */
+export const ENDS_BY_CALLER = ["Timeout", "LockTimeout", "Aborted", "CommitUndetermined"];
 
 export function keysOf({ read = [], share = [], write = [] }: Keys): string[] {
   return [...write, ...share, ...read];

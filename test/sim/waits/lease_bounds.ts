@@ -37,14 +37,15 @@ export class LeaseBounds {
   }
 
   /** Returns the lease of a run that begins; undefined for the first. */
-  begin(fromUs: number): Lease | undefined {
+  begin(fromUs: number, mayLockReads: boolean): Lease | undefined {
     this.fromUs = fromUs;
     if (this.firstUs === undefined) {
       this.firstUs = fromUs;
       return undefined;
     }
     this.most.runUs = Math.min(this.most.runUs, fromUs - this.firstUs);
-    this.lease = { earliestUs: fromUs + this.least.us - ROUNDING_US, latestUs: fromUs + this.most.us };
+    const leastUs = mayLockReads ? LEASE_LEAST_US : this.least.us;
+    this.lease = { earliestUs: fromUs + leastUs - ROUNDING_US, latestUs: fromUs + this.most.us };
     return this.lease;
   }
 

@@ -33,7 +33,7 @@ export class Recorder {
     readonly clocks: Clocks,
     mayConflict = false,
   ) {
-    const lists = { phases: [], runs: [], checked: [], writes: [] };
+    const lists = { phases: [], runs: [], checked: [], gotten: [], writes: [] };
     this.call = { name, label, mayConflict, effect: "unknown", endClockMs: 0, ...lists };
   }
 

@@ -1,5 +1,5 @@
 /** The rules that only --retries checks: 7 and 8. Its runs leave no lock behind, and use no queue and no `lock`. */
-import { locksOut, meet } from "./causes.js";
+import { locksOut } from "./causes.js";
 import { hasExpiry } from "./effect_rules.js";
 import { type Call, type History, isCalm, SLACK_US, type Version, type Violation, type Write } from "./history.js";
 
@@ -31,7 +31,6 @@ function checkCommit(call: Call, history: History): string | undefined {
   return call.effect === "written" ? "its commit is acknowledged, and missing" : undefined;
 }
 
-/** A key that a run only reads is no cause while another function holds it: only a commit can change it. */
 function checkLosses(call: Call, history: History): string | undefined {
   const others = history.calls.flatMap((other) => (other === call ? [] : other.phases));
   const lost = call.runs.findIndex(({ clockMs, mayHaveExpired, span }, i) => {
@@ -39,10 +38,10 @@ function checkLosses(call: Call, history: History): string | undefined {
     if (span === undefined || next === undefined || hasExpiry(call, clockMs, next.clockMs, history)) return false;
     // A pessimistic run fails when its lease ends.
     if (mayHaveExpired && call.runs[i]?.lockedMs?.size) return false;
-    const { share, write = [] } = span.commit.wants;
+    const { read = [], write = [] } = span.commit.wants;
     return !others
       .filter(({ fromUs, toUs }) => toUs > span.fromUs - SLACK_US && fromUs < span.commit.fromUs + SLACK_US)
-      .some((other) => locksOut({ write }, other) || meet(share, other.wants.write));
+      .some((other) => locksOut({ write: [...write, ...read] }, other));
   });
   return lost < 0 ? undefined : `run ${lost + 1} is repeated, although no call has conflicted with it`;
 }

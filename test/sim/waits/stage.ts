@@ -27,7 +27,7 @@ export class Stage {
   readonly running = new Map<Recorder, ClientProcess>();
   /** Called when a call has begun. */
   onCall = (_process: ClientProcess): void => {};
-  /** The calls that have written, with their clients. */
+  /** The calls that may have written, with their clients. */
   private readonly written = new Map<Recorder, ClientProcess>();
   private values = 0;
   private bits = 0;
@@ -56,7 +56,7 @@ export class Stage {
       recorder.fail(error);
     }
     this.running.delete(recorder);
-    if (recorder.call.effect === "written") this.written.set(recorder, process);
+    if (recorder.call.effect !== "none") this.written.set(recorder, process);
   }
 
   /** Turns off the machine of a client. None of its calls ends, and nobody is told. */

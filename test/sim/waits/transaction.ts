@@ -3,8 +3,9 @@ import { TEXT } from "../../../src/client/coding.js";
 import type { Lock, TextForm, Transaction } from "../../../src/client/index.js";
 import { TXN_CLIENT_DEFAULTS } from "../../../src/client/options/txn.js";
 import { tsPhysical } from "../../../src/format/codec/index.js";
+import { meet } from "./causes.js";
 import { INNER_KEY, LEASE, type Mode } from "./draw.js";
-import { type Limits, type Phase, type Run, SLACK_US, type Write } from "./history.js";
+import { type Limits, type Phase, ROUNDING_US, type Run, SLACK_US, type Write } from "./history.js";
 import { LeaseBounds } from "./lease_bounds.js";
 import type { ClientProcess } from "./process.js";
 import type { Recorder } from "./recorder.js";
@@ -15,6 +16,7 @@ type Txn = Transaction<TextForm>;
 interface Step {
   readonly label: string;
   readonly reads?: readonly string[];
+  readonly isScan?: boolean;
   /** What a pessimistic transaction locks. */
   readonly locks?: readonly string[];
   /** Whether an optimistic one reads those keys. */
@@ -30,6 +32,8 @@ interface Step {
 
 /** More runs would show nothing new. */
 const RETRIES = 5;
+/** Only a function that takes less locks keys that it only reads, by the manual. */
+const SHORT_US = 250_000;
 /** How long a dead client's pessimistic locks stay, by the manual. */
 const DEAD_PESSIMISTIC_MS = TXN_CLIENT_DEFAULTS.managedTtlMs + 1_000;
 
@@ -39,6 +43,7 @@ function readStep(stage: Stage): Step {
     return {
       label: `scan ${keys}`,
       reads: keys,
+      isScan: true,
       run: async (txn) => void (await txn.scan(range).toArray()),
     };
   }
@@ -125,8 +130,10 @@ class Drawn {
   private readonly locked: string[];
   /** What it only reads, if that is checked. */
   private readonly checked: string[];
-  /** The keys of a pessimistic run that a conflict has ended. Nobody knows which of them it would have written. */
-  private readWhenCutShort: string[] = [];
+  /** It takes turns with the retries that write into a range which they have scanned too. */
+  private readonly turns: string[];
+  /** What the next run may lock, besides the keys that it writes. */
+  private shared: string[] = [];
 
   constructor(
     private readonly steps: readonly Step[],
@@ -140,6 +147,9 @@ class Drawn {
     const isChecked = mode.isolation === "serializable";
     const reads = steps.flatMap(({ reads = [] }) => (isChecked ? reads : []));
     this.checked = reads.filter((key) => !this.locked.includes(key));
+    const [scans, gets] = [true, undefined].map((it) => steps.filter(({ isScan }) => isChecked && isScan === it));
+    this.turns = (scans ?? []).flatMap(({ label, reads }) => (meet(reads, this.locked) ? [label] : []));
+    recorder.call.gotten.push(...new Set(this.checked.filter((key) => gets?.some((it) => it.reads?.includes(key)))));
     if (isChecked) recorder.call.checked.push(...reads, ...this.locked);
     else if (mode.pessimistic)
       recorder.call.checked.push(...this.locked.filter((key) => steps.some((step) => step.reads?.includes(key))));
@@ -148,25 +158,23 @@ class Drawn {
     recorder.enter("wait", "begin", {}, limits);
   }
 
-  /** The function. A run after the first may hold all keys of the transaction. */
+  /** The function. A run after the first may hold the keys that the transaction writes, and `shared`. */
   async run(txn: Txn): Promise<void> {
-    const { checked, leases, locked, mode, recorder } = this;
+    const { checked, leases, locked, mode, recorder, shared } = this;
     const { call } = recorder;
     const lockedMs = new Map<string, number>();
     const run: Run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>(), lockedMs };
     const fromUs = recorder.clocks.nowUs();
-    let lease = leases.begin(fromUs);
+    let lease = leases.begin(fromUs, meet(shared, call.gotten));
     let isComplete = false;
-    const mayWrite = call.runs.length > 1 ? this.readWhenCutShort : [];
-    if (call.runs.push(run) > 1) recorder.holds = { write: [...locked, ...mayWrite], share: checked };
-    this.readWhenCutShort = [];
+    if (call.runs.push(run) > 1) recorder.holds = { write: locked, share: shared };
     call.writes = [];
-    const held = [...locked, ...mayWrite, ...checked];
+    const held = [...locked, ...shared];
     // The keys of a job differ in each run.
     const mayKeepLocks = mode.pessimistic && !recorder.addsJob;
     try {
       for (const step of this.steps) {
-        for (const key of [...(step.reads ?? []), ...(step.locks ?? [])]) run.keys.add(key);
+        for (const key of step.locks ?? []) run.keys.add(key);
         for (const key of step.locks ?? [])
           if (this.mode.pessimistic && !lockedMs.has(key)) lockedMs.set(key, recorder.clocks.pdMs());
         this.enter(step, `run ${call.runs.length}: ${step.label}`);
@@ -182,8 +190,7 @@ class Drawn {
       isComplete = true;
     } catch (error) {
       recorder.onError(error);
-      if (this.mode.pessimistic) this.readWhenCutShort = [...run.keys];
-      this.enterEnd("roll back");
+      this.enterEnd("roll back", fromUs);
       throw error;
     } finally {
       const nowUs = recorder.clocks.nowUs();
@@ -191,7 +198,9 @@ class Drawn {
       // An optimistic second run has no locks if it conflicted on a key that it only reads.
       leases.end(nowUs, { isComplete, hasLocks: mode.pessimistic || call.runs.length > 2 });
     }
-    this.enterEnd("commit");
+    const isSlow = recorder.clocks.nowUs() - fromUs > SHORT_US - ROUNDING_US;
+    run.unlockable = checked.filter((key) => isSlow || !call.gotten.includes(key));
+    this.enterEnd("commit", fromUs);
     run.span = { fromUs, commit: recorder.phase as Phase };
   }
 
@@ -215,7 +224,7 @@ class Drawn {
   }
 
   /** From outside, the end of a run and the wait for the next are one wait of two operations. */
-  private enterEnd(label: string): void {
+  private enterEnd(label: string, fromUs: number): void {
     const { checked, limits, locked, mode, recorder } = this;
     const lockWaitMs = this.lockWaitMs ?? (mode.pessimistic ? TXN_CLIENT_DEFAULTS.lockWaitMs : Infinity);
     const both = { ...limits, leastMs: Math.min(limits.leastMs, lockWaitMs), parts: 2 };
@@ -223,8 +232,9 @@ class Drawn {
     if (!mode.pessimistic && recorder.call.runs.length > 1)
       recorder.deadHoldMs = Math.min(this.leases.mostUs / 1000 + 1_000, DEAD_PESSIMISTIC_MS);
     const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
-    const mayWrite = recorder.call.runs.length > 1 ? this.readWhenCutShort : [];
-    recorder.enter("wait", text, { write: [...locked, ...mayWrite], share: checked }, both);
+    const mayLockReads = recorder.call.runs.length > 1 && recorder.clocks.nowUs() - fromUs < SHORT_US + ROUNDING_US;
+    this.shared = [...this.turns, ...(mayLockReads ? recorder.call.gotten : [])];
+    recorder.enter("wait", text, { write: locked, share: this.shared, read: checked }, both);
   }
 }
 

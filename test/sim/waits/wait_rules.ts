@@ -3,12 +3,21 @@
  * time. So at each moment of a wait, one of them is among its blockers, or a blocker has just moved on.
  */
 import { type Party, type Stretch, stretchesOf } from "./causes.js";
-import { type History, isCalm, keysOf, type Phase, ROUNDING_US, SLACK_US, seconds, type Violation } from "./history.js";
+import {
+  ENDS_BY_CALLER,
+  type History,
+  isCalm,
+  keysOf,
+  type Phase,
+  ROUNDING_US,
+  SLACK_US,
+  seconds,
+  type Violation,
+} from "./history.js";
 
 type Finding = Omit<Violation, "call"> | undefined;
 
 const CONFLICTS = ["WriteConflict", "Deadlock"];
-const ENDS_BY_CALLER = ["Timeout", "LockTimeout", "Aborted", "CommitUndetermined"];
 
 function names(parties: readonly Party[]): string {
   return parties.map(({ call, phase }) => `${call.name} (${phase.label})`).join(", ") || "nobody";

@@ -16,7 +16,7 @@ function wait(from: number, to: number, wants: Keys, more: Partial<Phase> = {}):
 }
 
 function call(name: string, phases: Phase[], more: Partial<Call> = {}): Call {
-  const lists = { phases, runs: [], checked: [], writes: [] };
+  const lists = { phases, runs: [], checked: [], gotten: [], writes: [] };
   return {
     name,
     label: name,
@@ -62,10 +62,10 @@ test("2: a write may wait for holders of its keys, and for what those wait for",
   assert.equal(broken([holder(5000, B), call("between", [wait(5, 5008, BOTH)]), waiter(5010, A)]), []);
 });
 
-test("2: readers wait for each other only behind a writer", () => {
+test("2: retries that read one key may wait for each other, and writers for them", () => {
   const shared = { share: ["a"] };
-  assert.equal(broken([holder(400, shared), waiter(410, shared)]), ["waiter 2"]);
-  assert.equal(broken([holder(400, shared), call("put", [wait(5, 408, A)]), waiter(410, shared)]), []);
+  assert.equal(broken([holder(200, shared), waiter(210, shared), call("put", [wait(5, 208, A)])]), []);
+  assert.equal(broken([holder(400, { read: ["a"] }), waiter(410, A)]), ["waiter 2"]);
 });
 
 test("3: a wait ends soon after its cause, and not before", () => {
@@ -196,6 +196,19 @@ test("6: a fourth run needs a new key or an expiry", () => {
   assert.equal(broken([running("a", "a", "a", "a")], { versions: [lease, renewed] }), ["txn 6"]);
 });
 
+test("6: a key that it gets may cost one more run, and a write of one that no retry locks any number", () => {
+  const commit = wait(500, 505, A);
+  const running = (count: number, unlockable: string[], more: Partial<Call> = {}): Call => {
+    const run = { clockMs: 0, keys: new Set("a"), span: { fromUs: 0, commit }, unlockable };
+    return call("txn", [wait(500, 505, A)], { runs: Array(count).fill(run), ...more });
+  };
+  const gets = { gotten: ["b"] };
+  assert.equal([broken([running(4, [], gets)]), broken([running(5, [], gets)])], [[], ["txn 6"]]);
+  assert.equal([broken([running(6, ["b"]), waiter(20, B)]), broken([running(6, ["c"]), waiter(20, B)])], [[], ["txn 6"]]);
+  const late = [wait(0, 50, A, { error: "Timeout", limits: within(50) })];
+  assert.equal(broken([running(4, [], { phases: late })]), []);
+});
+
 test("after faults, only the rest of a wait is judged", () => {
   assert.equal(broken([waiter(5050, A, { error: "Timeout" })], { calmFromUs: 5_000_000 }), []);
   assert.equal(broken([waiter(6000, A)], { calmFromUs: 5_000_000 }), ["waiter 3"]);
@@ -228,12 +241,12 @@ test("7: the writes of a call are committed once and together", () => {
   assert.match(judge("written"), "acknowledged, and missing");
 });
 
-test("8: a retry needs a holder of a written key, or a commit on a key that was read", () => {
-  const commit = wait(500, 505, { write: ["a"], share: ["b"] });
+test("8: a retry needs another call that has held or written one of its keys", () => {
+  const commit = wait(500, 505, { write: ["a"], read: ["b"] });
   const run = { clockMs: 0, keys: new Set("ab") };
   const retried = call("txn", [commit], { runs: [{ ...run, span: { fromUs: 0, commit } }, run] });
   const rules = (other: Call): number[] => checkRetries(history([retried, other])).map(({ rule }) => rule);
-  assert.equal([holder(5000, A), waiter(20, B), holder(5000, B)].map(rules), [[], [], [8]]);
+  assert.equal([holder(5000, A), waiter(20, B), holder(5000, { write: ["c"] })].map(rules), [[], [], [8]]);
 });
 
 test.run();
