@@ -15,6 +15,7 @@ import {
 } from "../../../src/client/index.js";
 import { HeldClock } from "../../support/time/held_clock.js";
 import { DirectWire, failure, HAS_LINK, onTxnCluster, pairs, splitAt, text, Wire } from "../../support/txn/cluster.js";
+import { elsewhere } from "../../support/txn/elsewhere.js";
 
 const test = suite("txn");
 
@@ -153,7 +154,7 @@ test("transaction() runs again after a conflict, and no more often than it may",
         async (txn) => {
           runs++;
           const value = Number(text(await txn.get("counter")) ?? "0");
-          if (runs < 3) await putAll(client, { counter: `${value + 10}` });
+          if (runs < 3) await elsewhere(() => putAll(client, { counter: `${value + 10}` }));
           await txn.put("counter", `${value + 1}`);
         },
         { retry },

@@ -37,12 +37,29 @@ const CLUSTER = `import { Cluster } from "rutile/testing";
 const DESCRIBED: Readonly<Record<string, string>> = {
   "write skew": `${MEMORY}
     let attempts = 0;
+    const elsewhere = process.getBuiltinModule("node:async_hooks").AsyncLocalStorage.snapshot();
     await db.transaction(async (txn) => {
       await txn.get("read");
-      if (attempts++ === 0) await db.put("read", "changed");
+      if (attempts++ === 0) await elsewhere(() => db.put("read", "changed"));
       await txn.put("written", "v");
     });
     console.log(attempts); // → 2
+    await db.close();`,
+  "a call on db": `${MEMORY}
+    await db.transaction(async (txn) => {
+      if ((await txn.get("seen")) === undefined) await db.put("seen", "yes");
+      await txn.put("written", "v");
+    });
+    console.log(await db.text.get("seen")); // → yes
+    await db.close();`,
+  "a report under traffic": `${MEMORY}
+    const traffic = setInterval(() => db.put(["row", Date.now()], "v").catch(() => {}), 20);
+    await db.transaction(async (txn) => {
+      const rows = await txn.count({ prefix: ["row"] });
+      await new Promise((resolve) => setTimeout(resolve, 500));
+      await txn.put("total", String(rows));
+    }, { retry: 2 }).finally(() => clearInterval(traffic));
+    console.log((await db.get("total")) !== undefined); // → true
     await db.close();`,
   "no expiry": `${MEMORY}
     await db.put("k", "v", { ttlSeconds: Infinity });
@@ -75,7 +92,12 @@ const DESCRIBED: Readonly<Record<string, string>> = {
 };
 
 /** By the name of the program. A step of the changelog that changes a program belongs here. */
-const EDITS: Readonly<Record<string, readonly Edit[]>> = {};
+const EDITS: Readonly<Record<string, readonly Edit[]>> = {
+  "a call on db": [{ step: "Make that call on `txn`", from: "await db.put(", to: "await txn.put(" }],
+  "a report under traffic": [
+    { step: 'or pass `isolation: "snapshot"`', from: "retry: 2", to: 'isolation: "snapshot"' },
+  ],
+};
 
 /** Checks that `run` passes with all edits of the program, and fails if one is left out. */
 async function assertWorks(name: string, text: string, run: (text: string) => Promise<unknown>): Promise<void> {

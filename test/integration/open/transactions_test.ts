@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { type Client, open, type TextForm, type Transaction } from "../../../src/open/index.js";
 import { NO_DEADLINES, rejection } from "../../support/client/cluster.js";
 import { setUp } from "../../support/set_up.js";
+import { elsewhere } from "../../support/txn/elsewhere.js";
 
 type Call = (txn: Transaction<TextForm>) => Promise<unknown>;
 
@@ -163,7 +164,7 @@ test("the head of a queue may wait for a transaction that is behind it", async (
   const losingOnce = (then: () => Promise<unknown>): Promise<void> => {
     let runs = 0;
     return db.transaction(async (txn) => {
-      if (++runs < 3) await (runs === 1 ? db.increment("nested") : then());
+      if (++runs < 3) await elsewhere(runs === 1 ? () => db.increment("nested") : then);
       await txn.put("nested", String(Number(await txn.get("nested")) + 10));
     });
   };

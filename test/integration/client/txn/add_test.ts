@@ -18,6 +18,7 @@ import { NO_DEADLINES, PATIENT } from "../../../support/client/cluster.js";
 import { eventually } from "../../../support/eventually.js";
 import { setUp } from "../../../support/set_up.js";
 import { failure, onTxnCluster, splitAt, Wire } from "../../../support/txn/cluster.js";
+import { elsewhere } from "../../../support/txn/elsewhere.js";
 
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
 const LOST = err({ kind: "unreachable", message: "the connection broke", sent: true });
@@ -228,7 +229,7 @@ for (const isRetry of [false, true]) {
       let runs = 0;
       const waiter = db.transaction(async (txn) => {
         await (isRetry ? txn.increment(first) : txn.add(first, 1));
-        if (runs++ === 0 && isRetry) await db.put(first, 0);
+        if (runs++ === 0 && isRetry) await elsewhere(() => db.put(first, 0));
         else await txn.add(held, 1);
       });
       await sleep(500);

@@ -13,6 +13,7 @@ import { setUp } from "../../../support/set_up.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
 import { DirectWire, onTxnCluster } from "../../../support/txn/cluster.js";
+import { elsewhere } from "../../../support/txn/elsewhere.js";
 
 /** Each case has the keys b, d and f behind its own prefix. */
 type Call = (txn: Transaction, p: string) => Promise<unknown>;
@@ -116,7 +117,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
       const look = async (txn: Transaction): Promise<unknown> => {
         const b = await txn.text.get(`${p}b`);
         if (runs++ === 0) {
-          await client.transaction((it) => Promise.all([it.delete(`${p}b`), it.put(`${p}c`, "1")]));
+          await elsewhere(() => client.transaction((it) => Promise.all([it.delete(`${p}b`), it.put(`${p}c`, "1")])));
         }
         const hasC = await txn.insert(`${p}c`, "2").then(
           () => false,

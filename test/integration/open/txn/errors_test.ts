@@ -11,16 +11,14 @@ import {
 } from "../../../../src/open/index.js";
 import { usePlace } from "../../../support/open/places.js";
 import { openWithHeldLeases } from "../../../support/open/stepped.js";
+import { elsewhere } from "../../../support/txn/elsewhere.js";
 
 type Txn = Transaction<JsonForm>;
 const MISTAKE = /on db inside its own transaction/;
-/** The last attempt follows three expiries, and takes no locks. */
-const FIVE_RUNS = { retry: 4 };
 const { each, options, target } = usePlace();
 let db: Client<JsonForm>;
-let leases: { end(): void }[];
 test.before.each(async () => {
-  ({ db, leases } = await openWithHeldLeases(target(), options()));
+  ({ db } = await openWithHeldLeases(target(), options()));
 });
 test.after.each(() => db.close());
 
@@ -70,10 +68,9 @@ each("a conflict with the function's own call names the mistake", async () => {
   for (const write of [() => db.increment("k"), () => db.transaction((txn) => txn.put("k", 1))]) {
     const work = async (txn: Txn) => {
       await txn.put("k", 0);
-      leases.pop()?.end();
       await write();
     };
-    const error = await failureOf(db.transaction(work, FIVE_RUNS));
+    const error = await failureOf(db.transaction(work));
     assert.is(error.code, "KV:Storage:WriteConflict");
     assert.match(error.message, MISTAKE);
     assert.match(String(error.stack), MISTAKE);
@@ -84,7 +81,7 @@ each("a conflict suggests snapshot isolation only if that would prevent it", asy
   const work = (changed: string) => async (txn: Txn) => {
     await txn.batchGet(["read", "written"]);
     await txn.put("written", 0);
-    await db.put(changed, 1);
+    await elsewhere(() => db.put(changed, 1));
   };
   const begun = async (changed: string, how: BeginOptions) => {
     const txn = await db.begin(how);
@@ -112,17 +109,7 @@ each("a wait for the lock of the own transaction names the mistake", async () =>
   assert.match((await failureOf(db.transaction(nested, { pessimistic: true }))).message, MISTAKE);
 });
 
-each("such a call works in some runs only, or if nobody awaits it", async () => {
-  for (const times of [1, 2, 4]) {
-    let runs = 0;
-    await db.transaction(async (txn) => {
-      await txn.put("k", times);
-      if (runs++ === times) return;
-      leases.pop()?.end();
-      await db.put("k", 0);
-    }, FIVE_RUNS);
-    assert.is(await db.get("k"), times);
-  }
+each("such a call works if nobody awaits it", async () => {
   const txn = await db.begin({ pessimistic: true });
   await txn.put("k", 100);
   const later = db.increment("k");
@@ -131,8 +118,9 @@ each("such a call works in some runs only, or if nobody awaits it", async () => 
 });
 
 each("a call that gives up before the lease of its retry ends names the mistake", async () => {
-  const limits = [{ lockWaitMs: 0, ttlSeconds: Infinity }, {}];
-  const error = await failureOf(db.transaction((txn) => txn.put("k", 0).then(() => db.put("k", 1, limits.pop()))));
+  const hasty = { lockWaitMs: 0, ttlSeconds: Infinity };
+  const calls = [() => db.put("k", 2, hasty), () => elsewhere(() => db.put("k", 1))];
+  const error = await failureOf(db.transaction((txn) => txn.put("k", 0).then(calls.pop())));
   assert.is(error.code, "RUTILE:Client:LockTimeout");
   assert.match(error.message, MISTAKE);
   assert.is(await db.get("k"), 1);
