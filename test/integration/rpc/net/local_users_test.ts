@@ -146,7 +146,7 @@ if (canBeOthers()) {
       const under = ["setpriv", `--reuid=${STRANGER}`, ...caps];
       const store = new Rutile(["store", "--memory", "--pd-endpoints", `${pd}`, ...ANY_STORE_PORTS], { under });
       assert.is((await store.exited).code, 1);
-      assert.match(store.stderr, new RegExp(`${WHY}.* user ${STRANGER}; run clients and all members as`));
+      assert.match(store.stderr, new RegExp(`${WHY}.* user ${STRANGER}; run clients, proxies and all members as`));
     });
   });
 
