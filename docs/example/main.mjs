@@ -12,8 +12,14 @@ const { id: adaId } = await data.users.index("email").get("ada@example.com");
 
 // Pagination, with one user on each page.
 await shop.signUp(data, "Ada", "lovelace@example.com");
-const { cursor } = await shop.usersByName(data, undefined, 1);
-console.log((await shop.usersByName(data, cursor, 1)).records[0].email); // → lovelace@example.com
+const { cursor } = await shop.usersByName(data, "ad", undefined, 1);
+const { records, previous } = await shop.usersByName(data, "ad", cursor, 1);
+console.log(records[0].email); // → lovelace@example.com
+console.log((await shop.usersByName(data, "ad", previous, 1)).records[0].id === adaId); // → true
+
+// A user with both roles is listed once.
+await data.users.update(adaId, (old) => ({ ...old, roles: old.roles.add("admin") }));
+console.log((await shop.newestUsers(data, ["admin", "customer"])).length); // → 2
 
 // A rate limit.
 const attempts = [1, 2, 3, 4].map(() => shop.mayTryLogIn(db, "ada@example.com"));

@@ -9,7 +9,16 @@ export const bookings = (db) => db.queue(["bookings"]);
 export async function openShop(db) {
   const users = await db.collection("user", {
     key: "id",
-    indexes: { email: { on: "email", unique: true }, name: { on: "name" } },
+    indexes: {
+      email: { on: { field: "email", fold: true }, unique: true },
+      name: { on: { field: "name", fold: true }, covering: true },
+      role: {
+        on: [
+          { field: "roles", each: true },
+          { field: "joined", desc: true },
+        ],
+      },
+    },
   });
   const sessions = await db.collection("session", { key: "token", indexes: { user: { on: "userId" } } });
   return { db, users, sessions };
@@ -19,7 +28,7 @@ export async function openShop(db) {
 export async function signUp({ db, users }, name, email) {
   const id = await db.increment(["last-user-id"]);
   try {
-    await users.insert({ id, name, email: email.toLowerCase(), joined: new Date(), roles: new Set(["customer"]) });
+    await users.insert({ id, name, email, joined: new Date(), roles: new Set(["customer"]) });
     return id;
   } catch (error) {
     if (error instanceof UniqueIndexError) return undefined; // the address is taken
@@ -27,9 +36,17 @@ export async function signUp({ db, users }, name, email) {
   }
 }
 
-/** Returns one page of users as `records`, and the `cursor` for the next. */
-export function usersByName({ users }, cursor, limit = 20) {
-  return users.index("name").page({ cursor, limit });
+/** Returns one page of the users whose names begin with a text, and the cursors for the next and the previous page. */
+export function usersByName({ users }, startsWith, cursor, limit = 20) {
+  return users.index("name").page({ startsWith, cursor, limit });
+}
+
+/** Returns the users who have joined last, among those with any of these roles. */
+export function newestUsers({ users }, roles, limit = 20) {
+  return users
+    .index("role")
+    .scan({ equal: [{ anyOf: roles }], limit })
+    .toArray();
 }
 
 /** Allows three attempts a minute for each address. */
@@ -50,12 +67,8 @@ export async function userOf({ sessions, users }, token) {
 }
 
 /** Ends all sessions of a user. */
-export function logOutEverywhere({ db, sessions }, userId) {
-  return db.transaction(async (txn) => {
-    for await (const { token } of sessions.index("user").scan({ equal: [userId], txn })) {
-      await sessions.delete(token, { txn });
-    }
-  });
+export function logOutEverywhere({ sessions }, userId) {
+  return sessions.index("user").deleteRange({ equal: [userId] });
 }
 
 /** Serializable, so that concurrent requests cannot exceed the limit together. */

@@ -59,9 +59,9 @@ export type PathsThrough<Name extends string, V, Each, Depth extends unknown[]> 
 export type FieldList<R> = FieldPath<R> | readonly [FieldPath<R>, ...FieldPath<R>[]];
 
 /** A field of an index, with options. */
-export interface FieldOptions<Path = string> {
+export interface FieldOptions<T = string> {
   /** Its name, such as "tags" or "address.city". */
-  readonly field: Path;
+  readonly field: T;
   /**
    * Gives a record an entry for each distinct element of the arrays or Sets on the path. One field of an index can have it.
    * @default false
@@ -101,7 +101,7 @@ export type FieldAt<R, Path> = unknown extends R
         : never
     : never;
 
-/** The values by which the field `F` of a key or index finds records. */
+/** The values by which a field of a key or index finds records. */
 export type ValueOfField<R, F> = F extends { readonly field: infer Path }
   ? FieldAt<R, Path> | (true extends F["nulls" & keyof F] ? null : never)
   : FieldAt<R, F>;

@@ -4,6 +4,7 @@
  * @full
  * @timeout 600
  */
+import { inspect } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Prng } from "../../../src/base/index.js";
@@ -11,9 +12,11 @@ import {
   type Client,
   type ClientError,
   type Collection,
+  type IndexOptions,
   open,
   type RecordOptions,
   type RecordPage,
+  type RecordReadOptions,
 } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { eventually } from "../../support/eventually.js";
@@ -21,20 +24,43 @@ import { SMALL } from "../../support/open/owner.js";
 import { UserProgram } from "../../support/open/program.js";
 import { seedsFrom, testPrng } from "../../support/seeds.js";
 import { tmpDirInMemory } from "../../support/tmp.js";
-import { audit, inMemory, TXN_MODES } from "./support.js";
+import { IDS, type Item, type Order, randomRange, valueFor, valuesOf } from "./model_ranges.js";
+import { audit, failure, inMemory, TXN_MODES } from "./support.js";
 
-type Item = { id: number; name: string | null; group?: number; rank: number };
 type Model = Map<number, { readonly item: Item; readonly untilMs: number }>;
+type Orders = Readonly<Record<string, Order & IndexOptions<Item>>>;
 
-const IDS = 12;
-const OLD = { name: { on: "name", unique: true } } as const;
-const NEW = { ...OLD, group: { on: ["group", "rank"] } } as const;
+/** A collection as one deploy has opened it. */
+interface Deploy {
+  readonly items: Collection;
+  readonly indexes: Orders;
+}
+
+const OLD = { name: { on: ["name"], unique: true } } as const;
+const CODE = { on: [{ field: "codes", each: true, fold: true, nulls: true }], unique: true, covering: true } as const;
+const ADDED = {
+  group: { on: ["group", "rank"] },
+  tag: {
+    on: [
+      { field: "tags", each: true, fold: true },
+      { field: "rank", desc: true },
+    ],
+  },
+  queue: {
+    on: [{ field: "group", nulls: true, desc: true }, "rank", { field: "tags", each: true, nulls: true, desc: true }],
+    covering: true,
+  },
+} as const;
 
 class History {
   nowMs = Date.UTC(2026, 0, 1);
   model: Model = new Map();
 
-  constructor(readonly prng: Prng) {}
+  /** `old` are the indexes that both deploys declare. */
+  constructor(
+    readonly prng: Prng,
+    readonly old: Orders,
+  ) {}
 
   item(id = this.prng.below(IDS)): Item {
     const { prng } = this;
@@ -43,6 +69,8 @@ class History {
       name: prng.ratio(1, 5) ? null : `n${prng.below(IDS)}`,
       ...(prng.ratio(4, 5) && { group: prng.below(3) }),
       rank: prng.below(4),
+      tags: Array.from({ length: prng.below(4) }, () => `${valueFor(prng, "tags")}`),
+      codes: Array.from({ length: prng.below(3) }, () => `${valueFor(prng, "codes")}`),
     };
   }
 
@@ -53,9 +81,18 @@ class History {
     const untilMs = this.nowMs + 1000 * (ttlSeconds ?? Infinity);
     const [item, next] = [this.item(), new Map(this.model)];
     const old = next.get(item.id);
-    const kind = prng.pick(["put", "insert", "update", "delete", "batchPut"] as const);
-    const batch = kind === "batchPut" ? [item, this.item(), this.item()] : [item];
-    if (kind === "delete") next.delete(item.id);
+    const kind = prng.pick([
+      "put",
+      "insert",
+      "update",
+      "delete",
+      "batchPut",
+      "put",
+      "batchPut",
+      "batchDelete",
+    ] as const);
+    const batch = kind.startsWith("batch") ? [item, this.item(), this.item()] : [item];
+    if (kind === "delete" || kind === "batchDelete") for (const { id } of batch) next.delete(id);
     else if (kind !== "update") for (const each of batch) next.set(each.id, { item: each, untilMs });
     else if (old)
       next.set(item.id, { item: { ...old.item, rank: item.rank }, untilMs: ttlSeconds ? untilMs : old.untilMs });
@@ -66,17 +103,25 @@ class History {
       update: () => items.update(item.id, (it) => ({ ...it, rank: item.rank }), put),
       delete: () => items.delete(item.id, options),
       batchPut: () => items.batchPut(batch, put),
+      batchDelete: () =>
+        items.batchDelete(
+          batch.map(({ id }) => id),
+          options,
+        ),
     };
-    const names = [...next.values()].flatMap((it) => it.item.name ?? []);
+    const hasDuplicates = [{ field: "name" } as const, ...(this.old.code ? CODE.on : [])].some((field) => {
+      const values = [...next.values()].flatMap((it) => valuesOf(it.item, field)).filter((it) => it !== null);
+      return new Set(values).size < values.length;
+    });
     const results = {
       put: item,
       insert: item,
       update: next.get(item.id)?.item,
       delete: old !== undefined,
       batchPut: undefined,
+      batchDelete: this.model.size - next.size,
     };
-    const refusal =
-      kind === "insert" && old ? "KeyExistsError" : new Set(names).size < names.length && "UniqueIndexError";
+    const refusal = kind === "insert" && old ? "KeyExistsError" : hasDuplicates && "UniqueIndexError";
     const result = await calls[kind]().catch((error: ClientError) => {
       if (error.name === "WriteConflictError") throw error;
       return error.name;
@@ -85,58 +130,83 @@ class History {
     if (!refusal) this.model = next;
   }
 
-  /** Compares a random range of the keys or of an index with the model, by a count, a scan and pages. */
-  async read(items: Collection, hasGroups: boolean, options: RecordOptions): Promise<void> {
+  /** Returns the key or an index, a random range of it, and the model's records in that range. */
+  select({ indexes, items }: Deploy, model: Model) {
+    const name = this.prng.pick(["", ...Object.keys(indexes)]);
+    const all = [...model.values()].map(({ item }) => item);
+    const { range, wanted } = randomRange(this.prng, indexes[name] ?? { on: ["id"] }, all);
+    return { order: name ? items.index(name) : items, range, wanted, text: `${name} ${inspect(range, { depth: 3 })}` };
+  }
+
+  async deleteRange(deploy: Deploy, options: RecordOptions): Promise<void> {
+    const { order, range, text, wanted } = this.select(deploy, this.model);
+    const ids = new Set(wanted.map(({ id }) => id));
+    assert.is(await order.deleteRange({ ...range, ...options }), ids.size, text);
+    this.model = new Map([...this.model].filter(([id]) => !ids.has(id)));
+  }
+
+  /** Compares a random range with the model, by a count, a scan, and pages to its end and back. */
+  async read(deploy: Deploy, options: RecordReadOptions, model = this.model): Promise<void> {
     const { prng } = this;
-    const all = [...this.model.values()].map(({ item }) => item).sort((a, b) => a.id - b.id);
-    const [group, from, name] = [prng.below(3), prng.below(3), `n${prng.below(IDS)}`];
+    const name = `n${prng.below(IDS)}`;
     assert.equal(
-      await items.index("name").get(name, options),
-      all.find((it) => it.name === name),
+      await deploy.items.index("name").get(name, options),
+      model.values().find(({ item }) => item.name === name)?.item,
     );
-    const [order, range, wanted] =
-      hasGroups && prng.ratio(2, 3)
-        ? [
-            items.index("group"),
-            { equal: [group], start: from },
-            all.filter((it) => it.group === group && it.rank >= from).sort((a, b) => a.rank - b.rank),
-          ]
-        : [items, { end: 4 * from + 4 }, all.filter(({ id }) => id < 4 * from + 4)];
-    const reverse = prng.ratio(1, 2);
-    if (reverse) wanted.reverse();
-    assert.is(await order.count({ ...range, ...options }), wanted.length);
-    assert.equal(await order.scan({ ...range, reverse, ...options }).toArray(), wanted);
-    const paged: unknown[] = [];
-    for (let cursor: string | undefined = ""; cursor !== undefined;) {
-      const page: RecordPage<unknown> = await order.page({
-        ...range,
-        reverse,
-        cursor: cursor as string,
-        limit: prng.range(1, 4),
-        ...options,
-      });
-      paged.push(...page.records);
-      cursor = page.cursor;
-    }
-    assert.equal(paged, wanted);
+    const { order, range, text, wanted } = this.select(deploy, model);
+    const { reverse: _, ...counted } = { reverse: false, ...range, ...options };
+    const most = prng.pick([1, 3, 1000]);
+    assert.is(await order.count({ ...counted, limit: most }), Math.min(most, wanted.length), text);
+    assert.equal(await order.scan({ ...range, ...options }).toArray(), wanted, text);
+    const limit = prng.range(1, 5);
+    const pageAt = async (at: number, cursor: string | undefined): Promise<RecordPage<unknown>> => {
+      const page = await order.page({ ...range, cursor, limit, ...options });
+      const expected = [wanted.slice(at, at + limit), at > 0, at + limit < wanted.length];
+      assert.equal(
+        [page.records, page.previous !== undefined, page.cursor !== undefined],
+        expected,
+        `${at} of ${text}`,
+      );
+      return page;
+    };
+    let [at, page] = [0, await pageAt(0, undefined)];
+    for (; page.cursor !== undefined; at += limit) page = await pageAt(at + limit, page.cursor);
+    for (; page.previous !== undefined; at -= limit) page = await pageAt(at - limit, page.previous);
   }
 
   async play(db: Client, steps: number): Promise<void> {
-    const { prng } = this;
-    const previous: Collection = await db.json.collection("item", { key: "id", indexes: OLD });
-    let current: Collection | undefined;
+    const { old, prng } = this;
+    const opened = async (indexes: Orders, more = {}): Promise<Deploy> => ({
+      items: await db.json.collection<Record<string, unknown>>("item", { key: "id", indexes, ...more }),
+      indexes,
+    });
+    let previous = await opened(old);
+    let current: Deploy | undefined;
     let deploy: Promise<unknown> | undefined;
     for (let step = 0; step < steps; step++) {
-      const [items, hasGroups] = current && prng.ratio(1, 2) ? [current, true] : [previous, false];
+      const running = current && prng.ratio(3, 4) ? current : previous;
+      const { items } = running;
+      const change = (options: RecordOptions) =>
+        prng.ratio(1, 12) ? this.deleteRange(running, options) : this.write(items, options);
       const move = prng.below(20);
-      if (move < 8) await this.write(items, {});
-      else if (move < 12) await this.read(items, hasGroups, {});
-      else if (move < 15) {
+      if (prng.ratio(1, 150)) {
+        await deploy;
+        await items.drop();
+        await failure(items.put(this.item()), "CollectionMismatch");
+        [previous, current, this.model] = [await opened(old), undefined, new Map()];
+      } else if (move < 8) await change({});
+      else if (move < 11) await this.read(running, {});
+      else if (move === 11) {
+        using snapshot = await db.snapshot();
+        const before = this.model;
+        await change({});
+        await this.read(running, { snapshot }, before);
+      } else if (move < 15) {
         const [before, rollsBack] = [this.model, prng.ratio(1, 4)];
         await db.transaction(async (txn) => {
           this.model = before;
-          for (let left = prng.range(1, 5); left > 0; left--) await this.write(items, { txn });
-          await this.read(items, hasGroups, { txn });
+          for (let left = prng.range(1, 5); left > 0; left--) await change({ txn });
+          await this.read(running, { txn });
           if (rollsBack) await txn.rollback();
         }, prng.pick(TXN_MODES));
         if (rollsBack) this.model = before;
@@ -153,18 +223,13 @@ class History {
         // The next steps run beside the build or the drop, which an abort may leave half done.
         await deploy;
         const stop = new AbortController();
-        const build = {
-          key: "id",
-          indexes: NEW,
-          signal: stop.signal,
-          onProgress: () => prng.ratio(1, 3) && stop.abort(),
-        };
+        const build = { signal: stop.signal, onProgress: () => prng.ratio(1, 6) && stop.abort() };
         const drops = prng.ratio(1, 3);
         if (drops) current = undefined;
         deploy = drops
-          ? previous.dropIndex("group")
-          : db.json.collection("item", build).then(
-              (opened) => (current = opened),
+          ? previous.items.dropIndex(prng.pick(Object.keys(ADDED)))
+          : opened({ ...old, ...ADDED }, build).then(
+              (it) => (current = it),
               (error: ClientError) => assert.is(error.code, "RUTILE:Client:Aborted"),
             );
       }
@@ -176,7 +241,7 @@ class History {
 
 test("every result in one process is that of the model", async () => {
   for (const seed of seedsFrom(1, 6)) {
-    const history = new History(new Prng(BigInt(seed)));
+    const history = new History(new Prng(BigInt(seed)), seed % 2 ? OLD : { ...OLD, code: CODE });
     await inMemory((db) => history.play(db, 200), { ...PATIENT, clock: () => history.nowMs });
   }
 });
@@ -196,10 +261,17 @@ const WRITER = `
     .then((it) => it.migrate("m", (old) => ({ ...old, m: (old.m ?? 0) + 1 })));
   for (;;) {
     const id = first + 300 * below(7);
-    const record = { id, name: "n" + below(20), group: below(3), rank: below(1e6), serial: id, expires: !below(4) };
+    const lists = { tags: ["a", "A", "b"].slice(below(4)), codes: ["c" + id, "C" + id, "d" + id].slice(below(4)) };
+    const group = below(4) || null;
+    const record = { id, name: "n" + below(20), group, rank: below(1e6), serial: id, ...lists, expires: !below(4) };
     const item = below(5) === 0 ? null : record;
     const ttlSeconds = record.expires ? 0.05 : undefined;
-    const write = (txn) => (item ? items.put(item, { txn, ttlSeconds }) : items.delete(id, { txn }));
+    const remove = [
+      (options) => items.delete(id, options),
+      (options) => items.batchDelete([id], options),
+      (options) => items.deleteRange({ equal: [{ anyOf: [id, -1] }], ...options }),
+    ][below(3)];
+    const write = (txn) => (item ? items.put(item, { txn, ttlSeconds }) : remove({ txn }));
     writeSync(1, JSON.stringify([id, item]) + "\\n");
     const mode = { ...modes[below(modes.length)], lockWaitMs: Infinity, retry: Infinity };
     const done = below(2) ? write() : db.transaction(write, mode);
@@ -210,10 +282,16 @@ const WRITER = `
 test("processes of two deploys are killed while they write, build and migrate", async () => {
   const [prng, dir, RECORDS] = [testPrng(1), tmpDirInMemory(), 2100];
   const config = { ...PATIENT, config: SMALL, shared: true, managedTtlMs: 3000 };
-  const indexes = { ...NEW, serial: { on: "serial", unique: true } } as const;
+  const indexes = { ...OLD, ...ADDED, code: CODE, serial: { on: "serial", unique: true } } as const;
   await using db = await open(dir, config);
   const items = await db.json.collection("item", { key: "id", indexes: OLD });
-  const initial = Array.from({ length: RECORDS }, (_, id) => ({ id, group: id % 3, rank: id, serial: id }));
+  const initial = Array.from({ length: RECORDS }, (_, id) => ({
+    id,
+    group: id % 3,
+    rank: id,
+    serial: id,
+    tags: id % 9 ? [] : ["a", "b"],
+  }));
   await items.batchPut(initial);
   /** What each record may be. The write that a kill has interrupted may or may not have happened. */
   const possible = new Map<number, unknown[]>(initial.map((item) => [item.id, [item]]));
@@ -241,7 +319,7 @@ test("processes of two deploys are killed while they write, build and migrate", 
         const outcomes = item === null || item.expires ? [item ?? undefined, undefined] : [item];
         if (isDone !== false) possible.set(id, [...(isDone ? [] : (possible.get(id) ?? [])), ...outcomes]);
       }
-      if (first === 0 && life === 2) await items.dropIndex("group");
+      if (first === 0 && life === 2) await items.dropIndex(prng.pick(Object.keys(ADDED)));
     }
   };
   let isOver = false;
@@ -251,7 +329,7 @@ test("processes of two deploys are killed while they write, build and migrate", 
   await Promise.all([audits(), Promise.all([0, 1, 2].map(lives)).finally(() => (isOver = true))]);
   const final = await db.json.collection("item", { key: "id", indexes });
   await final.migrate("m", (old) => ({ ...old, m: Number(old.m ?? 0) + 1 }));
-  assert.equal(await audit(db, "item"), { name: "ready", group: "ready", serial: "ready" });
+  assert.equal(await audit(db, "item"), Object.fromEntries(Object.keys(indexes).map((name) => [name, "ready"])));
   const found = await final.batchGet([...possible.keys()]);
   for (const [id, outcomes] of possible) {
     const { m, ...item } = found[id] ?? {};

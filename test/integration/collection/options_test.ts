@@ -210,7 +210,7 @@ withDb("a value of another type than its field is refused, or compares as it is 
   assert.equal([await found(bigints, { end: 100 }), await found(bigints, { start: 5.5 })], [[0], [1]]);
   await failure(bigints.count({ equal: [5] }), "InvalidArgument", "holds bigints");
   await failure(bigints.count({ start: 5, end: "9" }), "InvalidArgument", "same type");
-  const large = await indexOver(db.values, [5, 500, 2n ** 63n + 1n, -(2n ** 63n) - 1n]);
+  const large = await indexOver(db.json as never, [5, 500, 2n ** 63n + 1n, -(2n ** 63n) - 1n]);
   assert.equal(
     [await found(large, { start: 100 }), await found(large, { end: 100n })],
     [
