@@ -54,6 +54,22 @@ export const handle: Handle = async (request, options) => {
 
 const rootOf = (xml: Buffer): string | undefined => /<(\w+)/.exec(xml.toString())?.[1];
 
+/** The headers that callers read from the SDK's output. */
+const USED_HEADERS = new Set(["content-length", "content-range", "etag"]);
+/** The elements of a listing that the SDK would parse as dates, numbers or booleans, and that no caller reads. */
+const UNUSED_ELEMENTS =
+  /<(LastModified|Size|RestoreStatus|KeyCount|MaxKeys)(?:\s[^<>]*?)?(?:\/>|>.{0,1024}?<\/\1\s*>)/gs;
+
+/** The SDK refuses a whole response if it cannot parse one field, and services differ in how they write dates. */
+function usedHeaders(headers: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => USED_HEADERS.has(name)));
+}
+
+/** Like usedHeaders(), for a listing. */
+function usedElements(xml: Buffer): Buffer {
+  return Buffer.from(xml.toString("latin1").replace(UNUSED_ELEMENTS, ""), "latin1");
+}
+
 /** One attempt of a request. The SDK by itself would accept a response of any length. */
 export class S3Attempt {
   /** Present once the whole response has arrived. */
@@ -89,10 +105,12 @@ export class S3Attempt {
         chunks.push(chunk);
       }
       const body = Buffer.concat(chunks);
-      response.body = Readable.from([body]);
+      const root = range === undefined ? rootOf(body) : undefined;
       this.response = { status: response.statusCode, headers: response.headers };
+      response.headers = usedHeaders(response.headers);
+      response.body = Readable.from([root === "ListBucketResult" ? usedElements(body) : body]);
       // The SDK sees an error behind a status of 200 only if the last bytes are its closing tag.
-      if (range === undefined && response.statusCode === 200 && rootOf(body) === "Error") response.statusCode = 503;
+      if (response.statusCode === 200 && root === "Error") response.statusCode = 503;
       return { response };
     } catch (error) {
       rethrowAssertion(error);

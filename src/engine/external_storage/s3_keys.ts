@@ -7,7 +7,7 @@
  */
 import { err, errorMessage, ok, type Result, rethrowAssertion, type Timers, withoutSecrets } from "../../base/index.js";
 import { handle } from "./s3_http.js";
-import type { S3Location } from "./types.js";
+import { DEFAULT_REGION, type S3Location } from "./types.js";
 
 const SOURCE_VARIABLES = [
   ...["AWS_PROFILE", "AWS_WEB_IDENTITY_TOKEN_FILE"],
@@ -85,8 +85,15 @@ export class S3Keys {
   private lookUp(): Promise<Result<Keys, string>> {
     const work = async (): Promise<Result<Keys, string>> => {
       const { sdk } = await import("./s3_sdk.js");
+      // The SDK would take an empty variable for the region of its token service.
+      const region = process.env.AWS_REGION === "" ? this.location.region || DEFAULT_REGION : undefined;
+      const parent = region === undefined ? {} : { parentClientConfig: { region } };
       // Other programs rewrite the file of the profiles when its tokens expire.
-      const provider = sdk.defaultProvider({ ignoreCache: true, clientConfig: { requestHandler: { handle } } });
+      const provider = sdk.defaultProvider({
+        ignoreCache: true,
+        clientConfig: { requestHandler: { handle } },
+        ...parent,
+      });
       const keys = await this.ask(provider);
       if (keys.ok) this.provider = provider;
       return keys;

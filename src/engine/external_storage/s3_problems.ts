@@ -23,6 +23,7 @@ const FINAL_CODES = new Set([
   ...["AccessDenied", "EntityTooSmall", "EntityTooLarge"],
   ...["InvalidPart", "InvalidPartOrder", "NoSuchUpload"],
 ]);
+const WRONG_REGION_CODES = new Set(["AuthorizationHeaderMalformed", "IllegalLocationConstraintException"]);
 /** HTTP's statuses for what a service lacks: a method, a version, or space. */
 const FINAL_STATUSES = new Set([501, 505, 507]);
 /** BR asks again after a failure with one of these texts, and ends a backup at any that it does not know. */
@@ -61,13 +62,20 @@ function kindOf(status: number, code: string): Problem["kind"] {
   return code === "" && (status === 400 || status === 409) ? "doubtful" : "final";
 }
 
-function adviceOf(status: number, code: string): string | undefined {
+/** Returns the bucket's region, if the service has named it. */
+function regionIn(headers: Readonly<Record<string, string>>, error: unknown): string | undefined {
+  const region = headers["x-amz-bucket-region"] ?? (error as { readonly Region?: unknown }).Region;
+  return typeof region === "string" && /^[\w-]{1,64}$/.test(region) ? region : undefined;
+}
+
+function adviceOf(status: number, code: string, region: string | undefined): string | undefined {
   if (code === "RequestTimeTooSkewed") return "set the clock of this machine";
   if (code === "ExpiredToken") return "get a new session token";
   if (status === 401 || status === 403) return "check the credentials and their permissions";
   if (status === 412) return "the object was replaced while it was read";
-  const isElsewhere = (status >= 300 && status < 400) || code === "AuthorizationHeaderMalformed";
-  return isElsewhere ? "check the region and the endpoint" : undefined;
+  if (!((status >= 300 && status < 400) || WRONG_REGION_CODES.has(code))) return undefined;
+  if (region === undefined) return "check the region and the endpoint";
+  return `the bucket is in the region ${region}, so put region=${region} into the URL, and check any endpoint`;
 }
 
 function blameOf(status: number, code: string): Problem["blames"] {
@@ -100,7 +108,7 @@ export function problemOf(error: unknown, response: S3Attempt["response"]): Prob
   return {
     text: `HTTP ${status} ${code && [code, message].filter((text) => text !== "").join(": ")}`.trim(),
     kind: kindOf(status, code),
-    advice: adviceOf(status, code),
+    advice: adviceOf(status, code, regionIn(headers, error)),
     blames: blameOf(status, code),
     retryAfterMs: 1000 * Number(headers["retry-after"]) || 0,
   };

@@ -9,9 +9,8 @@ import { notAllowed, storageFailure } from "./errors.js";
 import { proxyFor, S3Attempt } from "./s3_http.js";
 import { type Keys, S3Keys } from "./s3_keys.js";
 import { codeOf, type Problem, passing, problemOf } from "./s3_problems.js";
-import type { S3Location } from "./types.js";
+import { DEFAULT_REGION, type S3Location } from "./types.js";
 
-const DEFAULT_REGION = "us-east-1";
 /** Bucket and region become parts of a host name, so they must not be able to end it. */
 const BUCKET = /^[A-Za-z0-9][\w.-]*$/;
 const REGION = /^[\w-]*$/;

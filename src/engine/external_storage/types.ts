@@ -1,6 +1,9 @@
 /** Where the files of a backup lie, and what their writers and readers need. Locations are plain data. */
 import type { Output } from "./part_file.js";
 
+/** For an S3Location without a region. */
+export const DEFAULT_REGION = "us-east-1";
+
 /** The fields are those of backup.S3; one that is not given is empty. */
 export interface S3Location {
   readonly kind: "s3";

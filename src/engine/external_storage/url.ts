@@ -69,7 +69,7 @@ function parseS3(rest: string): S3Location {
   const location: { -readonly [F in keyof S3Location]: S3Location[F] } = {
     kind: "s3",
     endpoint: env.AWS_ENDPOINT_URL_S3 || (env.AWS_ENDPOINT_URL ?? ""),
-    region: env.AWS_REGION ?? env.AWS_DEFAULT_REGION ?? "",
+    region: env.AWS_REGION || (env.AWS_DEFAULT_REGION ?? ""),
     bucket,
     prefix: unescaped(prefix),
     forcePathStyle: true,

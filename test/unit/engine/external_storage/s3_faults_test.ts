@@ -235,6 +235,13 @@ test("throttling is borne for minutes, a wrong endpoint for seconds, and a refus
     [refusal(404, "NoSuchBucket"), /put object s3:\/\/bucket\/some\/prefix\/a at http.*NoSuchBucket/, 0, 0],
     [refusal(507, "XMinioStorageFull"), /HTTP 507 XMinioStorageFull: no$/, 0, 0],
     [{ status: 307, headers: { location: "/other" } }, /HTTP 307; check the region/, 0, 0],
+    [{ status: 301, headers: { "x-amz-bucket-region": "eu-1" } }, /301; the bucket is in the region eu-1/, 0, 0],
+    [
+      { ...xml("Error", "<Code>AuthorizationHeaderMalformed</Code><Region>eu-2</Region>"), status: 400 },
+      /region=eu-2/,
+      0,
+      0,
+    ],
   ];
   for (const [reply, message, secondsMin, secondsMax] of cases) {
     await withRig(async ({ bucket, storage, timers }) => {
@@ -245,6 +252,27 @@ test("throttling is borne for minutes, a wrong endpoint for seconds, and a refus
     });
   }
 });
+
+test("no field that Rutile does not use can fail a request", () =>
+  withRig(async ({ bucket, storage, timers }) => {
+    const names = ["x-amz-abort-date", "last-modified", "x-amz-object-lock-retain-until-date", "x-amz-tagging-count"];
+    const odd = Object.fromEntries(names.map((name) => [name, "15.1.2027"]));
+    const fields = "<LastModified>15.1.2027</LastModified><Size/><RestoreStatus><RestoreExpiryDate>soon";
+    bucket.serve = ({ apply, operation }) => {
+      const { body, headers, status } = apply();
+      const listing = (): string =>
+        `${body}`.replaceAll("</Key>", `</Key>${fields}</RestoreExpiryDate></RestoreStatus>`);
+      return {
+        status,
+        headers: { ...headers, ...odd },
+        ...(body && { body: operation === "list" ? listing() : body }),
+      };
+    };
+    await put(storage, LARGE);
+    assert.equal(await storage.list(), ["a"]);
+    assert.ok(SMALL.equals((await (await storage.open("a"))?.read(0, SMALL.length)) ?? Buffer.of()));
+    assert.equal(timers.waits, []);
+  }));
 
 test("a connection that breaks or falls silent fails with words at which BR 8.5 asks again", () =>
   withRig(async ({ bucket, storage, timers }) => {

@@ -72,6 +72,13 @@ for (const [name, variablesOf] of Object.entries(ROLES)) {
     }));
 }
 
+test("an empty AWS_REGION counts as unset, also for the token service", () =>
+  withAccount(async (account) => {
+    Object.assign(process.env, ROLES["a web identity"]?.(account), { AWS_REGION: "", AWS_DEFAULT_REGION: "eu-1" });
+    assert.is((parseLocation("s3://bucket") as S3Location).region, "eu-1");
+    assert.equal([await backupLocation(account.url, { triesMax: 1 }).list(), account.issued], [[], 1]);
+  }));
+
 test("a token is replaced when it expires, without a refused request", () =>
   withAccount(async (account) => {
     Object.assign(process.env, container(account));
