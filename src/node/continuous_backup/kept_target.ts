@@ -3,13 +3,15 @@
  * not a record in it, because paths belong to one host, and because no backup or restore may carry it elsewhere.
  */
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
-import { rm } from "node:fs/promises";
+import { rename, rm } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
 import { errorMessage, isJsonObject, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFile, syncDirectory } from "../../base/os/index.js";
 
 const FILE = "RUTILE_BACKUP";
+/** PERSISTED. In a copy that was given another target, or none: the FILE that it had from its original. */
+const ORIGINAL_FILE = "RUTILE_BACKUP_ORIGINAL";
 
 /** PERSISTED. */
 export interface KeptTarget {
@@ -41,8 +43,10 @@ export function keepsTarget(pdDir: string): boolean {
 
 /** Throws RUTILE:Engine:Corruption if the file cannot be used. */
 export function readKeptTarget(pdDir: string): KeptTarget | undefined {
-  if (!keepsTarget(pdDir)) return undefined;
-  const path = join(pdDir, FILE);
+  return keepsTarget(pdDir) ? keptIn(join(pdDir, FILE)) : undefined;
+}
+
+function keptIn(path: string): KeptTarget {
   try {
     const kept: unknown = JSON.parse(readFileSync(path, "utf8"));
     const wrong = Object.entries(TYPES).find(([name, type]) => !isJsonObject(kept) || typeof kept[name] !== type);
@@ -84,23 +88,35 @@ function isClosed(path: string): boolean {
   }
 }
 
-/**
- * Returns why `pdDir` must not write to `target` even though that is given: it is a copy, and the original may still
- * use the target. The configuration is usually copied with the directory, so it proves nothing.
- */
-export function whyOfOriginal(pdDir: string, target: string): string | undefined {
-  const fix = 'set backup.continuous to "" or to a new target. If the copy replaces the original,';
+/** The directory of which another one is a copy, and which may still write its backup. */
+export interface Original {
+  /** The file of the copy that tells of it. */
+  readonly file: string;
+  /** Its target at the time of the copy. Other spellings can name the same place. */
+  readonly target: string;
+  /** Why the copy must not continue that backup. */
+  readonly refusal: string;
+}
+
+/** The configuration is usually copied with the directory, so it does not prove that a copy replaces its original. */
+export function originalOf(pdDir: string): Original | undefined {
+  return pdDir === "" ? undefined : (originalIn(pdDir, FILE) ?? originalIn(pdDir, ORIGINAL_FILE));
+}
+
+function originalIn(pdDir: string, name: string): Original | undefined {
+  const file = join(pdDir, name);
+  if (!existsSync(file)) return undefined;
   try {
-    const kept = readKeptTarget(pdDir);
-    if (kept === undefined || kept.home === homeOf(pdDir)) return undefined;
-    const [was, is] = [partsOf(kept.home), partsOf(homeOf(pdDir))];
+    const { home, target } = keptIn(file);
+    if (home === homeOf(pdDir)) return undefined;
+    const [was, is] = [partsOf(home), partsOf(homeOf(pdDir))];
     const what = `the directory is a copy, and the target belongs to the original, ${was.path}`;
+    const fix = 'set backup.continuous to "" or to a new, empty target. If the copy replaces the original,';
     // A new container has another host name, but the same inode. The original on another host cannot be looked at.
-    const isElsewhere = was.host !== is.host && was.inode !== is.inode;
-    if ((isElsewhere || isClosed(was.path)) && kept.target === target)
-      return `${what} on ${was.host}; ${fix} stop the original, delete ${join(pdDir, FILE)} and restart`;
-    const isInPlace = homeOf(was.path) === kept.home && readKeptTarget(was.path)?.target === target;
-    return isInPlace ? `${what}; ${fix} move the original away` : undefined;
+    if ((was.host !== is.host && was.inode !== is.inode) || isClosed(was.path))
+      return { file, target, refusal: `${what} on ${was.host}; ${fix} stop the original, delete ${file} and restart` };
+    const isInPlace = homeOf(was.path) === home && keepsTarget(was.path);
+    return isInPlace ? { file, target, refusal: `${what}; ${fix} move the original away` } : undefined;
   } catch (error) {
     rethrowAssertion(error);
     // The original is gone, or a file is damaged. The writer's claims still keep two stores from sharing a log.
@@ -114,7 +130,8 @@ export async function keepTarget(pdDir: string, kept: Omit<KeptTarget, "home"> |
   const before = keepsTarget(pdDir) ? readFileSync(path, "utf8") : undefined;
   const text = kept && `${JSON.stringify({ ...kept, home: homeOf(pdDir) })}\n`;
   if (text === before) return;
+  if (originalOf(pdDir)?.file === path) await rename(path, join(pdDir, ORIGINAL_FILE));
   if (text !== undefined) return replaceFile(path, text);
-  await rm(path);
+  await rm(path, { force: true });
   await syncDirectory(pdDir);
 }

@@ -19,7 +19,15 @@ import {
 import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
 import { closeBackup } from "../private_dirs.js";
 import type { Environment } from "../process/environment.js";
-import { homeOf, type KeptTarget, keepsTarget, keepTarget, readKeptTarget, whyOfOriginal } from "./kept_target.js";
+import {
+  homeOf,
+  type KeptTarget,
+  keepsTarget,
+  keepTarget,
+  type Original,
+  originalOf,
+  readKeptTarget,
+} from "./kept_target.js";
 import { ContinuousBackup, type WriterThread } from "./supervisor.js";
 
 export interface NodeBackup {
@@ -80,10 +88,19 @@ export function continuousBackupOf(settings: Settings, pdDir: string, env: Envir
     intervalMs: values["backup.interval"],
   };
   const target = location.kind === "local" ? kept.target : text;
-  const fault = whyOfOriginal(pdDir, kept.target);
-  const runner = supervisorOf({ target, key: keyIn(keyPath), intervalMs: kept.intervalMs }, values, env, fault);
+  const original = originalOf(pdDir);
+  // The writer recognizes the original's backup under any spelling. Under this one, the target may even be empty yet.
+  const fault = original?.target === kept.target ? original.refusal : undefined;
+  const own = { target, key: keyIn(keyPath), intervalMs: kept.intervalMs, copyOf: copyOf(original) };
+  const runner = supervisorOf(own, values, env, fault);
   const id = backupIdOf(target, keyPath);
   return fault === undefined ? { runner, target, id, keep: () => keep(kept) } : { runner, target, id };
+}
+
+const idOf = (target: string): string => createHash("sha256").update(target).digest("hex");
+
+function copyOf(original: Original | undefined): ContinuousPlan["copyOf"] {
+  return original && { targetId: idOf(original.target), refusal: original.refusal };
 }
 
 function keyIn(path: string): Uint8Array | undefined {
@@ -105,7 +122,7 @@ function keptBackup({ given, values }: Settings, pdDir: string, env: Environment
     rethrowAssertion(error);
     fault = errorMessage(error);
   }
-  const runner = supervisorOf({ target, key, intervalMs }, values, env, fault);
+  const runner = supervisorOf({ target, key, intervalMs, copyOf: copyOf(originalOf(pdDir)) }, values, env, fault);
   return { runner, target, id: fault === undefined ? backupIdOf(target, keyPath) : "" };
 }
 
@@ -122,7 +139,7 @@ function whyNotContinued({ hadCredentials, home }: KeptTarget, pdDir: string): s
 
 /** With a `fault`, no writer ever starts, so nothing touches the target. */
 function supervisorOf(
-  own: Pick<ContinuousPlan, "intervalMs" | "key" | "target">,
+  own: Pick<ContinuousPlan, "copyOf" | "intervalMs" | "key" | "target">,
   config: PdConfig,
   env: Environment,
   fault?: string,
@@ -130,7 +147,7 @@ function supervisorOf(
   const shown = backupLocation(own.target).pathOf();
   const plan: ContinuousPlan = {
     ...own,
-    targetId: createHash("sha256").update(shown).digest("hex"),
+    targetId: idOf(shown),
     retentionMs: config["backup.retention"],
     gcHoldMs: config["backup.gc-hold-time"],
     takesUnused: config["backup.restore-if-empty"],

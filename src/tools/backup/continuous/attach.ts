@@ -94,10 +94,17 @@ async function sinceRecovery(deps: WriterDeps, ledger: LedgerView): Promise<Ledg
 /** Throws ToolError if the target is not this store's. */
 export async function attach(deps: WriterDeps): Promise<Attachment> {
   const { place, plan, source, tell } = deps;
-  const ledger = await sinceRecovery(deps, await source.ledger());
+  const stored = await source.ledger();
+  const leftBefore = recordOf<Generation>(stored.generation)?.leftTargetId;
+  const leftTargetId = plan.copyOf?.targetId ?? leftBefore;
+  // Until a copy has begun a generation, its ledger is the original's, and admits it to the original's backup.
+  const inherited = leftTargetId === leftBefore ? undefined : plan.copyOf;
+  const ledger = await sinceRecovery(deps, stored);
   const { claims } = ledger;
   const own = await ownGeneration(deps, ledger);
   const generations = await generationsIn(place);
+  const beginAt = (origin: Origin | undefined) =>
+    begin(deps, { recoveryId: ledger.recoveryId, leftTargetId }, generations, origin);
   const files = filesOf(place, own?.number ?? 1);
   const position = positionOf({
     ...{ where: place.pathOf(), generations, own, claims },
@@ -110,13 +117,17 @@ export async function attach(deps: WriterDeps): Promise<Attachment> {
   });
   if (position.kind === "refuse") {
     const isNew = plan.takesUnused === true && claims.length === 0 && generations.length > 0;
-    if (isNew && (await wasNeverRestorable(generations))) return begin(deps, ledger, generations, undefined);
+    if (isNew && (await wasNeverRestorable(generations))) return beginAt(undefined);
     throw new ToolError(position.reason);
+  }
+  if (inherited !== undefined) {
+    if (generations.length > 0) throw new ToolError(inherited.refusal);
+    return beginAt(undefined);
   }
   if (position.kind === "gone") throw targetGone(place);
   if (position.kind === "begin") {
     if (own !== undefined && position.origin === undefined) await keepWayBack(deps, own, ledger);
-    return begin(deps, ledger, generations, position.origin);
+    return beginAt(position.origin);
   }
   const head = position.kind === "resume" ? position.head : noHead(position.after);
   const successor = successorsOf(generations, position.own, head.number).at(-1);
@@ -164,7 +175,7 @@ async function endsOf(generations: readonly FoundGeneration[]): Promise<LogEnd[]
 
 async function begin(
   { newId, place, source, tell }: WriterDeps,
-  { recoveryId }: LedgerView,
+  { leftTargetId, recoveryId }: Pick<Generation, "leftTargetId" | "recoveryId">,
   generations: readonly FoundGeneration[],
   origin: Origin | undefined,
 ): Promise<Attachment> {
@@ -176,6 +187,7 @@ async function begin(
     ...{
       id,
       recoveryId,
+      leftTargetId,
       family: origin?.family ?? generations[0]?.family ?? id,
       startTs: await source.now(),
     },

@@ -3,7 +3,17 @@
  * test/fixtures/kept_target has the file in which a directory keeps its target, and PD's record of a wanted backup.
  * @full
  */
-import { chownSync, cpSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "uvu";
@@ -154,6 +164,24 @@ test('a copy does not write to the target, a moved directory needs the setting, 
   assert.equal(await restored(shop.target), ["a=4"]);
 });
 
+test("a copy leaves the original's backup alone under any spelling, also after it has had its own or none", async () => {
+  const shop = new Shop();
+  const [copy, link, own] = [join(shop.folder, "copy"), join(shop.folder, "link"), join(shop.folder, "own")];
+  await shop.with((db) => db.put("a", "1"));
+  cpSync(shop.dir, copy, { recursive: true });
+  symlinkSync(shop.target, link);
+  const files = shop.files();
+  assert.match(await put(copy, "2", { "backup.continuous": link }), /the directory is a copy/);
+  await put(copy, "3", { "backup.continuous": "" });
+  assert.match(await put(copy, "4", { "backup.continuous": link }), /the directory is a copy/);
+  assert.is(await put(copy, "5", { "backup.continuous": own }), "");
+  assert.is(await put(copy, "6"), "");
+  assert.match(await put(copy, "7", { "backup.continuous": link }), /holds the backup of another store/);
+  assert.equal(shop.files(), files);
+  assert.is(await put(shop.dir, "original", { "backup.continuous": link }), "");
+  assert.equal([await restored(shop.target), await restored(own)], [["a=original"], ["a=6"]]);
+});
+
 (canBeOthers() ? test : test.skip)("a copy of another user, who cannot look at the original, is a copy", async () => {
   const shop = new Shop();
   await shop.with((db) => db.put("a", "1"));
@@ -161,8 +189,8 @@ test('a copy does not write to the target, a moved directory needs the setting, 
   cpSync(fileOf(shop.dir), join(copy, "RUTILE_BACKUP"));
   for (const path of [copy, join(copy, "RUTILE_BACKUP")]) chownSync(path, STRANGER, STRANGER);
   const from = new URL("../../../../src/node/continuous_backup/kept_target.js", import.meta.url);
-  const code = `const kept = await import(from); ${become(STRANGER)} console.log(kept.whyOfOriginal(copy, to));`;
-  const said = await runInline(code, { copy, from, to: shop.target }).finally(() => rmSync(copy, { recursive: true }));
+  const code = `const kept = await import(from); ${become(STRANGER)} console.log(kept.originalOf(copy).refusal);`;
+  const said = await runInline(code, { copy, from }).finally(() => rmSync(copy, { recursive: true }));
   assert.match(said, /the directory is a copy.*delete .*RUTILE_BACKUP/);
 });
 
