@@ -17,7 +17,7 @@ import type { TxnAdmin } from "../../client/internal.js";
 import { printWireKey } from "../../format/codec/index.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { ClientTls } from "../../rpc/tls/index.js";
-import { PATIENCE_MS } from "../../tools/import_export/index.js";
+import { PATIENT_CLIENT } from "../../tools/import_export/index.js";
 import type { ConfigKeys, DataDir, Purpose } from "../directory/data_dir.js";
 import { EXIT } from "../exit.js";
 import { secretOf } from "../flags.js";
@@ -251,8 +251,7 @@ export class CtlContext {
   /** As rawOptions(), for long work: it waits for a cluster that recovers. */
   async patientOptions() {
     const { timeout } = this.options;
-    const patience = { timeoutMs: PATIENCE_MS, retryBudgetMs: PATIENCE_MS };
-    return { ...(await this.rawOptions()), ...patience, requestTimeoutMs: timeout * 1000 };
+    return { ...(await this.rawOptions()), ...PATIENT_CLIENT, requestTimeoutMs: timeout * 1000 };
   }
 
   /** Returns a value as text, or as hex with --hex. A property, so that it can be passed on. */

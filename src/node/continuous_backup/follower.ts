@@ -12,6 +12,7 @@ export async function awaitLeadersBackup(node: PdNode, limitMs: number): Promise
     endpoints: [node.advertisedAddress],
     tls: node.clientTls,
     requestTimeoutMs: limitMs / 4,
+    memberTimeoutMs: limitMs / 4,
   });
   for (let waitedMs = 0; waitedMs < limitMs && !node.leads(); waitedMs = monotonicMs() - beganMs) {
     const status = await pd.getBackupStatus();

@@ -37,7 +37,7 @@ export { startsWork } from "./jobs_last.js";
 export { liveTxnWriter } from "./live_writer.js";
 export { ClusterKinds, checkTransactional, storeMode } from "./modes.js";
 export { askPd, checkOwnPd, isOwnPd, leaderUrl, type Method, needsOwnPd, PdRefusal, unlessMissing } from "./pd_http.js";
-export { mustPd, PATIENCE_MS, patiently } from "./pd_retry.js";
+export { BACKGROUND_CLIENT, BACKGROUND_PD, mustPd, PATIENCE_MS, PATIENT_CLIENT, patiently } from "./pd_retry.js";
 export { reportProblems } from "./problems.js";
 export { ProgressLine } from "./progress.js";
 export { type PausedOutcome, QueueList, QueuePauses } from "./queue_pauses.js";

@@ -14,7 +14,7 @@ const HINT_BATCHES = 4;
 /** Returns the mode of the stores. Throws ClientError when none answers. */
 export async function storeMode(config: ClientConfig): Promise<ApiVersionName> {
   const { connect } = await import("../../client/index.js");
-  const given = { ...config, apiVersion: "auto", connectTimeoutMs: PATIENCE_MS } as const;
+  const given = { connectTimeoutMs: PATIENCE_MS, ...config, apiVersion: "auto" } as const;
   const client = await connect(given);
   await client.close();
   return client.apiVersion;

@@ -3,7 +3,7 @@
 import { rethrowAssertion, ToolError } from "../../../base/index.js";
 import type { BackupLocation } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
-import { PATIENCE_MS, ProgressLine, pointInTimeText } from "../../import_export/index.js";
+import { BACKGROUND_CLIENT, BACKGROUND_PD, ProgressLine, pointInTimeText } from "../../import_export/index.js";
 import { answerMsOf } from "../continuous/attach.js";
 import { type FoundGeneration, wasNeverRestorable } from "../log/generations.js";
 import { MANIFEST_NAME } from "../snapshot/manifest.js";
@@ -79,9 +79,8 @@ export async function newestPoint(place: BackupLocation, waiting: Waiting): Prom
 
 /** Writes all of `point` into the empty store whose PD is at `address`. */
 export async function restoreAt(address: string, point: RestorePoint, note: (text: string) => void): Promise<void> {
-  const patience = { timeoutMs: PATIENCE_MS, retryBudgetMs: PATIENCE_MS };
-  const config = { pdEndpoints: [address], apiVersion: "auto", cf: "", ...patience } as const;
-  const pd = new PdClient({ endpoints: [address] });
+  const config = { pdEndpoints: [address], apiVersion: "auto", cf: "", ...BACKGROUND_CLIENT } as const;
+  const pd = new PdClient({ ...BACKGROUND_PD, endpoints: [address] });
   const session = { config, pd, progress: new ProgressLine() };
   const { problems } = await restore(point, session, { force: false, note }).finally(() => pd.close());
   for (const { message } of problems) note(message);

@@ -12,7 +12,7 @@ import { type BackupOutcome, type BackupSource, type BackupTask, openTls } from 
 import { backupLocation, readBackupKey } from "../../../engine/external_storage/index.js";
 import { PdClient } from "../../../pd_client/index.js";
 import { IpcClient, type IpcTarget, OwnerRoutes } from "../../../rpc/ipc/index.js";
-import { PATIENCE_MS, ProgressLine } from "../../import_export/index.js";
+import { BACKGROUND_CLIENT, BACKGROUND_PD, ProgressLine } from "../../import_export/index.js";
 import { ClusterSource } from "../continuous/cluster_source.js";
 import type { ContinuousPlan, TellNews, WriterOrder } from "../continuous/plan.js";
 import { LogWriter } from "../continuous/writer.js";
@@ -54,12 +54,11 @@ async function pdAddressAt(ipcTarget: IpcTarget): Promise<string> {
 async function sessionWith(source: BackupSource, progress: ProgressLine): Promise<Session> {
   const { pdEndpoints, tls } =
     "ipcTarget" in source ? { pdEndpoints: [await pdAddressAt(source.ipcTarget)], tls: undefined } : source;
-  const patience = { timeoutMs: PATIENCE_MS, retryBudgetMs: PATIENCE_MS };
-  const config = { pdEndpoints, tls, apiVersion: "auto", cf: "", ...patience } as const;
+  const config = { pdEndpoints, tls, apiVersion: "auto", cf: "", ...BACKGROUND_CLIENT } as const;
   return {
     config,
     progress,
-    pd: new PdClient({ endpoints: pdEndpoints, tls: openTls(tls, pdEndpoints) }),
+    pd: new PdClient({ ...BACKGROUND_PD, endpoints: pdEndpoints, tls: openTls(tls, pdEndpoints) }),
   };
 }
 

@@ -3,12 +3,15 @@
  *
  * @full
  */
+import { once } from "node:events";
 import { existsSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createConnection, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { type Client, connect, open } from "../../../../src/open/index.js";
+import { PD_CLIENT_DEFAULTS } from "../../../../src/pd_client/index.js";
 import { PATIENT, rejection } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
 import { eventually } from "../../../support/eventually.js";
@@ -16,6 +19,7 @@ import { killOwners, SMALL, startOwner } from "../../../support/open/owner.js";
 import { startRutile } from "../../../support/process/rutile_process.js";
 import { tmpDir } from "../../../support/tmp.js";
 
+const SLOW_MS = 1.05 * PD_CLIENT_DEFAULTS.memberTimeoutMs;
 const newPath = (): string => join(tmpDir("backup"), "new");
 const restore = (dir: string, backup: string) => runCtl("--data-dir", dir, "--timeout", "60", "restore", backup);
 
@@ -70,6 +74,28 @@ test("of a cluster", async () => {
     const raw = await connect(ready.pd, PATIENT);
     assert.match(await rejection(raw.backup(newPath()).finally(() => raw.close())), /InvalidArgument: .*open\(\)/);
   } finally {
+    await stop();
+  }
+});
+
+test("of a cluster whose PD needs longer for its first answer than a request usually may take", async () => {
+  const { ready, stop } = await startRutile();
+  const sockets: Socket[] = [];
+  const slow = createServer((outer) => {
+    const inner = createConnection(Number(`${ready.pd}`.split(":")[1]), "127.0.0.1");
+    for (const socket of [outer, inner]) sockets.push(socket.on("error", () => {}));
+    outer.pipe(inner);
+    inner.on("data", (bytes) => setTimeout(() => outer.write(bytes), SLOW_MS));
+  });
+  await once(slow.listen(0, "127.0.0.1"), "listening");
+  try {
+    const address = `127.0.0.1:${(slow.address() as AddressInfo).port}`;
+    await using db = await open(address, { ...PATIENT, pdTimeoutMs: 60_000 });
+    await db.put("k", "v");
+    assert.is((await db.backup(newPath())).pairs, 1);
+  } finally {
+    for (const socket of sockets) socket.destroy();
+    slow.close();
     await stop();
   }
 });
