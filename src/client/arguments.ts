@@ -132,7 +132,7 @@ export function toKeyBytes(what: string, key: KeyLike): Uint8Array {
 }
 
 /**
- * Like toKeyBytes(), for what names one key. A string with the bytes of an array is refused, or a string from a stranger
+ * Like toKeyBytes(), for what names one key. A string with the bytes of an array is refused, or a stranger's string
  * could read and overwrite any array key. A bound or a cursor is only a position, and may be such a string.
  */
 export function toNamedKey(what: string, key: KeyLike): Uint8Array {

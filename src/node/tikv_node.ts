@@ -177,6 +177,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
         send: (...leaders) => raft.running?.checkLeader.send(...leaders),
         sendSleepers: (...list) => raft.running?.checkLeader.sendSleepers(...list),
         viewStampOf: async (storeId) => raft.running?.checkLeader.viewStampOf(storeId),
+        tellDestroyed: async (...range) => raft.running?.checkLeader.tellDestroyed(...range) ?? false,
         ask: async (...leaders) => raft.running?.checkLeader.ask(...leaders) ?? [],
       },
       deadlockTransport: raft.deadlockTransport,

@@ -14,3 +14,4 @@ export { starter, type Thread } from "./thread_port.js";
 export { checkPrivate, userCacheFolder, userConfigFolder } from "./user_cache.js";
 export { finishFile, NEW_SUFFIX, replaceFile, replaceFileSync } from "./whole_file.js";
 export { startWorker } from "./worker.js";
+export { pairHash, xxh64 } from "./xxhash.js";

@@ -21,7 +21,7 @@ export interface ArrayFlags {
 /** The arguments that give a range; empty ones leave no key out. */
 export type Bounds = Readonly<Record<"start" | "end" | "prefix", Uint8Array>>;
 
-export function isSpelledAsArray(given: Uint8Array): boolean {
+function isSpelledAsArray(given: Uint8Array): boolean {
   return parseArrayKey(wordOf(given)) !== undefined;
 }
 

@@ -149,8 +149,8 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
 
   /**
    * Deletes the keys in `[start, end)`, or the keys with a prefix, one part of the range at a time. An empty end means
-   * no upper bound, and must be given explicitly. A bound that is undefined is refused. With `limit`, deletes only the first `limit` keys. The call as a
-   * whole is not atomic.
+   * no upper bound, and must be given explicitly. A bound that is undefined is refused. With `limit`, deletes only the
+   * first `limit` keys. The call as a whole is not atomic.
    */
   async deleteRange(...given: RangeArguments<DeletedRange>): Promise<void> {
     const call = deletionCall(given, FROM_FIRST);
@@ -235,8 +235,9 @@ export abstract class PairOperations<F extends Form = BytesForm> extends Scans<F
   }
 
   /**
-   * Returns the XOR of the CRC-64 of all pairs in `[start, end)`, or of all pairs with a prefix, together with their
-   * count and total size in bytes. With `limit`, covers only the first `limit` pairs.
+   * Returns a checksum of all pairs in `[start, end)`, or of all pairs with a prefix, together with their count and
+   * total size in bytes. With `limit`, covers only the first `limit` pairs. With a client from open(), any change
+   * shows. Raw pairs get TiKV's XOR of CRC-64, in which equal changes of two pairs cancel out.
    */
   async checksum(...given: RangeArguments<OrNull<SummedRange>>): Promise<RawChecksum> {
     checkNoSingleKey(given);

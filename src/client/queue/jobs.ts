@@ -26,6 +26,7 @@ import {
   msOf,
   PRIORITY_SERIAL,
   plainFailure,
+  positionOf,
   type QueueLayout,
   rankOf,
   STAMP_DIGITS,
@@ -160,7 +161,7 @@ export class Jobs {
   ): Promise<void> {
     const { layout } = this;
     const { id, key, priority } = job;
-    const position = priority !== undefined && dueMs <= msOf(txn.startTs) ? rankOf(priority, dueMs) : dueMs;
+    const position = priority !== undefined && dueMs <= msOf(txn.startTs) ? rankOf(priority, dueMs) : positionOf(dueMs);
     const waiting = layout.key("waiting", position, place);
     const timer = layout.timerOf(waiting, job);
     await Promise.all([

@@ -104,6 +104,14 @@ export function rankOf(priority: number, dueMs: number): number {
   return (RANK_PRIORITIES - priority + dueMs / RANK_TIMES) / RANK_PRIORITIES;
 }
 
+/** The last rank. No job with a priority gets it, because that would be due in the year 4199. */
+const LAST_RANK = rankOf(1, RANK_TIMES - 1);
+
+/** Returns the number in the key of a job without a rank. A test's time of 0 would lie before all ranks. */
+export function positionOf(dueMs: number): number {
+  return dueMs === 0 ? LAST_RANK : dueMs;
+}
+
 /** Returns the cluster's time at a timestamp. No clock of a client is ever stored. */
 export function msOf(ts: bigint): number {
   return Number(tsPhysical(ts));
@@ -337,6 +345,7 @@ export class QueueLayout {
 
   dueMsOf(waiting: Uint8Array): number {
     const number = Number(decodeArrayKey(waiting)?.[this.#name.length + 1] ?? Infinity);
+    if (number === LAST_RANK) return 0;
     return number < 1 ? ((number * RANK_PRIORITIES) % 1) * RANK_TIMES : number;
   }
 

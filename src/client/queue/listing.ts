@@ -3,7 +3,7 @@ import { JOB_ID } from "../records/recognize.js";
 import type { Transaction } from "../txn/transaction.js";
 import { JobFinder, type Located, located } from "./finder.js";
 import type { Jobs } from "./jobs.js";
-import { addedMsOf, lastPartOf, mayHavePriority, msOf } from "./layout.js";
+import { addedMsOf, lastPartOf, mayHavePriority, msOf, positionOf } from "./layout.js";
 import { countIn, firstIn, leasesIn } from "./sections.js";
 import type { JobState, QueueCounts } from "./types.js";
 
@@ -66,6 +66,6 @@ export class Listing {
     if (marked !== undefined || !JOB_ID.test(id)) return marked;
     const found = await new JobFinder(this.#jobs, this.#txn).living(id);
     if (found?.section === "waiting") return found.key;
-    return mayHavePriority(id) ? undefined : layout.key("waiting", addedMsOf(id), id);
+    return mayHavePriority(id) ? undefined : layout.key("waiting", positionOf(addedMsOf(id)), id);
   }
 }

@@ -3,6 +3,7 @@
  * call that needs either scans the keys first.
  */
 import { nextKey } from "../../base/index.js";
+import { crc64 } from "../../base/kernel/index.js";
 import { kvrpcpb, toBigInt } from "../../format/pb/index.js";
 import { invalidArgument, isRawRefused } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
@@ -111,7 +112,7 @@ export async function sumRange(
   const sum = { checksum: 0n, totalKvs: 0n, totalBytes: 0n };
   if (range.omits !== undefined) {
     const plan = { range, limit, pageSize: KEYS_AT_ONCE, keyOnly: false };
-    for await (const pairs of requests.scan(plan, options, false)) addPairs(sum, pairs);
+    for await (const pairs of requests.scan(plan, options, false)) addPairs(sum, pairs, crc64);
     return sum;
   }
   let last: Keyed | undefined;

@@ -47,7 +47,7 @@ const GET_LIMIT: ChunkLimit<Keyed> = {
 
 export type ScanNeeds = Pick<
   kvrpcpb.IScanRequest,
-  "needExpiry" | "needSum" | "needEstimate" | "boundedLimit" | "needEncoded"
+  "needExpiry" | "needSum" | "needChecksum" | "needEstimate" | "boundedLimit" | "needEncoded"
 >;
 type PageOptions = Pick<kvrpcpb.ScanRequest, "limit" | "keyOnly" | "reverse"> & ScanNeeds;
 

@@ -17,7 +17,6 @@ export { readStoreMemory } from "./shared/marks.js";
 export { withSnapshot } from "./shared/with_snapshot.js";
 export { deleteSpan } from "./snapshot/delete_range.js";
 export { MemorySnapDisk, MemorySnapFiles, type SnapFiles } from "./snapshot/files.js";
-export { xxh64 } from "./snapshot/hash.js";
 export { RegionSnapshots, type SnapshotOptions } from "./snapshot/manager.js";
 export { bindSnapshotMetrics } from "./snapshot/metrics.js";
 export { NodeSnapFiles } from "./snapshot/node_files.js";

@@ -2,11 +2,12 @@
  * tikvpb.Tikv/CheckLeader between stores. Leaders tell their replicas a timestamp and an applied
  * index: a replica that has applied up to that index has all data up to the timestamp
  * (storage/resolved_ts). A store that is about to stop asks the others in the same way
- * (storage/region/successors.ts). Both the serving and the sending side.
+ * (storage/region/successors.ts), and a store that has destroyed a range says so
+ * (storage/gc/destroy_range.ts). Both the serving and the sending side.
  * Source: tikv src/server/service/kv.rs check_leader, components/resolved_ts/src/advance.rs.
  */
 import { type Client, status } from "@grpc/grpc-js";
-import { type Logger, U64_MAX } from "../../base/index.js";
+import { type KeyRange, type Logger, U64_MAX } from "../../base/index.js";
 import { monotonicMs, startDeadline } from "../../base/timers/index.js";
 import { fromBigInt, type kvrpcpb, methodInfo, toBigInt, toNumber, toSafeNumber } from "../../format/pb/index.js";
 import { idFromPb } from "../../format/region/index.js";
@@ -25,6 +26,8 @@ const REST_MS = 200;
 const ASKS_FOR_STAMP = U64_MAX;
 /** The `ts` of a store that is about to stop. */
 const ASKS_FOR_SUCCESSOR = U64_MAX - 1n;
+/** The `ts` of a store that has destroyed a range. It comes back unless the record has failed. */
+const HAS_DESTROYED = 1n;
 /** The `ts` in the answer of a store that is about to stop too. */
 const IS_LEAVING = 0n;
 
@@ -46,8 +49,13 @@ function leaderInfo(info: kvrpcpb.LeaderInfo): LeaderInfo {
 /** Answers with the regions for which this store agrees with the caller about the leader. */
 export function checkLeader(
   storage: Storage,
-  { regions, sleepers, ts }: kvrpcpb.CheckLeaderRequest,
-): kvrpcpb.ICheckLeaderResponse {
+  { destroyed, regions, sleepers, ts }: kvrpcpb.CheckLeaderRequest,
+): kvrpcpb.ICheckLeaderResponse | Promise<kvrpcpb.ICheckLeaderResponse> {
+  if (destroyed) {
+    // Copies, because the record outlives the request.
+    const keys = { start: new Uint8Array(destroyed.startKey), end: new Uint8Array(destroyed.endKey) };
+    return storage.noteDestroyed(keys).then(({ ok }) => (ok ? { ts } : {}));
+  }
   if (toBigInt(ts) === ASKS_FOR_SUCCESSOR) {
     const answer = storage.answerLeaver(regions.map(leaderInfo));
     return answer === "away" ? { ts: fromBigInt(IS_LEAVING) } : { ts, regions: answer };
@@ -132,16 +140,17 @@ export class CheckLeaderClient implements CheckLeaderPort {
     });
   }
 
+  async tellDestroyed(storeId: number, { end, start }: KeyRange): Promise<boolean> {
+    const request = { destroyed: { startKey: start, endKey: end }, ts: fromBigInt(HAS_DESTROYED) };
+    const answer = await this.callAnywhere(storeId, request);
+    return typeof answer !== "string" && toBigInt(answer.ts) === HAS_DESTROYED;
+  }
+
   /** See AskSuccessor. */
   async askSuccessor(storeId: number, regions: readonly LeaderInfo[]): Promise<SuccessorAnswer> {
     const part = regions.slice(0, REGIONS_PER_CALL).map(toProto);
     const request = { regions: part, ts: fromBigInt(ASKS_FOR_SUCCESSOR) };
-    let answer = await this.call(storeId, request);
-    if (answer === "away") {
-      // Its address may be unknown so far, or the one from before its restart.
-      await this.locate(storeId);
-      answer = await this.call(storeId, request);
-    }
+    const answer = await this.callAnywhere(storeId, request);
     if (typeof answer === "string") return answer;
     return toBigInt(answer.ts) === IS_LEAVING ? "away" : regionIdsOf(answer);
   }
@@ -171,6 +180,14 @@ export class CheckLeaderClient implements CheckLeaderPort {
   /** Only an address that the resolver vouches for will do: another store's answer must confirm no leader. */
   private async mayAsk(storeId: number): Promise<boolean> {
     return monotonicMs() >= this.routeTo(storeId).restsUntilMs && (await this.locate(storeId));
+  }
+
+  private async callAnywhere(storeId: number, request: kvrpcpb.ICheckLeaderRequest): Promise<Answer> {
+    const answer = await this.call(storeId, request);
+    if (answer !== "away") return answer;
+    // Its address may be unknown so far, or the one from before its restart.
+    await this.locate(storeId);
+    return this.call(storeId, request);
   }
 
   private async call(storeId: number, request: kvrpcpb.ICheckLeaderRequest): Promise<Answer> {

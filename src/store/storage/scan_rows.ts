@@ -3,7 +3,6 @@
  * checksum. The results are plain data, so a thread can compute them. Hot path.
  */
 import {
-  crc64Pairs,
   type Kernels,
   MVCC_ROW_BYTES,
   MVCC_ROW_KEY_LENGTH,
@@ -13,8 +12,8 @@ import {
   memcomparableDecodeInto,
   memcomparableScan,
   pairsEncode,
-  SLICE_BYTES,
 } from "../../base/kernel/index.js";
+import { pairHash } from "../../base/os/index.js";
 import { mayBeInternalKey } from "../../format/codec/index.js";
 import type { RowsEncoder } from "../mvcc/index.js";
 
@@ -76,10 +75,7 @@ export class SummedRows extends ScanRows<RowsSum> {
 
 function sumRows(kernels: Kernels, rows: number, count: number): RowsSum | undefined {
   const { scratch, u8, u32 } = kernels.arena;
-  const keys = scratch.reserve(2 * count * SLICE_BYTES);
-  if (keys === 0) return undefined;
-  const values = keys + count * SLICE_BYTES;
-  let [keyAt, keyEnd, hasInternalKey] = [0, 0, false];
+  let [keyAt, keyEnd, bytes, checksum, hasInternalKey] = [0, 0, 0, 0n, false];
   for (let i = 0; i < count; i++) {
     const row = rows + i * MVCC_ROW_BYTES;
     const encodedAt = u32[(row + MVCC_ROW_KEY_PTR) >>> 2] as number;
@@ -88,17 +84,14 @@ function sumRows(kernels: Kernels, rows: number, count: number): RowsSum | undef
     if (keyAt === 0 || memcomparableScan(u8, encodedAt, encodedAt + length, 0) !== length) return undefined;
     keyEnd = memcomparableDecodeInto(u8, keyAt, u8, encodedAt, length, 0);
     hasInternalKey ||= mayBeInternalKey(u8, keyAt, keyEnd);
-    const key = (keys + i * SLICE_BYTES) >>> 2;
-    const value = (values + i * SLICE_BYTES) >>> 2;
-    u32[key] = keyAt;
-    u32[key + 1] = keyEnd - keyAt;
-    u32[value] = u32[(row + MVCC_ROW_VALUE_PTR) >>> 2] as number;
-    u32[value + 1] = u32[(row + MVCC_ROW_VALUE_LENGTH) >>> 2] as number;
+    const valueAt = u32[(row + MVCC_ROW_VALUE_PTR) >>> 2] as number;
+    const valueEnd = valueAt + (u32[(row + MVCC_ROW_VALUE_LENGTH) >>> 2] as number);
+    bytes += keyEnd - keyAt + valueEnd - valueAt;
+    checksum ^= pairHash(u8.subarray(keyAt, keyEnd), u8.subarray(valueAt, valueEnd));
   }
   // A sum cannot name the empty key as its last.
   if (keyEnd === keyAt) return undefined;
-  const sum = crc64Pairs(kernels, keys, values, count);
-  return sum && { count, hasInternalKey, lastKey: u8.slice(keyAt, keyEnd), ...sum };
+  return { count, bytes, checksum, hasInternalKey, lastKey: u8.slice(keyAt, keyEnd) };
 }
 
 export function newScanRows(form: RowsForm): ScanRows {

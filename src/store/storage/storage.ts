@@ -34,7 +34,7 @@ import { FlowLimiter } from "./flow/limiter.js";
 import { FlowMetrics } from "./flow/metrics.js";
 import { RefusalLog } from "./flow/refusal_log.js";
 import { WriteQuota } from "./flow/write_quota.js";
-import { destroyRange } from "./gc/destroy_range.js";
+import { destroyRange, tellOtherReplicas } from "./gc/destroy_range.js";
 import { GcMetrics } from "./gc/metrics.js";
 import { ManualCompaction } from "./gc/space/manual.js";
 import { RawLeftovers } from "./gc/space/raw_leftovers.js";
@@ -542,7 +542,14 @@ export class RaftStorage implements Storage, BatchPath {
       this.feed.onDestroyed(keys);
       return reply;
     };
-    return this.unlogged.guard(() => this.gaps.around({ keys }, destroy));
+    const reply = await this.unlogged.guard(() => this.gaps.around({ keys }, destroy));
+    if (reply.ok) await tellOtherReplicas(span, this.deps);
+    return reply;
+  }
+
+  async noteDestroyed(keys: KeyRange): Promise<Reply<void>> {
+    if (this.closed) return closingFailure();
+    return this.gaps.around({ keys }, (gap) => this.gaps.store(gap).then(ok));
   }
 
   /** Starts the background passes. */

@@ -15,14 +15,13 @@ import {
   type Timers,
   toHex,
 } from "../../base/index.js";
-import { checksumWith, type Kernels } from "../../base/kernel/index.js";
+import type { Kernels } from "../../base/kernel/index.js";
 import type { CfName, Engine } from "../../engine/index.js";
 import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import { DELETION_ORDER } from "../jobs/index.js";
 import { type FeedGap, openKernelScan, openVersionScan, type PointList, putGap } from "../mvcc/index.js";
 import type { PdPort, ReadDelegate, RegionRouter } from "../raftstore/index.js";
-import type { Crc64Pairs } from "../raw/index.js";
 import {
   ConcurrencyManager,
   commandOf,
@@ -127,7 +126,6 @@ const WAITERS_MAX = 65_536;
 const SHOWN_KEY_BYTES = 64;
 
 export class RaftTxnStorage implements TxnStorage {
-  readonly crc64Pairs: Crc64Pairs;
   readonly concurrencyManager = new ConcurrencyManager(0n);
   readonly maxTs: MaxTs;
   readonly jobs: JobScheduler;
@@ -176,7 +174,6 @@ export class RaftTxnStorage implements TxnStorage {
     });
     this.memoryLocks = new MemoryLockKeeper(options.txn, deps);
     this.scans = new TxnScans(readDeps, preparer, deps.pool, this.memoryLocks);
-    this.crc64Pairs = checksumWith(deps.kernels);
     this.points = new TxnPoints(readDeps, deps.kernels);
     const points = options.enableRequestBatch ? this.points : undefined;
     this.reads = new TxnReads(readDeps, preparer, this.scans, points);

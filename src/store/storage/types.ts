@@ -143,6 +143,8 @@ export interface Storage {
    * Deletes all data of `[startKey, endKey)` on this store, without regard to regions and epochs.
    */
   unsafeDestroyRange(startKey: Uint8Array, endKey: Uint8Array): Promise<Reply<void>>;
+  /** Ends the watches of encoded keys that another store has destroyed, and later ones that begin before now. */
+  noteDestroyed(keys: KeyRange): Promise<Reply<void>>;
   /**
    * Applies the resolved timestamps that leaders on other stores sent. Returns the ids of the
    * regions for which this store knows the same leader, term and epoch.

@@ -383,6 +383,24 @@ test("a string is never an array key, but may be a cursor", async () => {
   await db.queue(forged).clear();
 });
 
+test("a checksum shows equal changes, swapped values and a moved boundary between key and value", async () => {
+  const sums = new Set<bigint>();
+  const balances = (value: (i: number) => string) =>
+    Array.from({ length: 100 }, (_, i) => ({ key: `balance/${100 + i}`, value: value(i) }));
+  const states = [
+    ...["100", "999"].map((value) => balances(() => value)),
+    ...[0, 1].map((odd) => balances((i) => (i % 2 === odd ? "100" : "999"))),
+    [{ key: "balance/1", value: "23" }],
+    [{ key: "balance/12", value: "3" }],
+  ];
+  for (const pairs of states) {
+    await db.batchPut(pairs);
+    sums.add((await db.checksum({ prefix: "balance/" })).checksum);
+    await db.deleteRange({ prefix: "balance/" });
+  }
+  assert.is(sums.size, states.length);
+});
+
 test("a deletion refuses a bound that is given as undefined", async () => {
   const range = { prefix: "kept/", start: "kept/", end: "kept/z" };
   for (const client of [db, raw]) {

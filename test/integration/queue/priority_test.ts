@@ -212,6 +212,18 @@ if (place.name === "memory") {
     assert.ok(seen.indexOf("urgent") < 100);
   });
 
+  test("priorities hold while the clock is at 0", async () => {
+    await using db = await open(":memory:", { config: SMALL, clock: () => 0 });
+    const queue = db.text.queue("q");
+    const id = await queue.add("plain");
+    await queue.add("keyed", { key: "k" });
+    await queue.add("low", { priority: 1 });
+    await queue.add("urgent", { priority: 100 });
+    const [plain, keyed] = [await queue.get(id), await queue.get({ key: "k" })];
+    assert.equal([plain?.state, plain?.dueAt, keyed?.value], ["waiting", new Date(0), "keyed"]);
+    assert.equal(await firstRuns(queue, 4), ["urgent", "low", "plain", "keyed"]);
+  });
+
   for (const tool of ["undo", "import", "restore"]) {
     test(`${tool} brings priorities back, also if the timers are gone by the time the jobs are written`, async () => {
       const dir = join(tmpDir("priority"), "data");

@@ -7,8 +7,10 @@
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { LOGICAL_BITS } from "../../../src/base/index.js";
+import { LOGICAL_BITS, utf8 } from "../../../src/base/index.js";
+import { methodInfo } from "../../../src/format/pb/index.js";
 import { connect, open, WatchTooOldError } from "../../../src/open/index.js";
+import { callUnary, openChannel } from "../../../src/pd_client/index.js";
 import { CheckLeaderClient } from "../../../src/store/server/check_leader.js";
 import { NO_DEADLINES, PATIENT, rejection, withCluster } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
@@ -90,6 +92,45 @@ test("a range deletion ends no later watch after a change of leader", async () =
     await db.put("k/a", "1");
     assert.equal(await lines(later, 1), ["k/a=1"]);
     assert.match(await rejection(db.watch("k/a", { since }).next()), "a range deletion");
+  } finally {
+    await db.close();
+    await stop();
+  }
+});
+
+test("UnsafeDestroyRange ends a watch whichever stores have it first, and no later watch", async () => {
+  const { cluster, stop } = await startTxnCluster({ stores: 3, config: { "schedule.leader-schedule-limit": 0 } });
+  const db = (await open(cluster.pdEndpoints, OPTIONS)).text;
+  const destroy = async (store: number): Promise<void> => {
+    const channel = openChannel(`${cluster.stores[store % 3]?.address}`, undefined);
+    const range = { startKey: utf8("k/a"), endKey: utf8("k/b") };
+    const reply = await callUnary(channel, methodInfo("tikvpb.Tikv", "UnsafeDestroyRange"), range, 60_000);
+    channel.close();
+    assert.is(reply.ok && reply.value.error, "");
+  };
+  const lead = async (store: number): Promise<void> => {
+    for (const { id } of await cluster.regions()) await cluster.transferLeader(id, store % 3);
+  };
+  try {
+    await db.put("k/a", "1");
+    const leader = await cluster.leaderOf("k/a");
+    const early = db.watch({ prefix: "k/" });
+    await early.ready;
+    await Promise.all([destroy(leader + 1), destroy(leader + 2)]);
+    await db.put("k/x", "1");
+    assert.match(await rejection(lines(early, 2)), "a range deletion");
+
+    const between = db.watch("k/a", { initial: true });
+    assert.equal(await lines(between, 1), ["k/a=1"]);
+    await lead(leader + 1);
+    await destroy(leader);
+    assert.match(await rejection(between.next()), "a range deletion");
+
+    const later = db.watch({ prefix: "k/" });
+    await later.ready;
+    await lead(leader + 2);
+    await db.put("k/a", "2");
+    assert.equal(await lines(later, 1), ["k/a=2"]);
   } finally {
     await db.close();
     await stop();

@@ -1,6 +1,7 @@
 /** What the single calls of a run have done and seen, and the check of it. */
 import { type Prng, utf8 } from "../../../src/base/index.js";
 import { crc64 } from "../../../src/base/kernel/index.js";
+import { pairHash } from "../../../src/base/os/index.js";
 import type { KeyMode } from "../../../src/client/key_mode.js";
 import type { RawChecksum } from "../../../src/client/pairs/types.js";
 import { checkIncrements, type Increment } from "../checkers/increments.js";
@@ -99,11 +100,11 @@ export function stillValue(key: string): string {
 }
 
 /** Returns the checksum of keys that never change. It covers the keys as requests carry them. */
-export function stillChecksum(keys: readonly string[], mode: KeyMode): RawChecksum {
+export function stillChecksum(keys: readonly string[], mode: KeyMode, kind: "raw" | "txn"): RawChecksum {
   const sum = { checksum: 0n, totalKvs: BigInt(keys.length), totalBytes: 0n };
   for (const key of keys) {
     const [wire, value] = [mode.toWire(utf8(key)), utf8(stillValue(key))];
-    sum.checksum ^= crc64(wire, value);
+    sum.checksum ^= (kind === "raw" ? crc64 : pairHash)(wire, value);
     sum.totalBytes += BigInt(wire.length + value.length);
   }
   return sum;

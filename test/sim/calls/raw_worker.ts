@@ -7,6 +7,7 @@ import { SimRawClient, watchingWrites } from "./client.js";
 import { CallsWorker, configOf, type Effect, GET, isFault, seen, type Weighted, type WorkerDeps } from "./worker.js";
 
 export class RawWorker extends CallsWorker {
+  protected readonly kind = "raw";
   constructor(deps: WorkerDeps) {
     const { host, model, number, ports } = deps;
     const rpc = watchingWrites(ports, model.registers.all, () => {

@@ -26,6 +26,7 @@ export class SingleCalls extends PairOperations<TextForm> {
 }
 
 export class SingleWorker extends CallsWorker {
+  protected readonly kind = "txn";
   private readonly transactions: Transactions;
   /** The keys that were written after an abandoned write, with the values that they must keep. */
   private readonly overwritten = new Map<string, string | undefined>();

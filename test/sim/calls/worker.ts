@@ -62,6 +62,7 @@ async function collect(pairs: AsyncIterable<Pair>): Promise<Pair[]> {
 }
 
 export abstract class CallsWorker {
+  protected abstract readonly kind: "raw" | "txn";
   private readonly remembered = new Map<string, Value[]>();
   /** Each step is listed as often as its weight says. */
   private readonly steps: readonly Step[];
@@ -147,7 +148,7 @@ export abstract class CallsWorker {
     const { model, ports } = this.deps;
     return this.attempt(async () => {
       const sum = await this.plain.checksum({ prefix: STILL_PREFIX });
-      model.expect("checksum", sum, stillChecksum(STILL, ports.mode));
+      model.expect("checksum", sum, stillChecksum(STILL, ports.mode, this.kind));
     });
   }
 
@@ -232,7 +233,7 @@ export abstract class CallsWorker {
       async () => model.expect(`count of ${keys}`, await plain.count(range), keys.length),
       async () => {
         const sum = await plain.checksum(range);
-        model.expect(`checksum of ${keys}`, sum, stillChecksum(keys, ports.mode));
+        model.expect(`checksum of ${keys}`, sum, stillChecksum(keys, ports.mode, this.kind));
       },
       async () => {
         const pairs = await collect(plain.scan({ ...range, keyOnly: true, pageSize: 3 }));

@@ -62,12 +62,13 @@ class FirstPage {
     keyOnly: boolean,
     reverse: boolean,
     newOp: () => Backoffer,
-    needs: Pick<ScanNeeds, "needSum"> = {},
+    needs: Pick<ScanNeeds, "needSum" | "needChecksum"> = {},
   ): ScanDeps {
     const needSum = needs.needSum ?? false;
     const { locator, sender } = this.#context.parts;
     const readPage: ReadPage = async (region, range, limit, op) => {
-      const mayBeFirst = this.#reader === undefined && mayCallDirect(this.#context);
+      // A direct call cannot ask for a checksum.
+      const mayBeFirst = this.#reader === undefined && needs.needChecksum !== true && mayCallDirect(this.#context);
       const route = mayBeFirst ? sender.directRoute(region) : undefined;
       if (route !== undefined) {
         const { endKey, startKey } = scanBounds(range, reverse);

@@ -2,6 +2,7 @@
  * Counts or checksums a range in the stores. If a store returns pairs instead of a sum, the client adds them up. TiKV
  * always does, and Rutile does after a lock or among the keys of queues.
  */
+import { pairHash } from "../../../base/os/index.js";
 import { toBigInt } from "../../../format/pb/index.js";
 import type { WireRange } from "../../key_mode.js";
 import { addPairs } from "../../pairs/checksum.js";
@@ -29,7 +30,12 @@ export async function sumRange(
   isHidden?: IsHidden,
 ): Promise<RangeSum> {
   const keyOnly = kind === "count";
-  const needs = { needSum: range.omits === undefined, needEstimate: kind === "estimate" };
+  const isWhole = range.omits === undefined;
+  const needs = {
+    needSum: isWhole && kind !== "checksum",
+    needChecksum: isWhole && kind === "checksum",
+    needEstimate: kind === "estimate",
+  };
   const depsOf = (only: boolean, asked = {}) => reader.scanDeps(only, false, () => op.fork(), asked);
   const deps = withoutHidden(depsOf, keyOnly, isHidden, depsOf(keyOnly, needs));
   const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
@@ -49,7 +55,7 @@ export async function sumRange(
   const plan = { range, limit, keyOnly, pageSize: FIRST_PAGE_KEYS, pageSizeMax: PAGE_KEYS };
   for await (const pairs of scanPages(plan, { ...deps, readPage }, false)) {
     if (keyOnly) total.totalKvs += BigInt(pairs.length);
-    else addPairs(total, pairs);
+    else addPairs(total, pairs, pairHash);
   }
   return total;
 }

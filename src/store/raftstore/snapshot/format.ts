@@ -22,9 +22,9 @@
  * Here: layout and writing. Reading and checking: stream_reader.ts.
  */
 import { assert, EMPTY_BYTES, MIB, putVarint, varintSize } from "../../../base/index.js";
+import { xxh64 } from "../../../base/os/index.js";
 import type { Region } from "../../../format/region/index.js";
 import type { SnapKey } from "../types/snapshot.js";
-import { xxh64 } from "./hash.js";
 
 /** Bytes 52 53 4e 50, "RSNP". */
 export const CHUNK_MAGIC = 0x504e_5352;

@@ -14,6 +14,7 @@ import {
   varintEnd,
   varintNumber,
 } from "../../../base/index.js";
+import { xxh64 } from "../../../base/os/index.js";
 import { DATA_CFS, type DataCf } from "../types/snapshot.js";
 import {
   CHUNK_HEADER_BYTES,
@@ -27,7 +28,6 @@ import {
   type StreamHead,
   VALUE_MAX_BYTES,
 } from "./format.js";
-import { xxh64 } from "./hash.js";
 
 const CHUNK_MIN_BYTES = CHUNK_HEADER_BYTES + CHUNK_TRAILER_BYTES;
 

@@ -93,6 +93,7 @@ export class DirectCalls {
         bytesMax,
         boundedLimit: 0,
         needEncoded: false,
+        needChecksum: false,
       };
       return admit(SCAN, () =>
         answered(SCAN.run(this.context, request, caller), (read) =>
@@ -170,6 +171,8 @@ export class DirectCalls {
       const { nowTs } = times;
       const stamp = nowTs.toString(16).padStart(STAMP_DIGITS, "0");
       const dueMs = Number(tsPhysical(nowTs) + delayMs);
+      // The client has another key for that time, which lies before the jobs with a priority.
+      if (dueMs === 0) return DECLINED;
       const mutations = pairs.map((pair) => completed(pair, dueMs, stamp));
       if (fenceKey) mutations.unshift({ op: Op.Lock, key: fenceKey });
       const seen = { value: undefined, expiresTs: 0n, ts: nowTs };

@@ -113,7 +113,9 @@ function pageBound(askedBytes: number, isPass: boolean): FetchBound | undefined 
 
 /** In a reverse scan, start_key is the exclusive upper bound. Empty bounds are open. */
 export function kvScan(call: TxnCall, request: kvrpcpb.ScanRequest): Promise<kvrpcpb.IScanResponse | EncodedResponse> {
-  return scanPage(call, request, request.needSum);
+  const { keyOnly, needChecksum, needEstimate, needSum } = request;
+  // A client of 0.8.0 asks for a CRC by need_sum alone, and computes it from the pairs.
+  return scanPage(call, request, needChecksum || (needSum && (keyOnly || needEstimate)));
 }
 
 async function scanPage(

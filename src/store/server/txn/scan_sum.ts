@@ -1,6 +1,7 @@
 /** Sums the pairs of a scan in the store, for `count`, `checksum` and `ctl usage`. */
 
 import { type KeyRange, KIB, MIB, prefixNext } from "../../../base/index.js";
+import { pairHash } from "../../../base/os/index.js";
 import { keyToRaw, mayBeInternalKey, SHORT_VALUE_MAX_BYTES } from "../../../format/codec/index.js";
 import { fromBigInt, type kvrpcpb } from "../../../format/pb/index.js";
 import { inSlices, type RowsSum, type SummedRows, type TxnPair, type TxnStorage } from "../../storage/index.js";
@@ -46,7 +47,8 @@ export async function checksumOf(
     const bytes = raw.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     const lastKey = raw.at(-1)?.key;
     const hasInternalKey = raw.some(({ key }) => mayBeInternalKey(key));
-    if (lastKey) parts.push({ count: raw.length, bytes, hasInternalKey, checksum: storage.crc64Pairs(raw), lastKey });
+    const checksum = raw.reduce((sum, { key, value }) => sum ^ pairHash(key, value), 0n);
+    if (lastKey) parts.push({ count: raw.length, bytes, hasInternalKey, checksum, lastKey });
   });
   if (parts.some(({ hasInternalKey }) => hasInternalKey)) return NEEDS_PAIRS;
   let [totalKvs, totalBytes, checksum] = [0, 0, 0n];

@@ -5,6 +5,7 @@
  */
 
 import { EMPTY_BYTES, type KeyRange, TikvError } from "../../../base/index.js";
+import { xxh64 } from "../../../base/os/index.js";
 import type { Snapshot } from "../../../engine/index.js";
 import {
   API_VERSION,
@@ -18,7 +19,7 @@ import {
   WRITE_TYPE,
 } from "../../../format/codec/index.js";
 import { type JobScheduler, type Page, type Portion, readPage } from "../../jobs/index.js";
-import { DATA_CFS, readGcSafePoint, readStoreIdent, xxh64 } from "../../raftstore/index.js";
+import { DATA_CFS, readGcSafePoint, readStoreIdent } from "../../raftstore/index.js";
 
 export type Properties = Readonly<Record<string, number | bigint | string>>;
 

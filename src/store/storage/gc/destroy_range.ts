@@ -3,13 +3,14 @@
  * engine, without Raft. The range may hold most of the store. A binding without range deletes takes it
  * in slices, because one batch would hold up all other writes until its last key is gone.
  */
-import { ok } from "../../../base/index.js";
+import { type Logger, ok } from "../../../base/index.js";
 import type { Engine } from "../../../engine/index.js";
 import { type KeySpan, spansOverlap } from "../../../format/region/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import { deleteSpan, type RegionRouter } from "../../raftstore/index.js";
 import { closingFailure } from "../errors.js";
 import type { Reply } from "../request.js";
+import type { CheckLeaderPort } from "../resolved_ts/leaders.js";
 
 export interface DestroyRangeDeps {
   readonly engine: Engine;
@@ -38,4 +39,28 @@ export async function destroyRange(
     if (spansOverlap(region, span)) router.send(regionId, { kind: "deleted", deleted: { ranges: 1 } });
   }
   return ok(undefined);
+}
+
+interface TellDeps {
+  readonly router: Pick<RegionRouter, "delegates" | "storeId">;
+  readonly checkLeader?: Pick<CheckLeaderPort, "tellDestroyed">;
+  readonly logger: Logger;
+}
+
+/**
+ * Tells the stores of the other replicas that `span` is destroyed here, so that they end its watches too. Each store
+ * gets its own request, at its own time. If only this store ended them, a watch would miss the deletion by moving from
+ * a leader that has yet to make it to one that has made it long before.
+ */
+export async function tellOtherReplicas(span: KeySpan, { checkLeader, logger, router }: TellDeps): Promise<void> {
+  const others = new Set<number>();
+  for (const { region } of router.delegates()) {
+    if (spansOverlap(region, span)) for (const { storeId } of region.peers) others.add(storeId);
+  }
+  others.delete(router.storeId);
+  const tell = async (storeId: number): Promise<void> => {
+    if ((await checkLeader?.tellDestroyed?.(storeId, { start: span.startKey, end: span.endKey })) !== false) return;
+    logger.warn("a store has not heard of a destroyed range, so its watches may miss that", { store_id: storeId });
+  };
+  await Promise.all([...others].map(tell));
 }

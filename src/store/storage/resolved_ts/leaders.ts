@@ -1,4 +1,5 @@
 /** Resolved timestamps between stores, and what the replicas here may answer. */
+import type { KeyRange } from "../../../base/index.js";
 import type { ReadDelegate, RegionRouter } from "../../raftstore/index.js";
 import type { ReadProgress, ReadState } from "./progress.js";
 
@@ -21,6 +22,8 @@ export interface CheckLeaderPort {
   viewStampOf(storeId: number): Promise<bigint | undefined>;
   /** As `send`, for a list of sleepers.ts. */
   sendSleepers?(storeId: number, list: Uint8Array, safeTs: bigint): void;
+  /** Tells a store that this one has destroyed encoded keys. Resolves with whether it has answered. */
+  tellDestroyed?(storeId: number, keys: KeyRange): Promise<boolean>;
 }
 
 /** The port of a store that reaches no other. */

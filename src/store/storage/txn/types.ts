@@ -9,7 +9,6 @@ import type { CfName, FetchBound } from "../../../engine/index.js";
 import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type { IsolationLevel, PointList, PointSink, Statistics } from "../../mvcc/index.js";
-import type { Crc64Pairs } from "../../raw/index.js";
 import type {
   AddingCommit,
   AddRefusal,
@@ -263,7 +262,6 @@ export interface TxnStorage {
     details: ExecDetails,
     encoder?: ScanRows,
   ): Promise<TxnReply<readonly TxnPair[]>>;
-  readonly crc64Pairs: Crc64Pairs;
   /** Returns the engine's estimate of the bytes that a range of encoded keys takes in its files. */
   fileBytes(cf: CfName, range: KeyRange): Promise<number>;
   /** Runs a job over ranges, within the budget of long reads. Errors of `open` reject the promise. */

@@ -11,7 +11,7 @@ export interface ContinuousPlan {
   readonly gcHoldMs: number;
   /** Whether a new store may take over a target that was never restorable, as after backup.restore-if-empty. */
   readonly takesUnused?: boolean;
-  /** Set in a copy of a directory whose original may still run: the original's target, and why the copy must leave it. */
+  /** Set in a copy of a directory whose original may still run: the original's target, and why it is refused. */
   readonly copyOf?: { readonly targetId: string; readonly refusal: string } | undefined;
 }
 

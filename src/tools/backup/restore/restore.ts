@@ -21,7 +21,7 @@ import {
 } from "../../import_export/index.js";
 import type { Session } from "../snapshot/backup.js";
 import { isPdsOwn } from "../snapshot/etcd.js";
-import type { BackupFile, Manifest } from "../snapshot/manifest.js";
+import { type BackupFile, checkedInput, type Manifest } from "../snapshot/manifest.js";
 import {
   type Access,
   accessTo,
@@ -156,7 +156,7 @@ async function restoreFile(
   const totals = await writingPart(access, file, (writer) =>
     importPairs({
       path: base.pathOf(file.name),
-      input,
+      input: checkedInput(input, file),
       format: "binary",
       identity: undefined,
       writer: {
@@ -177,7 +177,7 @@ async function restoreFile(
     }),
   );
   if (selection === undefined && savedTotals(totals).checksum !== file.checksum) {
-    throw new ToolError(`${file.name} changed while it was read`);
+    throw new ToolError(`${file.name} does not have the pairs that the manifest describes`);
   }
   if (hasClientKeys && log !== undefined)
     note(`the keys of PD's etcd API have no log; they are restored as of ${pointInTimeText(log.baseTs)}`);

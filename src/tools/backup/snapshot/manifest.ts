@@ -60,6 +60,19 @@ export async function sha256Of(file: InputFile): Promise<string> {
   return hash.digest("hex");
 }
 
+/** Returns `input`, whose reader throws ToolError at the end unless it has read exactly `file`. */
+export function checkedInput(input: InputFile, { name, sha256 }: BackupFile): InputFile {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    const hash = createHash("sha256");
+    for await (const chunk of input.chunks()) {
+      hash.update(chunk);
+      yield chunk;
+    }
+    if (hash.digest("hex") !== sha256) throw new ToolError(`${name} changed while it was read`);
+  }
+  return { ...input, chunks };
+}
+
 /** Returns the files that are missing or have another size. It reads none. */
 export async function lostFiles(place: BackupLocation, files: readonly BackupFile[]): Promise<readonly BackupFile[]> {
   const lost: BackupFile[] = [];

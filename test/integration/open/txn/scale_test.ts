@@ -6,7 +6,7 @@
 import { mock } from "node:test";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
-import { crc64 } from "../../../../src/base/kernel/index.js";
+import { pairHash } from "../../../../src/base/os/index.js";
 import { sleep } from "../../../../src/base/timers/index.js";
 import { connect } from "../../../../src/client/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
@@ -160,7 +160,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
     const pairs = times(5000, (i) => ({ key: `s/${i}`, value: "v".repeat(1 + (i % 400)) }));
     await db.batchPut(pairs);
     const prefix = mode === "V2" ? "x\0\0\0" : "";
-    const checksum = pairs.reduce((sum, it) => sum ^ crc64(Buffer.from(prefix + it.key + it.value)), 0n);
+    const checksum = pairs.reduce((sum, it) => sum ^ pairHash(Buffer.from(prefix + it.key), Buffer.from(it.value)), 0n);
     const locker = await db.begin({ pessimistic: true });
     await locker.put("s/3", "never");
     await eventually("no pair crosses the wire", async () => {

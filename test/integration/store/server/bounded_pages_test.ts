@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, KIB, MIB, nextKey, toHex, utf8 } from "../../../../src/base/index.js";
-import { crc64 } from "../../../../src/base/kernel/index.js";
+import { pairHash } from "../../../../src/base/os/index.js";
 import { connect, type KvPair } from "../../../../src/client/index.js";
 import { pagesWithExpiry } from "../../../../src/client/internal.js";
 import { type Engine, rangeCacheLimits } from "../../../../src/engine/index.js";
@@ -34,7 +34,7 @@ const pairsOf = (prefix: string, count: number, bytes: number): KvPair[] =>
 const bytesOf = (pairs: readonly KvPair[]): number =>
   pairs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 const checksumOf = (pairs: readonly KvPair[]): bigint =>
-  pairs.reduce((sum, { key, value }) => sum ^ crc64(key, value), 0n);
+  pairs.reduce((sum, { key, value }) => sum ^ pairHash(key, value), 0n);
 const digestOf = (pairs: readonly KvPair[]): string => `${checksumOf(pairs)} ${pairs.map(({ key }) => toHex(key))}`;
 
 const PAGE_BYTES = 256 * KIB;
@@ -110,7 +110,7 @@ async function checkPairs({ scan }: Filled, afterPage = (): void => {}): Promise
 async function checkSum({ scan }: Filled): Promise<void> {
   let [checksum, bytes, count] = [0n, 0, 0];
   await paged(async (startKey) => {
-    const { sum } = await scan({ startKey, needSum: true });
+    const { sum } = await scan({ startKey, needChecksum: true });
     assert.ok(sum);
     checksum ^= toBigInt(sum.checksum);
     bytes += Number(sum.totalBytes);
@@ -181,12 +181,13 @@ test("a lost value is an error, a sum stops before a lock, and no page ends at t
     await rawDelete(keyAppendTs(keyFromRaw(utf8("c1001")), 5n));
     assert.ok((await scan({ startKey: utf8("c") })).error);
 
+    assert.is((await scan({ needSum: true })).sum, null, "a client of 0.8.0 computes its CRC from the pairs");
     await lock([{ key: utf8("a1600"), value: utf8("new") }], 8);
-    const { sum } = await scan({ needSum: true });
+    const { sum } = await scan({ needChecksum: true });
     assert.ok(sum);
     const before = PAIRS.slice(0, Number(sum.totalKvs));
     assert.is(toBigInt(sum.checksum), checksumOf(before));
-    const next = await scan({ needSum: true, startKey: nextKey(sum.lastKey) });
+    const next = await scan({ needChecksum: true, startKey: nextKey(sum.lastKey) });
     assert.ok(next.pairs[600 - before.length]?.error?.locked);
 
     await rawPut([{ key: EMPTY_BYTES, value: utf8("value") }]);

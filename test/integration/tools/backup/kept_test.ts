@@ -164,7 +164,7 @@ test('a copy does not write to the target, a moved directory needs the setting, 
   assert.equal(await restored(shop.target), ["a=4"]);
 });
 
-test("a copy leaves the original's backup alone under any spelling, also after it has had its own or none", async () => {
+test("a copy leaves the original's backup alone under any spelling, also after its own or none", async () => {
   const shop = new Shop();
   const [copy, link, own] = [join(shop.folder, "copy"), join(shop.folder, "link"), join(shop.folder, "own")];
   await shop.with((db) => db.put("a", "1"));

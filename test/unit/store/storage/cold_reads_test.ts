@@ -292,13 +292,13 @@ test("a checksum loads no pages into the range cache", async () => {
     await write(setup, NAMES, LONG, 5n);
     const { confVer, peerId, regionId, storeId, version } = setup.ctx;
     const context = { regionId, regionEpoch: { confVer, version }, peer: { id: peerId, storeId } };
-    const loadsOf = async (needSum: boolean) => {
+    const loadsOf = async (needChecksum: boolean) => {
       const before = Number(engine.cache.stats()?.loads);
       const bytes = kvrpcpb.ScanRequest.encode({
         context,
         limit: 1000,
         version: 50,
-        needSum,
+        needChecksum,
       }).finish();
       await kvScan({ storage: setup.storage.txn, details: newDetails() } as never, kvrpcpb.ScanRequest.decode(bytes));
       return Number(engine.cache.stats()?.loads) - before;

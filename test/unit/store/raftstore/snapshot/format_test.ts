@@ -3,12 +3,12 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { EMPTY_BYTES, utf8 } from "../../../../../src/base/index.js";
+import { xxh64 } from "../../../../../src/base/os/index.js";
 import {
   CHUNK_HEADER_BYTES,
   CHUNK_MAX_BYTES,
   CHUNK_TRAILER_BYTES,
 } from "../../../../../src/store/raftstore/snapshot/format.js";
-import { xxh64 } from "../../../../../src/store/raftstore/snapshot/hash.js";
 import { decodeSnapshotData, encodeSnapshotData } from "../../../../../src/store/raftstore/snapshot/snapshot_data.js";
 import { StreamReader } from "../../../../../src/store/raftstore/snapshot/stream_reader.js";
 import { DATA_CFS } from "../../../../../src/store/raftstore/types/snapshot.js";

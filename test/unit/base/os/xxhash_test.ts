@@ -2,7 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import xxhash from "xxhash-wasm";
-import { xxh64 } from "../../../../../src/store/raftstore/snapshot/hash.js";
+import { xxh64 } from "../../../../src/base/os/index.js";
 
 test("hashes agree with the wrapper, also while memory grows and seeds pass 2^63", async () => {
   const { h64Raw } = await xxhash();

@@ -1,5 +1,5 @@
 /**
- * xxHash for snapshot chunks, by the WebAssembly module of xxhash-wasm. The package's own wrapper
+ * xxHash, by the WebAssembly module of xxhash-wasm. The package's own wrapper
  * starts only asynchronously, and an await at the top level of any module would make
  * require("rutile/testing") throw. So this file instantiates the module itself, and package.json
  * pins the version in which it has this path and these exports.
@@ -30,12 +30,23 @@ function loadHasher(): Hasher {
 
 /** Loaded on first use, so that a Node without WebAssembly gets as far as the message that says so. */
 let hasher: Hasher | undefined;
+let memory = new Uint8Array(0);
 
-/** Returns XXH64 of `bytes`; `seed` is the hash of the previous chunk. */
+/** Returns XXH64 of `bytes`; `seed` may be the hash of what comes before them. */
 export function xxh64(bytes: Uint8Array, seed: bigint): bigint {
   hasher ??= loadHasher();
-  const missing = bytes.length - hasher.mem.buffer.byteLength;
-  if (missing > 0) hasher.mem.grow(Math.ceil(missing / PAGE_BYTES));
-  new Uint8Array(hasher.mem.buffer).set(bytes);
+  if (bytes.length > memory.length) {
+    hasher.mem.grow(Math.max(0, Math.ceil((bytes.length - hasher.mem.buffer.byteLength) / PAGE_BYTES)));
+    memory = new Uint8Array(hasher.mem.buffer);
+  }
+  memory.set(bytes);
   return BigInt.asUintN(64, hasher.xxh64(0, bytes.length, seed));
+}
+
+/**
+ * Returns the hash of a pair, whose XOR over a range is the checksum of transactional keys. A CRC would not do: it is
+ * linear, so the same change in two pairs cancels out.
+ */
+export function pairHash(key: Uint8Array, value: Uint8Array): bigint {
+  return xxh64(value, xxh64(key, 0n));
 }
