@@ -30,8 +30,9 @@ import {
 } from "./definition.js";
 import { InvalidRecordError, mismatch, partsText, UniqueIndexError } from "./errors.js";
 import { beginRebuild, buildIndex, rebuilding } from "./indexes.js";
+import type { RecordChange } from "./layout.js";
 import { type CollectionHost, CollectionStore } from "./store.js";
-import { CollectionWriter, type RecordChange } from "./writer.js";
+import { CollectionWriter } from "./writer.js";
 
 /** A pair or a deletion, with its key in the user's form. */
 export interface BulkChange {

@@ -19,10 +19,11 @@ import type { IndexShape } from "./definition.js";
 import { dropCollection } from "./drop.js";
 import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
 import { dropIndex } from "./indexes.js";
-import type { RecordVersion } from "./layout.js";
-import { joined, OpenIndex, OrderedRecords, snapshotOf } from "./ordered.js";
+import type { RecordChange, RecordVersion } from "./layout.js";
 import { migrate } from "./passes.js";
-import { type GivenRange, RecordOrder } from "./ranges.js";
+import { joined, OpenIndex, OrderedRecords, snapshotOf } from "./read/ordered.js";
+import { type GivenRange, RecordOrder } from "./read/ranges.js";
+import { watchRecords } from "./read/watching.js";
 import { lossOf } from "./schema_loss.js";
 import type { CollectionStore } from "./store.js";
 import type {
@@ -34,8 +35,7 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { watchRecords } from "./watching.js";
-import { CollectionWriter, changeTo, isWrongGuess, type RecordChange } from "./writer.js";
+import { CollectionWriter, changeTo, isWrongGuess } from "./writer.js";
 
 const STRIPPED =
   "the schema's output has no such field or element, so data could be lost; remove it in the function " +

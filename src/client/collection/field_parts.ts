@@ -14,7 +14,9 @@ import type { FieldShape } from "./definition.js";
 import { foldCase } from "./fold.js";
 
 const ZERO = Uint8Array.of(0);
-/** PERSISTED: null in a field with `nulls`. It is the least of all parts, and that field's bytes get a zero in front. */
+/**
+ * PERSISTED: null in a field with `nulls`. It is the least of all parts, and that field's bytes get a zero in front.
+ */
 const NULL_PART = new Uint8Array(0);
 
 /** The first bytes that the encoding of array keys gives to the parts of each type, as a range. */

@@ -7,8 +7,8 @@
  * PERSISTED: never change it. A character folds to the lower case of the upper case of its lower case in Unicode 17,
  * except that the dotless i stays. So ß, ẞ and SS all become ss.
  *
- * Each item is `first:result`, in hex code points. With `first-last`, it also covers the characters up to `last`, and with
- * `first~last` every second one. The first code point of their results advances with them.
+ * Each item is `first:result`, in hex code points. With `first-last`, it also covers the characters up to `last`,
+ * and with `first~last` every second one. The first code point of their results advances with them.
  */
 const TABLE = `
   41-5a:61 b5:3bc c0-d6:e0 d8-de:f8 df:73+73 100~12e:101 130:69+307 132~136:133 139~147:13a 149:2bc+6e 14a~176:14b

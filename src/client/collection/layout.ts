@@ -41,6 +41,13 @@ export interface RecordVersion {
   readonly expiry: Expiry;
 }
 
+/** Without `next`, it deletes the record. */
+export interface RecordChange {
+  readonly key: Uint8Array;
+  readonly parts: readonly KeyPart[];
+  readonly next: RecordVersion | undefined;
+}
+
 /** PERSISTED. ISO strings sort as their times do only in the years 0 to 9999. */
 function dateText(date: Date): string {
   const text = date.toISOString();
@@ -105,7 +112,9 @@ export class CollectionLayout {
     this.records = this.rangeOf([SECTION.record]);
   }
 
-  /** Returns whether a value is beyond 2^53 in the json view, which reads most such integers as bigints, but not all. */
+  /**
+   * Returns whether a value is beyond 2^53 in the json view, which reads most such integers as bigints, but not all.
+   */
   isLongInteger(part: KeyPart): boolean {
     const isNumeric = typeof part === "bigint" || typeof part === "number";
     return isNumeric && this.shape.view === "json" && Math.abs(Number(part)) > Number.MAX_SAFE_INTEGER;
@@ -230,7 +239,7 @@ export class CollectionLayout {
         const problem = (user: string): string =>
           each
             ? `${JSON.stringify(name)} is a list of lists, but ${user} needs a list of values`
-            : `${JSON.stringify(name)} is a list, so ${user} must declare { field: ${JSON.stringify(field)}, each: true }`;
+            : `${JSON.stringify(name)} is a list, so ${user} must declare the field with each: true`;
         const elements = [...value];
         if (!each || elements.some(isList)) throw this.#unfit(field, place, problem);
         return elements;

@@ -12,10 +12,10 @@ import type { KeyWrite } from "../txn/compound_writes.js";
 import { type Entry, expiryAt } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import type { OperationOptions } from "../types.js";
-import { type CollectionLayout, type RecordVersion, SECTION } from "./layout.js";
+import { type CollectionLayout, type RecordChange, type RecordVersion, SECTION } from "./layout.js";
 import type { CollectionStore } from "./store.js";
 import type { PassOptions } from "./types.js";
-import { CollectionWriter, changeTo, type RecordChange } from "./writer.js";
+import { CollectionWriter, changeTo } from "./writer.js";
 
 /** Each conflict with the application repeats a page, and the retry keeps writers of these records waiting. */
 const MIGRATION_PAGE = 128;

@@ -3,14 +3,15 @@
  * asks for the keys of the calls behind it. Each of them keeps what was read for it, and uses it unless the transaction
  * has written the key since. So the calls still take effect one by one, and fail one by one.
  */
+
 import { reportedElsewhere } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import type { LatchedCall } from "../txn/compound_writes.js";
 import type { Entry } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { readEntries } from "../txn/own_reads.js";
+import type { RecordChange } from "./layout.js";
 import type { CollectionStore } from "./store.js";
-import type { RecordChange } from "./writer.js";
 
 const AHEAD_KEYS_MAX = 1024;
 

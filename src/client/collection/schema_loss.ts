@@ -1,5 +1,5 @@
 /**
- * In an update or a migration, the schema must not strip what it does not know, such as what a newer deploy has written.
+ * In an update or migration, the schema must not strip what it does not know, such as what a newer deploy has written.
  * So its output must have every field and element of the function's result. Pure.
  *
  * Records are compared as they would be stored and read back, so they are trees of plain values.

@@ -2,7 +2,7 @@
 import { scanOf } from "../scans.js";
 import type { Spans } from "../spans.js";
 import type { OpenCollection } from "./collection.js";
-import type { OrderedRecords } from "./ordered.js";
+import type { OrderedRecords } from "./read/ordered.js";
 
 /** As the watch of a client, that of a collection has no span. */
 const WITHOUT_SPAN = "watch";

@@ -63,7 +63,8 @@ export interface FieldOptions<T = string> {
   /** Its name, such as "tags" or "address.city". */
   readonly field: T;
   /**
-   * Gives a record an entry for each distinct element of the arrays or Sets on the path. One field of an index can have it.
+   * Gives a record an entry for each distinct element of the arrays or Sets on the path. One field of an index can have
+   * it.
    * @default false
    */
   readonly each?: boolean | undefined;
@@ -73,7 +74,8 @@ export interface FieldOptions<T = string> {
    */
   readonly fold?: boolean | undefined;
   /**
-   * Lists a record under null if the field is missing, null or an empty list. Null is the least value, and never a duplicate.
+   * Lists a record under null if the field is missing, null or an empty list. Null is the least value, and never a
+   * duplicate.
    * @default false
    */
   readonly nulls?: boolean | undefined;
@@ -140,7 +142,9 @@ export interface FieldBounds<V> {
   readonly startsWith?: Extract<FieldBound<V>, string | Uint8Array> | null | undefined;
 }
 
-/** In `equal`, it selects several values of a field. Their records are merged in the order of the fields after `equal`. */
+/**
+ * In `equal`, it selects several values of a field. Their records are merged in the order of the fields after `equal`.
+ */
 export interface AnyOf<V> {
   readonly anyOf: readonly V[];
 }
@@ -158,7 +162,10 @@ export type RecordRange<Values, Fixed extends readonly unknown[] = readonly []> 
           } & FieldBounds<FieldValue>);
 
 export interface IndexOptions<R> {
-  /** The fields by which the index sorts. A record in which one of them is missing or null has no entry, except with `nulls`. */
+  /**
+   * The fields by which the index sorts. A record in which one of them is missing or null has no entry, except with
+   * `nulls`.
+   */
   readonly on: IndexField<R> | readonly [IndexField<R>, ...IndexField<R>[]];
   /**
    * Refuses a record if another record has the same values in these fields.
@@ -220,7 +227,8 @@ export interface RecordPutOptions extends RecordOptions {
 
 export interface RecordCountOptions<R = Record<string, unknown>> extends RecordReadOptions {
   /**
-   * Keeps only the records for which it returns true. It runs in the client, is synchronous, and applies before `limit`.
+   * Keeps only the records for which it returns true. It runs in the client, is synchronous, and applies before
+   * `limit`.
    * @default all records
    */
   readonly filter?: ((record: R) => boolean) | undefined;

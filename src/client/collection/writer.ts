@@ -28,16 +28,9 @@ import type { OwnPair } from "../txn/union_store.js";
 import type { OperationOptions } from "../types.js";
 import type { Definition, StoredIndex } from "./definition.js";
 import { InvalidRecordError, MISMATCH, mismatch, UniqueIndexError } from "./errors.js";
-import { type CollectionLayout, type RecordVersion, unlessInvalid } from "./layout.js";
+import { type CollectionLayout, type RecordChange, type RecordVersion, unlessInvalid } from "./layout.js";
 import { QueuedWrite, type ReadStage } from "./read_ahead.js";
 import type { CollectionStore } from "./store.js";
-
-/** Without `next`, it deletes the record. */
-export interface RecordChange {
-  readonly key: Uint8Array;
-  readonly parts: readonly KeyPart[];
-  readonly next: RecordVersion | undefined;
-}
 
 export const changeTo = (next: RecordVersion): RecordChange => ({ key: next.key, parts: next.parts, next });
 

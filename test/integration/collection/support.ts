@@ -89,7 +89,7 @@ interface StoredIndex {
 type Fields = Record<string, unknown>;
 type Field = { readonly field: string } & Partial<Readonly<Record<"each" | "fold" | "nulls" | "desc", boolean>>>;
 
-/** Returns the distinct parts that a record has for a field, as formats.md describes them. */
+/** Returns the distinct parts that a record has for a field, as docs/reference/formats.md describes them. */
 function partsAt(record: unknown, { desc, field, fold, nulls }: Field): { isNull: boolean; part: KeyPart }[] {
   const all = field
     .split(".")

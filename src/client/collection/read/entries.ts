@@ -1,13 +1,16 @@
-/** Reads the keys of a selection as one sequence, which merges its ranges. In the order of the key, an entry is the record. */
-import { type PagePair, pairsOf, type ScanPlan } from "../region/scan.js";
-import { type Cursor, comparePlaces, isAhead, narrowed, type Place, placeOf } from "./cursors.js";
-import type { Branch, RecordOrder, Selection } from "./ranges.js";
+/**
+ * Reads the keys of a selection as one sequence, which merges its ranges. In the order of the key, an entry is the
+ * record.
+ */
+import { type PagePair, pairsOf, type ScanPlan } from "../../region/scan.js";
+import { comparePlaces, isAhead, narrowed, type Place, placeOf, type RecordCursor } from "./cursors.js";
+import type { Branch, KeySelection, RecordOrder } from "./ranges.js";
 import { inPages, type Source } from "./sources.js";
 
 export interface EntryRead {
   readonly order: RecordOrder;
-  readonly selection: Selection;
-  readonly from: Cursor | undefined;
+  readonly selection: KeySelection;
+  readonly from: RecordCursor | undefined;
   /** The direction in which it reads, which for a previous page is not that of the call. */
   readonly reverse: boolean;
 }

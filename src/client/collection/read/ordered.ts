@@ -1,22 +1,22 @@
 /** The calls that read records in the order of their keys or of an index. types.ts describes them. */
 
-import { limitOf } from "../arguments.js";
-import { invalidArgument } from "../errors.js";
-import { isGiven } from "../options/rules.js";
-import { itemsOfPages } from "../pairs/page_items.js";
-import type { OpenTransaction } from "../txn/open_transaction.js";
-import { readerOf } from "../txn/snapshot.js";
-import type { SnapshotReader } from "../txn/snapshot_reader.js";
-import { bytesViewOf, innerOf } from "../txn/transaction.js";
-import { checkArgument, limitsOf, toParts } from "./arguments.js";
-import { type Cursor, CursorCodec } from "./cursors.js";
-import type { IndexShape } from "./definition.js";
+import { limitOf } from "../../arguments.js";
+import { invalidArgument } from "../../errors.js";
+import { isGiven } from "../../options/rules.js";
+import { itemsOfPages } from "../../pairs/page_items.js";
+import type { OpenTransaction } from "../../txn/open_transaction.js";
+import { readerOf } from "../../txn/snapshot.js";
+import type { SnapshotReader } from "../../txn/snapshot_reader.js";
+import { bytesViewOf, innerOf } from "../../txn/transaction.js";
+import { checkArgument, limitsOf, toParts } from "../arguments.js";
+import type { IndexShape } from "../definition.js";
+import { checkDeletedRange, deleteRecords, type SelectPage } from "../range_deletes.js";
+import type { CollectionStore } from "../store.js";
+import type { RecordOptions, RecordPage, RecordReadOptions, RecordScan, RecordScanOptions } from "../types.js";
+import { CursorCodec, type RecordCursor } from "./cursors.js";
 import { type Entry, placeIn } from "./entries.js";
-import { checkDeletedRange, deleteRecords, type SelectPage } from "./range_deletes.js";
 import { type GivenRange, RecordOrder } from "./ranges.js";
 import { countRecords, type Hit, type RangeRead, recordPages } from "./reads.js";
-import type { CollectionStore } from "./store.js";
-import type { RecordOptions, RecordPage, RecordReadOptions, RecordScan, RecordScanOptions } from "./types.js";
 
 const PAGE_DEFAULT = 100;
 
@@ -115,7 +115,7 @@ export class OrderedRecords {
       for (const hit of page) records.push(convert(hit));
     }
     // The records of an empty page have been deleted, and the way back begins where the page would have.
-    const turned = (it: Cursor): string => codec.encode({ ...it, isBack: !isBack, isInclusive: !it.isInclusive });
+    const turned = (it: RecordCursor): string => codec.encode({ ...it, isBack: !isBack, isInclusive: !it.isInclusive });
     const behind = from && (first ? cursorAt(first, !isBack) : turned(from));
     return isBack
       ? { records: records.reverse(), cursor: behind, previous: onward }

@@ -1,21 +1,21 @@
 /** Watches the records in one range of keys. */
-import { rethrowAssertion } from "../../base/index.js";
-import type { Form } from "../coding.js";
-import { ClientError, invalidArgument } from "../errors.js";
-import { isGiven } from "../options/rules.js";
-import type { OperationOptions } from "../types.js";
-import { beginWatch, type Watch } from "../watch/watch.js";
-import { limitsOf, toParts } from "./arguments.js";
-import type { GivenRange, RecordOrder, Selection } from "./ranges.js";
+import { rethrowAssertion } from "../../../base/index.js";
+import type { Form } from "../../coding.js";
+import { ClientError, invalidArgument } from "../../errors.js";
+import { isGiven } from "../../options/rules.js";
+import type { OperationOptions } from "../../types.js";
+import { beginWatch, type Watch } from "../../watch/watch.js";
+import { limitsOf, toParts } from "../arguments.js";
+import type { CollectionStore } from "../store.js";
+import type { RecordWatchOptions } from "../types.js";
+import type { GivenRange, KeySelection, RecordOrder } from "./ranges.js";
 import { sourceOf } from "./sources.js";
-import type { CollectionStore } from "./store.js";
-import type { RecordWatchOptions } from "./types.js";
 
 /** Returns the error for a value of the wrong type. The watch has its own rules for other failures, and for its end. */
 async function typeRefusal(
   store: CollectionStore,
   order: RecordOrder,
-  selection: Selection,
+  selection: KeySelection,
   options: OperationOptions,
 ): Promise<Error | undefined> {
   try {

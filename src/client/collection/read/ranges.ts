@@ -1,17 +1,17 @@
 /** Turns the options of a read into ranges of keys. Pure. */
 import { isDate } from "node:util/types";
-import { compareBytes, invalidValueText, isJsonObject, type KeyRange, optionsProblem } from "../../base/index.js";
-import { arrayPrefixRange, type KeyPart } from "../../format/codec/index.js";
-import { mapKey, readList } from "../arguments.js";
-import { invalidArgument } from "../errors.js";
-import type { WireRange } from "../key_mode.js";
-import { CALL_KINDS } from "../options/kinds.js";
-import { isGiven } from "../options/rules.js";
-import { toPart } from "./arguments.js";
-import type { FieldShape, IndexShape } from "./definition.js";
-import { stemRange, storedPart, typeOfPart, valueRange } from "./field_parts.js";
+import { compareBytes, invalidValueText, isJsonObject, type KeyRange, optionsProblem } from "../../../base/index.js";
+import { arrayPrefixRange, type KeyPart } from "../../../format/codec/index.js";
+import { mapKey, readList } from "../../arguments.js";
+import { invalidArgument } from "../../errors.js";
+import type { WireRange } from "../../key_mode.js";
+import { CALL_KINDS } from "../../options/kinds.js";
+import { isGiven } from "../../options/rules.js";
+import { toPart } from "../arguments.js";
+import type { FieldShape, IndexShape } from "../definition.js";
+import { stemRange, storedPart, typeOfPart, valueRange } from "../field_parts.js";
+import { type CollectionLayout, SECTION } from "../layout.js";
 import { FieldTypes, type TypeTest } from "./field_types.js";
-import { type CollectionLayout, SECTION } from "./layout.js";
 
 /** The options of a range, as a program without types may give them. */
 export interface GivenRange {
@@ -28,7 +28,7 @@ export interface Branch {
 }
 
 /** The keys that a call selects. */
-export interface Selection {
+export interface KeySelection {
   /** Their ranges do not overlap. */
   readonly branches: readonly Branch[];
   /** With anyOf, the number of fields that `equal` fixes, which have no say in the order. Otherwise 0. */
@@ -108,8 +108,11 @@ export class RecordOrder {
     this.types = new FieldTypes(layout, this.fields, this.#whole, this.#section.length);
   }
 
-  /** A numeric bound selects numbers and bigints, which takes two ranges, unless `only` forbids it. Throws InvalidArgument. */
-  select(given: GivenRange, only?: "one range"): Selection {
+  /**
+   * A numeric bound selects numbers and bigints, which takes two ranges, unless `only` forbids it. Throws
+   * InvalidArgument.
+   */
+  select(given: GivenRange, only?: "one range"): KeySelection {
     const { fields } = this;
     const [equal, bounds] = [readList("equal", given.equal ?? [], (it) => it), boundsIn(given, !only)];
     const boundNames = Object.keys(bounds) as (keyof Bounds)[];

@@ -1,22 +1,22 @@
 /** The states from which a call reads a collection: the present one, that of a snapshot, or that of a transaction. */
-import { ADMISSION } from "../admission.js";
-import { mapKey } from "../arguments.js";
-import { BYTES, type BytesForm, type Coding } from "../coding.js";
-import type { WireRange } from "../key_mode.js";
-import { RESPONSE_BYTES } from "../options/client.js";
-import { type PagePair, type ReadPage, type ScanPlan, scanPages } from "../region/scan.js";
-import { pagedSnapshot } from "../txn/direct/first_page.js";
-import { withJobs } from "../txn/internal_keys.js";
-import type { OpenTransaction } from "../txn/open_transaction.js";
-import { NOTHING_WRITTEN, type ReadView, readMany, readRange } from "../txn/own_reads.js";
-import { countKeys } from "../txn/range_keys.js";
-import type { SnapshotReader } from "../txn/snapshot_reader.js";
-import { sumRange } from "../txn/sums/range_sum.js";
-import type { OperationOptions } from "../types.js";
-import type { Peek } from "./field_types.js";
-import type { RecordOrder, Selection } from "./ranges.js";
-import type { CollectionStore } from "./store.js";
-import { PAST_WRITES, type PastWrites } from "./writer.js";
+import { ADMISSION } from "../../admission.js";
+import { mapKey } from "../../arguments.js";
+import { BYTES, type BytesForm, type Coding } from "../../coding.js";
+import type { WireRange } from "../../key_mode.js";
+import { RESPONSE_BYTES } from "../../options/client.js";
+import { type PagePair, type ReadPage, type ScanPlan, scanPages } from "../../region/scan.js";
+import { pagedSnapshot } from "../../txn/direct/first_page.js";
+import { withJobs } from "../../txn/internal_keys.js";
+import type { OpenTransaction } from "../../txn/open_transaction.js";
+import { NOTHING_WRITTEN, type ReadView, readMany, readRange } from "../../txn/own_reads.js";
+import { countKeys } from "../../txn/range_keys.js";
+import type { SnapshotReader } from "../../txn/snapshot_reader.js";
+import { sumRange } from "../../txn/sums/range_sum.js";
+import type { OperationOptions } from "../../types.js";
+import type { CollectionStore } from "../store.js";
+import { PAST_WRITES, type PastWrites } from "../writer.js";
+import type { PeekKey } from "./field_types.js";
+import type { KeySelection, RecordOrder } from "./ranges.js";
 
 /** One state of a collection. A call reads some ranges of it, which it begins together, and then any records. */
 export interface Source extends Disposable {
@@ -24,13 +24,13 @@ export interface Source extends Disposable {
   count(range: WireRange, limit: number): Promise<number>;
   values(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
   /** No commit checks this read. */
-  readonly peek: Peek;
+  readonly peek: PeekKey;
 }
 
 /** What decides the state that a call reads. */
 export interface SourceOptions {
   readonly order: RecordOrder;
-  readonly selection: Selection;
+  readonly selection: KeySelection;
   readonly open: OpenTransaction | undefined;
   /** Replaces the reads of `open`, for a call that holds the latches of the collection. */
   readonly latched?: ReadView;
@@ -53,7 +53,7 @@ export async function* inPages<P extends PagePair>(
   yield page;
 }
 
-function peekBy(pages: Source["pages"]): Peek {
+function peekBy(pages: Source["pages"]): PeekKey {
   return async (range, reverse) => {
     for await (const [first] of pages({ range, limit: 1, pageSize: 1, keyOnly: true }, reverse))
       if (first) return first.key;

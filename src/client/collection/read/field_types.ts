@@ -4,13 +4,13 @@
  * with the right types reads nothing more.
  */
 import { isDate } from "node:util/types";
-import { describeGiven, type KeyRange } from "../../base/index.js";
-import { decodeArrayKey, type KeyPart } from "../../format/codec/index.js";
-import { type ClientError, invalidArgument } from "../errors.js";
-import type { WireRange } from "../key_mode.js";
-import type { FieldShape } from "./definition.js";
-import { type PartType, presentRange, typeOfPart, valueOfPart, valueRange } from "./field_parts.js";
-import type { CollectionLayout } from "./layout.js";
+import { describeGiven, type KeyRange } from "../../../base/index.js";
+import { decodeArrayKey, type KeyPart } from "../../../format/codec/index.js";
+import { type ClientError, invalidArgument } from "../../errors.js";
+import type { WireRange } from "../../key_mode.js";
+import type { FieldShape } from "../definition.js";
+import { type PartType, presentRange, typeOfPart, valueOfPart, valueRange } from "../field_parts.js";
+import type { CollectionLayout } from "../layout.js";
 
 /** A value that a call has given for a field. */
 export interface TypeTest {
@@ -27,7 +27,7 @@ export interface TypeTest {
 }
 
 /** Returns the first or last key of a range, in the state that the call reads. */
-export type Peek = (range: WireRange, reverse: boolean) => Promise<Uint8Array | undefined>;
+export type PeekKey = (range: WireRange, reverse: boolean) => Promise<Uint8Array | undefined>;
 
 /** In a key, and in JSON, a Date is a string of one exact form. */
 type Kind = PartType | "date";
@@ -93,7 +93,7 @@ export class FieldTypes {
    * Throws InvalidArgument if a field has values after the fixed ones, but none that compares with the given value.
    * `found` is a key that the call has read anyway.
    */
-  async check(tests: readonly TypeTest[], peek: Peek, found?: Uint8Array): Promise<void> {
+  async check(tests: readonly TypeTest[], peek: PeekKey, found?: Uint8Array): Promise<void> {
     const fits = (test: TypeTest): boolean => kindsFor(test).some((kind) => kind === this.#seen[test.at]);
     // A migration may have turned strings into Dates, which lie in the same ranges.
     if (tests.some((test) => test.use === "bound" || !fits(test))) this.#learn(found);
@@ -108,7 +108,7 @@ export class FieldTypes {
     }
   }
 
-  async #search(test: TypeTest, peek: Peek): Promise<void> {
+  async #search(test: TypeTest, peek: PeekKey): Promise<void> {
     const { at, holders } = test;
     const [field, kinds] = [this.#fields[at] as FieldShape, kindsFor(test)];
     const kindIn = async ({ end, start }: KeyRange, reverse: boolean): Promise<Kind | undefined> =>

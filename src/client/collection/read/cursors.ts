@@ -7,10 +7,10 @@
  * The head is a hash of the order, with the cursor's flags mixed in. It tells the cursors of other orders apart, which
  * would silently skip records.
  */
-import { compareBytes, concatBytes, hashBytes, nextKey } from "../../base/index.js";
-import { invalidArgument } from "../errors.js";
-import type { PagePair } from "../region/scan.js";
-import type { Branch, RecordOrder, Selection } from "./ranges.js";
+import { compareBytes, concatBytes, hashBytes, nextKey } from "../../../base/index.js";
+import { invalidArgument } from "../../errors.js";
+import type { PagePair } from "../../region/scan.js";
+import type { Branch, KeySelection, RecordOrder } from "./ranges.js";
 
 /** Where a record stands among those of all branches. */
 export interface Place {
@@ -21,7 +21,7 @@ export interface Place {
 }
 
 /** Where a read begins. */
-export interface Cursor extends Place {
+export interface RecordCursor extends Place {
   /** Whether it leads to the previous page, against the direction of the call. */
   readonly isBack: boolean;
   /** Whether the record at the place is read too. */
@@ -42,7 +42,7 @@ export function comparePlaces(a: Place, b: Place): number {
 /** Throws Undecodable. */
 export function placeOf(
   { index, layout }: RecordOrder,
-  { mergedFields }: Selection,
+  { mergedFields }: KeySelection,
   prefix: Uint8Array,
   { key, value }: PagePair,
 ): Place {
@@ -54,7 +54,7 @@ export function placeOf(
 }
 
 /** Whether a read from a cursor includes a place. `reverse` is the direction in which it reads. */
-export function isAhead(place: Place, cursor: Cursor, reverse: boolean): boolean {
+export function isAhead(place: Place, cursor: RecordCursor, reverse: boolean): boolean {
   return (reverse ? -1 : 1) * comparePlaces(place, cursor) >= (cursor.isInclusive ? 0 : 1);
 }
 
@@ -62,7 +62,11 @@ export function isAhead(place: Place, cursor: Cursor, reverse: boolean): boolean
  * Returns the part of a branch that lies ahead of a cursor. If the cursor has an owner, its first key may still fail
  * isAhead(). Anybody may have made the cursor, so it can only narrow the range.
  */
-export function narrowed({ prefix, range }: Branch, { isInclusive, owner, rest }: Cursor, reverse: boolean): Branch {
+export function narrowed(
+  { prefix, range }: Branch,
+  { isInclusive, owner, rest }: RecordCursor,
+  reverse: boolean,
+): Branch {
   const key = concatBytes(prefix, rest);
   const edge = reverse === (isInclusive || owner.length > 0) ? nextKey(key) : key;
   if (reverse) return { prefix, range: compareBytes(edge, range.end) < 0 ? { ...range, end: edge } : range };
@@ -74,12 +78,12 @@ export class CursorCodec {
   readonly #head: number;
   readonly #isMerged: boolean;
 
-  constructor({ prefix }: RecordOrder, { mergedFields }: Selection, reverse: boolean) {
+  constructor({ prefix }: RecordOrder, { mergedFields }: KeySelection, reverse: boolean) {
     this.#head = hashBytes(prefix) ^ (reverse ? FLAG.reverse : 0) ^ (mergedFields * FLAG.mergedFields);
     this.#isMerged = mergedFields > 0;
   }
 
-  encode({ isBack, isInclusive, owner, rest }: Cursor): string {
+  encode({ isBack, isInclusive, owner, rest }: RecordCursor): string {
     const head = Buffer.alloc(HEAD_BYTES + (this.#isMerged ? LENGTH_BYTES : 0));
     head.writeInt32BE(this.#head ^ (isBack ? FLAG.back : 0) ^ (isInclusive ? FLAG.inclusive : 0));
     if (this.#isMerged) head.writeUInt16BE(rest.length, HEAD_BYTES);
@@ -87,7 +91,7 @@ export class CursorCodec {
   }
 
   /** Throws InvalidArgument. */
-  decode(text: string): Cursor {
+  decode(text: string): RecordCursor {
     const bytes = Buffer.from(text.slice(0, CURSOR_LENGTH_MAX), "base64url");
     const restAt = HEAD_BYTES + (this.#isMerged ? LENGTH_BYTES : 0);
     if (bytes.length >= restAt) {

@@ -2,12 +2,12 @@
  * Reads the records of a selection. A read of an index takes two round trips: one for entries, and one for the records
  * and the definition. A read by key or of a covering index needs only the definition, once for each call.
  */
-import { invalidArgument } from "../errors.js";
-import type { PagePair } from "../region/scan.js";
+import { invalidArgument } from "../../errors.js";
+import type { PagePair } from "../../region/scan.js";
+import type { CollectionLayout } from "../layout.js";
+import type { CollectionStore } from "../store.js";
 import { type Entry, type EntryRead, entryPages, type PageSizes } from "./entries.js";
-import type { CollectionLayout } from "./layout.js";
 import { type Source, type SourceOptions, sourceOf } from "./sources.js";
-import type { CollectionStore } from "./store.js";
 
 /** What a call reads. */
 export interface RangeRead extends EntryRead, SourceOptions {
@@ -58,7 +58,7 @@ function sizesOf({ filter, mayBeLeft }: RangeRead, wanted: number): PageSizes {
 }
 
 /** One call's read of one state. */
-class RecordReader {
+class HitReader {
   readonly #store: CollectionStore;
   readonly #read: RangeRead;
   readonly #source: Source;
@@ -125,7 +125,7 @@ export async function* recordPages(
   const { filter, limit } = read;
   const beyond = onMore ? 1 : 0;
   using source = sourceOf(store, read);
-  const reader = new RecordReader(store, read, source);
+  const reader = new HitReader(store, read, source);
   let left = limit;
   let last: Entry | undefined;
   /** Returns those of the next results that are within the limit. */
@@ -156,7 +156,7 @@ export async function countRecords(store: CollectionStore, read: RangeRead): Pro
     return count;
   }
   using source = sourceOf(store, read);
-  const reader = new RecordReader(store, read, source);
+  const reader = new HitReader(store, read, source);
   if (selection.mayRepeat)
     for await (const page of entryPages(source, read, sizesOf(read, limit))) count += page.length;
   else
