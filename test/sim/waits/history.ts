@@ -42,7 +42,7 @@ export interface Phase {
   readonly limits?: Limits | undefined;
   /** Whether it is a function whose locks may expire, because it blocks their heartbeat. */
   mayLapse?: boolean;
-  /** Set if it is a step in the function of a retry that gives its locks up when the lease ends. */
+  /** Set if it is a step of a retry that gives its locks up when the lease ends. */
   lease?: Lease | undefined;
   /** The last part of the code of the error with which it has ended. */
   error?: string;

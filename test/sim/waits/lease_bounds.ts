@@ -4,6 +4,11 @@ import { type Lease, ROUNDING_US } from "./history.js";
 const LEASE_LEAST_US = 1_000_000;
 const LEASE_PER_RUN = 4;
 
+/** The first locks of a retry that waits for a further key have a lease too. It begins anew with each holder there. */
+export function leaseOfFirstLocks(fromUs: number): Lease {
+  return { earliestUs: fromUs + LEASE_LEAST_US - ROUNDING_US, latestUs: Infinity };
+}
+
 /** One bound. Runs count for the lease until one is complete or has outlasted its lease. */
 class Bound {
   runUs = 0;

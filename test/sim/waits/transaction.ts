@@ -6,7 +6,7 @@ import { tsPhysical } from "../../../src/format/codec/index.js";
 import { meet } from "./causes.js";
 import { INNER_KEY, LEASE, type Mode } from "./draw.js";
 import { type Limits, type Phase, ROUNDING_US, type Run, SLACK_US, type Write } from "./history.js";
-import { LeaseBounds } from "./lease_bounds.js";
+import { LeaseBounds, leaseOfFirstLocks } from "./lease_bounds.js";
 import type { ClientProcess } from "./process.js";
 import type { Recorder } from "./recorder.js";
 import type { Stage } from "./stage.js";
@@ -234,7 +234,8 @@ class Drawn {
     const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
     const mayLockReads = recorder.call.runs.length > 1 && recorder.clocks.nowUs() - fromUs < SHORT_US + ROUNDING_US;
     this.shared = [...this.turns, ...(mayLockReads ? recorder.call.gotten : [])];
-    recorder.enter("wait", text, { write: locked, share: this.shared, read: checked }, both);
+    const phase = recorder.enter("wait", text, { write: locked, share: this.shared, read: checked }, both);
+    phase.lease = leaseOfFirstLocks(phase.fromUs);
   }
 }
 
