@@ -103,9 +103,10 @@ export class Jobs {
   transact<T>(
     work: (txn: Transaction) => Promise<T>,
     options: OperationOptions & { readonly retry?: number },
+    call?: string,
   ): Promise<T> {
     const own = { isolation: "snapshot", assertions: "strict", ...options } as const;
-    return this.#common.transactions.run(BYTES, work, own, { admission: EXEMPT });
+    return this.#common.transactions.run(BYTES, work, own, { admission: EXEMPT, call });
   }
 
   /** Runs `work`, which reads `keys` before it writes, after earlier calls of this client or transaction on them. */
@@ -116,7 +117,7 @@ export class Jobs {
   ): Promise<T> {
     if (txn === undefined) {
       const op = this.context.newOp(operation);
-      const run = (): Promise<T> => this.transact(work, { retry: KEYED_RETRIES, ...operation });
+      const run = (): Promise<T> => this.transact(work, { retry: KEYED_RETRIES, ...operation }, "a call of a queue");
       return this.#common.latches.run(keys, run, (ready) => op.join(ready));
     }
     const open = innerOf(txn);

@@ -6,7 +6,7 @@
  * before its first await.
  */
 
-import { assert, rethrowAssertion, TikvError } from "../../base/index.js";
+import { assert, equalBytes, rethrowAssertion, TikvError } from "../../base/index.js";
 import { offAbort, onAbort } from "../../base/timers/index.js";
 import { type Addition, COUNTER_BYTES_MAX, quoteKey } from "../../format/codec/index.js";
 import { ADMISSION, type Admission } from "../admission.js";
@@ -134,8 +134,8 @@ export class OpenTransaction {
     this.#advance = start && new AdvanceLocks(start.locks, this.#own, isPessimistic);
     if (start !== undefined && options.signal) onAbort(options.signal, this.#onAbort);
     if (locks === undefined || !isPessimistic) return;
-    const { isolation, own } = this;
-    this.#locked = new LockedKeys(locks, { context, own, isolation, lockWaitMs: options.lockWaitMs ?? lockWaitMs });
+    const terms = { lockWaitMs: options.lockWaitMs ?? lockWaitMs, defersConflict: start !== undefined && mayRetry };
+    this.#locked = new LockedKeys(locks, { context, own: this.#own, isolation: this.isolation, ...terms });
   }
 
   get state(): TxnState {
@@ -148,7 +148,9 @@ export class OpenTransaction {
 
   usedKeys(): UsedKeys {
     const { isSerializable, seen } = this.isolation;
-    const written = [...this.#own.writes().map(({ key }) => key), ...this.#unfinishedKeys];
+    const unasked = this.#advance?.unaskedKey;
+    const asked = this.#own.writes().flatMap(({ key }) => (unasked && equalBytes(key, unasked) ? [] : [key]));
+    const written = [...asked, ...this.#unfinishedKeys];
     return { written, reads: isSerializable ? seen.without(written) : undefined };
   }
 

@@ -51,7 +51,8 @@ export class TxnCommit {
 
   /** Returns commit_ts; undefined if there was nothing to write. See OpenTransaction.commit(). */
   async run(options: CommitOptions, isSingleCall: boolean, op: Backoffer): Promise<bigint | undefined> {
-    const { adds, advance, context, isolation, locks, mayRetry, own } = this.#txn;
+    const { adds, advance, context, isolation, locked, locks, mayRetry, own } = this.#txn;
+    locked?.checkCommit();
     const hasAdds = !adds.isEmpty;
     const inserted = advance && (hasAdds || !own.isEmpty) ? advance.reconcile() : [];
     // Its prewrite may be a pessimistic one.

@@ -165,7 +165,7 @@ class Drawn {
     const lockedMs = new Map<string, number>();
     const run: Run = { clockMs: Number(tsPhysical(txn.startTs)), keys: new Set<string>(), lockedMs };
     const fromUs = recorder.clocks.nowUs();
-    let lease = leases.begin(fromUs, meet(shared, call.gotten));
+    let lease = leases.begin(fromUs, shared.length > 0);
     let isComplete = false;
     if (call.runs.push(run) > 1) recorder.holds = { write: locked, share: shared };
     call.writes = [];
@@ -232,8 +232,8 @@ class Drawn {
     if (!mode.pessimistic && recorder.call.runs.length > 1)
       recorder.deadHoldMs = Math.min(this.leases.mostUs / 1000 + 1_000, DEAD_PESSIMISTIC_MS);
     const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
-    const mayLockReads = recorder.call.runs.length > 1 && recorder.clocks.nowUs() - fromUs < SHORT_US + ROUNDING_US;
-    this.shared = [...this.turns, ...(mayLockReads ? recorder.call.gotten : [])];
+    const isShort = recorder.clocks.nowUs() - fromUs < SHORT_US + ROUNDING_US;
+    this.shared = isShort ? [...this.turns, ...(recorder.call.runs.length > 1 ? recorder.call.gotten : [])] : [];
     const phase = recorder.enter("wait", text, { write: locked, share: this.shared, read: checked }, both);
     phase.lease = leaseOfFirstLocks(phase.fromUs);
   }

@@ -11,7 +11,7 @@ import { LockTimeoutError, WriteConflictError } from "../errors.js";
 
 export const OWN_CALL_REMEDY =
   "A call on db inside its own transaction is not part of that transaction: make the call on txn, " +
-  "pass { txn } to a collection, or make the call after the commit.";
+  "pass { txn } to a collection or queue, or make the call after the commit.";
 /** Beyond so many, transactions are not followed: their errors keep the general remedy, and their locks expire. */
 const HOLDERS_MAX = 65_536;
 const ENDS_OF_WAITS: readonly ErrorCode[] = [

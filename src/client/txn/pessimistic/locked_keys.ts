@@ -7,7 +7,7 @@ import { mapKey } from "../../arguments.js";
 import type { LockKeysOptions, LockOptions } from "../../options/txn.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
-import { KeyExistsError } from "../errors.js";
+import { KeyExistsError, WriteConflictError } from "../errors.js";
 import type { Entry } from "../expiry.js";
 import { changed, checkKeys } from "../isolation/changes.js";
 import type { Isolation } from "../isolation/isolation.js";
@@ -25,6 +25,11 @@ export interface LockedKeysDeps {
   readonly isolation: Isolation;
   /** The default for calls without their own `lockWaitMs`. */
   readonly lockWaitMs: number;
+  /**
+   * Whether the write of a changed key fails only the commit. A retry's function then shows all its writes, which the
+   * next attempt locks. Otherwise each attempt would learn only one more of them.
+   */
+  readonly defersConflict: boolean;
 }
 
 /** The options of a call in a group of lock calls. `waitedMs` is how long the call has already waited in the group. */
@@ -34,6 +39,7 @@ export class LockedKeys {
   readonly locks: PessimisticLocks;
   readonly #deps: LockedKeysDeps;
   readonly #unchanged = new Map<string, Uint8Array>();
+  #conflict: WriteConflictError | undefined;
 
   constructor(locks: PessimisticLocks, deps: LockedKeysDeps) {
     this.locks = locks;
@@ -43,6 +49,11 @@ export class LockedKeys {
   /** The locked keys that checkNotStale() has found unchanged since the snapshot. */
   get unchanged(): Uint8Array[] {
     return [...this.#unchanged.values()];
+  }
+
+  /** Throws the conflict that checkNotStale() has deferred, if any. */
+  checkCommit(): void {
+    if (this.#conflict !== undefined) throw this.#conflict;
   }
 
   /** Locks keys; returns their newest values with `returnValues`, and otherwise none. */
@@ -84,21 +95,24 @@ export class LockedKeys {
 
   /**
    * Throws WriteConflict if the latest read of a locked key was from the snapshot, and the key has changed
-   * since. A write that is computed from the old value would undo that change.
+   * since. A write that is computed from the old value would undo that change. See `defersConflict`.
    */
   async checkNotStale(key: Uint8Array, op: Backoffer): Promise<void> {
-    const { context, isolation, own } = this.#deps;
+    const { context, defersConflict, isolation, own } = this.#deps;
     const { reads, snapshot } = isolation;
     const { forUpdateTs } = this.locks;
-    if (own.get(key) !== undefined || !reads?.mayBeStale(key)) return;
+    if (this.#conflict || own.get(key) !== undefined || !reads?.mayBeStale(key)) return;
     // If the key was locked at start_ts, the store has already verified that there is no newer version.
     if (forUpdateTs !== snapshot.ts) {
       const { mode } = context.parts;
-      await checkKeys(
-        [key],
-        { earlier: isolation.readerAt(snapshot.ts), later: isolation.readerAt(forUpdateTs), mode },
-        op,
-      );
+      const times = { earlier: isolation.readerAt(snapshot.ts), later: isolation.readerAt(forUpdateTs), mode };
+      try {
+        await checkKeys([key], times, op);
+      } catch (error) {
+        if (!(defersConflict && error instanceof WriteConflictError)) throw error;
+        this.#conflict ??= error;
+        return;
+      }
     }
     this.#unchanged.set(mapKey(key), key);
   }

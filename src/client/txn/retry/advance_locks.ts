@@ -10,6 +10,8 @@ export class AdvanceLocks {
   readonly #own: UnionStore;
   readonly #isPessimistic: boolean;
   #isHeld = true;
+  /** The primary, if it is part of the commit although the function has not asked for it. */
+  unaskedKey: Uint8Array | undefined;
   #leaseError: WriteConflictError | undefined;
 
   constructor(locks: PessimisticLocks, own: UnionStore, isPessimistic: boolean) {
@@ -51,7 +53,11 @@ export class AdvanceLocks {
     const [locks, own] = [this.#locks, this.#own];
     if (this.#leaseError) throw this.#leaseError;
     // While other locks name the primary, it is part of the commit even if this attempt has not written it.
-    if (this.#isHeld) own.lock(locks.primary as Uint8Array);
+    const primary = locks.primary as Uint8Array;
+    if (this.#isHeld && !own.has(primary)) {
+      own.lock(primary);
+      this.unaskedKey = primary;
+    }
     if (this.#isPessimistic) return [];
     // A store does not check the versions of a locked key, so the client must check that it can be inserted. No version
     // can be newer than the snapshot, which was taken under the lock.

@@ -73,11 +73,10 @@ export class KeyChoice {
     const { reads, written } = last.used;
     const names = new Set(written.map(mapKey));
     const conflicted = this.conflictKeys.filter((key) => names.has(mapKey(key)));
-    const lost = last.isShort && !last.isFirst ? reads?.keys.filter((key) => this.#lostKeys.has(mapKey(key))) : [];
-    const read = await this.#lockable(lost ?? [], last, op);
-    const turns = await this.#lockable(this.#turnKeys(written), last, op);
+    const lost = last.isFirst ? [] : (reads?.keys.filter((key) => this.#lostKeys.has(mapKey(key))) ?? []);
+    const read = last.isShort ? await this.#lockable([...this.#turnKeys(written), ...lost], last, op) : [];
     const others = this.#locksAllWrites(last) ? written : [];
-    const keys = withinLimits([...conflicted, ...this.#recentlyContended(written), ...turns, ...read, ...others]);
+    const keys = withinLimits([...conflicted, ...this.#recentlyContended(written), ...read, ...others]);
     return { keys, locksReads: read.length > 0 };
   }
 
@@ -89,8 +88,9 @@ export class KeyChoice {
   }
 
   /**
-   * Transactions that each insert a key into a range that all of them have read conflict without a common key. So they
-   * take turns by locking a key that stands for the range. It ends in a zero byte, so it keeps no writer waiting.
+   * Transactions that each insert a key into a range that all of them have read conflict without a common key. So short
+   * ones take turns by a key that stands for the range, as if they had read it. It ends in a zero byte, so it keeps no
+   * other writer waiting.
    */
   #turnKeys(written: readonly Uint8Array[]): Uint8Array[] {
     return this.#lostRanges

@@ -123,8 +123,9 @@ function knownValues(keys: readonly Uint8Array[], read: Uint8Array): KnownValues
 }
 
 /**
- * Throws WriteConflict if retries of this client hold or wait for the key of one of the `writes`. The store would report the
- * same conflict, so this only saves a request: nothing has been sent, and the next attempt queues for that key.
+ * Throws WriteConflict if retries of this client hold or wait for the key of one of the `writes`. The store would
+ * report the same conflict, so this only saves a request: nothing has been sent, and the next attempt queues for that
+ * key.
  */
 export function checkNoQueue(writes: readonly Keyed[], { parts, retrying }: TxnClientContext): void {
   const key = writes.find((it) => retrying.has(it.key))?.key;

@@ -32,7 +32,7 @@ interface Loser {
   conflictsOn(key: Uint8Array): boolean;
 }
 
-/** Whether a transaction has lost on its own function's write. One around it must not run that function again either. */
+/** Whether a transaction has lost on its own function's write. An outer one must not run that function again. */
 export function isOwnConflict(error: unknown): boolean {
   return error instanceof WriteConflictError && OWN_CONFLICTS.has(error);
 }

@@ -465,6 +465,7 @@ each("close() releases the locks of open retries, of waiting ones, and of pessim
 
 each("a transaction that loses on its own function's write is not run again, and names that call", async () => {
   const accounts = await db.collection("account", { key: "id", indexes: { cents: { on: "cents" } } });
+  const [jobs, keyed] = [db.queue("jobs"), { key: "one", replace: true }];
   const read = (txn: Txn) => txn.get("own");
   const manual = async (): Promise<void> => {
     const txn = await db.begin();
@@ -488,6 +489,7 @@ each("a transaction that loses on its own function's write is not run again, and
     ["deleteRange()", read, () => db.deleteRange({ prefix: "own" })],
     ["transaction()", read, () => db.transaction((txn) => txn.add("own", 1))],
     ["begin()", read, manual],
+    ["a call of a queue", (txn) => jobs.add(1, { txn, ...keyed }), () => jobs.add(2, keyed)],
     ['update() of the collection "account"', (txn) => accounts.get(1, { txn }), charge],
     ['update() of the collection "account"', (txn) => accounts.index("cents").count({ txn }), charge],
   ];

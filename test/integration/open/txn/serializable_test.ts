@@ -7,7 +7,9 @@ import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { latin1 } from "../../../../src/base/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
+import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import { type Client, LockLostError, open, WriteConflictError } from "../../../../src/open/index.js";
 import { DIRECT } from "../../../../src/rpc/link/index.js";
 import { eventually } from "../../../support/eventually.js";
@@ -280,6 +282,39 @@ each("a pessimistic retry locks the keys whose writes a conflict has cut short",
     await Promise.all(keys.map((key) => txn.put(key, 1)));
   };
   await db.transaction(rewrite, { pessimistic: true, retry: 1 });
+});
+
+each("a pessimistic function that rewrites a scanned page key by key commits by its third attempt", async () => {
+  const keys = times(30, (i) => named("page/", i));
+  await db.batchPut(keys.map((key) => ({ key, value: 0 })));
+  let runs = 0;
+  const rewrite = async (txn: Txn): Promise<void> => {
+    const page = await txn.scan({ prefix: "page/" }).toArray();
+    runs++;
+    await Promise.allSettled(keys.map((key) => elsewhere(() => db.increment(key, 1, NO_WAIT))));
+    for (const { key, value } of page) await txn.put(key, Number(value) + 100);
+  };
+  await db.transaction(rewrite, { pessimistic: true });
+  assert.equal([runs, await db.get(named("page/", 29))], [3, 102]);
+});
+
+each("once a function is slow, it locks neither what it reads nor the turn of its range", async () => {
+  const { db: held, pause } = await openWithHeldLeases(target(), options());
+  await using reporter = held;
+  const asked = mock.method(kvrpcpb.PessimisticLockRequest, "encode");
+  let runs = 0;
+  await reporter.transaction(async (txn) => {
+    await Promise.all([txn.get("a/price"), txn.count({ prefix: "slow/" }), txn.put("slow/total", 1)]);
+    if (++runs === 4) return;
+    await db.put(runs < 3 ? "a/price" : "slow/row", runs);
+    if (runs < 3) return;
+    pause(300);
+    asked.mock.resetCalls();
+  });
+  const keys = asked.mock.calls
+    .flatMap((it) => it.arguments[0].mutations ?? [])
+    .map(({ key }) => latin1(key as Buffer));
+  assert.equal([...new Set(keys.map((key) => key.slice(-10)))], ["slow/total"]);
 });
 
 each("a conflict in one range ends the check of the others", async () => {
