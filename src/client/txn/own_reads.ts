@@ -111,10 +111,14 @@ export async function* readRange<F extends Form>(
   const scan = { range, reverse, seesJobs: seesJobs(range, view.mode, call.options) };
   // A scan counts as a waiting call until its first pair.
   const leave = view.admission.enter("rangeStep");
+  let count = 0;
   try {
     const written = await view.own(range, op, (writes) => {
       view.reads?.cover(scan);
-      return writes.range(range, reverse);
+      // The scan reaches its limit at this put at the latest.
+      let puts = 0;
+      const isLast = ({ key, value }: OwnPair) => value !== undefined && !isHidden?.(key, value) && ++puts === limit;
+      return writes.range(range, reverse, isLast);
     });
     const own = written.map((pair) => (isHidden?.(pair.key, pair.value) ? { key: pair.key, value: undefined } : pair));
     const hidden = own.filter(({ value }) => value === undefined).length;
@@ -127,17 +131,18 @@ export async function* readRange<F extends Form>(
     const deps = withoutHidden((only) => reader.scanDeps(only, reverse, view.newOp), keyOnly, isHidden);
     const stored = pairsOf(scanPages(plan, deps, reverse));
     const pairOf = pairReader(coding, view.mode, call);
-    let left = limit;
     for await (const { key, value } of mergeOwn(stored, own, reverse)) {
       leave();
       view.reads?.cover(scan, key);
+      count++;
       yield pairOf(key, value);
-      if (--left === 0) return;
+      if (count === limit) return;
       view.reads?.cover(scan);
     }
   } finally {
     leave();
     view.reads?.settle(scan);
+    view.reads?.noteScanned(count);
   }
 }
 

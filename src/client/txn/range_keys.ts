@@ -54,6 +54,7 @@ async function countInStores(
   });
   const reader = await view.reader(op);
   const { totalKvs } = await sumRange(reader, "count", range, limit + own.length, op, isHidden);
+  view.reads?.noteScanned(Number(totalKvs));
   if (own.length === 0) return Number(totalKvs);
   const replaced = await reader.batchGet(
     own.map(({ key }) => key),

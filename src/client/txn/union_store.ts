@@ -5,10 +5,12 @@
  * Invariant: an entry whose key must be absent (`mustBeAbsent`) is checked by the store at commit.
  */
 
-import { assert, compareBytes, EMPTY_BYTES, keyInRange, lowerBound } from "../../base/index.js";
+import { assert, compareBytes, EMPTY_BYTES } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import type { WireRange } from "../key_mode.js";
 import type { Expiry } from "./expiry.js";
+import { namedRange } from "./order/range_map.js";
+import { SortedNames } from "./order/sorted_names.js";
 
 /** "lock" changes no data: it makes commit fail if others have changed the key. */
 export type WriteKind = "put" | "delete" | "lock";
@@ -37,7 +39,7 @@ export interface OwnPair {
 export class UnionStore {
   readonly #writes = new Map<string, OwnWrite>();
   /** Sorted map keys; created by the first scan and kept up to date from then on. */
-  #order: string[] | undefined;
+  #order: SortedNames | undefined;
   /** Map keys for which `lock` was called, whatever has been written to them. */
   #locked: Set<string> | undefined;
   #bytes = 0;
@@ -88,8 +90,8 @@ export class UnionStore {
 
   /** Writes a key for the first time, and keeps the caller's bytes, which must not change. No value deletes it. */
   adopt(key: Uint8Array, value: Uint8Array | undefined, expiry: Expiry): void {
-    const count = this.#writes.size;
-    this.#writes.set(mapKey(key), {
+    const [count, name] = [this.#writes.size, mapKey(key)];
+    this.#writes.set(name, {
       key,
       kind: value === undefined ? "delete" : "put",
       value: value ?? EMPTY_BYTES,
@@ -101,7 +103,7 @@ export class UnionStore {
     assert(this.#writes.size > count, "an adopted key has no earlier write");
     this.#bytes += key.length + (value?.length ?? 0);
     this.#changes++;
-    this.#order = undefined;
+    this.#order?.add(name);
   }
 
   /** Deletes a key that must have a value. Strict assertions check that, unless the transaction has written it. */
@@ -147,17 +149,18 @@ export class UnionStore {
     return keys;
   }
 
-  /** Returns the puts and deletes in a range, in key order or against it. */
-  range(range: WireRange, reverse: boolean): OwnPair[] {
-    const order = this.#sorted();
-    const start = mapKey(range.start);
+  /** Returns the puts and deletes in a range, in key order or against it, up to the first for which `isLast` holds. */
+  range(range: WireRange, reverse: boolean, isLast?: (pair: OwnPair) => boolean): OwnPair[] {
+    this.#order ??= new SortedNames(this.#writes.keys());
     const found: OwnPair[] = [];
-    for (let i = lowerBound(order, (name) => name < start); i < order.length; i++) {
-      const write = this.#writes.get(order[i] as string) as OwnWrite;
-      if (!keyInRange(write.key, range.start, range.end)) break;
-      if (write.kind !== "lock") found.push(ownPair(write));
+    for (const name of this.#order.within(namedRange(range), reverse)) {
+      const write = this.#writes.get(name) as OwnWrite;
+      if (write.kind === "lock") continue;
+      const pair = ownPair(write);
+      found.push(pair);
+      if (isLast?.(pair)) break;
     }
-    return reverse ? found.reverse() : found;
+    return found;
   }
 
   /** Returns all entries in key order. */
@@ -185,18 +188,7 @@ export class UnionStore {
     this.#writes.set(name, expiry === undefined ? write : { expiry, ...write });
     this.#bytes += copy.length - (before === undefined ? -own.length : before.value.length);
     this.#changes += (kind === "lock" ? 0 : 1) - (before === undefined || before.kind === "lock" ? 0 : 1);
-    if (before === undefined && this.#order !== undefined) {
-      this.#order.splice(
-        lowerBound(this.#order, (other) => other < name),
-        0,
-        name,
-      );
-    }
-  }
-
-  #sorted(): string[] {
-    this.#order ??= [...this.#writes.keys()].sort();
-    return this.#order;
+    if (before === undefined) this.#order?.add(name);
   }
 }
 

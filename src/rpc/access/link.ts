@@ -10,6 +10,7 @@ import {
   addingWriteOf,
   batchOf,
   checkedWriteOf,
+  checkRequestOf,
   DIRECT,
   FRAME,
   framesOf,
@@ -79,6 +80,10 @@ const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
     const call = addingWriteOf(request);
     const judged = JUDGES[call.isChecked ? "checkedWrite" : "write"](call.write);
     return { ...judged, body: packAddingWrite({ ...call, write: judged.body ?? call.write }) };
+  },
+  check: (request) => {
+    const keys = checkRequestOf(request).items.map(({ end, key }) => (end ? between(key, end) : single(key)));
+    return { need: { right: "read", keys } };
   },
   update: (request) => {
     const { key, kind } = updateOf(request);

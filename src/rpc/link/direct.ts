@@ -19,6 +19,8 @@ export const DIRECT = {
   checkedWrite: "/link/CheckedWrite",
   /** One of those two, with adds that the store evaluates. */
   add: "/link/Add",
+  /** Checks a page of the reads of a commit in two phases. Stores of 0.8.0 lack it. */
+  check: "/link/Check",
   update: "/link/Update",
   stamp: "/link/Stamp",
   prewrite: "/link/Prewrite",
@@ -51,7 +53,7 @@ export const READ_BYTES_MAX = 8 * MIB;
 export const TOO_LARGE = Uint8Array.of(1);
 
 export const UPDATE = {
-  /** Writes nothing. */
+  /** Writes nothing. The response may have an empty value in place of the present one. */
   look: 0,
   /** Writes the value, or deletes the key, if the present value is the operand. */
   swap: 1,

@@ -1,6 +1,6 @@
 /** The direct calls (direct.ts) of transactions that span stores, lock keys or have reads to check. */
 import type { KeyRange } from "../../base/index.js";
-import { flagOf, numberOf, type Part, packParts, partOf, partsOf, required } from "./parts.js";
+import { flagOf, listOf, numberOf, type Part, packParts, partOf, partsOf, required } from "./parts.js";
 
 /** One store's part of an async commit. Its WriteResponse has min_commit_ts in place of commit_ts. */
 export interface PrewritePart {
@@ -56,12 +56,12 @@ export interface LockResponse {
 
 /** The maximum number of keys that one call locks. */
 export const LOCKED_KEYS_MAX = 4096;
-/** The maximum number of keys and ranges that one CheckedWrite checks. */
+/** The maximum number of keys and ranges in one CheckedWrite or Check. */
 export const CHECKED_READS_MAX = 1024;
+/** The records that a CheckedWrite may read. It does so in one turn, while its transaction holds latches. */
+export const CHECKED_RECORDS_MAX = 2048;
 /** The maximum number of keys that one LockRead reads. */
 export const PREFETCHED_KEYS_MAX = 64;
-
-const listOf = (part: Part): Uint8Array[] => required(partsOf(required(part))).map(required);
 
 function packRanges(ranges: readonly KeyRange[]): [starts: Uint8Array, ends: Uint8Array] {
   return [packParts(ranges.map(({ start }) => start)), packParts(ranges.map(({ end }) => end))];

@@ -44,6 +44,7 @@ export function partsOf(bytes: Uint8Array): Part[] | undefined {
 export const partOf = (number: bigint | undefined): Part => (number === undefined ? undefined : u64Bytes(number));
 export const flagOf = (isSet: boolean): Part => (isSet ? EMPTY_BYTES : undefined);
 export const numberOf = (part: Part): bigint | undefined => part && leadingU64(part);
+export const listOf = (part: Part): Uint8Array[] => required(partsOf(required(part))).map(required);
 
 export function required<T>(part: T | undefined): T {
   if (part === undefined) throw new MalformedWire("a direct call lacks a part");

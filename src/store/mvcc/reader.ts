@@ -229,7 +229,8 @@ export class MvccReader {
       const write = parseWrite(cursor.value);
       if (write.type === WRITE_TYPE.put || write.type === WRITE_TYPE.delete) {
         if (filter(keyTs(cursor.key), write)) keys.push(current);
-        on = cursor.seek(keyAppendTs(current, TS_ZERO));
+        // Most keys have one version, and a step costs much less than a seek.
+        on = cursor.next() && (!isVersionOf(cursor.key, current) || cursor.seek(keyAppendTs(current, TS_ZERO)));
       } else on = cursor.next();
     }
     this.statistics.write.processedKeys += keys.length;

@@ -18,6 +18,7 @@ import {
 import type { Kernels } from "../../base/kernel/index.js";
 import type { CfName, Engine } from "../../engine/index.js";
 import { dataEndKey, dataKey, dataRange } from "../../format/codec/index.js";
+import type { CheckedPage, CheckRequest } from "../../rpc/link/index.js";
 import type { JobScheduler } from "../jobs/index.js";
 import { DELETION_ORDER } from "../jobs/index.js";
 import { type FeedGap, openKernelScan, openVersionScan, type PointList, putGap } from "../mvcc/index.js";
@@ -46,6 +47,7 @@ import { KeyHolds } from "./lock/key_holds.js";
 import { LockManagerMetrics } from "./lock/metrics.js";
 import type { OnCommand, StorageMetrics } from "./metrics.js";
 import type { StorageOptions } from "./options.js";
+import { checkPage } from "./read/changed_reads.js";
 import { checkReads, keysOfReads } from "./read/commit_reads.js";
 import { TxnPoints } from "./read/many_points.js";
 import { TxnReads } from "./read/points.js";
@@ -236,8 +238,11 @@ export class RaftTxnStorage implements TxnStorage {
     key: Uint8Array,
     version: bigint,
     details: ExecDetails,
+    keyOnly = false,
   ): TxnReply<GetResult> | Promise<TxnReply<GetResult>> {
-    return this.patiently(ctx, () => this.reads.get(this.preparer.contextAt(ctx, version), key, version, details));
+    return this.patiently(ctx, () =>
+      this.reads.get(this.preparer.contextAt(ctx, version), key, version, details, keyOnly),
+    );
   }
 
   getMany(ctx: TxnContext, list: PointList, details: ExecDetails, sink: GroupSink): boolean | Promise<boolean> {
@@ -309,6 +314,10 @@ export class RaftTxnStorage implements TxnStorage {
         checkReads(this.readDeps, ctx, reads, commitTs);
     const ctx = this.across(given, keysOfReads(reads));
     return ctx instanceof Promise ? ctx.then(checkIn) : checkIn(ctx);
+  }
+
+  checkPage(ctx: TxnContext, request: CheckRequest): TxnReply<CheckedPage> | Promise<TxnReply<CheckedPage>> {
+    return checkPage(this.readDeps, this.preparer, ctx, request);
   }
 
   readRanges<T>(

@@ -231,6 +231,8 @@ export interface AcquirePessimisticLockRequest {
   readonly allowLockWithConflict: boolean;
   /** Of a direct call. It may force several keys, up to the first that another transaction holds, and shared ones. */
   readonly isInOrder?: boolean;
+  /** Only with `isInOrder`: it locks no further key once it has read so many values that may be long. */
+  readonly longValuesMax?: number;
   /** The client's tag for the statement, reported with lock waits and deadlocks. */
   readonly resourceGroupTag: Uint8Array;
 }

@@ -8,14 +8,14 @@ export const SERIAL_BUGS: readonly Bug[] = [
     name: "read_ranges_not_checked",
     what: "a serializable commit does not check the ranges that it has scanned",
     file: "src/client/txn/isolation/serial_check.ts",
-    edits: [{ find: "checkRange(range, seesJobs, times, op)", replace: "undefined" }],
+    edits: [{ find: "checkRange(range, times, op, isHidden)", replace: "undefined" }],
     workload: "serializable",
   },
   {
     name: "read_keys_not_checked",
     what: "a serializable commit does not check the keys that it has read",
     file: "src/client/txn/isolation/serial_check.ts",
-    edits: [{ find: "checkKeys(keys, times, op)", replace: "undefined" }],
+    edits: [{ find: "checkKeys(keys, times, op, isHidden)", replace: "undefined" }],
     workload: "serializable",
   },
   {

@@ -46,6 +46,10 @@ export function requestOf(
         additions: new Map([[1, [plus(1, { min: 0, ttlSeconds: 60 })]]]),
       }),
     checkedWrite: () => checkedRequestOf(wireContext, first, { keys: [key] }, startTs),
+    check: () => {
+      const items = [{ key: first, end: key }, { key }];
+      return link.packCheck(context, { lockTs: id, readTs: id, commitTs: id, items });
+    },
     update: () =>
       link.packUpdate(startTs, {
         context,

@@ -242,17 +242,19 @@ export class CommitWithAdds {
     const limits = { waitMs: held ? LEASE_MS : Infinity, leaseMs: LEASE_MS };
     const request = { keys: keysOf(ordered), primary, returnValues: true, onExpiry, ...limits };
     const values = await locks.lock(request, op);
-    const entryOf = async ({ key }: CommitMutation): Promise<Entry | undefined> => {
+    // A lock's response has only the first expiry of its values.
+    const unsure = hasExpiries ? keysOf(wanted.filter(isAdd)).filter((key) => values.get(mapKey(key))) : [];
+    const found = unsure.length === 0 ? [] : await this.#readerAt(locks.forUpdateTs).getEntries(unsure, op);
+    const entries = new Map(unsure.map((key, i) => [mapKey(key), found[i]]));
+    const entryOf = ({ key }: CommitMutation): Entry | undefined => {
       const value = values.get(mapKey(key));
-      return (
-        value && (hasExpiries ? this.#readerAt(locks.forUpdateTs).getEntry(key, op) : { value, expiry: undefined })
-      );
+      return value && (hasExpiries ? entries.get(mapKey(key)) : { value, expiry: undefined });
     };
     const mutations: CommitMutation[] = [];
     let sumsExpireTs: bigint | undefined;
     for (const mutation of input.mutations) {
       const locked = { ...mutation, isLocked: locks.has(mutation.key) };
-      const entry = isAdd(mutation) ? await entryOf(mutation) : undefined;
+      const entry = isAdd(mutation) ? entryOf(mutation) : undefined;
       mutations.push(isAdd(mutation) ? await this.#summed(locked, entry) : locked);
       if (entry?.expiry && "atTs" in entry.expiry) sumsExpireTs = earlier(sumsExpireTs, entry.expiry.atTs);
     }

@@ -2,14 +2,18 @@
  * The adds of a transaction that nothing has evaluated yet. They follow all its other calls on their keys: a later call
  * on such a key first takes them out, and turns them into a read and a put.
  */
-import { EMPTY_BYTES, keyInRange, rethrowAssertion } from "../../../base/index.js";
+import { EMPTY_BYTES, rethrowAssertion } from "../../../base/index.js";
 import { type Addition, COUNTER_BYTES_MAX } from "../../../format/codec/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { mapKey } from "../../arguments.js";
 import { counterAt, NotANumberError, refusalOf } from "../../pairs/sums.js";
 import type { CommitMutation } from "../commit/plan.js";
 import { entryToChange, type LatchedCall, putCounter } from "../compound_writes.js";
+import type { Entry } from "../expiry.js";
 import type { KeySpan } from "../order/latches.js";
+import { namedRange } from "../order/range_map.js";
+import { SortedNames } from "../order/sorted_names.js";
+import { readEntries } from "../own_reads.js";
 
 /** The adds to one key, in call order. */
 export interface KeyAdds {
@@ -17,11 +21,13 @@ export interface KeyAdds {
   readonly additions: Addition[];
 }
 
-const READS_AT_ONCE = 64;
+const READS_AT_ONCE = 256;
 const NONE: readonly KeyAdds[] = [];
 
 export class PendingAdds {
   readonly #adds = new Map<string, KeyAdds>();
+  /** Its map keys, from the first call on a range onward. */
+  #order: SortedNames | undefined;
   #bytes = 0;
   /** The first add that has broken a bound, or has found no number. */
   #refusal: Error | undefined;
@@ -32,6 +38,11 @@ export class PendingAdds {
     return this.#adds.size === 0;
   }
 
+  /** Number of keys. */
+  get size(): number {
+    return this.#adds.size;
+  }
+
   /** Counts each addition as a value of its own. */
   get sizeBytes(): number {
     return this.#bytes;
@@ -39,8 +50,10 @@ export class PendingAdds {
 
   push(key: Uint8Array, addition: Addition): void {
     const name = mapKey(key);
-    const adds = this.#adds.get(name) ?? { key: new Uint8Array(key), additions: [] };
-    this.#adds.set(name, adds);
+    const adds = this.#adds.getOrInsertComputed(name, () => {
+      this.#order?.add(name);
+      return { key: new Uint8Array(key), additions: [] };
+    });
     const last = adds.additions.at(-1);
     if (last !== undefined && last.kind === addition.kind && isPlain(last) && isPlain(addition)) {
       const by = last.by + addition.by;
@@ -57,8 +70,9 @@ export class PendingAdds {
   /** Removes and returns the adds to the keys of a call. */
   take(span: KeySpan): readonly KeyAdds[] {
     if (this.isEmpty) return NONE;
-    if ("start" in span) return this.takeIf((key) => keyInRange(key, span.start, span.end));
-    return span.flatMap((key) => this.#remove(mapKey(key)));
+    if (!("start" in span)) return span.flatMap((key) => this.#remove(mapKey(key)));
+    this.#order ??= new SortedNames(this.#adds.keys());
+    return [...this.#order.within(namedRange(span))].flatMap((name) => this.#remove(name));
   }
 
   takeIf(isTaken: (key: Uint8Array) => boolean): readonly KeyAdds[] {
@@ -70,8 +84,14 @@ export class PendingAdds {
    * store evaluates the add.
    */
   async apply(call: LatchedCall, taken: readonly KeyAdds[]): Promise<void> {
-    for (let at = 0; at < taken.length; at += READS_AT_ONCE)
-      await Promise.all(taken.slice(at, at + READS_AT_ONCE).map((adds) => this.#apply(call, adds)));
+    for (let at = 0; at < taken.length; at += READS_AT_ONCE) {
+      const part = taken.slice(at, at + READS_AT_ONCE);
+      const keys = part.map(({ key }) => key);
+      const entries = await (call.locked
+        ? Promise.all(keys.map((key) => entryToChange(call, key)))
+        : readEntries(call.view, keys));
+      for (const [i, adds] of part.entries()) this.#apply(call, adds, entries[i]);
+    }
   }
 
   /** Records that adds which were taken out have not been applied. */
@@ -96,8 +116,7 @@ export class PendingAdds {
     return Array.from(this.#adds.values(), ({ additions, key }) => ({ key, additions, ...put }));
   }
 
-  async #apply(call: LatchedCall, { additions, key }: KeyAdds): Promise<void> {
-    const entry = await entryToChange(call, key);
+  #apply(call: LatchedCall, { additions, key }: KeyAdds, entry: Entry | undefined): void {
     const userKey = call.view.mode.fromWire(key);
     try {
       const counter = counterAt(userKey, entry?.value);
@@ -116,6 +135,7 @@ export class PendingAdds {
     const adds = this.#adds.get(name);
     if (adds === undefined) return [];
     this.#adds.delete(name);
+    this.#order?.delete(name);
     this.#bytes -= adds.additions.length * (adds.key.length + COUNTER_BYTES_MAX);
     return [adds];
   }

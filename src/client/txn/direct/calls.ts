@@ -10,6 +10,7 @@ import type { Part } from "../../../rpc/link/index.js";
 import {
   ADDITIONS_MAX,
   CHECKED_READS_MAX,
+  CHECKED_RECORDS_MAX,
   type CheckedReads,
   DIRECT,
   type KnownOutcome,
@@ -176,14 +177,18 @@ export function directWrite(
   };
 }
 
-/** Returns `write` with a check of `reads`; undefined unless its store leads them all. */
+/** `scannedMax` is the most keys that a scan has found in the ranges. */
+export type MeasuredReads = CheckedReads & { readonly scannedMax: number };
+
+/** Returns `write` with a check of `reads`; undefined unless its store leads them all, and can check them at once. */
 export function checkedWrite(
   context: TxnClientContext,
   write: DirectWrite,
-  reads: CheckedReads,
+  reads: MeasuredReads,
 ): DirectWrite | undefined {
-  const { held, keys, ranges } = reads;
-  if (keys.length + ranges.length > CHECKED_READS_MAX) return undefined;
+  const { held, keys, ranges, scannedMax } = reads;
+  if (keys.length + ranges.length > CHECKED_READS_MAX || keys.length + scannedMax > CHECKED_RECORDS_MAX)
+    return undefined;
   const places = [write.key, ...keys, ...ranges.map(({ start }) => start), ...(held ? [held.key] : [])];
   if (storeParts(context, places)?.length !== 1) return undefined;
   return {
@@ -198,7 +203,7 @@ export function addingWrite(
   context: TxnClientContext,
   mutations: readonly DirectMutation[],
   terms: PrewriteTerms,
-  reads: CheckedReads | undefined,
+  reads: MeasuredReads | undefined,
 ): DirectWrite | undefined {
   const isChecked = reads !== undefined;
   const plain = directWrite(context, mutations, terms);

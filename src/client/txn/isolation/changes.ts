@@ -10,10 +10,9 @@ import { mapKey } from "../../arguments.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
 import { SCAN_PAGE_DEFAULT } from "../../options/client.js";
 import type { Backoffer } from "../../region/backoff.js";
-import { withoutHidden } from "../../region/hidden_keys.js";
+import { type IsHidden, withoutHidden } from "../../region/hidden_keys.js";
 import { type PagePair, scanForward } from "../../region/scan.js";
 import { WriteConflictError } from "../errors.js";
-import { hiddenIn } from "../internal_keys.js";
 import type { SnapshotReader } from "../snapshot_reader.js";
 
 /** The keys that are compared at a time. Both values of each are in memory together. */
@@ -40,8 +39,13 @@ function isSame(a: Version | undefined, b: Version | undefined): boolean {
   );
 }
 
-/** Throws WriteConflict if a key was written, was deleted or has expired. */
-export async function checkKeys(keys: readonly Uint8Array[], times: TwoTimes, op: Backoffer): Promise<void> {
+/** Throws WriteConflict if a key was written, was deleted or has expired. A hidden value counts as none. */
+export async function checkKeys(
+  keys: readonly Uint8Array[],
+  times: TwoTimes,
+  op: Backoffer,
+  isHidden?: IsHidden,
+): Promise<void> {
   for (let at = 0; at < keys.length; at += KEYS_AT_ONCE) {
     if (at > 0) times.onProgress?.(KEYS_AT_ONCE);
     const part = keys.slice(at, at + KEYS_AT_ONCE);
@@ -50,16 +54,17 @@ export async function checkKeys(keys: readonly Uint8Array[], times: TwoTimes, op
       times.later.versions(part, op.fork()),
     ]);
     for (const key of part) {
-      const [was, is] = [before.get(mapKey(key)), after.get(mapKey(key))];
+      const [was, is] = [before, after]
+        .map((found) => found.get(mapKey(key)))
+        .map((version) => (version && isHidden?.(key, version.value) ? undefined : version));
       if (!isSame(was, is)) throw conflictOf(key, was, is, times);
     }
   }
 }
 
 /** Like checkKeys(), for all keys of a range, including keys that were inserted into it. */
-export async function checkRange(range: WireRange, seesJobs: boolean, times: TwoTimes, op: Backoffer): Promise<void> {
+export async function checkRange(range: WireRange, times: TwoTimes, op: Backoffer, isHidden?: IsHidden): Promise<void> {
   const plan = { range, limit: Infinity, pageSize: SCAN_PAGE_DEFAULT, keyOnly: false };
-  const isHidden = seesJobs ? undefined : hiddenIn(range, times.mode, {});
   const scan = (reader: SnapshotReader) =>
     scanForward(
       plan,
@@ -91,7 +96,11 @@ export class ExpiredRead extends WriteConflictError {
 }
 
 /** Returns the conflict error for a key. `now` is its current version, if known. */
-export function changed(key: Uint8Array, now: Version | undefined, mode: KeyMode): WriteConflictError {
+export function changed(
+  key: Uint8Array,
+  now: Pick<Version, "commitTs"> | undefined,
+  mode: KeyMode,
+): WriteConflictError {
   const reason = "changed since this transaction read it";
   return new WriteConflictError(mode.fromWire(key), 0n, toBigInt(now?.commitTs ?? 0), reason);
 }

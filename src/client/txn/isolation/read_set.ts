@@ -23,6 +23,8 @@ export interface UnlockedReads {
   /** False if all scans skipped the keys of queues and locks. A change of such a key is then not a conflict. */
   readonly seesJobs: boolean;
   readonly firstExpiry: ReadExpiry | undefined;
+  /** The most keys that one scan or count has found. */
+  readonly scannedMax: number;
 }
 
 /** Identifies one scan. */
@@ -48,6 +50,7 @@ export class ReadSet {
   /** The part of each scan's range that it had not passed when it was last settled. */
   readonly #ahead = new WeakMap<TrackedScan, WireRange>();
   #firstExpiry: ReadExpiry | undefined;
+  #scannedMax = 0;
 
   add(key: Uint8Array): void {
     const name = mapKey(key);
@@ -78,6 +81,11 @@ export class ReadSet {
     if (key === undefined) return;
     const rest = scan.reverse ? { end: new Uint8Array(key) } : { start: nextKey(key) };
     this.#ahead.set(scan, { ...ahead, ...rest });
+  }
+
+  /** Records how many keys a scan or count has found. Only the speed of the commit depends on it. */
+  noteScanned(count: number): void {
+    this.#scannedMax = Math.max(this.#scannedMax, count);
   }
 
   readonly onExpiry: OnExpiry = (key, expiresTs) => {
@@ -112,6 +120,7 @@ export class ReadSet {
       ranges: this.#ranges.ranges(),
       seesJobs: this.#seesJobs,
       firstExpiry: this.#firstExpiry,
+      scannedMax: this.#scannedMax,
     };
   }
 

@@ -6,18 +6,23 @@
  * that have read each other's keys cannot both pass, because each locked its keys before it took commit_ts.
  *
  * If one store leads all keys, it runs the check within a commit in one phase (store/storage/read/commit_reads.ts).
+ * Otherwise the stores run it in pages (store_check.ts), and the client compares only what they leave (changes.ts).
  *
  * A transaction's guard (guard.ts) and the keys of checkAtCommit() are checked at the same point, at every isolation
  * level.
  */
-import type { CheckedReads } from "../../../rpc/link/index.js";
+
+import type { WireRange } from "../../key_mode.js";
 import type { Backoffer } from "../../region/backoff.js";
 import type { TxnClientContext } from "../context.js";
+import type { MeasuredReads } from "../direct/calls.js";
+import { hiddenIn } from "../internal_keys.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { SnapshotReader } from "../snapshot_reader.js";
-import { checkKeys, checkRange, ExpiredRead } from "./changes.js";
+import { checkKeys, checkRange, ExpiredRead, type TwoTimes } from "./changes.js";
 import type { Guard } from "./guard.js";
 import type { UnlockedReads } from "./read_set.js";
+import { type Read, StoreCheck } from "./store_check.js";
 
 export class SerialCheck {
   readonly #reads: UnlockedReads;
@@ -40,10 +45,10 @@ export class SerialCheck {
   }
 
   /** Returns the check as a store runs it. Throws if the client already knows that the guard fails. */
-  forStore(): CheckedReads {
-    const { keys, ranges } = this.#reads;
+  forStore(): MeasuredReads {
+    const { keys, ranges, scannedMax } = this.#reads;
     this.#guard?.check();
-    return { readTs: this.#readTs, keys, ranges, held: this.#guard };
+    return { readTs: this.#readTs, keys, ranges, held: this.#guard, scannedMax };
   }
 
   /** The last timestamp before the first expiry of a value that was read; undefined if none expires. */
@@ -57,7 +62,7 @@ export class SerialCheck {
    * Returns about how many keys it has compared. The timeout applies to each part, as it did to each of the reads.
    */
   async run(lockTs: bigint, commitTs: bigint, op: Backoffer): Promise<number> {
-    const { firstExpiry, keys, ranges, seesJobs } = this.#reads;
+    const { firstExpiry, keys, ranges } = this.#reads;
     const { mode } = this.#context.parts;
     if (firstExpiry !== undefined && firstExpiry.expiresTs <= commitTs) throw new ExpiredRead(firstExpiry.key, mode);
     const readerAt = (ts: bigint): SnapshotReader =>
@@ -73,18 +78,33 @@ export class SerialCheck {
     const times = { earlier: readerAt(this.#readTs), later: readerAt(commitTs), mode, onProgress };
     this.#guard?.check();
     this.#guard?.confirm(await times.later.get(this.#guard.key, op));
-    const checks = [
-      () => checkKeys(keys, times, op),
-      ...ranges.map((range) => () => checkRange(range, seesJobs, times, op)),
-    ];
-    while (checks.length > 0) {
-      const part = checks.splice(-this.#context.options.concurrencyMax);
-      await Promise.all(part.map((check) => check())).catch((error: unknown) => {
-        failure = { error };
-        throw error;
-      });
-      if (checks.length > 0) onProgress(part.length);
+    const reads = [...keys.map((key) => ({ key })), ...ranges.map((of) => ({ key: of.start, end: of.end, of }))];
+    try {
+      await this.#compare(await new StoreCheck(this.#context, lockTs, times, op).run(reads), times, op);
+    } catch (error) {
+      failure = { error };
+      throw error;
     }
     return compared;
+  }
+
+  /** Compares the values of reads in the client. */
+  async #compare(reads: readonly Read[], times: TwoTimes, op: Backoffer): Promise<void> {
+    const hiddenOf = (of: WireRange | undefined) =>
+      of && !this.#reads.seesJobs ? hiddenIn(of, times.mode, {}) : undefined;
+    const checks = [...Map.groupBy(reads, ({ of }) => of)].flatMap(([of, group]) => {
+      const isHidden = hiddenOf(of);
+      const keys = group.flatMap(({ end, key }) => (end ? [] : [key]));
+      const ranges = group.flatMap(({ end, key }) => (end ? [{ start: key, end }] : []));
+      return [
+        ...(keys.length === 0 ? [] : [() => checkKeys(keys, times, op, isHidden)]),
+        ...ranges.map((range) => () => checkRange(range, times, op, isHidden)),
+      ];
+    });
+    while (checks.length > 0) {
+      const part = checks.splice(-this.#context.options.concurrencyMax);
+      await Promise.all(part.map((check) => check()));
+      if (checks.length > 0) times.onProgress?.(part.length);
+    }
   }
 }

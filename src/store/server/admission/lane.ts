@@ -5,6 +5,7 @@
  */
 import { assert, KIB } from "../../../base/index.js";
 import type { AwakeTimeouts } from "../../../base/timers/index.js";
+import { READ_BYTES_MAX, TOO_LARGE } from "../../../rpc/link/index.js";
 import type { Caller } from "../../storage/index.js";
 import { isStatus, type Rpc, type Served } from "../rpc.js";
 import { busyResponse } from "./reads.js";
@@ -221,7 +222,9 @@ export class ReadLane {
 
   private finish(read: Read, served: Served): void {
     read.answer(served);
-    this.end(isStatus(served) ? undefined : served.length);
+    // That answer is one byte. Its client will now ask for the values one by one, and they must not be taken for small.
+    if (served === TOO_LARGE) this.end(READ_BYTES_MAX);
+    else this.end(isStatus(served) ? undefined : served.length);
   }
 
   private refuseOldest(): void {

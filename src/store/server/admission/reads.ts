@@ -1,4 +1,4 @@
-/** The methods whose answers can be much larger than their requests, and how they are refused. */
+/** The methods that read values, and so can need much more memory than their requests, and how they are refused. */
 import { type errorpb, methodInfo } from "../../../format/pb/index.js";
 import { serverIsBusy } from "../../../format/region/index.js";
 import { regionErrorToProto } from "../error_map.js";
@@ -9,11 +9,16 @@ const BUDGETED: ReadonlySet<Rpc["method"]> = new Set([
   "RawBatchGet",
   "RawScan",
   "RawBatchScan",
+  "RawGetKeyTTL",
+  "RawCompareAndSwap",
   "KvGet",
   "KvBatchGet",
   "KvBufferBatchGet",
   "KvScan",
   "KvScanLock",
+  "KvPessimisticLock",
+  "MvccGetByKey",
+  "MvccGetByStartTs",
   "Coprocessor",
 ] as const);
 

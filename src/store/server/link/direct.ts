@@ -19,11 +19,13 @@ import {
   CHECKED_READS_MAX,
   type CheckedReads,
   checkedWriteOf,
+  checkRequestOf,
   DECLINED,
   type LinkCaller,
   type LinkResponse,
   lockReadOf,
   type Part,
+  packCheckedPage,
   packFirstPageResponse,
   packReadResponse,
   packWriteResponse,
@@ -145,7 +147,8 @@ export class DirectCalls {
       // It never waits: what it decides at `nowTs` would be outdated by the wait.
       // The spread comes last: after a leading one, V8 gives each such object a shape of its own.
       const atOnce = { mustNotWait: true, ...ctx };
-      return answered(txn.get(atOnce, keyFromRaw(key), nowTs, newExecDetails()), (reply) => {
+      const keyOnly = kind === UPDATE.look;
+      return answered(txn.get(atOnce, keyFromRaw(key), nowTs, newExecDetails(), keyOnly), (reply) => {
         if (!reply.ok) return DECLINED;
         const { expiresTs: keptTs = 0n, value: present } = reply.value;
         const seen = { value: present, expiresTs: keptTs, ts: nowTs };
@@ -191,6 +194,15 @@ export class DirectCalls {
     return answerOf(await this.commits.commit(bytes));
   }
 
+  /** It reads no values, so it does not wait for the budget. */
+  check(bytes: Uint8Array): Answer<LinkResponse> {
+    const { context, items: given, ...times } = checkRequestOf(bytes);
+    if (given.length > CHECKED_READS_MAX) return DECLINED;
+    const items = given.map(({ end, key }) => ({ key: keyFromRaw(key), end: end?.length ? keyFromRaw(end) : end }));
+    const reply = this.context.storage.txn.checkPage(this.commits.contextOf(context).ctx, { items, ...times });
+    return answered(reply, (page) => (page.ok ? packCheckedPage(page.value) : DECLINED));
+  }
+
   lock(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkResponse> {
     return this.locking(bytes, undefined, admit, caller);
   }
@@ -210,7 +222,8 @@ export class DirectCalls {
     const { clock, storage } = this.context;
     const ctx = this.commits.ctxOf(message.context);
     const call = { txn: storage.txn, timestamps: this.timestamps, clock, ctx, caller, admit };
-    return admit(LOCK, () => lockInOrder(call, message, reads));
+    const lock = (): Promise<LinkResponse> => lockInOrder(call, message, reads);
+    return message.returnValues ? admit(LOCK, lock) : lock();
   }
 
   /** Calls `use` with the largest of `count` new timestamps. Without them, the call is declined. */

@@ -25,6 +25,8 @@ import { BATCH_GET, readPairs, type ThrottleRead, valuesOf } from "./reads.js";
 
 /** The most keys that share a command, and so a write if their locks do not stay in memory. */
 const COMMAND_KEYS_MAX = 256;
+/** Bounds the bytes that a command reads, because the size of a long value is unknown until then. */
+const COMMAND_LONG_VALUES_MAX = 4;
 const NO_WAIT = -1;
 /** Values of more bytes are not read ahead for a transaction, which may not need them. */
 const PREFETCHED_BYTES_MAX = 64 * KIB;
@@ -109,13 +111,12 @@ async function take(call: LockCall, request: AcquirePessimisticLockRequest): Pro
   const { results } = taken;
   const beganMs = clock.monotonicMs();
   const endMs = request.waitTimeoutMs > 0 ? beganMs + request.waitTimeoutMs : Infinity;
-  // Only a command of one key can wait in the queue of that key, and an error of several does not tell whose it is.
-  let isAlone = request.returnValues;
+  // A command that reads may end early, and would have latched its other keys in vain. So such commands grow gradually.
+  let most = request.returnValues ? 1 : COMMAND_KEYS_MAX;
   let bytes = 0;
   while (results.length < request.keys.length && !caller.cancelled && bytes <= READ_BYTES_MAX) {
     const leftMs = Math.ceil(endMs - clock.monotonicMs());
     if (leftMs <= 0 && results.length > 0) break;
-    const most = isAlone ? 1 : COMMAND_KEYS_MAX;
     const { ctx, keys } = await inOneRegion(call, request.keys.slice(results.length, results.length + most));
     const waitMs = Math.min(request.waitTimeoutMs, Math.max(1, leftMs));
     const command: AcquirePessimisticLockRequest = {
@@ -126,6 +127,7 @@ async function take(call: LockCall, request: AcquirePessimisticLockRequest): Pro
       currentMs: request.currentMs && request.currentMs + clock.monotonicMs() - beganMs,
       allowLockWithConflict: true,
       isInOrder: true,
+      longValuesMax: request.returnValues ? COMMAND_LONG_VALUES_MAX : Infinity,
     };
     const reply = await txn.run<"acquirePessimisticLock">(ctx, command, newExecDetails());
     if (!reply.ok && reply.error.type === "region") {
@@ -154,7 +156,9 @@ async function take(call: LockCall, request: AcquirePessimisticLockRequest): Pro
       const isReported = failure !== undefined && failure.kind !== "invalidRequest";
       return failure && isReported ? { ...taken, error: keyErrorToProto(failure) } : taken;
     }
-    isAlone = request.returnValues || !isComplete;
+    // Only a command of one key can wait in the queue of that key, and an error of several does not tell whose it is.
+    if (!reply.ok || failure !== undefined) most = 1;
+    else most = request.returnValues ? Math.min(2 * place.keys.length, COMMAND_KEYS_MAX) : COMMAND_KEYS_MAX;
   }
   return taken;
 }

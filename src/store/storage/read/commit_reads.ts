@@ -19,6 +19,7 @@ import {
   WRITE_TYPE,
   type Write,
 } from "../../../format/codec/index.js";
+import { CHECKED_RECORDS_MAX } from "../../../rpc/link/index.js";
 import { belowSafePoint, lockConflict, MvccReader, type MvccSnapshot, Statistics } from "../../mvcc/index.js";
 import { keysFailure, rangeFailure } from "../region/key_check.js";
 import { type LeaderSnapshot, openOnLeader } from "../txn/deps.js";
@@ -27,10 +28,7 @@ import { TxnSnapshot } from "../txn/snapshot.js";
 import type { CommitReads, TxnContext } from "../txn/types.js";
 import type { ReadPreparerDeps } from "./prepare.js";
 
-/** The records that one check may read. It runs in one turn, while the transaction holds its latches. */
-const RECORDS_MAX = 2048;
-
-/** The client then commits in two phases, and checks the reads itself. */
+/** The client then commits in two phases, and has the reads checked in between (changed_reads.ts). */
 const UNDECIDED = invalidRequest("the store cannot check the reads of this transaction");
 
 type Verdict = TxnFailure | undefined;
@@ -101,7 +99,7 @@ class ReadsCheck {
   inRecords(snapshot: MvccSnapshot): Verdict {
     const { held, keys, ranges, readTs } = this.reads;
     if (belowSafePoint(snapshot, readTs) !== undefined) return UNDECIDED;
-    this.recordsLeft = RECORDS_MAX;
+    this.recordsLeft = CHECKED_RECORDS_MAX;
     let verdict = withReader(snapshot, undefined, (reader) => {
       if (held !== undefined && !this.isHeld(reader, held)) return UNDECIDED;
       let found: Verdict;

@@ -23,6 +23,8 @@ type MaybePromise<T> = T | Promise<T>;
 /** Returns the read of one snapshot, which runs again after each wait for the disk. */
 type UseGetter<T> = (getter: PointGetter, view: TxnSnapshot, point: ReadPoint) => () => TxnReply<T>;
 
+type GetterOptions = { readonly keyOnly: boolean };
+
 const NOT_FOUND: TxnReply<GetResult> = ok({ value: undefined, commitTs: 0n });
 
 /** Keys whose values, which may be large, are read together under a bound. */
@@ -49,9 +51,15 @@ export class TxnReads {
     private readonly points: TxnPoints | undefined,
   ) {}
 
-  get(ctx: TxnContext, key: Uint8Array, version: bigint, details: ExecDetails): MaybePromise<TxnReply<GetResult>> {
+  get(
+    ctx: TxnContext,
+    key: Uint8Array,
+    version: bigint,
+    details: ExecDetails,
+    keyOnly = false,
+  ): MaybePromise<TxnReply<GetResult>> {
     const run = new ReadRun(this.deps, "get", ctx, [key], details);
-    return this.point(run, version, (getter) => () => {
+    return this.point(run, version, { keyOnly }, (getter) => () => {
       const pair = getter.get(key);
       if (pair === undefined) return NOT_FOUND;
       if ("error" in pair) return failed(pair.error);
@@ -69,7 +77,7 @@ export class TxnReads {
   ): MaybePromise<TxnReply<readonly TxnPair[]>> {
     const run = new ReadRun(this.deps, "batch_get", ctx, keys, details);
     if (keys.length > TURN_KEYS_MAX) return this.scans.batchGet(run, keys, version);
-    return this.point<readonly TxnPair[]>(run, version, (getter, view, point) => {
+    return this.point<readonly TxnPair[]>(run, version, { keyOnly: false }, (getter, view, point) => {
       const fromKernel = this.points?.batchRead(view, point, keys, details.statistics, bytesMax);
       return () => {
         const pairs = fromKernel?.() ?? getUpTo(getter, keys, bytesMax);
@@ -103,17 +111,27 @@ export class TxnReads {
     );
   }
 
-  private point<T>(run: ReadRun, version: bigint, use: UseGetter<T>): MaybePromise<TxnReply<T>> {
+  private point<T>(
+    run: ReadRun,
+    version: bigint,
+    options: GetterOptions,
+    use: UseGetter<T>,
+  ): MaybePromise<TxnReply<T>> {
     const { ctx, tag, keys } = run;
     const refused = refuseRead(this.deps, tag, ctx, keys);
     if (refused !== undefined) return refused;
     if (!ctx.isOwnClient) this.deps.readers.note(version);
-    const reply = atPresentIfNeeded(this.deps, version, (ts) => this.pointAt(run, ts, use));
+    const reply = atPresentIfNeeded(this.deps, version, (ts) => this.pointAt(run, ts, options, use));
     if (reply instanceof Promise) return reply.then((settled) => run.end(settled));
     return run.end(reply);
   }
 
-  private pointAt<T>(run: ReadRun, version: bigint, use: UseGetter<T>): MaybePromise<TxnReply<T>> {
+  private pointAt<T>(
+    run: ReadRun,
+    version: bigint,
+    options: GetterOptions,
+    use: UseGetter<T>,
+  ): MaybePromise<TxnReply<T>> {
     const { ctx, keys } = run;
     return this.preparer.raised<T>(ctx, version, () => {
       const point = readPointOf(ctx, version);
@@ -129,7 +147,7 @@ export class TxnReads {
           use: (snapshot) => {
             run.onSnapshot(snapshot.peer);
             const view = new TxnSnapshot(snapshot, ctx.fillCache);
-            const getter = new PointGetter(view, run.details.statistics, point);
+            const getter = new PointGetter(view, run.details.statistics, point, options);
             const { refused } = getter;
             const read = refused === undefined ? use(getter, view, point) : () => failed(refused);
             return run.read(snapshot, () => answered(readWith(getter, read)));

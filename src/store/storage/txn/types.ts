@@ -6,6 +6,7 @@
 
 import type { KeyRange, Result } from "../../../base/index.js";
 import type { CfName, FetchBound } from "../../../engine/index.js";
+import type { CheckedPage, CheckRequest } from "../../../rpc/link/index.js";
 import type { OpenPairs, ReadLocalRows, SavedRun } from "../../copr/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import type { IsolationLevel, PointList, PointSink, Statistics } from "../../mvcc/index.js";
@@ -224,11 +225,13 @@ export interface GroupScheduler {
 export interface TxnStorage {
   /** For the slices of long requests. */
   readonly jobs: JobScheduler;
+  /** With `keyOnly`, a value that exists is not loaded, and is reported as empty. */
   get(
     ctx: TxnContext,
     key: Uint8Array,
     version: bigint,
     details: ExecDetails,
+    keyOnly?: boolean,
   ): TxnReply<GetResult> | Promise<TxnReply<GetResult>>;
   /**
    * Answers gets of one context, each at its own version, if all of them can be answered at once:
@@ -287,6 +290,8 @@ export interface TxnStorage {
   across(ctx: TxnContext, keys: readonly Uint8Array[]): TxnContext | Promise<TxnContext>;
   /** Returns the check of reads in any Regions of this store; see read/commit_reads.ts. */
   checkOf(ctx: TxnContext, reads: CommitReads): CommitCheck | Promise<CommitCheck>;
+  /** Checks the first reads of a commit in two phases; see read/changed_reads.ts. */
+  checkPage(ctx: TxnContext, request: CheckRequest): TxnReply<CheckedPage> | Promise<TxnReply<CheckedPage>>;
   readonly adds: { commit(call: AddCall): Promise<AddReply> };
   readonly commitDelay: Pick<CommitDelay, "run">;
   readonly commitWaits: Pick<CommitWaits, "around">;

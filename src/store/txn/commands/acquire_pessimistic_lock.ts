@@ -3,7 +3,7 @@
  * for the lock that blocks. Source: tikv src/storage/txn/commands/acquire_pessimistic_lock.rs.
  */
 import { err, ok, type Result } from "../../../base/index.js";
-import { keyToRaw, LOCK_TYPE, type Lock } from "../../../format/codec/index.js";
+import { keyToRaw, LOCK_TYPE, type Lock, SHORT_VALUE_MAX_BYTES } from "../../../format/codec/index.js";
 import { belowSafePoint, type KeyedLock, type MvccReader, MvccTxn } from "../../mvcc/index.js";
 import { acquirePessimisticLock } from "../actions/acquire_pessimistic_lock.js";
 import type { ProcessOutcome, TxnCommand } from "../command.js";
@@ -54,10 +54,12 @@ function lockAll(
   if (tooEarly !== undefined) return err(tooEarly);
   const txn = new LockingTxn(startTs);
   const results: PessimisticLockKeyResult[] = [];
+  let longValues = 0;
   for (const key of request.keys) {
     const result = acquirePessimisticLock(txn, reader, request, key);
     if (result.ok) {
       results.push(result.value);
+      if (mayBeLong(result.value) && ++longValues === request.longValuesMax) break;
     } else if (result.error.kind === "keyIsLocked" && request.waitTimeoutMs >= 0) {
       const { lock } = result.error;
       const isOpen = lock.lock.type === LOCK_TYPE.shared && lock.lock.isShrinkOnly !== true;
@@ -77,6 +79,12 @@ function lockAll(
   const isShared = request.keys.some((key) => key.isShared === true);
   const policy = isShared ? "onApplied" : "onProposed";
   return ok({ pessimisticLocks, ...outcome, policy, frees: false });
+}
+
+/** A value that is still on the disk looks empty (engine/cold). */
+function mayBeLong(result: PessimisticLockKeyResult): boolean {
+  const length = "value" in result ? result.value?.length : undefined;
+  return length !== undefined && (length === 0 || length > SHORT_VALUE_MAX_BYTES);
 }
 
 /**

@@ -6,15 +6,19 @@
 import { mock } from "node:test";
 import { suite } from "uvu";
 import * as assert from "uvu/assert";
+import { utf8Decode } from "../../../../src/base/index.js";
 import { pairHash } from "../../../../src/base/os/index.js";
 import { sleep } from "../../../../src/base/timers/index.js";
 import { connect } from "../../../../src/client/index.js";
 import { RegionSender } from "../../../../src/client/region/request.js";
+import { PendingAdds } from "../../../../src/client/txn/add/pending.js";
 import { TxnClientContext } from "../../../../src/client/txn/context.js";
+import { UnionStore } from "../../../../src/client/txn/union_store.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
-import { type Client, open } from "../../../../src/open/index.js";
-import { DIRECT } from "../../../../src/rpc/link/index.js";
+import { type Client, open, WriteConflictError } from "../../../../src/open/index.js";
+import { ADDITIONS_MAX, DIRECT } from "../../../../src/rpc/link/index.js";
 import { RaftKv } from "../../../../src/store/storage/region/raft_kv.js";
+import { RaftTxnStorage } from "../../../../src/store/storage/txn_storage.js";
 import type { Cluster } from "../../../../src/testing/index.js";
 import { PATIENT } from "../../../support/client/cluster.js";
 import { runCtl } from "../../../support/client/ctl.js";
@@ -24,6 +28,8 @@ import { openWithHeldLeases } from "../../../support/open/stepped.js";
 import { setUp } from "../../../support/set_up.js";
 import { tmpDir } from "../../../support/tmp.js";
 import { startTxnCluster } from "../../../support/txn/cluster.js";
+
+type Txn = Awaited<ReturnType<Client["text"]["begin"]>>;
 
 const SNAPSHOT = { isolation: "snapshot" } as const;
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
@@ -59,6 +65,100 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
   });
   test.after.each(() => mock.restoreAll());
   test.after(() => Promise.all(clients.map((it) => it.close())).then(() => cluster.stop()));
+
+  /** Returns the key of the conflict, and the requests of the commit that have read values. */
+  async function commitAfter(read: (txn: Txn) => Promise<unknown>, meanwhile?: () => Promise<unknown>) {
+    const txn = await db.begin();
+    await read(txn);
+    await txn.put("p/own", "1");
+    await meanwhile?.();
+    const spy = mock.method(RegionSender.prototype, "send");
+    const conflict = await txn.commit().then(
+      () => undefined,
+      (error: unknown) => (error instanceof WriteConflictError ? utf8Decode(error.key) : Promise.reject(error)),
+    );
+    spy.mock.restore();
+    const reads = spy.mock.calls.filter(
+      ({ arguments: [, name, body] }) => /Get|Scan/.test(name) && !Object(body).keyOnly,
+    );
+    return { conflict, valueReads: reads.length };
+  }
+
+  test("the stores check reads of any size and send no values, unless they lack that call", async () => {
+    // The second of their Regions has more of them than a page.
+    const files = times(4400, (i) => `p/${2400 + i}`);
+    const last = files.at(-1) as string;
+    await db.batchPut(pairsOf(files, "v"));
+    const count = (txn: Txn) => txn.count({ prefix: "p/" });
+    const getMany = (txn: Txn) => txn.batchGet([...files.slice(-1100), "p/new"]);
+    const { sendDirectNow } = RegionSender.prototype;
+    const direct = mock.method(RegionSender.prototype, "sendDirectNow");
+    const cases = [
+      [() => db.put("p/new", "v").then(() => db.delete("p/new")), undefined],
+      [() => db.put(last, "changed"), last],
+      [() => db.put("p/new", "v"), "p/new"],
+      [() => db.delete("p/new"), "p/new"],
+    ] as const;
+    for (const read of [count, getMany]) {
+      for (const [i, [meanwhile, conflict]] of cases.entries())
+        assert.equal(await commitAfter(read, meanwhile), { conflict, valueReads: 0 }, `case ${i}`);
+    }
+    assert.not.ok(direct.mock.calls.some((it) => it.arguments[1] === DIRECT.checkedWrite));
+
+    const move = async () => {
+      await cluster.splitAt(boundaryAt(mode, "txn", "p/245"));
+      for (const { id } of await cluster.regions()) await cluster.transferLeader(id, stores - 1);
+    };
+    assert.equal(await commitAfter(count, move), { conflict: undefined, valueReads: 0 });
+
+    const queue = db.queue("checked");
+    const changeHidden = async () => {
+      await queue.addMany(times(300, () => ({ value: "job" })));
+      await (await db.lock("checked")).release();
+    };
+    assert.is((await commitAfter((txn) => txn.count({}), changeHidden)).conflict, undefined);
+    await queue.clear();
+
+    direct.mock.mockImplementation(function (this: RegionSender, route, path, ...rest) {
+      return sendDirectNow.call(this, route, path === DIRECT.check ? "/link/Unknown" : path, ...rest);
+    });
+    const { conflict, valueReads } = await commitAfter(getMany);
+    assert.ok(conflict === undefined && valueReads > 0);
+    assert.is((await commitAfter(count, () => db.put("p/2600", "changed"))).conflict, "p/2600");
+    await db.deleteRange({ prefix: "p/" });
+  });
+
+  test("more adds than one call takes share their commands, also if counters expire", async () => {
+    const keys = times(ADDITIONS_MAX + 1, (i) => `n/${i}`);
+    await db.batchPut(pairsOf(keys.slice(0, 500), "1"), { ttlSeconds: 10_000 });
+    const spies = (["run", "get", "batchGet"] as const).map((name) => mock.method(RaftTxnStorage.prototype, name));
+    await db.transaction((txn) => Promise.all(keys.map((key) => txn.add(key, 1))));
+    const commands = spies.reduce((sum, spy) => sum + spy.mock.callCount(), 0);
+    assert.ok(commands < 200, `${commands} commands`);
+    assert.equal(await db.batchGet(["n/0", "n/499", "n/500"]), ["2", "2", "1"]);
+    assert.ok(Number(await db.ttl("n/499")) <= 10_000);
+    assert.is(await db.ttl("n/500"), Infinity);
+    await db.deleteRange({ prefix: "n/" });
+  });
+
+  test("a call on a range touches only the adds and puts that it needs", async () => {
+    const txn = await db.begin();
+    for (let i = 1000; i < 4000; i += 2) await Promise.all([txn.add(`n/${i}`, 1), txn.put(`o/${i}`, "v")]);
+    const [walks, copies] = [mock.method(PendingAdds.prototype, "takeIf"), mock.method(UnionStore.prototype, "range")];
+    const reads = mock.method(RegionSender.prototype, "sendDirectNow");
+    assert.is(await txn.count({ prefix: "n/2" }), 500);
+    assert.ok(reads.mock.callCount() < 100, "the counters are read together");
+    await txn.add("n/2x", 7);
+    await txn.delete("o/3998");
+    assert.equal(await txn.reverseScan({ prefix: "n/2", limit: 1 }).toArray(), [{ key: "n/2x", value: "7" }]);
+    assert.equal(await txn.reverseScan({ prefix: "o/", limit: 1 }).toArray(), [{ key: "o/3996", value: "v" }]);
+    assert.equal(
+      copies.mock.calls.map(({ result }) => result?.length),
+      [500, 1, 2],
+    );
+    assert.is(walks.mock.callCount(), 0);
+    await txn.rollback();
+  });
 
   test("the Regions of one store share one read and one request that commits", async () => {
     const keys = ["a", "i", "z"];

@@ -2,7 +2,8 @@
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, utf8, utf8Decode } from "../../../../src/base/index.js";
+import { EMPTY_BYTES, Prng, utf8, utf8Decode } from "../../../../src/base/index.js";
+import { SortedNames } from "../../../../src/client/txn/order/sorted_names.js";
 import { mergeOwn, type OwnPair, UnionStore } from "../../../../src/client/txn/union_store.js";
 
 const b = utf8;
@@ -180,6 +181,32 @@ test("a merge that is left early ends the scan below", async () => {
   }
   for await (const _ of mergeOwn(stored(), [], false)) break;
   assert.is(ended, true);
+});
+
+test("sorted names agree with a sorted array, across many blocks", () => {
+  const prng = new Prng(1n);
+  const draw = (): string => `${prng.below(9000)}`;
+  const model = new Set(Array.from({ length: 1500 }, draw));
+  const names = new SortedNames(model);
+  const compare = (start: string, end: string): void => {
+    const expected = [...model].filter((name) => start <= name && name < end).sort();
+    assert.is([...names.within({ start, end })].join(), expected.join());
+    assert.is([...names.within({ start, end }, true)].join(), expected.reverse().join());
+  };
+  for (let round = 0; round < 40; round++) {
+    for (const name of Array.from({ length: 400 }, draw)) {
+      if (!model.has(name)) names.add(name);
+      model.add(name);
+    }
+    // Whole blocks go in the last rounds, and then all.
+    const doomed = round < 30 ? draw() : `${round - 30}`;
+    for (const name of [...model].filter((it) => round === 39 || it.startsWith(doomed))) {
+      names.delete(name);
+      model.delete(name);
+    }
+    compare(draw(), draw());
+    compare("", "a");
+  }
 });
 
 test.run();

@@ -20,6 +20,7 @@ import {
 const RIGHTS: Record<DirectName, "read" | "write"> = {
   read: "read",
   scan: "read",
+  check: "read",
   write: "write",
   update: "write",
   stamp: "write",

@@ -3,6 +3,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { KIB, MIB } from "../../../../src/base/index.js";
 import { coprocessor, kvrpcpb } from "../../../../src/format/pb/index.js";
+import { TOO_LARGE } from "../../../../src/rpc/link/index.js";
 import type { ReadAccount } from "../../../../src/store/server/admission/account.js";
 import { ReadBudget } from "../../../../src/store/server/admission/budget.js";
 import { busyResponse } from "../../../../src/store/server/admission/reads.js";
@@ -87,6 +88,33 @@ test("above the budget a read is refused at once; writes and modest clients are 
 test("a refusal is ServerIsBusy in the response of its own method", () => {
   assert.ok(kvrpcpb.RawGetResponse.decode(busyResponse(GET)).regionError?.serverIsBusy);
   assert.ok(coprocessor.Response.decode(busyResponse(QUERY)).regionError?.serverIsBusy);
+});
+
+test("calls that read a value on the side wait as gets do, and can be refused", () => {
+  for (const method of [
+    "RawGetKeyTTL",
+    "RawCompareAndSwap",
+    "KvPessimisticLock",
+    "MvccGetByKey",
+    "MvccGetByStartTs",
+  ] as const) {
+    const entry = rpc(method, 0, "", () => ({}));
+    assert.is(setUp().reader.ask(100, entry).begun.length, SHARE, method);
+    assert.ok(busyResponse(entry).length > 0, method);
+  }
+});
+
+test("a read that was too large for an answer is not taken for a small one", () => {
+  const { reader } = setUp();
+  reader.account.admit(
+    GET,
+    0,
+    undefined,
+    () => TOO_LARGE,
+    () => {},
+  );
+  reader.isCold = true;
+  assert.ok(reader.ask(100).begun.length <= 8);
 });
 
 test("many clients that do not read get small shares, stop nobody, and leave nothing behind", () => {

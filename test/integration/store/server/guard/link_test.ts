@@ -69,6 +69,7 @@ function isServed(name: DirectName, { body, kind }: link.LinkFrame): boolean {
   if (kind !== link.FRAME.message) return false;
   if (link.isDirectWrite(DIRECT[name]) || name === "commit")
     return link.writeResponseOf(body).outcome.kind === "written";
+  if (name === "check") return link.checkedPageOf(body) !== undefined;
   if (name === "lockRead")
     return link.readResponseOf(link.lockResponseOf(body)?.read ?? link.DECLINED, 1) !== undefined;
   if (name === "lock") {
@@ -437,6 +438,24 @@ for (const enableRequestBatch of [true, false]) {
         const group = link.packRead({ context, ts: undefined, keys: Array(64).fill(KEYS[0]) });
         const [answer] = await calls.call([DIRECT.read, group]);
         assert.equal([...(answer?.body ?? [])], [...link.TOO_LARGE]);
+
+        const noChange = { operand: undefined, value: undefined, life: undefined };
+        const look = link.packUpdate(undefined, { context, key: KEYS[0], kind: link.UPDATE.look, ...noChange });
+        const [looked] = await calls.call([DIRECT.update, look]);
+        const { outcome } = link.writeResponseOf(looked?.body as Uint8Array);
+        assert.is(outcome.kind === "unchanged" && outcome.seen.value?.length, 0, "a TTL is read without its value");
+
+        const ts = timestamps(1);
+        const fields = { context: served.context, startVersion: fromBigInt(ts), ...lockOf([KEYS[0]], ts) };
+        const lock = [
+          DIRECT.lock,
+          kvrpcpb.PessimisticLockRequest.encode({ ...fields, returnValues: true }).finish(),
+        ] as const;
+        await calls.call(lock);
+        const before = delayed();
+        const locks = await calls.call(...Array(20).fill(lock));
+        assert.ok(locks.every(({ body }) => body.length > MIB));
+        assert.ok(delayed() - before >= 10, `lock: ${delayed() - before} waited`);
       },
     );
   });
@@ -490,6 +509,9 @@ test("each damaged request gets an answer, none is the store's fault, and the st
       [],
       `SEED=${seed}`,
     );
+    // A damaged read may have raised max_ts a little beyond PD's clock. A real clock would pass it by itself.
+    const { maxTs } = (served.fixture.store.storage.txn as RaftTxnStorage).concurrencyManager;
+    if (maxTs > pd.nextTs) pd.nextTs = maxTs;
     await servesAll(served, calls, [utf8("y"), utf8("z")]);
   }));
 
