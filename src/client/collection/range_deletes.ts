@@ -11,6 +11,7 @@ import type { PagePair } from "../region/scan.js";
 import { changed } from "../txn/isolation/changes.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import type { ReadView } from "../txn/own_reads.js";
+import { NO_GROWTH } from "../txn/size_limits.js";
 import type { OperationOptions } from "../types.js";
 import { STEP_RETRIES } from "./passes.js";
 import type { CollectionStore } from "./store.js";
@@ -74,12 +75,13 @@ function deleteWithin(
 ): Promise<number> {
   return CollectionWriter.run(store, open, options, async (writer) => {
     const selected = new Map<string, PagePair>();
-    let [cursor, bytes]: [string | undefined, number] = [undefined, 0];
+    let cursor: string | undefined;
+    let growth = NO_GROWTH;
     while (selected.size < limit) {
       const page = await select({ open, latched: writer.call.view }, cursor, Math.min(PAGE, limit - selected.size));
       for (const pair of page.records) {
         // A range that is too large must fail before it fills the memory.
-        bytes = writer.call.checkSize(pair.key, 0, bytes);
+        growth = writer.call.checkSize(pair.key, 0, growth);
         selected.set(mapKey(pair.key), pair);
       }
       ({ cursor } = page);

@@ -16,6 +16,7 @@ import { type ReadView, readEntry } from "./own_reads.js";
 import type { LockedKeys } from "./pessimistic/locked_keys.js";
 import { checkPlainWrite } from "./plain_writes.js";
 import { keysIn } from "./range_keys.js";
+import { type CheckSize, NO_GROWTH } from "./size_limits.js";
 import type { UnionStore } from "./union_store.js";
 
 /** What a call can use of its transaction while it holds its latches. */
@@ -25,8 +26,7 @@ export interface LatchedCall {
   readonly own: UnionStore;
   readonly locked: LockedKeys | undefined;
   readonly options: LockOptions;
-  /** Returns the size of the pair plus `earlierBytes`, the size of the call's earlier pairs. Throws TxnTooLarge. */
-  readonly checkSize: (key: Uint8Array, valueBytes: number, earlierBytes?: number) => number;
+  readonly checkSize: CheckSize;
 }
 
 /** Without a value, it deletes the key. */
@@ -38,8 +38,8 @@ export interface KeyWrite {
 
 export async function writeAll(call: LatchedCall, writes: readonly KeyWrite[]): Promise<void> {
   const { checkSize, locked, options, own, view } = call;
-  let bytes = 0;
-  for (const { key, value } of writes) bytes = checkSize(key, value?.length ?? 0, bytes);
+  let growth = NO_GROWTH;
+  for (const { key, value } of writes) growth = checkSize(key, value?.length ?? 0, growth);
   if (locked !== undefined) {
     // In key order, so that batches seldom deadlock each other.
     const keys = writes.map(({ key }) => key).sort(compareBytes);
@@ -53,7 +53,7 @@ export async function writeAll(call: LatchedCall, writes: readonly KeyWrite[]): 
 
 export async function deleteFirst(call: LatchedCall, range: WireRange, limit: number): Promise<void> {
   const deletes: KeyWrite[] = [];
-  let bytes = 0;
+  let growth = NO_GROWTH;
   // The keys of named locks are never deleted, even by a client that can see them.
   const isLockRecord = locksIn(range, call.view.mode);
   let { start } = range;
@@ -64,7 +64,7 @@ export async function deleteFirst(call: LatchedCall, range: WireRange, limit: nu
       if (isLockRecord(key)) continue;
       checkPlainWrite(call.view.mode, key);
       // A range that is too large must fail before it fills the memory.
-      bytes = call.checkSize(key, 0, bytes);
+      growth = call.checkSize(key, 0, growth);
       deletes.push({ key: new Uint8Array(key) });
     }
     if (left > 0) break;

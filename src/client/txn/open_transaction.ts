@@ -8,7 +8,7 @@
 
 import { assert, equalBytes, rethrowAssertion, TikvError } from "../../base/index.js";
 import { offAbort, onAbort } from "../../base/timers/index.js";
-import { type Addition, COUNTER_BYTES_MAX, quoteKey } from "../../format/codec/index.js";
+import { type Addition, COUNTER_BYTES_MAX } from "../../format/codec/index.js";
 import { ADMISSION, type Admission } from "../admission.js";
 import { ClientError, readOnlyError, withCaller, withLongKey } from "../errors.js";
 import { fixedAs, type OptionRule } from "../options/rules.js";
@@ -18,7 +18,7 @@ import type { OperationOptions } from "../types.js";
 import { PendingAdds } from "./add/pending.js";
 import type { LatchedCall } from "./compound_writes.js";
 import type { TxnClientContext } from "./context.js";
-import { CommitUndeterminedError, KeyExistsError, TxnTooLargeError, type WriteConflictError } from "./errors.js";
+import { CommitUndeterminedError, KeyExistsError, type WriteConflictError } from "./errors.js";
 import type { Entry, Expiry } from "./expiry.js";
 import type { Guard } from "./isolation/guard.js";
 import { Isolation } from "./isolation/isolation.js";
@@ -32,6 +32,7 @@ import { PessimisticLocks } from "./pessimistic/locks.js";
 import { AdvanceLocks } from "./retry/advance_locks.js";
 import type { LockedStart } from "./retry/locked_start.js";
 import { OutsideWrites } from "./retry/outside_writes.js";
+import { type CheckSize, sizeCheckOf } from "./size_limits.js";
 import { SnapshotReader } from "./snapshot_reader.js";
 import { TxnCommit } from "./txn_commit.js";
 import { UnionStore } from "./union_store.js";
@@ -77,6 +78,7 @@ export class OpenTransaction {
   readonly #call: string | undefined;
   readonly #own = new UnionStore();
   readonly #adds = new PendingAdds();
+  readonly #checkSize: CheckSize;
   /** Returns the time since `lockTs`. */
   readonly #elapsedMs: () => number;
   /** Only for a pessimistic transaction or a retry. */
@@ -121,6 +123,7 @@ export class OpenTransaction {
     // A copy: the caller may change its object for the next transaction.
     this.#options = { ...options };
     this.#context = context;
+    this.#checkSize = sizeCheckOf(context, this.#own, this.#adds);
     this.#resolver = resolver;
     const { lockWaitMs, managedTtlMs, pendingMax } = context.options;
     const locks =
@@ -245,7 +248,7 @@ export class OpenTransaction {
     this.#adds.checkNotLost();
     const own = this.#own;
     const view: ReadView = { ...this.#view(options), own: (_, _op, look) => look(own), newOp: () => op.fork() };
-    return { view, own, locked: this.#locked, options, checkSize: this.#checkSize.bind(this) };
+    return { view, own, locked: this.#locked, options, checkSize: this.#checkSize };
   }
 
   /** A pessimistic transaction locks the key now, as for any write. */
@@ -561,17 +564,5 @@ export class OpenTransaction {
     if (!own) return this.#context.newOp({ timeoutMs, ...(options.signal && { signal: options.signal }) });
     const signal = options.signal ? AbortSignal.any([own, options.signal]) : own;
     return this.#context.newOp({ timeoutMs, signal });
-  }
-
-  #checkSize(key: Uint8Array, valueBytes: number, earlierBytes = 0): number {
-    const { entryBytesMax, txnBytesMax } = this.#context.options;
-    const entry = key.length + valueBytes;
-    if (entry > entryBytesMax) {
-      const what = `key ${quoteKey(this.#context.parts.mode.fromWire(key))}: a pair`;
-      throw new TxnTooLargeError(what, entry, entryBytesMax, "entryBytesMax");
-    }
-    const all = this.#own.sizeBytes + this.#adds.sizeBytes + earlierBytes + entry;
-    if (all > txnBytesMax) throw new TxnTooLargeError("the transaction", all, txnBytesMax);
-    return earlierBytes + entry;
   }
 }

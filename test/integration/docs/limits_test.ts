@@ -2,6 +2,7 @@
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB } from "../../../src/base/index.js";
+import { innerOf } from "../../../src/client/txn/transaction.js";
 import { type ClientError, open } from "../../../src/open/index.js";
 import { sectionOf } from "../../support/docs/pages.js";
 
@@ -46,6 +47,25 @@ test("the most keys of a batch, which only a txnBytesMax above the default chang
     assert.equal(await codesOf(most), Array(2).fill("RUTILE:Client:InvalidArgument"));
     assert.equal(await codesOf(most + 1), Array(2).fill("RUTILE:Client:TxnTooLarge"));
   }
+});
+
+test("each call of a transaction counts its new keys against that limit", async () => {
+  await using db = await open(":memory:");
+  await db.batchPut(["x1", "x2"].map((key) => ({ key, value: "1" })));
+  const txn = await db.begin();
+  // This stands in for the writes that would fill the transaction.
+  const { own } = innerOf(txn);
+  const sizeOf = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(own), "size")?.get as () => number;
+  Object.defineProperty(own, "size", { get: () => 204_798 + sizeOf.call(own) });
+  const refuses = async (call: Promise<unknown>) =>
+    assert.match(`${await call.catch((error) => error)}`, /TxnTooLarge.*204801 keys/);
+  await txn.add("n", 1);
+  await refuses(txn.batchDelete(["a", "b"]));
+  await refuses(txn.deleteRange({ prefix: "x" }));
+  await txn.put("a", "1");
+  await Promise.all([txn.put("a", "2"), txn.add("n", 1)]);
+  await Promise.all([txn.put("b", "1"), txn.add("m", 1), txn.delete("b")].map(refuses));
+  await txn.rollback();
 });
 
 test.run();

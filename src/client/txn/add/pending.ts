@@ -48,6 +48,10 @@ export class PendingAdds {
     return this.#bytes;
   }
 
+  has(key: Uint8Array): boolean {
+    return this.#adds.has(mapKey(key));
+  }
+
   push(key: Uint8Array, addition: Addition): void {
     const name = mapKey(key);
     const adds = this.#adds.getOrInsertComputed(name, () => {
