@@ -3,8 +3,10 @@
  * a text is parsed again with one only if three tests, each dearer than the last, all find a sign of a bigint.
  */
 
-/** A number keeps every integer with fewer digits. Unlike with {16}, V8 skips through a text with this spelling. */
-const LONG_RUN = new RegExp("\\d".repeat(16));
+/** A number keeps every integer with fewer digits. */
+const DIGITS_MIN = 16;
+/** Unlike with {16}, V8 skips through a text with this spelling. */
+const LONG_RUN = new RegExp("\\d".repeat(DIGITS_MIN));
 const INTEGER = /^-?\d+$/;
 /** It also matches within some strings. */
 const LONG_INTEGERS = /(?<![\d."])\d{16,}(?![\d.])/g;
@@ -44,7 +46,7 @@ function withBigints(_name: string, value: unknown, { source = "" }: { source?: 
 /** Like JSON.parse, with integers as jsonInteger() reads them. Throws SyntaxError. */
 export function parseJson(text: string): unknown {
   const value: unknown = JSON.parse(text);
-  if (!LONG_RUN.test(text) || !mayHaveUnsafeNumber(value, 0)) return value;
+  if (text.length < DIGITS_MIN || !LONG_RUN.test(text) || !mayHaveUnsafeNumber(value, 0)) return value;
   const isChanged = text.matchAll(LONG_INTEGERS).some(([digits]) => typeof jsonInteger(digits) === "bigint");
   return isChanged ? JSON.parse(text, withBigints) : value;
 }

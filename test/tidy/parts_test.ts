@@ -31,6 +31,7 @@ const LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   client: [
     ["errors.ts", "types.ts", "logger.ts", "tls.ts"],
     ["options", "admission.ts"],
+    ["json_integers.ts"],
     ["key_mode.ts", "json_text.ts", "spans.ts", "rpc"],
     ["ports.ts", "real_time.ts", "values"],
     ["lease_time.ts", "records"],

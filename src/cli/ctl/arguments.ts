@@ -137,6 +137,17 @@ const DATE = /^(\d{4}([-/])\d\d\2\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))? ?
 /** Milliseconds in one unit of Unix time, by its number of digits in this century. */
 const UNIX_UNITS: Readonly<Record<number, number>> = { 10: 1000, 13: 1 };
 
+/** Date would guess, and an undo could go back an hour too far. */
+function checkUnambiguous(minute: string): void {
+  if (minute.endsWith("T24:00")) return;
+  const [local, zone] = [Temporal.PlainDateTime.from(minute), Temporal.Now.timeZoneId()];
+  const [earlier, later] = (["earlier", "later"] as const).map(
+    (disambiguation) => local.toZonedDateTime(zone, { disambiguation }).offset,
+  );
+  if (earlier === later) return;
+  throw new InvalidArgumentError(`The clocks change at this time in ${zone}. Add its offset, ${earlier} or ${later}.`);
+}
+
 /** A date without a zone is in this machine's. Returns NaN for anything else. */
 function timeOfDate(text: string): number {
   const [, given = "", , time, zone = ""] = DATE.exec(text.replace(/^\[(.*)\]$/, "$1")) ?? [];
@@ -146,7 +157,9 @@ function timeOfDate(text: string): number {
   // In 2026-03-01-14, the end is more likely an hour than a zone.
   if (!isDay || (time === undefined && /^[+-]/.test(zone))) return Number.NaN;
   const offset = zone.replace(/^(z|utc)$/i, "Z").replace(/^[+-]\d\d$/, "$&:00");
-  return Date.parse(`${day}T${time ?? "00:00"}${offset}`);
+  const ms = Date.parse(`${day}T${time ?? "00:00"}${offset}`);
+  if (zone === "" && time !== undefined && !Number.isNaN(ms)) checkUnambiguous(`${day}T${time.slice(0, 5)}`);
+  return ms;
 }
 
 /** Unix time must not pass for a timestamp: as one, it lies in 1970. */

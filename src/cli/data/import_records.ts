@@ -27,7 +27,7 @@ import {
 } from "../../tools/import_export/index.js";
 import type { DateChoice } from "../work/fields.js";
 import { KnownField } from "./known_fields.js";
-import { RecordReader } from "./record_reader.js";
+import { RecordMaker } from "./record_maker.js";
 
 export interface RecordFlags extends ColumnChoice, DateChoice {
   readonly collection?: string;
@@ -65,7 +65,7 @@ function sampleOf(client: Client, layout: CollectionLayout, indexes: readonly St
 
 export class RecordImport {
   private creation: Promise<unknown> | undefined;
-  private readonly reader: RecordReader;
+  private readonly maker: RecordMaker;
 
   /** `indexes`: undefined if the collection does not exist yet. */
   private constructor(
@@ -79,7 +79,7 @@ export class RecordImport {
     for (const path of key) record.addIndexed(path);
     const indexed = new Set(indexes?.flatMap(({ on }) => on.map(({ field }) => record.addIndexed(field))));
     for (const stored of sample.records) record.learn(stored);
-    this.reader = new RecordReader(record, indexed, { ...flags, view });
+    this.maker = new RecordMaker(record, indexed, { ...flags, view });
   }
 
   /** Reads the collection's definition. The flags must agree with it, or else give that of a new collection. */
@@ -119,16 +119,16 @@ export class RecordImport {
   get choice(): ColumnChoice {
     const records: ColumnChoice["records"] = {
       key: this.layout.shape.key,
-      pairOf: (json, table, notes) => this.pairOf(this.reader.recordOf(json, table, notes)),
-      end: (notes) => this.reader.end(notes),
+      pairOf: (json, table, notes) => this.pairOf(this.maker.recordOf(json, table, notes)),
+      end: (notes) => this.maker.end(notes),
     };
     return { records, rowAsJson: true, keyColumn: undefined };
   }
 
   /** Reads a file until it has had every name that the flags give a type, so that a mistyped one writes nothing. */
   async preview(batches: AsyncIterable<unknown>): Promise<void> {
-    if (this.reader.hasSeenTyped) return;
-    for await (const _ of batches) if (this.reader.hasSeenTyped) return;
+    if (this.maker.hasSeenTyped) return;
+    for await (const _ of batches) if (this.maker.hasSeenTyped) return;
   }
 
   /**

@@ -51,7 +51,10 @@ function dateOf(text: string, name: string, choice: ValueChoice): Date {
     const units = BigInt(EPOCH_UNITS[choice.epoch]) * 10n ** BigInt(fraction.length);
     return dateAt(Number((BigInt(whole + fraction) * 1000n) / units), text, name);
   }
-  const date = whole === undefined ? dateOrProblem(text, choice) : `is a number; if it counts from 1970, ${EPOCH_FIX}`;
+  const date =
+    whole === undefined
+      ? dateOrProblem(text, choice)
+      : `is a number; save a spreadsheet's cell as a date, or for a count from 1970, ${EPOCH_FIX}`;
   if (typeof date === "string") throw new DataError(`${quoted(text)} in ${quoted(name)} ${date}`);
   return date;
 }

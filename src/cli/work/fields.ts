@@ -38,9 +38,9 @@ function localOf(parts: Parts, { dateOrder }: DateChoice): Temporal.PlainDateTim
 /** Returns the Date, without digits below a millisecond; or else what is wrong with the text, and how to read it. */
 export function dateOrProblem(text: string, choice: DateChoice): Date | string {
   const parts: Parts | undefined = DATE_TIME.exec(text)?.groups;
-  if (parts === undefined) return `is not ${DATE_EXPECTED}; pass --null if this text means no value`;
+  if (parts === undefined) return `is not ${DATE_EXPECTED}; write it so, or pass --null if it means no value`;
   if (parts.lastYear !== undefined && choice.dateOrder === undefined) {
-    return "may begin with the day or the month; pass --date-order dmy or --date-order mdy";
+    return "ends with its year, so the order of day and month must be named; pass --date-order dmy or --date-order mdy";
   }
   const offset = parts.utc === undefined ? parts.offset : "Z";
   const zone = choice.timeZone ?? (parts.hour === undefined ? "UTC" : undefined);

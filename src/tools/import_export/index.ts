@@ -16,7 +16,7 @@ export {
   type Notes,
   numberJson,
   quoted,
-  type Table,
+  type TableShape,
   type Totals,
   TYPE_FLAGS,
   type TypeChoice,

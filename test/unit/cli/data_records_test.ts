@@ -7,7 +7,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import { KnownField } from "../../../src/cli/data/known_fields.js";
-import { RecordReader } from "../../../src/cli/data/record_reader.js";
+import { RecordMaker } from "../../../src/cli/data/record_maker.js";
 import type { ValueChoice } from "../../../src/cli/data/record_values.js";
 import type { ColumnChoice } from "../../../src/tools/import_export/index.js";
 import { chunksOf, readFileAs } from "../../support/client/files.js";
@@ -31,16 +31,16 @@ async function imported(
   const choice: ValueChoice = { view: "values", ...flags };
   const known = new KnownField(choice.view === "values");
   known.addIndexed("id");
-  const reader = new RecordReader(known, new Set(indexed.map((path) => known.addIndexed(path))), choice);
+  const maker = new RecordMaker(known, new Set(indexed.map((path) => known.addIndexed(path))), choice);
   for (const record of stored) known.learn(record);
   const found: Record<string, unknown>[] = [];
   const records: ColumnChoice["records"] = {
     key: ["id"],
     pairOf(json, table, notes) {
-      found.push(reader.recordOf(json, table, notes) as Record<string, unknown>);
+      found.push(maker.recordOf(json, table, notes) as Record<string, unknown>);
       return { key: utf8("key"), value: utf8("") };
     },
-    end: (notes) => reader.end(notes),
+    end: (notes) => maker.end(notes),
   };
   const read = await readFileAs("-", chunksOf(Buffer.from(content), 1 << 16), { ...choice, records, rowAsJson: true });
   return { ...read, records: found };

@@ -57,4 +57,18 @@ test("what would silently be another moment is refused", () => {
     assert.throws(() => momentOf(text), /Expected a timestamp, a date/, text);
 });
 
+test("a local time that is skipped or repeated needs its offset", () => {
+  const { TZ } = process.env;
+  process.env.TZ = "Europe/Berlin";
+  try {
+    for (const text of ["2025-10-26 02:30", "2025-03-30 02:30:15"])
+      assert.throws(() => parsePointInTime(text), /The clocks change .* \+0[12]:00 or \+0[12]:00/);
+    assert.is(momentOf("2025-10-26 03:00"), momentOf("2025-10-26 02:00Z"));
+    assert.is(momentOf("2025-10-26 02:30+01"), momentOf("2025-10-26 01:30Z"));
+  } finally {
+    if (TZ === undefined) delete process.env.TZ;
+    else process.env.TZ = TZ;
+  }
+});
+
 test.run();

@@ -22,7 +22,7 @@ import { ESCAPED_NULL, ESCAPES_FIX, seemsEscaped, unescaped } from "./escapes.js
 import { checkFitsText, FIELDS, type Field, type Fields, keyFields, kindName, pairOf, textOrBase64 } from "./fields.js";
 import { Notes } from "./notes.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
-import { RowFields, rowMaker, type Table } from "./row.js";
+import { RowFields, rowMaker, type TableShape } from "./row.js";
 import { openText } from "./text.js";
 
 const COLUMNS = ["key", "value", "key64", "value64", "expires", "key_kind"] as const satisfies Field[];
@@ -63,7 +63,7 @@ export function csvEncoder(isTxn: boolean): Encoder {
 
 const isGuarded = (cell: string): boolean => cell.startsWith("'") && FORMULA.test(cell);
 
-interface Header extends Table {
+interface Header extends TableShape {
   /** Up to the last column that has a name. */
   readonly names: readonly string[];
   readonly layout: Layout;

@@ -23,7 +23,7 @@ export {
 export {
   booleanOf,
   looseName,
-  type Table,
+  type TableShape,
   TYPE_FLAGS,
   type TypeChoice,
   type TypeFlag,

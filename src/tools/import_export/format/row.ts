@@ -14,7 +14,7 @@ export const TYPE_FLAGS = ["strings", "numbers", "bigints", "booleans", "dates"]
 export type TypeFlag = (typeof TYPE_FLAGS)[number];
 export type TypeChoice = NumberChoice & { readonly [Flag in TypeFlag]?: readonly string[] | undefined };
 
-export interface Table {
+export interface TableShape {
   readonly names: readonly string[];
   readonly separator: string;
 }
@@ -32,7 +32,7 @@ export interface RowChoice extends TypeChoice {
   readonly records?: {
     readonly key: readonly string[];
     /** The cells of a table are still strings in `json`. Throws DataError. */
-    pairOf(json: string, table: Table | undefined, notes: Notes): Pick<DataPair, "key" | "value">;
+    pairOf(json: string, table: TableShape | undefined, notes: Notes): Pick<DataPair, "key" | "value">;
     /** Called after the last row. Throws DataError. */
     end(notes: Notes): void;
   };
@@ -67,7 +67,7 @@ export function booleanOf(cell: string, name: string): boolean {
  * their column, because 007 and 4,50 cannot be told from numbers. The function throws DataError.
  */
 export function rowMaker(
-  { names, separator }: Table,
+  { names, separator }: TableShape,
   choice: RowChoice,
 ): (cells: readonly (string | undefined)[]) => WholeRow {
   const columnsOf = (flag: TypeFlag): Set<number> =>
@@ -146,7 +146,7 @@ export class RowFields {
   }
 
   /** Call it once for each row, in order. Throws DataError. */
-  of(given: WholeRow, table?: Table): Fields {
+  of(given: WholeRow, table?: TableShape): Fields {
     const { keyTemplate, records, rowAsJson } = this.choice;
     const row = this.numbered(given);
     if (records !== undefined)

@@ -4,7 +4,7 @@ import {
   looseName,
   type Notes,
   quoted,
-  type Table,
+  type TableShape,
   TYPE_FLAGS,
   type TypeFlag,
 } from "../../tools/import_export/index.js";
@@ -29,13 +29,13 @@ interface Place {
 }
 
 interface Source {
-  readonly table: Table | undefined;
+  readonly table: TableShape | undefined;
   readonly notes: Notes;
 }
 
 const LIKE_NUMBER = /^-?(0|[1-9]\d*)([.,]\d+)?$/;
 
-export class RecordReader {
+export class RecordMaker {
   private readonly root: Place;
   /** What no row has had so far. */
   private readonly unseenTyped: Set<Typed>;
@@ -63,7 +63,7 @@ export class RecordReader {
   }
 
   /** Throws DataError. */
-  recordOf(json: string, table: Table | undefined, notes: Notes): unknown {
+  recordOf(json: string, table: TableShape | undefined, notes: Notes): unknown {
     this.hasRows = true;
     // A table has been checked by its header.
     if (table !== undefined) this.unseenTyped.clear();
