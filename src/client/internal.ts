@@ -16,12 +16,14 @@ export {
   CODINGS,
   type CollectionView,
   decodeDefinition,
+  FIELD_OPTIONS,
+  type FieldShape,
   type RecordShape,
   type StoredIndex,
   shapeProblem,
 } from "./collection/definition.js";
 export { checkIndex } from "./collection/indexes.js";
-export { CollectionLayout, fieldOf, unlessInvalid } from "./collection/layout.js";
+export { CollectionLayout, fieldOf, partOf, unlessInvalid } from "./collection/layout.js";
 export type { CollectionHost } from "./collection/store.js";
 export { closedError, invalidArgument, WARNING_NAME } from "./errors.js";
 export {

@@ -1,4 +1,5 @@
 /** `rutile ctl undo`: its flags and its report. */
+
 import { type Command, InvalidArgumentError } from "commander";
 import { HIGHEST_LIMITS } from "../../node/restore/internal.js";
 import { restorePoint, type Undone, undo } from "../../tools/backup/index.js";
@@ -7,6 +8,7 @@ import { POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/a
 import type { CtlContext } from "../ctl/context.js";
 import { table } from "../ctl/output.js";
 import { timestampIn } from "../ctl/point_in_time.js";
+import { addCollectionFlags, type CollectionFlags, collectionKeys } from "../work/record_ranges.js";
 import {
   addRangeFlags,
   GENERATION_FLAG,
@@ -27,11 +29,12 @@ Locks are not changed. Jobs that were waiting or active at that time are requeue
 
 Examples:
   rutile ctl undo --prefix '["user"]' --at 5m
+  rutile ctl undo --collection ticket --equal acme --at 1h --yes
   rutile ctl undo --prefix '["user"]' --prefix '["order"]' --at 3h --from s3://backups/shop --yes`;
 
 const NO_WAY_BACK = "this undo can be reverted only from a backup that contains the keys as they are now";
 
-interface UndoFlags extends KeyFlags, RangeFlags {
+interface UndoFlags extends KeyFlags, RangeFlags, CollectionFlags {
   readonly at?: PointInTime;
   readonly from?: string;
   readonly generation?: number;
@@ -44,7 +47,7 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
     .command("undo")
     .description("reverts a range of keys to a point in time")
     .option("--at <time>", POINT_IN_TIME_HELP, parsePointInTime);
-  addRangeFlags(command)
+  addCollectionFlags(addRangeFlags(command))
     .option("--from <backup>", "read from the backup in this directory or s3://…; without --at, its latest state")
     .option(...GENERATION_FLAG)
     .option(...KEY_FLAG)
@@ -52,6 +55,16 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
     .option("--yes", "write the changes")
     .addHelpText("after", HELP)
     .action((flags: UndoFlags) => context.guard(() => run(context, flags)));
+}
+
+/** An undo of some records leaves the indexes as they are, unless the collection itself has to come back. */
+async function keysOfCollection(context: CtlContext, flags: UndoFlags): Promise<RangeSet | undefined> {
+  const keys = await collectionKeys(context, flags);
+  if (keys === undefined) return undefined;
+  const { definition, ranges, stored } = keys;
+  if (stored === undefined) context.note(`there is no collection ${JSON.stringify(flags.collection)} now`);
+  const isIntact = stored?.indexes.every(({ rebuild }) => !rebuild);
+  return new RangeSet(isIntact ? ranges : [definition, ...ranges]);
 }
 
 async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
@@ -62,9 +75,10 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
     throw new InvalidArgumentError("raw keys have no old versions; specify a backup with --from");
   if (from === undefined && generation !== undefined)
     throw new InvalidArgumentError("--generation applies to a backup; specify one with --from");
-  const keys = keysOfFlags(flags) ?? new RangeSet([{}]);
+  const ranges = keysOfFlags(flags) ?? new RangeSet([{}]);
   const place = from === undefined ? undefined : placeOfFlags(from, flags);
   await context.endpoints(HIGHEST_LIMITS);
+  const keys = (await keysOfCollection(context, flags)) ?? ranges;
   await inSession(context, async (session) => {
     const note = noteBeside(context, session);
     const undone = await undo(
@@ -78,6 +92,7 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
           note,
         },
         from: place && ((time) => restorePoint(place, time, generation)),
+        keysSpelling: flags.collection === undefined ? undefined : [flags.collection, ...(flags.equal ?? [])],
         spelling: `${at?.text} ${place?.pathOf()} ${generation ?? ""}`.trimEnd(),
         onBegin: (time, before) => {
           const wayBack = before === undefined ? NO_WAY_BACK : `--at ${before} undoes this undo`;

@@ -30,11 +30,12 @@ import {
 import type { CtlContext } from "../ctl/context.js";
 import { namedTxn } from "../ctl/kind.js";
 import { readableIn } from "../ctl/point_in_time.js";
+import { addCollectionFlags, type CollectionFlags, collectionKeys, noSuchCollection } from "../work/record_ranges.js";
 import { type ExportedKinds, exportedKinds, exportFromCluster } from "./export_command.js";
 import { addImportCommand } from "./import_command.js";
 import { addUsageCommand } from "./usage_command.js";
 
-interface DataFlags extends RangeArguments, ArrayFlags {
+interface DataFlags extends RangeArguments, ArrayFlags, CollectionFlags {
   readonly format?: FormatName;
   readonly txn?: boolean;
   readonly at?: PointInTime;
@@ -51,11 +52,12 @@ Examples:
   rutile ctl export pairs.jsonl
   rutile ctl export --prefix account/ accounts.csv
   rutile ctl export --prefix '["user"]' --prefix '["order"]' shop.jsonl
+  rutile ctl export --collection ticket --equal acme acme.jsonl
   rutile ctl export - --format binary | ssh host rutile ctl import - --format binary`;
 
 /** Adds the commands to `ctl`. */
 export function addDataCommands(ctl: Command, context: CtlContext): void {
-  ctl
+  const command = ctl
     .command("export")
     .description("writes pairs to a file")
     .argument("<file>", "output file; - for standard output")
@@ -68,7 +70,8 @@ export function addDataCommands(ctl: Command, context: CtlContext): void {
     .option("--end <key>", "end, exclusive", bytesOf)
     .addOption(prefixOption())
     .option("--array", ARRAY_HELP)
-    .option("--no-array", NO_ARRAY_HELP)
+    .option("--no-array", NO_ARRAY_HELP);
+  addCollectionFlags(command)
     .addHelpText("after", EXPORT_HELP)
     .action((path: string, flags: DataFlags) => context.guard(() => runExport(context, path, flags)));
   addImportCommand(ctl, context);
@@ -116,7 +119,7 @@ async function identityOf(
 
 async function runExport(context: CtlContext, path: string, flags: DataFlags): Promise<void> {
   const { ttl = true } = flags;
-  const txn = namedTxn(flags);
+  const txn = namedTxn(flags) ?? (flags.collection === undefined ? undefined : true);
   const format = formatFor(path, flags);
   const progress = new ProgressLine();
   await context.usePd(async (pd) => {
@@ -124,7 +127,7 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
     const config = await context.patientOptions();
     const kinds = await ClusterKinds.of(config, at);
     const exported = await exportedKinds(config, kinds, txn);
-    const selected = selectedBy(flags);
+    const selected = (await selectedRecords(context, flags)) ?? selectedBy(flags);
     if (at !== undefined && flags.txn === undefined) await checkNoRawKeys(kinds, selected);
     const identity = await identityOf(context, pd, format, flags, exported, selected, at);
     const order = { path, format, selected, kinds, exported, at, ttl, identity, progress };
@@ -146,6 +149,13 @@ async function checkNoRawKeys(kinds: ClusterKinds, selected: readonly RangeBound
   checkTransactional(kinds.mode, "omit --at");
   if (!(await new RangeSet(selected).some((range) => kinds.hasKeys(range, false)))) return;
   throw new ToolError("the range has raw keys, which have no versions; omit --at, or pass --txn to leave them out");
+}
+
+/** The file gets the definition too, so that an import can create the collection with its indexes. */
+async function selectedRecords(context: CtlContext, flags: DataFlags): Promise<RangeBounds[] | undefined> {
+  const keys = await collectionKeys(context, flags);
+  if (keys && keys.stored === undefined && flags.at === undefined) throw noSuchCollection(`${flags.collection}`);
+  return keys && [keys.definition, ...keys.ranges];
 }
 
 /** Returns the bounds of each prefix. A flag that is not given stays undefined, as in the identities on disk. */

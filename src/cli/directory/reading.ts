@@ -7,7 +7,7 @@ import type { Command } from "commander";
 const ALWAYS = [
   ...["get", "scan", "watch", "export", "usage", "backup create", "backup status", "backup verify"],
   ...["queue list", "queue counts", "queue jobs", "queue show", "queue schedules", "lock list"],
-  ...["collection list", "collection scan"],
+  ...["collection list", "collection scan", "collection get", "collection count"],
   ...["status", "dashboard", "stores", "regions", "region", "tso", "store show", "config show"],
   ...["members", "member health", "member leader show", "gc state"],
   ...["operator list", "operator history", "operator why", "operator show"],

@@ -1,23 +1,24 @@
 /** `rutile ctl collection`: the collections of `db.json.collection()`, their records and their indexes. */
 import { type Command, InvalidArgumentError } from "commander";
-import { ToolError } from "../../base/index.js";
-import { type Client, type KeyPart, UndecodableError } from "../../client/index.js";
+import type { Client, PassProgress } from "../../client/index.js";
 import {
+  CODINGS,
   checkIndex,
   collectionNames,
   collectionsOf,
-  fieldOf,
+  FIELD_OPTIONS,
+  type FieldShape,
+  openCollection,
   type StoredCollection,
   type StoredIndex,
   storedCollection,
 } from "../../client/internal.js";
-import { parseArrayKey } from "../../format/codec/index.js";
 import { countFrom } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import { listOption } from "../repeats.js";
-import { DATE_EXPECTED, parseDate } from "./fields.js";
 import { jsonLine, storedJsonLine } from "./json_lines.js";
+import { equalOption, FieldValues, noSuchCollection } from "./record_ranges.js";
 
 const HELP = `
 A value has the type of its field. If the field has several types, write 7, 7n, true, 0x00ff, or '"7"' for a string.
@@ -27,6 +28,9 @@ Examples:
   rutile ctl collection                              list all collections, with their indexes
   rutile ctl collection scan customer                print all records, one on each line
   rutile ctl collection scan customer --index status --equal active --start 2026-01 --end 2026-02
+  rutile ctl collection get customer 7
+  rutile ctl collection count customer --index status --equal active
+  rutile ctl collection create-index ticket title --on tenant --on title:fold --unique
   rutile ctl collection check customer --repair      compare the indexes with the records, and correct them`;
 
 interface ScanFlags {
@@ -34,49 +38,43 @@ interface ScanFlags {
   readonly equal?: readonly string[];
   readonly start?: string;
   readonly end?: string;
+  readonly startsWith?: string;
   readonly limit?: number;
   readonly reverse?: boolean;
 }
 
-type FieldValue = KeyPart | Date;
-
-/** A year or a month stands for its first day. */
-const PERIOD = /^\d{4}(-\d\d)?$/;
-
-function typeName(value: unknown): string {
-  if (value instanceof Date) return DATE_EXPECTED;
-  return value instanceof Uint8Array ? "bytes such as 0x00ff" : `a ${typeof value}`;
+interface IndexFlags {
+  readonly on: readonly FieldShape[];
+  readonly unique?: boolean;
+  readonly covering?: boolean;
 }
 
-/**
- * `ends` holds the first and the last value of a field. Values sort by type, so if these two have one type, a value of
- * another type would silently select all records or none.
- */
-function fieldValueOf(text: string, field: string | undefined, ends: readonly unknown[]): FieldValue {
-  const [part, another] = parseArrayKey(`[${text}]`) ?? [];
-  const spelled = part === undefined || another !== undefined ? text : part;
-  const [type, lastType = type] = ends.filter((end) => end !== undefined).map(typeName);
-  if (type === undefined || type !== lastType) return spelled;
-  const date = parseDate(PERIOD.test(text) ? `${text}-01-01`.slice(0, 10) : text);
-  const integer = /^-?\d+$/.test(text) ? BigInt(text) : undefined;
-  const value = [spelled, text, date, integer].find((it) => it !== undefined && typeName(it) === type);
-  if (value !== undefined) return value;
-  throw new InvalidArgumentError(`the field ${JSON.stringify(field)} needs ${type}, not ${JSON.stringify(text)}`);
+/** A build that takes longer reports its progress at this interval. */
+const PROGRESS_MS = 5000;
+
+const ON_HELP = `the next field of the index, with any of ${FIELD_OPTIONS.map((it) => `:${it}`).join(", ")} after it`;
+
+/** Reads a field as `list` prints it. A name with a colon is written as a JSON string. */
+function fieldShapeOf(text: string): FieldShape {
+  const [, name = "", rest = ""] = /^("[^"\\]*"|[^:]*)(.*)$/s.exec(text) ?? [];
+  const [before, ...options] = rest.split(":");
+  if (before !== "" || !options.every((option) => FIELD_OPTIONS.some((it) => it === option)))
+    throw new InvalidArgumentError(`Expected ${ON_HELP}. Put a name with a colon in double quotes.`);
+  return { field: name.replace(/^"(.*)"$/s, "$1"), ...Object.fromEntries(options.map((option) => [option, true])) };
 }
 
 /** Adds the commands to `ctl`. */
 export function addCollectionCommands(ctl: Command, context: CtlContext): void {
   const group = ctl
     .command("collection")
-    .description("lists collections, prints their records, and checks their indexes")
+    .description("lists collections, prints their records, and manages their indexes")
     .addHelpText("after", HELP);
   const named = (name: string, description: string): Command =>
     group.command(name).description(description).argument("<collection>", "the collection's name");
   const on = (name: string, work: (found: StoredCollection) => Promise<void>): Promise<void> =>
     context.withClient(async (client) => {
       const found = await storedCollection(collectionsOf(client), name);
-      if (found === undefined)
-        throw new ToolError(`there is no collection ${JSON.stringify(name)}; see rutile ctl collection`);
+      if (found === undefined) throw noSuchCollection(name);
       await work(found);
     });
   group
@@ -86,18 +84,42 @@ export function addCollectionCommands(ctl: Command, context: CtlContext): void {
     .action(({ limit }: { limit: number }) =>
       context.withClient(async (client) => void (await context.printUpTo(limit, collectionRows(client)))),
     );
-  named("scan", "prints records as JSON Lines, in the order of their keys or of an index")
-    .option("--index <name>", "go by this index")
-    .addOption(listOption("--equal <value>", "the value of the next field of the key or index", (text) => text))
-    .option("--start <value>", "the first value of the field after those of --equal")
-    .option("--end <value>", "the end of that field's range, exclusive")
-    .option("--limit <count>", "most records (default: all)", countFrom(0))
+  const ranged = (name: string, description: string): Command =>
+    named(name, description)
+      .option("--index <name>", "go by this index")
+      .addOption(equalOption("the value of the next field of the key or index"))
+      .option("--start <value>", "the first value of the field after those of --equal")
+      .option("--end <value>", "the end of that field's range, exclusive")
+      .option("--starts-with <text>", "how the values of that field begin")
+      .option("--limit <count>", "most records (default: all)", countFrom(0));
+  named("get", "prints a record as JSON; exit code 1 if there is none")
+    .argument("<value...>", "one value for each field of the key")
+    .option("--index <name>", "the values are those of this unique index")
+    .action((name: string, texts: string[], { index }: ScanFlags) =>
+      on(name, (found) => printRecord(context, found, texts, index)),
+    );
+  ranged("count", "prints the number of records in a range").action((name: string, flags: ScanFlags) =>
+    on(name, async (found) => {
+      const [order, range] = await rangeOf(found, flags);
+      const count = await order.count(range);
+      context.printOne(`${count}`, { count });
+    }),
+  );
+  ranged("scan", "prints records as JSON Lines, in the order of their keys or of an index")
     .option("--reverse", "from the last record to the first")
     .action((name: string, flags: ScanFlags) => on(name, (found) => printRecords(context, found, flags)));
   named("check", "compares the indexes with the records; exit code 1 if one is wrong")
     .option("--repair", "correct the indexes, while programs continue to write")
     .action((name: string, { repair = false }: { repair?: boolean }) =>
       on(name, (found) => checkIndexes(context, found, repair)),
+    );
+  named("create-index", "builds an index while programs write; after an interruption, the same command resumes")
+    .argument("<index>", "the index's name")
+    .addOption(listOption("--on <field>", ON_HELP, fieldShapeOf).makeOptionMandatory())
+    .option("--unique", "refuse a record if another has the same values")
+    .option("--covering", "keep each record in its entries")
+    .action((name: string, index: string, flags: IndexFlags) =>
+      on(name, (found) => createIndex(context, found, index, flags)),
     );
   named("drop-index", "removes an index; a program that declares it builds it again when it starts")
     .argument("<index>", "the index's name")
@@ -125,33 +147,54 @@ async function* collectionRows(client: Client): AsyncGenerator<Row> {
   }
 }
 
-async function printRecords(
+async function rangeOf(found: StoredCollection, { end, equal = [], index, start, ...rest }: ScanFlags) {
+  const values = new FieldValues(found, index);
+  await values.fix(equal);
+  const [from, to] = await Promise.all([start, end].map((text) => (text === undefined ? text : values.next(text))));
+  return [values.order, { ...rest, equal: values.equal, start: from, end: to }] as const;
+}
+
+const lineFor = ({ definition }: StoredCollection) => (definition.view === "json" ? storedJsonLine : jsonLine);
+
+async function printRecords(context: CtlContext, found: StoredCollection, flags: ScanFlags): Promise<void> {
+  const [order, range] = await rangeOf(found, flags);
+  await context.printLines(order.scan(range), lineFor(found));
+}
+
+async function printRecord(
   context: CtlContext,
-  { collection, definition }: StoredCollection,
-  { end, equal: texts = [], index, start, ...rest }: ScanFlags,
+  found: StoredCollection,
+  texts: readonly string[],
+  index: string | undefined,
 ): Promise<void> {
-  const order = index === undefined ? collection : collection.index(index);
-  const fields = definition.indexes.find(({ name }) => name === index)?.on.map(({ field }) => field) ?? definition.key;
-  const equal: FieldValue[] = [];
-  const nextValue = async (text: string): Promise<FieldValue> => {
-    const field = fields[equal.length];
-    const ends: unknown[] = [];
-    for (const reverse of field === undefined ? [] : [false, true]) {
-      try {
-        for await (const record of order.scan({ equal, limit: 1, reverse })) ends.push(fieldOf(record, `${field}`));
-      } catch (error) {
-        // The record may lie outside the range that is printed.
-        if (!(error instanceof UndecodableError)) throw error;
-      }
-    }
-    return fieldValueOf(text, field, ends);
+  const { collection } = found;
+  const values = new FieldValues(found, index);
+  await values.fix(texts);
+  const record = await (index === undefined ? collection : collection.index(index)).get(values.equal);
+  if (record === undefined) context.missing("not found", { found: false });
+  else await context.printLine(lineFor(found)(record));
+}
+
+async function createIndex(
+  context: CtlContext,
+  { collection: { name }, definition: { key, view }, store }: StoredCollection,
+  index: string,
+  declared: IndexFlags,
+): Promise<void> {
+  let notedMs = performance.now();
+  const onProgress = ({ done, total }: PassProgress): void => {
+    if (performance.now() - notedMs < PROGRESS_MS) return;
+    notedMs = performance.now();
+    context.note(`${done} of ${total} records are indexed`);
   };
-  for (const text of texts) equal.push(await nextValue(text));
-  const [from, to] = await Promise.all([start, end].map((text) => (text === undefined ? text : nextValue(text))));
-  await context.printLines(
-    order.scan({ ...rest, equal, start: from, end: to }),
-    definition.view === "json" ? storedJsonLine : jsonLine,
-  );
+  const opened = await openCollection(store.host, CODINGS[view], name, {
+    key,
+    indexes: { [index]: declared },
+    onProgress,
+  });
+  // No schema knows the fields, so a misspelt one shows only as an index without entries.
+  const entries = await opened.index(index).count();
+  context.printOne(`ok: the index has ${entries} ${entries === 1 ? "entry" : "entries"}`, { ok: true, entries });
 }
 
 async function checkIndexes(

@@ -3,13 +3,16 @@
  * @full
  * @timeout 600
  */
+
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../src/base/index.js";
 import { WAITING } from "../../../src/client/collection/bulk.js";
 import { BulkWrites, collectionsOf, scanWithExpiry } from "../../../src/client/internal.js";
+import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import { arrayPrefixRange, decodeArrayKey, encodeArrayKey } from "../../../src/format/codec/index.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
 import { ExactWrites } from "../../../src/tools/backup/restore/exact_writes.js";
@@ -313,6 +316,106 @@ onDirectory("collections are listed, and records and pairs are printed as JSON L
   assert.match(await refused(...flags, "collection", "scan", "customer", "--index", "mail"), /no index "mail"/);
 });
 
+onDirectory("create-index takes the options of indexes, and get and count read by them", async ({ ctl, db, flags }) => {
+  const posts = await db.json.collection("post", { key: ["site", "id"] });
+  await posts.batchPut([
+    { site: "7", id: 1, title: "Hello", tags: ["1", "2"], "a:b": 1 },
+    { site: "7", id: 2, title: "World", tags: ["2"], editor: "ada" },
+  ]);
+  const create = (...more: string[]) => ["collection", "create-index", "post", ...more];
+  assert.match(await ctl(...create("tag", "--on", "site", "--on", "tags:each:desc", "--covering")), "3 entries");
+  await ctl(...create("title", "--on", "title:fold", "--unique"));
+  await ctl(...create("editor", "--on", "editor:nulls"));
+  assert.match(await ctl(...create("colon", "--on", '"a:b":desc')), "1 entry");
+  assert.match(await refused(...flags, ...create("site", "--on", "site", "--unique")), "was not created");
+  assert.match(await refused(...flags, ...create("title", "--on", "title")), "is stored as");
+  for (const wrong of [[], ["--on", "tags:eech"]])
+    assert.is((await runCtl(...flags, ...create("x", ...wrong))).code, 2);
+  await failure(posts.put({ site: "8", id: 1, title: "HELLO" }), "UniqueIndex");
+  assert.equal(await audit(db, "post"), { tag: "ready", title: "ready", editor: "ready", colon: "ready" });
+  const count = (...more: string[]) => ctl("collection", "count", "post", ...more);
+  const counts = [
+    await count(),
+    await count("--equal", "7", "--start", "2"),
+    await count("--index", "tag", "--equal", "7", "--equal", "2"),
+    await count("--index", "title", "--starts-with", "hel"),
+    await count("--index", "editor", "--equal", "null"),
+  ];
+  assert.equal(counts, ["2", "1", "2", "1", "1"]);
+  const get = ["collection", "get", "post"];
+  assert.equal(JSON.parse(await ctl(...get, "7", "2")), await posts.get(["7", 2]));
+  assert.is(JSON.parse(await ctl(...get, "--index", "title", "HELLO")).id, 1);
+  assert.match(await refused(...flags, ...get, "7", "3"), "not found");
+  assert.match((await runCtl(...flags, ...get, "7")).error, "one value for each");
+});
+
+onDirectory("undo and export take one tenant of a collection", async ({ ctl, db, flags }) => {
+  const indexes = { n: { on: ["tenant", "n"], unique: true } } as const;
+  const ticketsOf = () => db.json.collection("ticket", { key: ["tenant", "id"], indexes });
+  const tickets = await ticketsOf();
+  const [own, other] = ["7", "70"].map((tenant) => [1, 2].map((id) => ({ tenant, id, n: id })));
+  await tickets.batchPut([...(own ?? []), ...(other ?? [])]);
+  const tenant = ["--collection", "ticket", "--equal", "7"];
+  const undo = ["undo", ...tenant, "--at", `${await db.timestamp()}`, "--yes"];
+  const path = join(tmpDirInMemory(), "tenant.jsonl");
+  await ctl("export", path, ...tenant);
+  await tickets.deleteRange({ equal: ["7"] });
+  await tickets.delete(["70", 1]);
+  assert.match(await ctl(...undo), "2 to restore, 0 to change, 0 to delete");
+  assert.is(await tickets.count(), 3);
+  // Then no record shows that the tenant is a string.
+  const ways: [() => Promise<unknown>, string[]][] = [
+    [() => tickets.deleteRange({ equal: [] }), undo],
+    [() => tickets.drop(), undo],
+    [() => tickets.drop(), ["import", path]],
+  ];
+  for (const [spoil, command] of ways) {
+    await spoil();
+    await ctl(...command);
+    assert.equal([await tickets.index("n").scan().toArray(), await audit(db, "ticket")], [own, { n: "ready" }]);
+  }
+  assert.match(await refused(...flags, "export", "-", "--collection", "tikcet"), 'no collection "tikcet"');
+  for (const wrong of [
+    ["--equal", "7"],
+    [...tenant, "--prefix", "a"],
+    [...tenant, "--equal", "x"],
+  ])
+    assert.is((await runCtl(...flags, "undo", "--at", "1s", ...wrong)).code, 2, wrong.join(" "));
+});
+
+onDirectory("no write passes a unique index that an undo, import or restore rebuilds", async ({ db }) => {
+  const all = await customersOf(db);
+  const older = await db.json.collection<Customer>("customer", { key: "id" });
+  await all.batchPut(customers(3));
+  const host = collectionsOf(db);
+  const { end, start } = arrayPrefixRange(["customer"]);
+  const changes = (await db.scan({ start, end }).toArray()).map((pair) => ({ ...pair, expiresTs: 0n }));
+  const duplicate = () => older.put(customer(9, { email: "2@x" }));
+  for (const how of ["drop", "dropIndex", "undo"]) {
+    await (how === "drop" ? all.drop() : all.dropIndex("email"));
+    const bulk = new BulkWrites();
+    if (how === "undo") bulk.isDerived(start, changes[0]?.value, await db.get(start));
+    await db.transaction((txn) => bulk.write(host, txn, changes));
+    if (how === "undo") await failure(duplicate(), "CollectionMismatch", "is being rebuilt");
+    // A build reads the key of its last record first.
+    const { scanDeps } = SnapshotReader.prototype;
+    let refusal: Promise<unknown> | undefined;
+    const spy = mock.method(SnapshotReader.prototype, "scanDeps", function (this: SnapshotReader, ...given: unknown[]) {
+      const deps = scanDeps.apply(this, given as Parameters<typeof scanDeps>);
+      if (given[1] === true) refusal ??= failure(duplicate(), "CollectionMismatch", "is being rebuilt");
+      const readPage: typeof deps.readPage = async (...page) => {
+        await refusal;
+        return deps.readPage(...page);
+      };
+      return { ...deps, readPage };
+    });
+    assert.equal(await bulk.finish(host).finally(() => spy.mock.restore()), [], how);
+    assert.ok(refusal);
+    await failure(duplicate(), "UniqueIndex");
+    assert.equal(await audit(db), ALL_READY);
+  }
+});
+
 onDirectory("check finds what has bypassed a collection, and --repair corrects it", async ({ ctl, db, flags }) => {
   const all = await customersOf(db);
   await all.batchPut(customers(1500));
@@ -577,7 +680,7 @@ test("a forced restore of a log that deletes collections leaves no key without a
   const at = await db.timestamp();
   await reaches(log, at);
   // An interrupted restore leaves the entries of the base, and no definition.
-  await db.delete(["kept"]);
+  await bypass(db, ["kept"], undefined);
   for (const name of ["gone", "kept"]) await bypass(db, [name, "#index", "n", 1, 1], [1]);
   const again = await create(db, "again");
   await again.put({ id: 2, n: 2 });

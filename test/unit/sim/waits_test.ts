@@ -204,7 +204,10 @@ test("6: a key that it gets may cost one more run, and a write of one that no re
   };
   const gets = { gotten: ["b"] };
   assert.equal([broken([running(4, [], gets)]), broken([running(5, [], gets)])], [[], ["txn 6"]]);
-  assert.equal([broken([running(6, ["b"]), waiter(20, B)]), broken([running(6, ["c"]), waiter(20, B)])], [[], ["txn 6"]]);
+  assert.equal(
+    [broken([running(6, ["b"]), waiter(20, B)]), broken([running(6, ["c"]), waiter(20, B)])],
+    [[], ["txn 6"]],
+  );
   const late = [wait(0, 50, A, { error: "Timeout", limits: within(50) })];
   assert.equal(broken([running(4, [], { phases: late })]), []);
 });

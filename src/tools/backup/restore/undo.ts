@@ -76,6 +76,8 @@ export interface UndoOrder extends KeySelection {
   readonly from: ((at: bigint | undefined) => Promise<RestorePoint>) | undefined;
   /** The point in time and the backup as the user has spelled them: an age means another point in time at each run. */
   readonly spelling: string;
+  /** The words that have selected the keys, if they may select other ranges at the next run. */
+  readonly keysSpelling?: readonly string[] | undefined;
   /** Without it nothing is written. */
   readonly isConfirmed: boolean;
   readonly note: (text: string) => void;
@@ -214,8 +216,8 @@ async function writeDifferences(
 }
 
 /** Returns how the ids of this command's barriers begin. The two points in time follow. */
-function barrierPrefix({ isTxn, keys, keyspace, spelling }: UndoOrder): string {
-  const bounds = keys.ranges.flatMap(({ end, start }) => [toHex(start), toHex(end)]);
+function barrierPrefix({ isTxn, keys, keysSpelling, keyspace, spelling }: UndoOrder): string {
+  const bounds = keysSpelling ? [keysSpelling] : keys.ranges.flatMap(({ end, start }) => [toHex(start), toHex(end)]);
   const command = JSON.stringify([isTxn, keyspace, ...bounds, spelling]);
   return `${BARRIERS}${createHash("sha256").update(command).digest("hex").slice(0, 16)}-`;
 }
