@@ -360,8 +360,7 @@ export const ERROR_CODES = {
     remedy: "Use another value, or change the record that has it.",
   },
   "RUTILE:Client:CollectionMismatch": {
-    cause:
-      "A collection is deleted, differs from its declaration or rebuilds a unique index, or its prefix holds other keys.",
+    cause: "A collection is deleted, declared otherwise or rebuilding a unique index, or its prefix holds other keys.",
     remedy: "Follow the steps in the message; rutile ctl collection shows what is stored.",
   },
   "RUTILE:Client:NotANumber": {

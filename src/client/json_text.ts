@@ -59,8 +59,8 @@ function problemWith(value: unknown, holder: Holder, name: string): Problem | un
     case "bigint":
       if (typeof jsonInteger(`${value}`) === "bigint") return undefined;
       return (place) =>
-        `${place} cannot be represented in JSON: it is ${describeGiven(value)}, which would be read back as a number; ` +
-        "use Number(), String() or the values view";
+        `${place} cannot be represented in JSON: it is ${describeGiven(value)}, which would be read back as a ` +
+        "number; use Number(), String() or the values view";
     case "object": {
       const original = holder[name];
       if (ArrayBuffer.isView(original) || types.isAnyArrayBuffer(original)) {

@@ -1,6 +1,6 @@
 /**
  * `npm run soak`: the simulator and a cluster of processes side by side, and then the whole matrix of tests. See
- * docs/internals/contributing.md.
+ * test/CONTRIBUTING.md.
  *
  * The cluster runs in each key mode, with lost messages, slow links and merges besides the faults of txn_soak.ts. With
  * Go, SQL and client-go are added, whose histories porcupine checks. The soak fails if memory, files, handles or

@@ -12,7 +12,7 @@ const END =
 /** Outside of backticks and examples, a sentence may name a command or a flag without its arguments. */
 const INCOMPLETE = /missing|commander\.help/i;
 const FILLED_IN = "1";
-const SAMPLES: Record<string, string> = { ADDRESS: "127.0.0.1", STORES: "127.0.0.1:20160" };
+const SAMPLES: Record<string, string> = { ADDRESS: "127.0.0.1", STORES: "127.0.0.1:20160", UTC: "UTC" };
 
 /** Returns the strings of a file, with their expressions filled in. */
 function stringsOf(path: string): string[] {

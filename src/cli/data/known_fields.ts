@@ -1,6 +1,6 @@
 /**
- * The names and types of a collection's fields. Its schema is not stored, so its key, its indexes and some of its records
- * stand in for it. Otherwise a forgotten flag would write the record "7" beside the record 7. Pure.
+ * The names and types of a collection's fields. Its schema is not stored, so its key, its indexes and some of its
+ * records stand in for it. Otherwise a forgotten flag would write the record "7" beside the record 7. Pure.
  */
 import { isJsonObject } from "../../base/index.js";
 import { DataError, looseName, quoted, type TypeFlag } from "../../tools/import_export/index.js";

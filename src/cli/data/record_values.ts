@@ -1,4 +1,4 @@
-/** The values of an imported record: numbers with all their digits, MongoDB's wrappers, and the types that flags name. */
+/** The values of an imported record: numbers with all digits, MongoDB's wrappers, and the types that flags name. */
 import { type CollectionView, jsonInteger } from "../../client/internal.js";
 import {
   booleanOf,

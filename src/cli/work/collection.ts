@@ -18,7 +18,7 @@ import type { CtlContext } from "../ctl/context.js";
 import type { Row } from "../ctl/output.js";
 import { listOption } from "../repeats.js";
 import { jsonLine, storedJsonLine } from "./json_lines.js";
-import { equalOption, FieldValues, noSuchCollection } from "./record_ranges.js";
+import { equalOption, FlagValues, noSuchCollection } from "./record_ranges.js";
 
 const HELP = `
 A value has the type of its field. If the field has several types, write 7, 7n, true, 0x00ff, or '"7"' for a string.
@@ -148,7 +148,7 @@ async function* collectionRows(client: Client): AsyncGenerator<Row> {
 }
 
 async function rangeOf(found: StoredCollection, { end, equal = [], index, start, ...rest }: ScanFlags) {
-  const values = new FieldValues(found, index);
+  const values = new FlagValues(found, index);
   await values.fix(equal);
   const [from, to] = await Promise.all([start, end].map((text) => (text === undefined ? text : values.next(text))));
   return [values.order, { ...rest, equal: values.equal, start: from, end: to }] as const;
@@ -168,7 +168,7 @@ async function printRecord(
   index: string | undefined,
 ): Promise<void> {
   const { collection } = found;
-  const values = new FieldValues(found, index);
+  const values = new FlagValues(found, index);
   await values.fix(texts);
   const record = await (index === undefined ? collection : collection.index(index)).get(values.equal);
   if (record === undefined) context.missing("not found", { found: false });

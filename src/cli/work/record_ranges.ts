@@ -1,4 +1,4 @@
-/** The flags that select records of a collection. Their values are texts, and get their types from the stored records. */
+/** The flags that select records of a collection. Their values get their types from the stored records. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type KeyRange, ToolError } from "../../base/index.js";
 import { type KeyPart, UndecodableError } from "../../client/index.js";
@@ -38,7 +38,7 @@ function readingsOf(text: string): FieldValue[] {
 }
 
 /** Reads the values of the fields of a key or an index, one after the other. */
-export class FieldValues {
+export class FlagValues {
   readonly order: Pick<StoredCollection["collection"], "scan" | "count">;
   readonly fields: readonly FieldShape[];
   /** The values of the fields that are fixed so far. */
@@ -127,7 +127,7 @@ export interface CollectionKeys {
 
 /** Returns the first parts of the keys that `texts` select. Where all records are gone, every reading counts. */
 async function prefixesOf(found: StoredCollection | undefined, texts: readonly string[]): Promise<KeyPart[][]> {
-  const values = found && new FieldValues(found);
+  const values = found && new FlagValues(found);
   if (values !== undefined && texts.length > values.fields.length)
     throw new InvalidArgumentError(`--equal has too many values: the key is ${JSON.stringify(found?.definition.key)}`);
   let prefixes: KeyPart[][] = [[]];

@@ -1,5 +1,5 @@
 /**
- * Runs any number of random tables and queries under the laws of the relay; see docs/internals/contributing.md. Each
+ * Runs any number of random tables and queries under the laws of the relay; see test/CONTRIBUTING.md. Each
  * block of seeds gets a line in a ledger. The same command goes on where it has stopped.
  *
  * Each difference from TiDB's embedded store is printed with its seed, and `--seed N --show` prints the tables. A

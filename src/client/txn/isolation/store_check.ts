@@ -1,7 +1,7 @@
 /**
  * Has the stores check a transaction's reads at its commit_ts, page by page, so that no value travels
- * (store/storage/read/changed_reads.ts). What they cannot decide is left to changes.ts: locked keys, the keys of queues,
- * and all keys of a store that lacks the call, such as TiKV.
+ * (store/storage/read/changed_reads.ts). What they cannot decide is left to changes.ts: locked keys, the keys of
+ * queues, and all keys of a store that lacks the call, such as TiKV.
  */
 import { equalBytes, nextKey } from "../../../base/index.js";
 import { fromBigInt } from "../../../format/pb/index.js";

@@ -71,12 +71,12 @@ export class OutsideWrites {
       within.#keysCount += Math.max(1, write.keys.length);
     }
     const noted = write;
+    if (noted === undefined) return writing;
     // Assertions: the caller gets the error through `writing`.
-    if (noted !== undefined)
-      writing.then(
-        (result) => Object.assign(noted, { mayHaveWritten: hasWritten?.(result) ?? true }),
-        (error: unknown) => Object.assign(noted, { mayHaveWritten: error instanceof CommitUndeterminedError }),
-      );
+    writing.then(
+      (result) => Object.assign(noted, { mayHaveWritten: hasWritten?.(result) ?? true }),
+      (error: unknown) => Object.assign(noted, { mayHaveWritten: error instanceof CommitUndeterminedError }),
+    );
     return writing;
   }
 

@@ -193,7 +193,7 @@ export class DirectCommits {
   }
 }
 
-export function encodedRange({ end, start }: KeyRange): KeyRange {
+function encodedRange({ end, start }: KeyRange): KeyRange {
   return { start: keyFromRaw(start), end: end.length === 0 ? end : keyFromRaw(end) };
 }
 

@@ -24,7 +24,8 @@ export interface Row {
 
 export const NO_QUOTES_FIX = "if quotes are ordinary characters in this file, pass --no-quotes";
 const OPEN_QUOTE = `a quote is opened and never closed; ${NO_QUOTES_FIX}`;
-const AFTER_QUOTE = `text follows the closing quote; a quote within a quoted cell is written ""; ${ESCAPES_FIX}; ${NO_QUOTES_FIX}`;
+const DOUBLED_QUOTE = 'a quote within a quoted cell is written ""';
+const AFTER_QUOTE = `text follows the closing quote; ${DOUBLED_QUOTE}; ${ESCAPES_FIX}; ${NO_QUOTES_FIX}`;
 const TOO_WIDE = `the record has more than the limit of ${COLUMNS_MAX} cells`;
 
 function messageOf({ code, index }: CsvError): string {

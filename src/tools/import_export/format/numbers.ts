@@ -29,7 +29,7 @@ function readWith(mark: string, cell: string): string | undefined {
   return PLAIN.test(text) ? text : undefined;
 }
 
-/** Spreadsheets separate cells with semicolons where the comma is the decimal mark, so there either mark is expected. */
+/** Spreadsheets separate cells with semicolons where the comma is the decimal mark, so either mark may occur. */
 function plainText(cell: string, name: string, { decimalMark }: NumberChoice, separator: string | undefined): string {
   const takesEither = decimalMark === undefined && separator === ";";
   if (cell.length > LENGTH_MAX) throw refusal(cell, name, "is too long for a number; name it in --strings");

@@ -2,9 +2,10 @@
 import * as fc from "fast-check";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { EMPTY_BYTES, Prng, utf8, utf8Decode } from "../../../../src/base/index.js";
+import { EMPTY_BYTES, utf8, utf8Decode } from "../../../../src/base/index.js";
 import { SortedNames } from "../../../../src/client/txn/order/sorted_names.js";
 import { mergeOwn, type OwnPair, UnionStore } from "../../../../src/client/txn/union_store.js";
+import { testPrng } from "../../../support/seeds.js";
 
 const b = utf8;
 const ALL = { start: EMPTY_BYTES, end: EMPTY_BYTES };
@@ -184,7 +185,7 @@ test("a merge that is left early ends the scan below", async () => {
 });
 
 test("sorted names agree with a sorted array, across many blocks", () => {
-  const prng = new Prng(1n);
+  const prng = testPrng(1);
   const draw = (): string => `${prng.below(9000)}`;
   const model = new Set(Array.from({ length: 1500 }, draw));
   const names = new SortedNames(model);
