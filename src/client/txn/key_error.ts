@@ -41,8 +41,10 @@ export function locksOf(errors: readonly kvrpcpb.KeyError[], startTs: bigint, mo
 
 /** Whether the error is a conflict on a key that nobody has written, but that is locked or kept for another client. */
 export function isInUse({ conflict }: kvrpcpb.KeyError): boolean {
-  const { PessimisticRetry } = kvrpcpb.WriteConflict.Reason;
-  return conflict?.reason === PessimisticRetry && toBigInt(conflict.conflictCommitTs) === 0n;
+  // A store of 0.8.0 gives the second reason for a range that a client of 0.8.0 holds.
+  const { NotLockedKeyConflict, PessimisticRetry } = kvrpcpb.WriteConflict.Reason;
+  const isOfLock = conflict?.reason === PessimisticRetry || conflict?.reason === NotLockedKeyConflict;
+  return isOfLock && toBigInt(conflict.conflictCommitTs) === 0n;
 }
 
 /** Returns what to throw for a key error, with user keys. */
