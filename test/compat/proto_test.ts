@@ -94,6 +94,7 @@ function factsOfFiles(): string[] {
       );
     }
     for (const item of type.reserved ?? []) {
+      if (typeof item !== "string" && item.every((number) => isOwn(nameOf(type), number))) continue;
       const text = typeof item === "string" ? item : [...new Set(item)].join(" to ");
       facts.push(`reserved ${nameOf(type)} ${text}`);
     }

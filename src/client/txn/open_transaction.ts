@@ -32,7 +32,7 @@ import { PessimisticLocks } from "./pessimistic/locks.js";
 import { AdvanceLocks } from "./retry/advance_locks.js";
 import type { LockedStart } from "./retry/locked_start.js";
 import { OutsideWrites } from "./retry/outside_writes.js";
-import { type CheckSize, sizeCheckOf } from "./size_limits.js";
+import { type CheckSize, NO_GROWTH, sizeCheckOf } from "./size_limits.js";
 import { SnapshotReader } from "./snapshot_reader.js";
 import { TxnCommit } from "./txn_commit.js";
 import { UnionStore } from "./union_store.js";
@@ -178,6 +178,11 @@ export class OpenTransaction {
     return this.#advance?.leaseError;
   }
 
+  /** See LockedKeys.conflict. */
+  get deferredConflict(): WriteConflictError | undefined {
+    return this.#locked?.conflict;
+  }
+
   /** See AdvanceLocks.endLease(). */
   endLease(): void {
     if (this.#state === "active") this.#advance?.endLease(this.#context.parts.mode);
@@ -278,6 +283,7 @@ export class OpenTransaction {
   async lockKeys(wires: readonly Uint8Array[], options: LockKeysOptions): Promise<(Uint8Array | undefined)[]> {
     const returnValues = options.returnValues ?? false;
     const locked = this.#locked;
+    wires.reduce((growth, key) => this.#checkSize(key, 0, growth), NO_GROWTH);
     if (locked === undefined) {
       this.#beginCall(options);
       for (const key of wires) this.#own.lock(key);

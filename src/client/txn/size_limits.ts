@@ -14,7 +14,7 @@ const KEY_WEIGHT_BYTES = 512;
 export function checkKeyCount(count: number, { txnBytesMax }: { readonly txnBytesMax: number }): void {
   const maxBytes = Math.max(txnBytesMax, TXN_CLIENT_DEFAULTS.txnBytesMax);
   if (count * KEY_WEIGHT_BYTES <= maxBytes) return;
-  const what = `a transaction of ${count} keys, at ${KEY_WEIGHT_BYTES} bytes for each,`;
+  const what = `a transaction of up to ${count} keys, at ${KEY_WEIGHT_BYTES} bytes for each,`;
   throw new TxnTooLargeError(what, count * KEY_WEIGHT_BYTES, maxBytes);
 }
 

@@ -164,11 +164,12 @@ export class Transactions {
         try {
           const result = await retries.follow(open, () => work(txn));
           await (txn.state === "active" ? txn.commit() : open.awaitCommit());
+          if (open.deferredConflict) throw open.deferredConflict;
           return result;
         } catch (error) {
           await txn.rollback();
           rethrowAssertion(error);
-          start = await retries.next(open, error);
+          start = await retries.next(open, open.deferredConflict ?? error);
         }
       }
     } finally {

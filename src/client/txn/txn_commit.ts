@@ -52,7 +52,7 @@ export class TxnCommit {
   /** Returns commit_ts; undefined if there was nothing to write. See OpenTransaction.commit(). */
   async run(options: CommitOptions, isSingleCall: boolean, op: Backoffer): Promise<bigint | undefined> {
     const { adds, advance, context, isolation, locked, locks, mayRetry, own } = this.#txn;
-    locked?.checkCommit();
+    if (locked?.conflict) throw locked.conflict;
     const hasAdds = !adds.isEmpty;
     const inserted = advance && (hasAdds || !own.isEmpty) ? advance.reconcile() : [];
     // Its prewrite may be a pessimistic one.

@@ -62,6 +62,7 @@ test("each call of a transaction counts its new keys against that limit", async 
   await txn.add("n", 1);
   await refuses(txn.batchDelete(["a", "b"]));
   await refuses(txn.deleteRange({ prefix: "x" }));
+  await refuses(txn.lockKeys(["a", "b"]));
   await txn.put("a", "1");
   await Promise.all([txn.put("a", "2"), txn.add("n", 1)]);
   await Promise.all([txn.put("b", "1"), txn.add("m", 1), txn.delete("b")].map(refuses));

@@ -8,7 +8,8 @@ const RANGE_COMMANDS = ["scan", "watch", "queue list", "export", "restore", "und
 const LISTS = [
   ...["start --join", "up --labels", "up --etcd-endpoints", "pd --join", "pd --etcd-endpoints"],
   ...["store --pd-endpoints", "cert --client", "ctl --pd-endpoints", "ctl pd recover --lost"],
-  "ctl collection scan --equal",
+  "ctl collection create-index --on",
+  ...["collection scan", "collection count", "undo", "export"].map((command) => `ctl ${command} --equal`),
   ...RANGE_COMMANDS.map((command) => `ctl ${command} --prefix`),
 ];
 
@@ -16,6 +17,7 @@ const LISTS = [
 const VALUES: Readonly<Record<string, string[]>> = {
   "--max-age": ["1m", "2m"],
   "--pd-endpoints": ["a", "b"],
+  "--time-zone": ["UTC", "+01:00"],
   "--hosts": ["a", "b"],
 };
 

@@ -51,9 +51,12 @@ export class LockedKeys {
     return [...this.#unchanged.values()];
   }
 
-  /** Throws the conflict that checkNotStale() has deferred, if any. */
-  checkCommit(): void {
-    if (this.#conflict !== undefined) throw this.#conflict;
+  /**
+   * The conflict that checkNotStale() has deferred, if any. It is the outcome of the attempt, however its function
+   * ends: that has gone on with a value which is no longer true.
+   */
+  get conflict(): WriteConflictError | undefined {
+    return this.#conflict;
   }
 
   /** Locks keys; returns their newest values with `returnValues`, and otherwise none. */

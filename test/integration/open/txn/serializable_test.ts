@@ -298,6 +298,21 @@ each("a pessimistic function that rewrites a scanned page key by key commits by 
   assert.equal([runs, await db.get(named("page/", 29))], [3, 102]);
 });
 
+each("a pessimistic retry that has written a changed key runs again, however its function ends", async () => {
+  for (const end of [() => Promise.reject(new Error("not enough")), (txn: Txn) => txn.rollback()]) {
+    let runs = 0;
+    const work = async (txn: Txn): Promise<void> => {
+      const key = `stale/${Math.min(++runs, 2)}`;
+      await txn.get(key);
+      if (runs < 3) await elsewhere(() => db.increment(key));
+      await txn.put(key, 0);
+      if (runs === 2) await end(txn);
+    };
+    await db.transaction(work, { pessimistic: true });
+    assert.is(runs, 3);
+  }
+});
+
 each("once a function is slow, it locks neither what it reads nor the turn of its range", async () => {
   const { db: held, pause } = await openWithHeldLeases(target(), options());
   await using reporter = held;
