@@ -12,7 +12,7 @@ import { boundaryAt, KEY_MODES } from "../../../support/key_modes.js";
 import { setUp } from "../../../support/set_up.js";
 import { passSeconds } from "../../../support/time/cluster_time.js";
 import { HeldClock } from "../../../support/time/held_clock.js";
-import { DirectWire, onTxnCluster } from "../../../support/txn/cluster.js";
+import { DirectWire, onTxnCluster, text, Wire } from "../../../support/txn/cluster.js";
 import { elsewhere } from "../../../support/txn/elsewhere.js";
 
 /** Each case has the keys b, d and f behind its own prefix. */
@@ -108,6 +108,32 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
         assert.is(booked.filter(Boolean).length, 3);
       }));
   }
+
+  test("a change that is still a lock is a conflict, also behind a page of locks that change nothing", () =>
+    run(async ({ connect }) => {
+      const wire = new Wire();
+      const [client, rival] = [await connect(config), await connect(config, wire)];
+      const reads = [
+        (txn: Transaction, prefix: string) => txn.count({ prefix }),
+        (txn: Transaction, prefix: string) => txn.get(`${prefix}z`),
+      ];
+      for (const [i, read] of reads.entries()) {
+        const prefix = `unfinished/${i}/`;
+        const [older, txn] = [await rival.begin(), await client.begin()];
+        await read(txn, prefix);
+        await txn.put("write/unfinished", "1");
+        await older.batchDelete(Array.from({ length: 300 }, (_, n) => `${prefix}${n}`));
+        await older.batchPut(["primary", `${prefix}z`].map((key) => ({ key, value: "1" })));
+        // Only the primary's Region is committed, until the check has ended.
+        const checked = Promise.withResolvers<void>();
+        wire.before = (command, request) =>
+          command === "Commit" && text(Object(request).keys[0]) !== "primary" ? checked.promise : undefined;
+        await older.commit();
+        const outcome = await rejection(txn.commit()).finally(checked.resolve);
+        assert.match(outcome, CONFLICT);
+        assert.match(outcome, `${prefix}z`);
+      }
+    }));
 
   test("a pessimistic insert tells of no key that the snapshot lacks", () =>
     run(async ({ connect }) => {
