@@ -59,7 +59,7 @@ export function requestOf(
         value,
         life: 1n << 50n,
       }),
-    stamp: () => link.packStamp(startTs, { context, fenceKey: first, delayMs: 0n, pairs }),
+    stamp: () => link.packStamp(startTs, { context, fenceKey: first, delayMs: 1n, pairs }),
     prewrite: () => {
       const locks = { ...whole, tryOnePc: false, useAsyncCommit: true, secondaries: [key] };
       const prewrite = kvrpcpb.PrewriteRequest.encode(locks).finish();
