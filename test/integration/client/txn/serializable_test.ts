@@ -127,7 +127,7 @@ function suiteOf(mode: "V1" | "V2", stores: number) {
         // Only the primary's Region is committed, until the check has ended.
         const checked = Promise.withResolvers<void>();
         wire.before = (command, request) =>
-          command === "Commit" && text(Object(request).keys[0]) !== "primary" ? checked.promise : undefined;
+          command === "Commit" && !text(Object(request).keys[0])?.endsWith("primary") ? checked.promise : undefined;
         await older.commit();
         const outcome = await rejection(txn.commit()).finally(checked.resolve);
         assert.match(outcome, CONFLICT);
