@@ -17,6 +17,7 @@ import { mapKey } from "../arguments.js";
 import { BYTES, UndecodableError } from "../coding.js";
 import { ClientError, replaceRemedy } from "../errors.js";
 import { nameOfDefinition, SECTION, sectionOf } from "../records/collection_keys.js";
+import { WriteConflictError } from "../txn/errors.js";
 import { type Expiry, expiryAfter, expiryAt } from "../txn/expiry.js";
 import { adoptWrite, innerOf, type Transaction } from "../txn/transaction.js";
 import { definitionKeyOf, findDefinition } from "./catalog.js";
@@ -118,6 +119,10 @@ async function establish(host: CollectionHost, name: string, wanted: Definition)
       const definition = { ...wanted, indexes };
       adoptWrite(txn, encodeArrayKey([name]), encodeDefinition(definition), 0n);
       return definition;
+    }).catch((error: unknown) => {
+      // Writers of 0.8.0 keep locking entries of a deleted collection. None of them can commit, so a later try passes.
+      if (!(error instanceof WriteConflictError)) throw error;
+      return undefined;
     });
     if (stored !== undefined) return stored;
   }

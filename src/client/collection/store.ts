@@ -107,6 +107,8 @@ export class CollectionStore {
   examine(bytes: Uint8Array | undefined, needed?: IndexShape): Definition | ClientError {
     const { name, shape } = this.layout;
     if (bytes === undefined || this.#last === undefined || !equalBytes(bytes, this.#last.guard.value)) {
+      // Otherwise each write to a deleted collection would try to commit first, and its locks would disturb an undo.
+      this.#last = undefined;
       const definition = decodeDefinition(name, bytes);
       if (bytes === undefined || definition === undefined) return mismatch(name, "it has been deleted", REOPEN);
       if (identityOf(definition) !== this.#identity)

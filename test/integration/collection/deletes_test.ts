@@ -3,9 +3,11 @@ import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { fromHex } from "../../../src/base/index.js";
+import { OpenTransaction } from "../../../src/client/txn/open_transaction.js";
 import { BatchWrite } from "../../../src/client/txn/single/writes.js";
 import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import { type Client, open } from "../../../src/open/index.js";
+import { elsewhere } from "../../support/txn/elsewhere.js";
 import { textOf } from "../../tidy/sources.js";
 import { ALL_READY, audit, bypass, customer, customers, customersOf, failure, idsOf, TXN_MODES } from "./support.js";
 
@@ -97,7 +99,7 @@ withCustomers("deleteRange spares a record that leaves the range before its page
   const trial = { equal: ["trial"] } as const;
   for (const mode of [undefined, ...TXN_MODES]) {
     await all.batchPut(customers(3));
-    const leave = () => all.put(customer(1, { status: "active" }));
+    const leave = () => elsewhere(() => all.put(customer(1, { status: "active" })));
     const status = all.index("status");
     // The first read of keys is that of the selection, so nothing is locked yet.
     const spy = mock.method(
@@ -181,6 +183,9 @@ for (const how of ["drop", "deleteRange"] as const) {
     await Promise.all(ended);
     assert.is(await db.count(PREFIX), 0);
     await failure(all.get(1), "CollectionMismatch", "has been deleted");
+    const commit = mock.method(OpenTransaction.prototype, "commit");
+    await failure(all.put(customer(1)), "CollectionMismatch", "has been deleted");
+    assert.is(commit.mock.callCount(), 0, "a write that cannot succeed takes no locks");
     await db.put(["customer"], "free again");
     await db.delete(["customer"]);
     const again = await customersOf(db);
