@@ -162,10 +162,13 @@ export class OpenTransaction {
     return this.#committed && lostReadOf(error, used, this.#context.parts.mode);
   }
 
-  /** Whether another transaction's write of `key` since the snapshot keeps it from committing. */
-  conflictsOn(key: Uint8Array): boolean {
+  /**
+   * Whether another write of `key` since the snapshot keeps it from committing, because of what the program has read or
+   * written. `isLost`: it has failed on that key. What only checkAtCommit() names does not count.
+   */
+  conflictsOn(key: Uint8Array, isLost: boolean): boolean {
     const { isSerializable, seen } = this.isolation;
-    return (isSerializable && seen.mayBeStale(key)) || (!this.isPessimistic && this.#own.has(key));
+    return (isSerializable && seen.mayBeStale(key)) || (this.#own.has(key) && (isLost || !this.isPessimistic));
   }
 
   /** Whether it has begun with locks, for which the program has not asked. */

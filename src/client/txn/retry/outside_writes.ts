@@ -29,7 +29,7 @@ interface OutsideWrite {
 /** An attempt that has failed. */
 interface Loser {
   /** Whether a write of the key during the attempt has kept it from committing. */
-  conflictsOn(key: Uint8Array): boolean;
+  conflictsOn(key: Uint8Array, isLost: boolean): boolean;
 }
 
 /** Whether a transaction has lost on its own function's write. An outer one must not run that function again. */
@@ -100,7 +100,7 @@ export class OutsideWrites {
   checkNoneOf(attempt: Loser, lostKey: Uint8Array | undefined): void {
     const lostName = lostKey && mapKey(lostKey);
     for (const { call, keys } of this.#writes.filter(({ mayHaveWritten }) => mayHaveWritten)) {
-      const key = keys.find((it) => mapKey(it) === lostName || attempt.conflictsOn(it));
+      const key = keys.find((it) => attempt.conflictsOn(it, mapKey(it) === lostName));
       if (key === undefined) continue;
       const reason = `the transaction's own function has written it with ${call}, so it is not run again`;
       const error = new WriteConflictError(this.#context.parts.mode.fromWire(key), 0n, 0n, reason);

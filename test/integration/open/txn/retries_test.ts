@@ -473,11 +473,12 @@ each("a transaction that loses on its own function's write is not run again, and
     await txn.commit();
   };
   const charge = () => accounts.update(1, (old) => ({ ...old, cents: Number(old.cents) - 10 }));
-  const cases: [string, (txn: Txn) => Promise<unknown>, () => Promise<unknown>, TransactionOptions?][] = [
+  const cases: [string, (txn: Txn) => Promise<unknown>, () => Promise<unknown>, TransactionOptions?, string?][] = [
     ["put()", read, () => db.put("own", 1)],
     ["put()", (txn) => txn.count({ prefix: "ow" }), () => db.put("own", 1)],
     ["put()", (txn) => txn.put("own", 2), () => db.put("own", 1), { isolation: "snapshot" }],
     ["put()", read, () => db.put("own", 1), { pessimistic: true }],
+    ["put()", read, () => db.put("own", 1), { pessimistic: true, isolation: "snapshot" }, "own"],
     ["put()", read, () => db.transaction(() => db.put("own", 1))],
     // The store names the key that another client has written.
     ["put()", (txn) => txn.batchGet(["a", "own", "z"]), () => batchOf(other, "a", "z").then(() => db.put("own", 1))],
@@ -493,14 +494,14 @@ each("a transaction that loses on its own function's write is not run again, and
     ['update() of the collection "account"', (txn) => accounts.get(1, { txn }), charge],
     ['update() of the collection "account"', (txn) => accounts.index("cents").count({ txn }), charge],
   ];
-  for (const [i, [call, use, write, how]] of cases.entries()) {
+  for (const [i, [call, use, write, how, last = "receipt"]] of cases.entries()) {
     await Promise.all([db.put("own", 0), accounts.put({ id: 1, cents: 1000 })]);
     let runs = 0;
     const work = async (txn: Txn): Promise<void> => {
       runs++;
       await use(txn);
       await write();
-      await txn.put("receipt", 1);
+      await txn.put(last, 1);
     };
     const error = await failure(db.transaction(() => db.transaction(work, how)));
     assert.equal([error.code, runs], ["KV:Storage:WriteConflict", 1], `case ${i}`);
