@@ -105,7 +105,12 @@ export class RecordMaker {
     const value = unwrapped(raw, path, this.choice);
     if (Array.isArray(value)) return value.map((item) => this.valueOf(item, place, source));
     if (isPlainObject(value) && flag === undefined) return this.objectOf(value, place, source);
-    return scalarOf(value, flag, path, this.choice, source.table?.separator);
+    const scalar = scalarOf(value, flag, path, this.choice, source.table?.separator);
+    if (typeof scalar !== "bigint" || this.choice.view !== "json" || place.field?.isIndexed !== true) return scalar;
+    throw new DataError(
+      `${scalar} in ${quoted(path)} would be rounded in a key or an index of a json collection; name the field in ` +
+        "--strings, once any stored numbers in it are strings, or import into a new collection with --view values",
+    );
   }
 
   private placeOf(name: string, object: object, outer: Place, { table }: Source): Place {

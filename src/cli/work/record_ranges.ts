@@ -43,8 +43,10 @@ export class FlagValues {
   readonly fields: readonly FieldShape[];
   /** The values of the fields that are fixed so far. */
   readonly equal: (FieldValue | null)[] = [];
+  private readonly hasBigints: boolean;
 
   constructor({ collection, definition }: StoredCollection, index?: string) {
+    this.hasBigints = definition.view !== "json";
     this.order = index === undefined ? collection : collection.index(index);
     this.fields =
       definition.indexes.find(({ name }) => name === index)?.on ?? definition.key.map((field) => ({ field }));
@@ -94,7 +96,8 @@ export class FlagValues {
     return `${field}`
       .split(".")
       .reduce((values, name) => values.flatMap((value) => elementsOf(fieldOf(value, name))), ends)
-      .filter((value) => value !== undefined && value !== null);
+      .filter((value) => value !== undefined && value !== null)
+      .map((value) => (typeof value === "bigint" && !this.hasBigints ? Number(value) : value));
   }
 }
 

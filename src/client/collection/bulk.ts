@@ -31,7 +31,7 @@ import {
 } from "./definition.js";
 import { InvalidRecordError, mismatch, partsText, UniqueIndexError } from "./errors.js";
 import { beginRebuild, buildIndex, rebuilding } from "./indexes.js";
-import type { RecordChange } from "./layout.js";
+import type { LongIntegers, RecordChange } from "./layout.js";
 import { type CollectionHost, CollectionStore } from "./store.js";
 import { CollectionWriter } from "./writer.js";
 
@@ -336,7 +336,7 @@ export class BulkWrites {
     const pending = new Map<string, { readonly change: RecordChange; readonly source: BulkChange }>();
     for (const source of records) {
       try {
-        const change = recordChange(store, source.key, source.value, expiryAt(source.expiresTs));
+        const change = recordChange(store, source.key, source.value, expiryAt(source.expiresTs), "rounded");
         for (const index of definition.indexes)
           if (change.next && index.state !== "dropping") store.layout.entryKeys(index, change.next);
         pending.set(mapKey(change.key), { change, source });
@@ -348,8 +348,9 @@ export class BulkWrites {
     }
     const changes = (): RecordChange[] => [...pending.values()].map(({ change }) => change);
     await CollectionWriter.run(store, innerOf(txn), {}, async (writer) => {
+      const tryWrite = () => writer.tryWrite(changes(), "rounded");
       // A record that waits keeps its old values, which may in turn block others.
-      for (let found = await writer.tryWrite(changes()); found.length > 0; found = await writer.tryWrite(changes())) {
+      for (let found = await tryWrite(); found.length > 0; found = await tryWrite()) {
         for (const { error, key } of found) {
           const source = pending.get(mapKey(key))?.source;
           if (source !== undefined) refusals.set(source, error);
@@ -377,7 +378,7 @@ export async function writeIfRecord(
   const definition = decodeDefinition(place.name, await definitionBytes(host, txn, place.name));
   if (definition === undefined) return false;
   const store = new CollectionStore(host, place.name, definition);
-  const changes = [recordChange(store, key, value, expiryAfter(ttlSeconds))];
+  const changes = [recordChange(store, key, value, expiryAfter(ttlSeconds), "refused")];
   await CollectionWriter.run(store, innerOf(txn), {}, (writer) => writer.write(changes));
   return true;
 }
@@ -388,12 +389,13 @@ function recordChange(
   userKey: Uint8Array,
   value: Uint8Array | undefined,
   expiry: Expiry,
+  long: LongIntegers,
 ): RecordChange {
   const key = layout.mode.toWire(userKey);
   const parts = layout.partsOf(key);
   if (value === undefined) return { key, parts, next: undefined };
   const what = `the record ${partsText(parts)}`;
-  const next = layout.versionOf(what, { value, expiry }, key);
+  const next = layout.versionOf(what, { value, expiry }, long, key);
   if (mapKey(next.key) === mapKey(key)) return { key, parts, next };
   const message = `it gives the record the key ${partsText(next.parts)}`;
   throw new InvalidRecordError(

@@ -207,6 +207,7 @@ export class OpenCollection extends OrderedRecords {
   #place(what: string, given: unknown): RecordChange {
     const { layout } = this.#store;
     const parts = toParts(what, given, layout.shape.key);
+    for (const part of parts) layout.checkSought(what, part);
     return { key: layout.recordKey(parts), parts, next: undefined };
   }
 

@@ -24,7 +24,7 @@ import {
   withState,
 } from "./definition.js";
 import { InvalidRecordError, mismatch } from "./errors.js";
-import { SECTION, unlessInvalid } from "./layout.js";
+import { type LongIntegers, SECTION, unlessInvalid } from "./layout.js";
 import {
   PASS_START,
   type PageEntry,
@@ -70,13 +70,14 @@ async function missingEntries(
   writer: CollectionWriter,
   index: StoredIndex,
   records: readonly PageEntry[],
+  long: LongIntegers,
 ): Promise<{ readonly writes: KeyWrite[]; readonly errors: ClientError[] }> {
   const { layout } = writer;
   const errors: ClientError[] = [];
   const wanted = records.flatMap((record) => {
     try {
       const version = layout.stored(record.key, record);
-      return layout.entryKeys(index, version).map((key) => ({ key, version }));
+      return layout.entryKeys(index, version, long).map((key) => ({ key, version }));
     } catch (error) {
       if (!(error instanceof InvalidRecordError || error instanceof UndecodableError)) throw error;
       errors.push(error);
@@ -127,7 +128,11 @@ export async function dropIndex(store: CollectionStore, name: string, options: O
 /** What a step of a build has come to. A number counts the records that are done. */
 type BuildOutcome = StoredIndex["state"] | number | ClientError;
 
-async function buildStep({ advance, page, writer }: PassStep, wanted: IndexShape): Promise<BuildOutcome> {
+async function buildStep(
+  store: CollectionStore,
+  { advance, page, writer }: PassStep,
+  wanted: IndexShape,
+): Promise<BuildOutcome> {
   const { layout } = writer;
   const key = layout.buildKey(wanted.name);
   const definition = await writer.load([key]);
@@ -144,7 +149,7 @@ async function buildStep({ advance, page, writer }: PassStep, wanted: IndexShape
   const position = positionIn(layout, key, writer.get(key)?.value);
   // The index is in the definition by now, so records beyond the last one get their entries from their writers.
   const [records, from] = await advance(layout.records, position, PAGE);
-  const { errors, writes } = await missingEntries(writer, index, records);
+  const { errors, writes } = await missingEntries(writer, index, records, store.isRestorer ? "rounded" : "refused");
   if (errors[0] !== undefined) {
     await setState(writer, definition, index, "dropping");
     return errors[0];
@@ -161,7 +166,7 @@ export async function buildIndex(store: CollectionStore, wanted: IndexShape, opt
   store.host.transactions.checkWritable();
   const report = reporter(store, wanted.name, options);
   for (;;) {
-    const outcome = await runStep(store, options, (pass) => buildStep(pass, wanted));
+    const outcome = await runStep(store, options, (pass) => buildStep(store, pass, wanted));
     if (outcome === "ready") return;
     if (typeof outcome === "number") await report(outcome);
     else if (outcome === "dropping") await finishDrop(store, wanted.name, options);
@@ -183,7 +188,7 @@ export async function beginRebuild(store: CollectionStore, wanted: IndexShape): 
     const { writer } = pass;
     const definition = await writer.load([]);
     const index = indexIn(definition, wanted.name);
-    if (index === undefined) await buildStep(pass, wanted);
+    if (index === undefined) await buildStep(store, pass, wanted);
     else if (index.state === "building" && index.unique && !index.rebuild) {
       const indexes = definition.indexes.map((it) => (it === index ? rebuilding(it) : it));
       const value = encodeDefinition({ ...definition, revision: definition.revision + 1, indexes });
@@ -245,7 +250,7 @@ export async function checkIndex(store: CollectionStore, index: StoredIndex, rep
         const { errors, writes } =
           kind === "stale"
             ? { writes: await staleEntries(writer, index, found), errors: [] }
-            : await missingEntries(writer, index, found);
+            : await missingEntries(writer, index, found, "rounded");
         const problem = store.unready(await writer.load([]), index);
         if (problem !== undefined) throw problem;
         if (repairs) await writer.writeKeys(writes);

@@ -15,7 +15,7 @@ import {
 } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import type { Coding, JsonForm, ValuesForm } from "../coding.js";
-import { jsonInteger } from "../json_integers.js";
+import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
 import { SECTION } from "../records/collection_keys.js";
 import type { Entry, Expiry } from "../txn/expiry.js";
@@ -29,6 +29,14 @@ export { SECTION };
 const KEY_BYTES_MAX = 4 * KIB;
 export const FIELD_EXPECTED = "a string, a number, a bigint, a boolean, bytes or a Date";
 const DATE_MS_MAX = 8_640_000_000_000_000n;
+
+/**
+ * What becomes of a bigint in a key or an indexed field of the json view. That view reads only some long integers as
+ * bigints, and array keys sort bigints apart from numbers, so no key could be both exact and in order. A new record is
+ * therefore "refused". PERSISTED: 0.8.0 has stored such records under the nearest number, so whatever finds, removes or
+ * restores the keys of a stored record takes them "rounded".
+ */
+export type LongIntegers = "refused" | "rounded";
 
 /** A record as it is stored. */
 export interface RecordVersion {
@@ -112,17 +120,13 @@ export class CollectionLayout {
     this.records = this.rangeOf([SECTION.record]);
   }
 
-  /**
-   * Returns whether a value is beyond 2^53 in the json view, which reads most such integers as bigints, but not all.
-   */
-  isLongInteger(part: KeyPart): boolean {
-    const isNumeric = typeof part === "bigint" || typeof part === "number";
-    return isNumeric && this.shape.view === "json" && Math.abs(Number(part)) > Number.MAX_SAFE_INTEGER;
-  }
-
-  /** A program must find such an integer by a bigint, whichever type it has. */
-  asStored(part: KeyPart): KeyPart {
-    return typeof part === "bigint" && this.isLongInteger(part) ? jsonInteger(`${part}`) : part;
+  /** Throws InvalidArgument if a call looks for a bigint where no key can have one. */
+  checkSought(what: string, part: KeyPart): void {
+    if (!this.#isLong(part)) return;
+    const problem = "the keys and indexes of a json collection hold no bigints";
+    throw invalidArgument(
+      `${what} is ${describeGiven(part)}, but ${problem}; pass a number or a string, as the field has`,
+    );
   }
 
   keyOf(parts: readonly KeyPart[]): Uint8Array {
@@ -134,7 +138,7 @@ export class CollectionLayout {
   }
 
   recordKey(parts: readonly KeyPart[]): Uint8Array {
-    return this.keyOf([SECTION.record, ...parts.map((part) => this.asStored(part))]);
+    return this.keyOf([SECTION.record, ...parts]);
   }
 
   /** Returns the key of a record that has not been validated; undefined if its fields give none. */
@@ -166,15 +170,20 @@ export class CollectionLayout {
   /** Returns the version that stores a record. `what` names it in an error. Throws InvalidRecord, InvalidArgument. */
   encode(what: string, given: unknown, expiry: Expiry): RecordVersion {
     this.#checkObject(what, given);
-    return this.versionOf(what, { value: this.coding.bytes(what, given), expiry });
+    return this.versionOf(what, { value: this.coding.bytes(what, given), expiry }, "refused");
   }
 
   /** Returns the version for the bytes of a record, under the key that its fields give. Throws InvalidRecord. */
-  versionOf(what: string, { expiry, value: bytes }: Entry, foundAt = this.records.start): RecordVersion {
+  versionOf(
+    what: string,
+    { expiry, value: bytes }: Entry,
+    long: LongIntegers,
+    foundAt = this.records.start,
+  ): RecordVersion {
     const record = this.decode(foundAt, bytes);
     this.#checkObject(what, record);
     const place: Place = () => [what, "the key"];
-    const parts = this.shape.key.map((field) => this.#partAt(field, fieldOf(record, field), place));
+    const parts = this.shape.key.map((field) => this.#partAt(field, fieldOf(record, field), place, long));
     const key = this.recordKey(parts);
     if (key.length > KEY_BYTES_MAX) throw this.#tooLong(key, this.shape.key, parts, place);
     return { key, parts, bytes, record, expiry };
@@ -193,13 +202,15 @@ export class CollectionLayout {
 
   /** Returns the values for which a record has the entry `key`, as the record spells them. Throws InvalidRecord. */
   valuesIn(index: IndexShape, version: RecordVersion, key: Uint8Array): KeyPart[] {
-    const row = this.#rowsOf(index, version).find((it) => equalBytes(this.#entryKey(index, version, it), key));
+    const row = this.#rowsOf(index, version, "rounded").find((it) =>
+      equalBytes(this.#entryKey(index, version, it), key),
+    );
     return row?.filter((value) => value !== null) ?? [];
   }
 
   /** Returns the distinct keys of a record's entries in an index. Throws InvalidRecord. */
-  entryKeys(index: IndexShape, version: RecordVersion): Uint8Array[] {
-    const keys = this.#rowsOf(index, version).map((row) => this.#entryKey(index, version, row));
+  entryKeys(index: IndexShape, version: RecordVersion, long: LongIntegers = "rounded"): Uint8Array[] {
+    const keys = this.#rowsOf(index, version, long).map((row) => this.#entryKey(index, version, row));
     return keys.length > 1 ? [...new Map(keys.map((key) => [mapKey(key), key])).values()] : keys;
   }
 
@@ -212,17 +223,26 @@ export class CollectionLayout {
   ownerOf(key: Uint8Array, value: Uint8Array): KeyPart[] {
     const held = this.decode(key, value);
     const parts: unknown[] = Array.isArray(held) ? held : this.shape.key.map((field) => fieldOf(held, field));
-    return parts.flatMap((part) => partOf(part) ?? []);
+    return parts.flatMap((part) => this.storedPartOf(part) ?? []);
+  }
+
+  /** Like partOf(), for a field of a stored record. */
+  storedPartOf(value: unknown): KeyPart | undefined {
+    return this.#isLong(value) ? Number(value) : partOf(value);
+  }
+
+  #isLong(value: unknown): boolean {
+    return typeof value === "bigint" && this.shape.view === "json";
   }
 
   /** Returns the values of each entry. Only one field has `each`, so there are no more rows than elements. */
-  #rowsOf(index: IndexShape, version: RecordVersion): (KeyPart | null)[][] {
+  #rowsOf(index: IndexShape, version: RecordVersion, long: LongIntegers): (KeyPart | null)[][] {
     const place = placeIn(index, version);
     const columns = index.on.map((field) => this.#valuesAt(field, version.record, place));
     if (columns.some((values) => values.length === 0)) return [];
     let rows: (KeyPart | null)[][] = [[]];
     for (const [i, { field }] of index.on.entries()) {
-      const parts = columns[i]?.map((value) => (value === null ? null : this.#partAt(field, value, place))) ?? [];
+      const parts = columns[i]?.map((value) => (value === null ? null : this.#partAt(field, value, place, long))) ?? [];
       rows = rows.flatMap((row) => parts.map((part) => [...row, part]));
     }
     return rows;
@@ -265,8 +285,14 @@ export class CollectionLayout {
     throw new InvalidRecordError(this.name, what, [{ field: undefined, message }]);
   }
 
-  #partAt(field: string, value: unknown, place: Place): KeyPart {
-    const part = partOf(value);
+  #partAt(field: string, value: unknown, place: Place, long: LongIntegers): KeyPart {
+    if (long === "refused" && this.#isLong(value)) {
+      const problem = (user: string): string =>
+        `it is ${describeGiven(value)}, which ${user} of a json collection would round; ` +
+        "store it as a string, or use a collection of the values view";
+      throw this.#unfit(field, place, problem);
+    }
+    const part = this.storedPartOf(value);
     if (part !== undefined) return part;
     const expected = typeof value === "string" ? "a string without a lone surrogate" : FIELD_EXPECTED;
     throw this.#unfit(field, place, (user) => `it is ${describeGiven(value)}, but ${user} needs ${expected}`);

@@ -92,6 +92,10 @@ export class CollectionStore {
     return this.#last;
   }
 
+  get isRestorer(): boolean {
+    return this.#user === "restorer";
+  }
+
   get expectsNewRecords(): boolean {
     return this.#newPuts >= NEW_PUTS_MIN;
   }

@@ -23,7 +23,7 @@ export interface RecordSchema<In = unknown, R = In> {
   };
 }
 
-/** What a field of a key or of an index can hold. A Date counts as its ISO string. */
+/** What a field of a key or of an index can hold. A Date counts as its ISO string. Bigints need the values view. */
 export type FieldValue = string | number | bigint | boolean | Uint8Array | Date;
 
 /** The names that a type declares. An index signature, as of z.looseObject, counts only if there are no others. */
@@ -125,19 +125,21 @@ export type StoredKey<K> = K extends readonly unknown[]
     ? string
     : K;
 
-/** A bound need not be a value that the field can have. */
-export type FieldBound<V> = V extends string
+/** A bound need not be a value that the field can have. Except in a watch, a number also bounds bigints. */
+export type FieldBound<V, Watched = false> = V extends string
   ? string
   : V extends number
     ? number
-    : V extends Date
-      ? Date | string
-      : NonNullable<V>;
+    : V extends bigint
+      ? bigint | (Watched extends true ? never : number)
+      : V extends Date
+        ? Date | string
+        : NonNullable<V>;
 
-/** `start` is inclusive, and `end` exclusive. A bound of another type than the field's values is refused. */
-export interface FieldBounds<V> {
-  readonly start?: FieldBound<V> | null | undefined;
-  readonly end?: FieldBound<V> | null | undefined;
+/** `start` is inclusive, and `end` exclusive. A bound that does not compare with the field's values is refused. */
+export interface FieldBounds<V, Watched = false> {
+  readonly start?: FieldBound<V, Watched> | null | undefined;
+  readonly end?: FieldBound<V, Watched> | null | undefined;
   /** Selects the strings or bytes that begin with this. */
   readonly startsWith?: Extract<FieldBound<V>, string | Uint8Array> | null | undefined;
 }
@@ -149,16 +151,19 @@ export interface AnyOf<V> {
   readonly anyOf: readonly V[];
 }
 
+/** An element of `equal`. A watch takes no `anyOf`. */
+export type FieldChoice<V, Watched = false> = V | (Watched extends true ? never : AnyOf<V>);
+
 /** Selects records: `equal` fixes the first fields, and `start`, `end` and `startsWith` bound the next one. */
-export type RecordRange<Values, Fixed extends readonly unknown[] = readonly []> =
+export type RecordRange<Values, Watched = false, Fixed extends readonly unknown[] = readonly []> =
   | ((Fixed extends readonly [] ? { readonly equal?: Fixed | undefined } : { readonly equal: Fixed }) &
-      FieldBounds<Values extends readonly [infer Next, ...unknown[]] ? Next : never>)
+      FieldBounds<Values extends readonly [infer Next, ...unknown[]] ? Next : never, Watched>)
   | (Values extends readonly [infer Next, ...infer Rest]
-      ? RecordRange<Rest, readonly [...Fixed, Next | AnyOf<Next>]>
+      ? RecordRange<Rest, Watched, readonly [...Fixed, FieldChoice<Next, Watched>]>
       : Values extends readonly []
         ? never
         : {
-            readonly equal?: readonly (FieldValue | null | AnyOf<FieldValue | null>)[] | undefined;
+            readonly equal?: readonly FieldChoice<FieldValue | null, Watched>[] | undefined;
           } & FieldBounds<FieldValue>);
 
 export interface IndexOptions<R> {
@@ -277,12 +282,15 @@ export interface RecordIndex<R, Values = readonly FieldValue[]> {
   scan(options?: RecordRange<Values> & RecordScanOptions<R>): RecordScan<R>;
   /** Returns the first `limit` records of a range, and cursors for the next and the previous page. */
   page(options?: RecordRange<Values> & RecordScanOptions<R>): Promise<RecordPage<R>>;
-  /** Returns the number of records in a range, up to `limit`. */
+  /**
+   * Returns how many records scan() would yield, up to `limit`. With `each`, a record counts once for each of its
+   * places in the range.
+   */
   count(options?: RecordRange<Values> & RecordCountOptions<R>): Promise<number>;
   /**
-   * Deletes the records that scan() would yield, and returns their number. Without `txn`, each page of records is one
-   * transaction, and records that are written meanwhile may stay. A bound that is undefined is refused; to delete all
-   * records, pass `equal: []`.
+   * Deletes the records that scan() would yield, and returns their number, in which each counts once. Without `txn`,
+   * each page of records is one transaction, and records that are written meanwhile may stay. A bound that is
+   * undefined is refused; to delete all records, pass `equal: []`.
    */
   deleteRange(options: RecordRange<Values> & RecordDeleteOptions<R>): Promise<number>;
 }
@@ -340,7 +348,9 @@ export interface Collection<
    */
   drop(options?: OperationOptions): Promise<void>;
   /** Reports each change to the records in a range of keys, as the watch() of a client does. */
-  watch(options?: RecordRange<FieldValues<R, K>> & RecordWatchOptions<KeyOf<R, K>>): Watch<StoredKey<KeyOf<R, K>>, R>;
+  watch(
+    options?: RecordRange<FieldValues<R, K>, true> & RecordWatchOptions<KeyOf<R, K>>,
+  ): Watch<StoredKey<KeyOf<R, K>>, R>;
   /** Returns one of the declared indexes. */
   index<Name extends keyof I & string>(name: Name): IndexOf<R, I[Name]>;
   /** Removes an index for all processes, and deletes its entries. Returns whether it existed. */

@@ -28,7 +28,13 @@ import type { OwnPair } from "../txn/union_store.js";
 import type { OperationOptions } from "../types.js";
 import type { Definition, StoredIndex } from "./definition.js";
 import { InvalidRecordError, MISMATCH, mismatch, UniqueIndexError } from "./errors.js";
-import { type CollectionLayout, type RecordChange, type RecordVersion, unlessInvalid } from "./layout.js";
+import {
+  type CollectionLayout,
+  type LongIntegers,
+  type RecordChange,
+  type RecordVersion,
+  unlessInvalid,
+} from "./layout.js";
 import { QueuedWrite, type ReadStage } from "./read_ahead.js";
 import type { CollectionStore } from "./store.js";
 
@@ -180,7 +186,7 @@ export class CollectionWriter {
     const definition = this.#definition;
     if (stage === "records" || definition === undefined)
       return [...this.#likelyKeys(changes), this.layout.definitionKey];
-    const uses = unlessInvalid(() => this.#entriesOf(changes, definition, found));
+    const uses = unlessInvalid(() => this.#entriesOf(changes, definition, "refused", found));
     return uses ? this.#unsure(uses).map(({ key }) => key) : [];
   }
 
@@ -196,7 +202,7 @@ export class CollectionWriter {
 
   /** Changes records with distinct keys, or throws and writes nothing. Throws InvalidRecord, UniqueIndex. */
   async write(changes: readonly RecordChange[]): Promise<void> {
-    const [clash] = await this.tryWrite(changes);
+    const [clash] = await this.tryWrite(changes, "refused");
     if (clash !== undefined) throw clash.error();
   }
 
@@ -204,11 +210,11 @@ export class CollectionWriter {
    * Like write(), but returns the clashes if there are any. Values must be unique only after all changes, so records
    * can swap them.
    */
-  async tryWrite(changes: readonly RecordChange[]): Promise<Clash[]> {
+  async tryWrite(changes: readonly RecordChange[], long: LongIntegers): Promise<Clash[]> {
     const { layout } = this;
     const isLoaded = ({ key }: { readonly key: Uint8Array }): boolean => this.#known.has(mapKey(key));
     const definition = (changes.every(isLoaded) && this.#definition) || (await this.loadFor(changes));
-    const { released, taken } = this.#entriesOf(changes, definition);
+    const { released, taken } = this.#entriesOf(changes, definition, long);
     const unsure = this.#unsure({ released, taken });
     if (!unsure.every(isLoaded))
       await this.load(
@@ -268,6 +274,7 @@ export class CollectionWriter {
   #entriesOf(
     changes: readonly RecordChange[],
     { indexes }: Definition,
+    long: LongIntegers,
     known = this.#known,
   ): Record<"released" | "taken", EntryUse[]> {
     const { layout } = this;
@@ -278,7 +285,7 @@ export class CollectionWriter {
       for (const index of indexes) {
         if (index.state === "dropping") continue;
         const before = (old && unlessInvalid(() => layout.entryKeys(index, old))) ?? [];
-        const after = next ? layout.entryKeys(index, next) : [];
+        const after = next ? layout.entryKeys(index, next, long) : [];
         const isAlike =
           old &&
           next &&

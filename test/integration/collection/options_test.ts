@@ -8,6 +8,7 @@ import * as assert from "uvu/assert";
 import { fromHex, toHex } from "../../../src/base/index.js";
 import { foldCase } from "../../../src/client/collection/fold.js";
 import { adoptWrite } from "../../../src/client/internal.js";
+import { RegionSender } from "../../../src/client/region/request.js";
 import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import {
   type Client,
@@ -20,7 +21,7 @@ import {
   type UniqueIndexError,
 } from "../../../src/open/index.js";
 import { ROOT, textOf } from "../../tidy/sources.js";
-import { audit, failure, idsOf, TXN_MODES } from "./support.js";
+import { audit, bypass, failure, idsOf, TXN_MODES } from "./support.js";
 
 const opened = open(":memory:");
 test.after(async () => (await opened).close());
@@ -195,6 +196,8 @@ withDb("a value of another type than its field is refused, or compares as it is 
       "2026-01-05T12:00+02:00",
       "2026-01-05 10:30",
       "2026-1-5",
+      ten.toUTCString(),
+      `${ten.getTime()}`,
     );
     await failure(dates.count({ end: "Jan 5 2026" }), "InvalidArgument", "pass a Date");
     assert.equal(await found(dates, { start: ten.toISOString(), end: eleven }), [0]);
@@ -202,15 +205,19 @@ withDb("a value of another type than its field is refused, or compares as it is 
       [await dates.count({ start: "2026-01-05", end: "2027" }), await found(dates, { startsWith: "2026-01-05T11" })],
       [2, [1]],
     );
-    assert.equal(await found(dates, { equal: ["ada"] }), [], "a text that looks like a Date breaks no search");
+    await failure(dates.count({ equal: ["2026"] }), "InvalidArgument", "pass a Date");
+    await failure(dates.count({ startsWith: "2026-01-05T10:00:00Z" }), "InvalidArgument", "pass a Date");
+    const texts = await indexOver(view as never, [ten.toISOString(), "bob", "~+275760-01-01T00:00:00.000Z"], options);
+    assert.equal(await found(texts, { equal: ["ada"] }), [], "texts that look like Dates break no search");
   }
+  await refused(await indexOver(db.values, [ten]), "Dates", ten.toISOString().toLowerCase());
   await refused(await indexOver(db.json as never, [5, 500]), "numbers", "100", ten, true);
   await refused(await indexOver(db.values, [null, "2026-01-05"], { nulls: true }), "strings", 2026, ten);
   const bigints = await indexOver(db.values, [5n, 500n]);
   assert.equal([await found(bigints, { end: 100 }), await found(bigints, { start: 5.5 })], [[0], [1]]);
   await failure(bigints.count({ equal: [5] }), "InvalidArgument", "holds bigints");
   await failure(bigints.count({ start: 5, end: "9" }), "InvalidArgument", "same type");
-  const large = await indexOver(db.json as never, [5, 500, 2n ** 63n + 1n, -(2n ** 63n) - 1n]);
+  const large = await indexOver(db.values, [5, 500, 2n ** 63n + 1n, -(2n ** 63n) - 1n]);
   assert.equal(
     [await found(large, { start: 100 }), await found(large, { end: 100n })],
     [
@@ -225,6 +232,113 @@ withDb("a value of another type than its field is refused, or compares as it is 
     [[1], [0], []],
   );
   assert.equal(await found(await indexOver(db.values, []), { end: 1 }), []);
+});
+
+withDb("a number bounds bigints, except in a watch", async (db) => {
+  const rows = await db.values.collection<{ id: bigint }, { id: bigint }, "id">(`c${collections++}`, { key: "id" });
+  await rows.batchPut([{ id: 5n }, { id: 500n }]);
+  assert.is(await rows.count({ end: 100 }), 1);
+  // @ts-expect-error: its one range has one type
+  await failure(rows.watch({ end: 100 }).ready, "InvalidArgument", "holds bigints");
+});
+
+withDb("the check of types follows a migration", async (db) => {
+  for (const [old, bound] of [
+    ["2026-01-05T10:00:00Z", "2026-01-05T11:00:00+02:00"],
+    [1000, 2000],
+  ] as const) {
+    const rows = await db.values.collection(`c${collections++}`, { key: "id", indexes: { v: { on: "v" } } });
+    const index = rows.index("v");
+    await rows.put({ id: 1, v: old });
+    assert.equal(await found(index, { end: bound }), [1]);
+    await rows.migrate("dates", (it) => ({ ...it, v: new Date(old) }));
+    for (const range of [{ start: bound }, { end: bound }, { equal: [old] }] as const) {
+      await failure(index.count(range), "InvalidArgument", "holds Dates");
+      await failure(index.page(range), "InvalidArgument", "holds Dates");
+      await failure(index.scan({ ...range, limit: 0 }).toArray(), "InvalidArgument", "holds Dates");
+    }
+  }
+});
+
+const LONG = 1234567890123456789n;
+
+withDb("json refuses a bigint in a key, an index or a range, and keeps it in any other field", async (db) => {
+  const name = `c${collections++}`;
+  const rows = await db.json.collection(name, {
+    key: "id",
+    indexes: { v: { on: "v" }, tag: { on: { field: "tags", each: true } } },
+  });
+  await rows.batchPut([{ id: 1, other: LONG }, { id: Number(LONG) }]);
+  for (const [field, call] of [
+    ["id", () => rows.put({ id: LONG })],
+    ["v", () => rows.insert({ id: 2, v: LONG })],
+    ["tags", () => rows.update(1, (old) => ({ ...old, tags: [1, LONG] }))],
+    ["v", () => rows.migrate("m", (old) => ({ ...old, v: LONG }))],
+    ["other", () => db.json.collection(name, { key: "id", indexes: { other: { on: "other" } } })],
+  ] as const)
+    await failure(call(), "InvalidRecord", `field "${field}"`, "as a string", "values view");
+  for (const id of [1n, LONG, LONG + 11n]) {
+    for (const call of [
+      () => rows.get(id),
+      () => rows.delete(id),
+      () => rows.deleteRange({ end: id }),
+      () => rows.index("v").count({ equal: [{ anyOf: [1, id] }] }),
+      () => rows.watch({ key: id }).ready,
+    ])
+      await failure(call(), "InvalidArgument", "hold no bigints");
+  }
+  assert.equal(await rows.scan({ start: 0 }).toArray(), [{ id: 1, other: LONG }, { id: Number(LONG) }]);
+});
+
+withDb("the rounded keys that 0.8.0 has made for long integers are found, and go with their records", async (db) => {
+  const name = `c${collections++}`;
+  const rows = await db.json.collection(name, { key: "id", indexes: { v: { on: "v", unique: true } } });
+  for (const [id, v] of [
+    [1n, LONG],
+    [2n, 2n * LONG],
+    [LONG, 3n],
+  ]) {
+    await bypass(db, [name, "#record", Number(id)], `{"id":${id},"v":${v}}`);
+    await bypass(db, [name, "#index", "v", Number(v)], [Number(id)]);
+  }
+  assert.equal(await rows.index("v").get(Number(LONG)), { id: 1, v: LONG });
+  assert.equal(await rows.get(Number(LONG)), { id: LONG, v: 3 });
+  const covering = { w: { on: "v", covering: true } } as const;
+  await failure(db.json.collection(name, { key: "id", indexes: covering }), "InvalidRecord", "as a string");
+  assert.ok(await rows.delete(2));
+  await rows.update(1, (old) => ({ ...old, v: `${old.v}` }));
+  const covered = await db.json.collection(name, { key: "id", indexes: covering });
+  assert.is(await covered.index("w").deleteRange({ equal: [3] }), 1);
+  assert.equal(await rows.scan().toArray(), [{ id: 1, v: `${LONG}` }]);
+  assert.equal(await audit(db, name), { v: "ready", w: "ready" });
+});
+
+withDb("anyOf with null yields each record of a unique index once and in order, on every page", async (db) => {
+  const on = [
+    { field: "v", each: true, nulls: true },
+    { field: "w", nulls: true },
+  ] as const;
+  const rows = await db.json.collection(`c${collections++}`, { key: "id", indexes: { u: { on, unique: true } } });
+  await rows.batchPut([
+    { id: 1, v: ["b"], w: 1 },
+    { id: 2, w: 1 },
+    { id: 3, v: ["a", null], w: 1 },
+    { id: 4, w: 1 },
+    { id: 5, v: ["c"], w: 1 },
+    { id: 6, v: ["a", null] },
+    { id: 7, v: ["a"] },
+    { id: 8, w: 2 },
+  ]);
+  const [index, equal] = [rows.index("u"), [{ anyOf: [null, "a", "b", "c"] }] as const];
+  const ids = [6, 7, 1, 2, 3, 4, 5, 8];
+  assert.equal(await found(index as never, { equal }), ids);
+  for (const reverse of [false, true]) {
+    const at = (cursor?: string) => index.page({ equal, reverse, cursor, limit: 1 });
+    const pages = [await at()];
+    for (let last = pages[0]; last?.cursor; last = pages.at(-1)) pages.push(await at(last.cursor));
+    assert.equal(idsOf(pages.flatMap(({ records }) => records)), reverse ? ids.toReversed() : ids);
+    for (const [i, page] of pages.slice(1).entries()) assert.equal(await at(page.previous), pages[i]);
+  }
 });
 
 withDb("keys, watches and transactions check types too, and that check causes no conflict", async (db) => {
@@ -249,6 +363,7 @@ withDb("keys, watches and transactions check types too, and that check causes no
   await failure(rows.scan({ end: "9" }).toArray(), "InvalidArgument", '"id" holds numbers');
   await failure(rows.watch({ end: "9" }).next(), "InvalidArgument", '"id" holds numbers');
   await failure(rows.watch({ end: 9n }).ready, "InvalidArgument", '"id" holds numbers');
+  // @ts-expect-error: a watch has one range
   await failure(rows.watch({ equal: [{ anyOf: [1] }] }).next(), "InvalidArgument", "anyOf");
   await using watch = rows.watch({ start: 3, initial: true });
   assert.is((await watch.next()).value?.key, 3);
@@ -351,8 +466,40 @@ withDb("a scan reads little more than it is asked for, and a covering index fetc
     assert.is(await costOf(() => agent.scan({ limit: 100, ...from }).toArray()), "scans 100; gets 101");
     assert.is(await costOf(() => agent.page({ limit: 20, ...from })), "scans 21; gets 21");
     assert.is(await costOf(() => queue.page({ equal: ["a", "open"], limit: 20, ...from })), "scans 21; gets 1");
+    const bounded = () => all.page({ equal: ["a"], start: 5, limit: 20, ...from });
+    assert.is(await costOf(bounded), "scans 21; gets 1");
   }
   await txn.rollback();
+});
+
+withDb("a page of a covering index takes one round trip, unless its definition is older than its scan", async (db) => {
+  const all = await ticketsOf(db);
+  await all.put(ticket(1));
+  const page = async (from = {}) => idsOf((await all.index("queue").page({ equal: ["a"], ...from })).records);
+  await page();
+  using snapshot = await db.snapshot();
+  const txn = await db.begin();
+  const events: string[] = [];
+  let beforeNext: (() => Promise<unknown>) | undefined;
+  using _restore = { [Symbol.dispose]: () => mock.restoreAll() };
+  for (const name of ["send", "sendDirect"] as const) {
+    const send = RegionSender.prototype[name];
+    mock.method(RegionSender.prototype, name, async function (this: RegionSender, ...given: unknown[]) {
+      const before = beforeNext;
+      beforeNext = undefined;
+      events.push("request");
+      if (before) await before();
+      return Reflect.apply(send, this, given).finally(() => events.push("reply"));
+    });
+  }
+  for (const from of [{}, { snapshot }, { txn }]) {
+    events.length = 0;
+    assert.equal(await page(from), [1]);
+    assert.is(events.join(" "), "request request reply reply");
+  }
+  await txn.rollback();
+  beforeNext = () => all.dropIndex("queue");
+  await failure(page(), "CollectionMismatch", "dropped");
 });
 
 withDb("a covering index follows a change of any field, also within a transaction", async (db) => {

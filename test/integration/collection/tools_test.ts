@@ -126,39 +126,48 @@ onDirectory("rows of CSV, JSON and JSON Lines become records with entries", asyn
   assert.equal([await all.count(), await audit(db)], [6, ALL_READY]);
 });
 
-onDirectory("long ids keep their digits in keys, in indexes and through every rewrite", async ({ ctl, db }) => {
-  const all = await db.json.collection("post", { key: "id", indexes: { by: { on: "by.id", unique: true } } });
-  // The json view reads the last one as a number.
-  const ids = [1234567890123456789n, 1234567890123456790n, 1234567890123456800n];
-  await ctl(
-    "import",
-    file("a.csv", `ID,By.ID\n${ids.map((id) => `${id},${id}\n`).join("")}`),
-    "--collection",
-    "post",
-    "--numbers",
-    "id,by.id",
-  );
-  await all.migrate("m", (old) => ({ ...old, n: 1 }));
-  for (const id of ids) {
-    await all.update(id, (old) => ({ ...old, n: 2 }));
-    const record = await all.index("by").get(id);
-    assert.equal(
-      await all
-        .index("by")
-        .scan({ equal: [id] })
-        .toArray(),
-      [record],
+onDirectory(
+  "long ids keep their digits through every rewrite, and json has none in keys",
+  async ({ ctl, db, flags }) => {
+    const shape = { key: "id", indexes: { by: { on: "by.id", unique: true } } } as const;
+    const [all, json] = [await db.values.collection("post", shape), await db.json.collection("json", shape)];
+    // The json view reads the last one as a number.
+    const ids = [1234567890123456789n, 1234567890123456790n, 1234567890123456800n];
+    const table = file("a.csv", `ID,By.ID,x\n${ids.map((id) => `${id},${id},${id}\n`).join("")}`);
+    const into = (name: string, numbers: string) => ["import", table, "--collection", name, "--numbers", numbers];
+    for (const field of ["id", "by.id"])
+      assert.match(await refused(...flags, ...into("json", field)), /would be rounded .* --strings.* --view values/);
+    await ctl(...into("json", "x"));
+    await json.migrate("m", (old) => ({ ...old, n: 1 }));
+    assert.equal(await json.index("by").get(`${ids[0]}`), {
+      id: `${ids[0]}`,
+      by: { id: `${ids[0]}` },
+      x: ids[0],
+      n: 1,
+    });
+    await ctl(...into("post", "id,by.id,x"));
+    await all.migrate("m", (old) => ({ ...old, n: 1 }));
+    for (const id of ids) {
+      await all.update(id, (old) => ({ ...old, n: 2 }));
+      const record = await all.index("by").get(id);
+      assert.equal(
+        await all
+          .index("by")
+          .scan({ equal: [id] })
+          .toArray(),
+        [record],
+      );
+      await all.put(record ?? {});
+    }
+    assert.is(
+      await ctl("collection", "scan", "post"),
+      ids.map((id) => `{"id":"${id}","by":{"id":"${id}"},"x":"${id}","n":2}`).join("\n"),
     );
-    await all.put(record ?? {});
-  }
-  assert.is(
-    await ctl("collection", "scan", "post"),
-    ids.map((id) => `{"id":${id},"by":{"id":${id}},"n":2}`).join("\n"),
-  );
-  assert.not.match(await ctl("collection", "check", "post"), "wrong");
-  await ctl("put", "v", `{"id":${ids[0]}}`, "--view", "values");
-  assert.equal(await db.values.get("v"), { id: ids[0] });
-});
+    assert.not.match(await ctl("collection", "check", "post"), "wrong");
+    await ctl("put", "v", `{"id":${ids[0]}}`, "--view", "values");
+    assert.equal(await db.values.get("v"), { id: ids[0] });
+  },
+);
 
 onDirectory(
   "an import learns a field from its index, and writes nothing if a flag is mistyped",
@@ -452,6 +461,22 @@ onDirectory("an undo keeps every index right at every moment, also when unique v
   assert.equal(await all.scan().toArray(), customers(1500));
   await all.migrate("bad", (old) => ({ ...old, unit: "good" }));
   assert.is((await all.get(0))?.unit, "good");
+});
+
+onDirectory("a long integer that 0.8.0 has indexed passes a check, and an undo brings it back", async ({ ctl, db }) => {
+  const [long, indexes] = [1234567890123456789n, { v: { on: "v" } }];
+  const all = await db.json.collection("old", { key: "id", indexes });
+  await all.put({ id: 2, v: 5 });
+  await bypass(db, ["old", "#record", 1], `{"id":1,"v":${long}}`);
+  await bypass(db, ["old", "#index", "v", Number(long), 1], [1]);
+  assert.not.match(await ctl("collection", "check", "old"), "wrong");
+  assert.is(await ctl("collection", "scan", "old", "--index", "v", "--start", "6"), `{"id":1,"v":${long}}`);
+  const at = await db.timestamp();
+  for (const remove of [() => all.delete(1), () => all.drop()]) {
+    await remove();
+    await ctl("undo", "--collection", "old", "--at", `${at}`, "--yes");
+    assert.equal([await all.get(1), await audit(db, "old")], [{ id: 1, v: long }, { v: "ready" }]);
+  }
 });
 
 onDirectory("an undo of one record, of a drop, of a deletion and of the creation", async ({ ctl, db, flags }) => {

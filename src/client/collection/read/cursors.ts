@@ -14,7 +14,7 @@ import type { Branch, KeySelection, RecordOrder } from "./ranges.js";
 
 /** Where a record stands among those of all branches. */
 export interface Place {
-  /** The key without the prefix of its branch. */
+  /** The key without the prefix of its branch, and without the owner. */
   readonly rest: Uint8Array;
   /** The record's key, if records of different branches can have the same `rest`. Otherwise it is empty. */
   readonly owner: Uint8Array;
@@ -39,18 +39,22 @@ export function comparePlaces(a: Place, b: Place): number {
   return compareBytes(a.rest, b.rest) || compareBytes(a.owner, b.owner);
 }
 
-/** Throws Undecodable. */
+/** A record has the same place in every branch. Throws Undecodable. */
 export function placeOf(
-  { index, layout }: RecordOrder,
+  order: RecordOrder,
   { mergedFields }: KeySelection,
-  prefix: Uint8Array,
+  { hasNull, prefix }: Omit<Branch, "range">,
   { key, value }: PagePair,
 ): Place {
+  const { fields, index, layout } = order;
   const rest = key.subarray(prefix.length);
-  // The entries of other indexes end with the record's key.
-  if (mergedFields === 0 || index?.unique === false) return { rest, owner: NO_OWNER };
+  if (mergedFields === 0) return { rest, owner: NO_OWNER };
+  const hasLaterNull = fields.some(({ nulls }) => nulls) && order.valuesIn(key).includes(null, mergedFields);
+  // Such an entry ends with the record's key in all branches.
+  if (index?.unique === false || hasLaterNull) return { rest, owner: NO_OWNER };
   const recordKey = index ? layout.recordKey(layout.ownerOf(key, value)) : key;
-  return { rest, owner: recordKey.subarray(layout.records.start.length) };
+  const owner = recordKey.subarray(layout.records.start.length);
+  return { rest: hasNull ? rest.subarray(0, -owner.length) : rest, owner };
 }
 
 /** Whether a read from a cursor includes a place. `reverse` is the direction in which it reads. */
@@ -62,15 +66,12 @@ export function isAhead(place: Place, cursor: RecordCursor, reverse: boolean): b
  * Returns the part of a branch that lies ahead of a cursor. If the cursor has an owner, its first key may still fail
  * isAhead(). Anybody may have made the cursor, so it can only narrow the range.
  */
-export function narrowed(
-  { prefix, range }: Branch,
-  { isInclusive, owner, rest }: RecordCursor,
-  reverse: boolean,
-): Branch {
-  const key = concatBytes(prefix, rest);
+export function narrowed(branch: Branch, { isInclusive, owner, rest }: RecordCursor, reverse: boolean): Branch {
+  const { hasNull, prefix, range } = branch;
+  const key = concatBytes(prefix, rest, hasNull ? owner : NO_OWNER);
   const edge = reverse === (isInclusive || owner.length > 0) ? nextKey(key) : key;
-  if (reverse) return { prefix, range: compareBytes(edge, range.end) < 0 ? { ...range, end: edge } : range };
-  return { prefix, range: compareBytes(edge, range.start) > 0 ? { ...range, start: edge } : range };
+  if (reverse) return compareBytes(edge, range.end) < 0 ? { ...branch, range: { ...range, end: edge } } : branch;
+  return compareBytes(edge, range.start) > 0 ? { ...branch, range: { ...range, start: edge } } : branch;
 }
 
 /** The cursors of the calls with one order and direction. */

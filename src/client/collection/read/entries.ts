@@ -26,7 +26,7 @@ export type PageSizes = Required<Pick<ScanPlan, "limit" | "pageSize" | "pageSize
 const BRANCH_PAGE_MIN = 8;
 
 export function placeIn({ order, selection }: EntryRead, entry: Entry): Place {
-  return entry.place ?? placeOf(order, selection, order.prefix, entry);
+  return entry.place ?? placeOf(order, selection, { prefix: order.prefix, hasNull: false }, entry);
 }
 
 /** Yields at most `sizes.limit` entries. */
@@ -46,9 +46,9 @@ export function entryPages(source: Source, read: EntryRead, sizes: PageSizes): A
     pageSizeMax: share(sizes.pageSizeMax) + behind,
     keyOnly: false,
   };
-  async function* entriesOf({ prefix, range }: Branch): AsyncGenerator<Placed, void> {
-    for await (const pair of pairsOf(source.pages({ ...plan, range }, reverse))) {
-      const place = placeOf(read.order, selection, prefix, pair);
+  async function* entriesOf(branch: Branch): AsyncGenerator<Placed, void> {
+    for await (const pair of pairsOf(source.pages({ ...plan, range: branch.range }, reverse))) {
+      const place = placeOf(read.order, selection, branch, pair);
       if (from === undefined || isAhead(place, from, reverse)) yield { key: pair.key, value: pair.value, place };
     }
   }

@@ -1,16 +1,15 @@
 /**
  * Refuses a value in a range whose type is not that of its field, which would silently select nothing, or the wrong
- * hour. No definition stores types, so this looks at the stored keys. It remembers what it has seen, so that a call
- * with the right types reads nothing more.
+ * hour. No definition stores types, so this looks at the stored keys. It remembers nothing, because a migration in
+ * any process may change them. A call that has found a key of the right types reads nothing more.
  */
 import { isDate } from "node:util/types";
 import { describeGiven, type KeyRange } from "../../../base/index.js";
-import { decodeArrayKey, type KeyPart } from "../../../format/codec/index.js";
+import type { KeyPart } from "../../../format/codec/index.js";
 import { type ClientError, invalidArgument } from "../../errors.js";
-import type { WireRange } from "../../key_mode.js";
+import type { KeyMode, WireRange } from "../../key_mode.js";
 import type { FieldShape } from "../definition.js";
-import { type PartType, presentRange, typeOfPart, valueOfPart, valueRange } from "../field_parts.js";
-import type { CollectionLayout } from "../layout.js";
+import { type PartType, presentRange, typeOfPart, valueRange } from "../field_parts.js";
 
 /** A value that a call has given for a field. */
 export interface TypeTest {
@@ -32,11 +31,14 @@ export type PeekKey = (range: WireRange, reverse: boolean) => Promise<Uint8Array
 /** In a key, and in JSON, a Date is a string of one exact form. */
 type Kind = PartType | "date";
 
-/** As dateText() in layout.ts writes it, and perhaps folded. */
-const STORED_DATE = /^(?:(?:\d{4}|~\+\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z|-\d{16})$/i;
+/** As dateText() in layout.ts writes it. */
+const STORED_DATE = /^(?:(?:\d{4}|~\+\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z|-\d{16})$/;
 /** As a bound, a year, month or day sorts right before its first instant in UTC. The empty string precedes all. */
 const PERIOD = /^(?:\d{4}(?:-\d\d){0,2})?$/;
-const LIKE_A_DATE = /^\d{4}-\d/;
+/** Its end completes the beginning of a Date. */
+const SOME_DATE = new Date(0).toISOString();
+/** The least string after those that begin with a digit. */
+const AFTER_DIGITS = ":";
 
 const PLURALS: Record<Kind, string> = {
   bytes: "bytes",
@@ -47,18 +49,18 @@ const PLURALS: Record<Kind, string> = {
   boolean: "booleans",
 };
 
-const kindOf = (part: KeyPart): Kind =>
-  typeof part === "string" && STORED_DATE.test(part) ? "date" : typeOfPart(part);
+const isStoredDate = (text: string, { fold }: FieldShape): boolean =>
+  STORED_DATE.test(fold ? text.toUpperCase() : text);
+
+const kindOf = (part: KeyPart, field: FieldShape): Kind =>
+  typeof part === "string" && isStoredDate(part, field) ? "date" : typeOfPart(part);
 
 /** Returns the kinds of stored values with which a given one compares as it is meant. */
-function kindsFor({ given, part, use }: TypeTest): Kind[] {
-  const type = typeOfPart(part);
+function kindsFor({ given, part, use }: TypeTest, field: FieldShape): Kind[] {
   if (isDate(given)) return ["date"];
-  if (typeof part !== "string") return use === "numeric" ? ["number", "bigint"] : [type];
-  // A user's text may look like a Date, and must not make the search for other texts fail.
-  const fitsDates =
-    use === "stem" || STORED_DATE.test(part) || (use === "bound" ? PERIOD.test(part) : !LIKE_A_DATE.test(part));
-  return fitsDates ? ["string", "date"] : ["string"];
+  if (typeof part !== "string") return use === "numeric" ? ["number", "bigint"] : [typeOfPart(part)];
+  const text = use === "stem" ? part + SOME_DATE.slice(part.length) : part;
+  return isStoredDate(text, field) || (use === "bound" && PERIOD.test(part)) ? ["string", "date"] : ["string"];
 }
 
 function refusal({ given, what }: TypeTest, { field }: FieldShape, kind: Kind): ClientError {
@@ -73,20 +75,20 @@ function refusal({ given, what }: TypeTest, { field }: FieldShape, kind: Kind): 
   );
 }
 
+type ValuesIn = (key: Uint8Array) => (KeyPart | null | undefined)[];
+
 export class FieldTypes {
-  readonly #layout: CollectionLayout;
+  readonly #mode: KeyMode;
   readonly #fields: readonly FieldShape[];
   readonly #whole: WireRange;
-  readonly #firstPart: number;
-  /** For each field, the kind of the value that was seen last. */
-  readonly #seen: (Kind | undefined)[] = [];
+  readonly #valuesIn: ValuesIn;
 
-  /** The keys in `whole` have the values of `fields` from their part `firstPart` on. */
-  constructor(layout: CollectionLayout, fields: readonly FieldShape[], whole: WireRange, firstPart: number) {
-    this.#layout = layout;
+  /** `valuesIn` returns the values of `fields` in a key of `whole`. */
+  constructor(mode: KeyMode, fields: readonly FieldShape[], whole: WireRange, valuesIn: ValuesIn) {
+    this.#mode = mode;
     this.#fields = fields;
     this.#whole = whole;
-    this.#firstPart = firstPart;
+    this.#valuesIn = valuesIn;
   }
 
   /**
@@ -94,34 +96,40 @@ export class FieldTypes {
    * `found` is a key that the call has read anyway.
    */
   async check(tests: readonly TypeTest[], peek: PeekKey, found?: Uint8Array): Promise<void> {
-    const fits = (test: TypeTest): boolean => kindsFor(test).some((kind) => kind === this.#seen[test.at]);
-    // A migration may have turned strings into Dates, which lie in the same ranges.
-    if (tests.some((test) => test.use === "bound" || !fits(test))) this.#learn(found);
-    if (tests.every(fits)) return;
-    if (found === undefined && !this.#learn(await peek(this.#whole, false))) return;
-    const confirmed = new Set<string>();
-    for (const test of tests) {
-      // All values of a long anyOf usually ask the same question.
-      const question = `${test.at} ${kindsFor(test)}`;
-      if (!fits(test) && !confirmed.has(question)) await this.#search(test, peek);
-      confirmed.add(question);
+    let open = tests;
+    // One key usually settles all tests. The first may have nulls, which tell nothing.
+    for (const reverse of [false, true]) {
+      if (open.length === 0) return;
+      const key = (!reverse && found) || (await peek(this.#whole, reverse));
+      if (key === undefined) return;
+      const stored = this.#kindsIn(key);
+      open = open.filter((test) => !this.#kindsFor(test).some((kind) => kind === stored[test.at]));
     }
+    // All values of a long anyOf usually ask the same question.
+    const questions = Map.groupBy(open, (test) => `${test.at} ${this.#kindsFor(test)}`);
+    for (const [test] of questions.values()) await this.#search(test as TypeTest, peek);
   }
 
   async #search(test: TypeTest, peek: PeekKey): Promise<void> {
     const { at, holders } = test;
-    const [field, kinds] = [this.#fields[at] as FieldShape, kindsFor(test)];
-    const kindIn = async ({ end, start }: KeyRange, reverse: boolean): Promise<Kind | undefined> =>
-      this.#learn(await peek(this.#layout.mode.range(start, end), reverse))?.[at];
+    const [field, kinds] = [this.#fields[at] as FieldShape, this.#kindsFor(test)];
+    const kindIn = async ({ end, start }: KeyRange, reverse: boolean): Promise<Kind | undefined> => {
+      const key = await peek(this.#mode.range(start, end), reverse);
+      return key && this.#kindsIn(key)[at];
+    };
     let other: Kind | undefined;
     for (const holder of holders) {
       const first = await kindIn(presentRange(holder, field), false);
       if (first === undefined) continue;
       if (kinds.includes(first)) return;
       other = first;
-      for (const type of new Set(kinds.map((kind) => (kind === "date" ? "string" : kind)))) {
+      const types = new Set(kinds.map((kind) => (kind === "date" ? "string" : kind)));
+      const ranges = [...types].map((type) => valueRange(holder, field, type));
+      // Users' texts that look like Dates may stand at both ends, and must not make the search for words fail.
+      if (types.has("string")) ranges.push(valueRange(holder, field, "string", AFTER_DIGITS));
+      for (const range of ranges) {
         for (const reverse of [false, true]) {
-          const kind = await kindIn(valueRange(holder, field, type), reverse);
+          const kind = await kindIn(range, reverse);
           if (kind !== undefined && kinds.includes(kind)) return;
         }
       }
@@ -129,15 +137,13 @@ export class FieldTypes {
     if (other !== undefined) throw refusal(test, field, other);
   }
 
-  /** Returns the kinds of the values in a key. */
-  #learn(key: Uint8Array | undefined): (Kind | undefined)[] | undefined {
-    if (key === undefined) return undefined;
-    const parts = decodeArrayKey(this.#layout.mode.fromWire(key))?.slice(this.#firstPart) ?? [];
-    return this.#fields.map((field, at) => {
-      const value = parts[at] === undefined ? undefined : valueOfPart(field, parts[at]);
-      if (value === undefined || value === null) return undefined;
-      this.#seen[at] = kindOf(value);
-      return this.#seen[at];
-    });
+  #kindsFor(test: TypeTest): Kind[] {
+    return kindsFor(test, this.#fields[test.at] as FieldShape);
+  }
+
+  #kindsIn(key: Uint8Array): (Kind | undefined)[] {
+    return this.#valuesIn(key).map((value, at) =>
+      value === undefined || value === null ? undefined : kindOf(value, this.#fields[at] as FieldShape),
+    );
   }
 }

@@ -1,7 +1,7 @@
 /** Turns the options of a read into ranges of keys. Pure. */
 import { isDate } from "node:util/types";
 import { compareBytes, invalidValueText, isJsonObject, type KeyRange, optionsProblem } from "../../../base/index.js";
-import { arrayPrefixRange, type KeyPart } from "../../../format/codec/index.js";
+import { arrayPrefixRange, decodeArrayKey, type KeyPart } from "../../../format/codec/index.js";
 import { mapKey, readList } from "../../arguments.js";
 import { invalidArgument } from "../../errors.js";
 import type { WireRange } from "../../key_mode.js";
@@ -9,7 +9,7 @@ import { CALL_KINDS } from "../../options/kinds.js";
 import { isGiven } from "../../options/rules.js";
 import { toPart } from "../arguments.js";
 import type { FieldShape, IndexShape } from "../definition.js";
-import { stemRange, storedPart, typeOfPart, valueRange } from "../field_parts.js";
+import { stemRange, storedPart, typeOfPart, valueOfPart, valueRange } from "../field_parts.js";
 import { type CollectionLayout, SECTION } from "../layout.js";
 import { FieldTypes, type TypeTest } from "./field_types.js";
 
@@ -25,6 +25,8 @@ export interface GivenRange {
 export interface Branch {
   readonly range: WireRange;
   readonly prefix: Uint8Array;
+  /** Whether `equal` has given it a null. In a unique index, all its keys then end with the key of their record. */
+  readonly hasNull: boolean;
 }
 
 /** The keys that a call selects. */
@@ -75,10 +77,11 @@ const overlapOf = (a: KeyRange, b: KeyRange): KeyRange => ({
 /** The bounds of one field. All have one type, except that numbers and bigints mix. */
 type Bounds = Partial<Record<"start" | "end" | "startsWith", KeyPart>>;
 
-function boundsIn(given: GivenRange, mayMix: boolean): Bounds {
+function boundsIn(layout: CollectionLayout, given: GivenRange, mayMix: boolean): Bounds {
   const bounds: Bounds = {};
   for (const name of ["start", "end", "startsWith"] as const)
     if (isGiven(given[name])) bounds[name] = toPart(name, given[name]);
+  for (const [name, part] of Object.entries(bounds)) layout.checkSought(name, part);
   const { startsWith } = bounds;
   if (isDate(given.startsWith) || (startsWith !== undefined && !["string", "object"].includes(typeof startsWith)))
     throw invalidArgument(invalidValueText("startsWith", given.startsWith, "a string or bytes"));
@@ -105,16 +108,22 @@ export class RecordOrder {
     this.#whole = index ? layout.entriesOf(index.name) : layout.records;
     this.fields = index?.on ?? layout.shape.key.map((field) => ({ field }));
     this.prefix = layout.keyOf(section);
-    this.types = new FieldTypes(layout, this.fields, this.#whole, this.#section.length);
+    this.types = new FieldTypes(layout.mode, this.fields, this.#whole, (key) => this.valuesIn(key));
+  }
+
+  /** Whether the value of each key is the record. */
+  get holdsRecords(): boolean {
+    return this.index === undefined || this.index.covering === true;
   }
 
   /**
-   * A numeric bound selects numbers and bigints, which takes two ranges, unless `only` forbids it. Throws
-   * InvalidArgument.
+   * In the values view, a numeric bound selects numbers and bigints, which takes two ranges, unless `only` forbids it.
+   * Throws InvalidArgument.
    */
   select(given: GivenRange, only?: "one range"): KeySelection {
-    const { fields } = this;
-    const [equal, bounds] = [readList("equal", given.equal ?? [], (it) => it), boundsIn(given, !only)];
+    const { fields, layout } = this;
+    const mayMix = !only && layout.shape.view !== "json";
+    const [equal, bounds] = [readList("equal", given.equal ?? [], (it) => it), boundsIn(layout, given, mayMix)];
     const boundNames = Object.keys(bounds) as (keyof Bounds)[];
     if (equal.length + Math.min(1, boundNames.length) > fields.length) {
       const problem =
@@ -127,15 +136,9 @@ export class RecordOrder {
       const field = fields[at] as FieldShape;
       const partFor = (what: string, value: unknown): KeyPart => {
         if (value === null && field.nulls) return storedPart(field, null);
-        const part = this.layout.asStored(toPart(what, value));
-        tests.push({
-          what,
-          given: value,
-          part,
-          use: this.layout.isLongInteger(part) ? "numeric" : "equal",
-          at,
-          holders,
-        });
+        const part = toPart(what, value);
+        layout.checkSought(what, part);
+        tests.push({ what, given: value, part, use: "equal", at, holders });
         return storedPart(field, part);
       };
       const parts = choicesIn(`equal[${at}]`, choice, partFor);
@@ -146,27 +149,35 @@ export class RecordOrder {
       holders = holders.flatMap((holder) => parts.map((part) => [...holder, part]));
     }
     for (const what of boundNames) {
-      const use = what === "startsWith" ? "stem" : !only && isNumeric(bounds[what]) ? "numeric" : "bound";
+      const use = what === "startsWith" ? "stem" : mayMix && isNumeric(bounds[what]) ? "numeric" : "bound";
       tests.push({ what, given: given[what], part: bounds[what] as KeyPart, use, at: equal.length, holders });
     }
     const isMerged = equal.some(isAnyOf);
     const branches = new Map<string, Branch[]>();
     for (const holder of holders) {
-      const { mode } = this.layout;
+      const { mode } = layout;
       const all = arrayPrefixRange(holder);
       const spans =
-        boundNames.length > 0 ? this.#within(holder, fields[equal.length] as FieldShape, bounds, !only) : undefined;
+        boundNames.length > 0 ? this.#within(holder, fields[equal.length] as FieldShape, bounds, mayMix) : undefined;
       const ranges = spans?.map(({ end, start }) => mode.range(start, end)) ?? [
         equal.length > 0 ? mode.range(all.start, all.end) : this.#whole,
       ];
       const prefix = isMerged ? mode.toWire(all.start) : this.prefix;
+      const values = holder.slice(this.#section.length);
+      const hasNull = values.some((part, at) => valueOfPart(fields[at] as FieldShape, part) === null);
       branches.set(
         mapKey(prefix),
-        ranges.map((range) => ({ range, prefix })),
+        ranges.map((range) => ({ range, prefix, hasNull })),
       );
     }
     const mayRepeat = equal.some((choice, at) => isAnyOf(choice) && fields[at]?.each);
     return { branches: [...branches.values()].flat(), mergedFields: isMerged ? equal.length : 0, mayRepeat, tests };
+  }
+
+  /** Returns the values of the fields in one of the order's keys. Strings stay folded. */
+  valuesIn(key: Uint8Array): (KeyPart | null | undefined)[] {
+    const parts = decodeArrayKey(this.layout.mode.fromWire(key))?.slice(this.#section.length) ?? [];
+    return this.fields.map((field, at) => (parts[at] === undefined ? undefined : valueOfPart(field, parts[at])));
   }
 
   /** Values sort by type first, so a bound that reached into other types would select all of their values. */
@@ -185,11 +196,8 @@ export class RecordOrder {
     const rangeFor = (type: "number" | "bigint", convert: (bound: Numeric) => Numeric | undefined): KeyRange =>
       valueRange(parts, field, type, ...[start, end].map((bound) => (bound === undefined ? bound : convert(bound))));
     const [least, above] = [start ?? -Infinity, end ?? Infinity];
-    // JSON has bigints only where a number would round.
-    const isSafe =
-      this.layout.shape.view === "json" && least >= Number.MIN_SAFE_INTEGER && above <= Number.MAX_SAFE_INTEGER;
     const numbers = rangeFor("number", numberFrom);
-    return isSafe || least >= above ? [numbers] : [rangeFor("bigint", bigintFrom), numbers];
+    return least >= above ? [numbers] : [rangeFor("bigint", bigintFrom), numbers];
   }
 }
 

@@ -1,7 +1,8 @@
 /**
  * Reads the records of a selection. A read of an index takes two round trips: one for entries, and one for the records
- * and the definition. A read by key or of a covering index needs only the definition, once for each call.
+ * and the definition. A read by key or of a covering index takes one, which the scan and the definition share.
  */
+import { reportedElsewhere } from "../../../base/index.js";
 import { invalidArgument } from "../../errors.js";
 import type { PagePair } from "../../region/scan.js";
 import type { CollectionLayout } from "../layout.js";
@@ -74,7 +75,7 @@ class HitReader {
   async take(page: Entry[]): Promise<Hit[]> {
     const { context, layout } = this.#store;
     const { index } = this.#read.order;
-    if (index === undefined || index.covering) {
+    if (this.#read.order.holdsRecords) {
       await this.values([], page[0]);
       return page.splice(0).map((entry) => new Hit(layout, entry, entry.value, index ? undefined : entry.key));
     }
@@ -94,9 +95,14 @@ class HitReader {
     if (this.#isChecked) return keys.length === 0 ? [] : this.#source.values(keys);
     this.#isChecked = true;
     const [store, { order, selection }] = [this.#store, this.#read];
-    const [definition, ...values] = await this.#source.values([store.layout.definitionKey, ...keys]);
+    const source = this.#source;
+    // A call that has found nothing must peek at a key, which shares this round trip.
+    const typesChecked = order.types.check(selection.tests, source.peek, found?.key);
+    typesChecked.catch(reportedElsewhere);
+    const [definition, ...values] =
+      keys.length === 0 ? [await source.definition()] : await source.values([store.layout.definitionKey, ...keys]);
     await store.confirmRead(definition, this.#read, order.index);
-    await order.types.check(selection.tests, this.#source.peek, found?.key);
+    await typesChecked;
     return values;
   }
 }
@@ -124,7 +130,7 @@ export async function* recordPages(
 ): AsyncGenerator<readonly Hit[], void> {
   const { filter, limit } = read;
   const beyond = onMore ? 1 : 0;
-  using source = sourceOf(store, read);
+  using source = sourceOf(store, { ...read, readsDefinitionEarly: read.order.holdsRecords });
   const reader = new HitReader(store, read, source);
   let left = limit;
   let last: Entry | undefined;

@@ -1,10 +1,11 @@
 /** The states from which a call reads a collection: the present one, that of a snapshot, or that of a transaction. */
+import { equalBytes, nextKey, reportedElsewhere } from "../../../base/index.js";
 import { ADMISSION } from "../../admission.js";
 import { mapKey } from "../../arguments.js";
 import { BYTES, type BytesForm, type Coding } from "../../coding.js";
 import type { WireRange } from "../../key_mode.js";
 import { RESPONSE_BYTES } from "../../options/client.js";
-import { type PagePair, type ReadPage, type ScanPlan, scanPages } from "../../region/scan.js";
+import { type PagePair, pairsOf, type ReadPage, type ScanPlan, scanPages } from "../../region/scan.js";
 import { pagedSnapshot } from "../../txn/direct/first_page.js";
 import { withJobs } from "../../txn/internal_keys.js";
 import type { OpenTransaction } from "../../txn/open_transaction.js";
@@ -23,6 +24,7 @@ export interface Source extends Disposable {
   pages(plan: ScanPlan, reverse: boolean): AsyncIterable<readonly PagePair[]>;
   count(range: WireRange, limit: number): Promise<number>;
   values(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
+  definition(): Promise<Uint8Array | undefined>;
   /** No commit checks this read. */
   readonly peek: PeekKey;
 }
@@ -36,6 +38,8 @@ export interface SourceOptions {
   readonly latched?: ReadView;
   readonly snapshot: SnapshotReader | undefined;
   readonly options: OperationOptions;
+  /** Whether the definition is requested together with the first page, because no records will be. */
+  readonly readsDefinitionEarly?: boolean;
 }
 
 /** Groups pairs into pages of the sizes that a scan with this plan has. */
@@ -81,23 +85,81 @@ function ledByFirst(reader: Reader): Scans {
   };
 }
 
+/** Returns a reader that calls `onRequest` right after it has requested a page. */
+function followedBy(scans: Scans, onRequest: () => void): Scans {
+  return {
+    ready: (op) => scans.ready(op),
+    scanDeps(...given) {
+      const deps = scans.scanDeps(...given);
+      const readPage: ReadPage = (...request) => {
+        const page = deps.readPage(...request);
+        onRequest();
+        return page;
+      };
+      return { ...deps, readPage };
+    },
+  };
+}
+
+/** Returns a read that a call may never await, because it may fail before. */
+function ahead<T>(read: Promise<T>): Promise<T> {
+  read.catch(reportedElsewhere);
+  return read;
+}
+
+/** The bytes that a definition had from before a call began until a timestamp. */
+interface Unchanged {
+  readonly bytes: Uint8Array;
+  readonly untilTs: bigint;
+}
+
+/**
+ * Reads the definition at a timestamp of its own, since that of the scan comes only with its first page. Every change
+ * counts the revision up, so bytes that the client has seen before have been there all the time in between.
+ */
+async function unchangedDefinition(
+  { context, host, layout }: CollectionStore,
+  last: CollectionStore["last"],
+  newOp: ReadView["newOp"],
+): Promise<Unchanged | undefined> {
+  const { release, snapshot } = pagedSnapshot(context, host.transactions.machinery.resolver);
+  using _held = { [Symbol.dispose]: release };
+  const range = { start: layout.definitionKey, end: nextKey(layout.definitionKey) };
+  const plan = { range, limit: 1, pageSize: 1, keyOnly: false };
+  for await (const { value } of pairsOf(scanPages(plan, snapshot.scanDeps(false, false, newOp), false)))
+    if (last && equalBytes(value, last.guard.value))
+      return { bytes: value, untilTs: (await snapshot.ready(newOp())).ts };
+  return undefined;
+}
+
 /** Returns the present state, whose timestamp comes with its first page, or the state of the option `snapshot`. */
-function committedState({ context, host }: CollectionStore, read: SourceOptions): Source {
+function committedState(store: CollectionStore, read: SourceOptions): Source {
+  const { context, host, last, layout } = store;
   const { length } = read.selection.branches;
   const leave = ADMISSION.enter("range", length);
   const { release, snapshot: present } = pagedSnapshot(context, host.transactions.machinery.resolver);
   const past = read.snapshot;
-  const snapshot: Scans = past
+  const scans: Scans = past
     ? { ready: async () => past, scanDeps: past.scanDeps.bind(past) }
     : length > 1
       ? ledByFirst(present)
       : present;
+  let definition: Promise<Uint8Array | undefined> | undefined;
+  let unchanged: Promise<Unchanged | undefined> | undefined;
+  const readDefinition = () => (definition ??= ahead(readMany(view, [layout.definitionKey]).then(([it]) => it)));
+  const readEarly = (): void => {
+    if (past) readDefinition();
+    else unchanged ??= ahead(unchangedDefinition(store, last, newOp));
+  };
+  const snapshot = read.readsDefinitionEarly ? followedBy(scans, readEarly) : scans;
+  // If no page has been read, concurrent reads must still get one timestamp.
+  let reader: Promise<SnapshotReader> | undefined;
   const newOp = () => context.newOp(read.options);
   const view: ReadView = {
     mode: context.parts.mode,
     admission: ADMISSION,
     own: (_span, _op, look) => look(NOTHING_WRITTEN),
-    reader: (op) => snapshot.ready(op),
+    reader: (op) => (reader ??= snapshot.ready(op)),
     newOp,
   };
   const pages: Source["pages"] = (plan, reverse) =>
@@ -112,7 +174,12 @@ function committedState({ context, host }: CollectionStore, read: SourceOptions)
     },
     count: async (range, limit) => Number((await sumRange(snapshot, "count", range, limit, newOp())).totalKvs),
     values: (keys) => readMany(view, keys),
-    peek: peekBy(pages),
+    async definition() {
+      const [known, { ts }] = await Promise.all([unchanged, view.reader(newOp())]);
+      // With an earlier timestamp, it could have missed a drop that has already deleted keys of the page.
+      return known !== undefined && known.untilTs >= ts ? known.bytes : readDefinition();
+    },
+    peek: (range, reverse) => view.reader(newOp()).then(() => peekBy(pages)(range, reverse)),
     [Symbol.dispose]() {
       leave();
       release();
@@ -133,12 +200,16 @@ const AS_STORED: Coding<BytesForm> = {
 function transactionState(
   { layout }: CollectionStore,
   open: OpenTransaction,
-  { latched, order, options }: SourceOptions,
+  { latched, order, options, readsDefinitionEarly }: SourceOptions,
 ): Source {
   const outer = latched ?? open.readView(options);
   let reader: Promise<SnapshotReader> | undefined;
   // The definition is always that of the snapshot.
   const past: PastWrites = new Map([[mapKey(layout.definitionKey), undefined]]);
+  let definition: Promise<Uint8Array | undefined> | undefined;
+  const readStored = (keys: readonly Uint8Array[]) =>
+    readMany({ ...view, own: (_span, _op, look) => look(NOTHING_WRITTEN) }, keys);
+  const readDefinition = () => (definition ??= ahead(readStored([layout.definitionKey]).then(([it]) => it)));
   const view: ReadView = {
     ...outer,
     reader: (op) => (reader ??= outer.reader(op)),
@@ -146,6 +217,7 @@ function transactionState(
       outer.own(layout.all, op, (own) => {
         if (order.index !== undefined)
           PAST_WRITES.set(open, (PAST_WRITES.get(open) ?? new Set<PastWrites>()).add(past));
+        if (readsDefinitionEarly) readDefinition();
         return look(own);
       }),
   };
@@ -166,10 +238,11 @@ function transactionState(
     pages: pagesOf(view),
     peek: peekBy(pagesOf({ ...view, reads: undefined })),
     count: (range, limit) => countKeys(view, range, limit, withJobs({})),
+    definition: readDefinition,
     async values(keys) {
       const own = keys.map((key) => (past.has(mapKey(key)) ? past.get(mapKey(key)) : open.own.get(key)));
       const unwritten = keys.filter((_, i) => own[i] === undefined);
-      const stored = await readMany({ ...view, own: (_span, _op, look) => look(NOTHING_WRITTEN) }, unwritten);
+      const stored = await readStored(unwritten);
       let at = 0;
       return own.map((pair) => (pair ? pair.value : stored[at++]));
     },

@@ -50,8 +50,8 @@ export const OPTIONS = /(Options|Filter|^KeyRange|^ScheduleTimes)$/;
 
 /** Types that only serve to compute other types. They are named, not described. */
 const HELPERS =
-  `Sum Form BytesForm TextForm JsonForm ValuesForm FieldAt FieldBound FieldBounds FieldValues IndexOf KeyOf PathsThrough
-  SchemaIssue SchemaResult StoredKey`.split(/\s+/);
+  `Sum Form BytesForm TextForm JsonForm ValuesForm FieldAt FieldBound FieldBounds FieldChoice FieldValues IndexOf KeyOf
+  PathsThrough SchemaIssue SchemaResult StoredKey`.split(/\s+/);
 
 /** Members that programs do not call themselves: those of the language's protocols, and of Keyv's. */
 const isProtocol = ({ name, owner }: Member): boolean =>
