@@ -1,6 +1,9 @@
 /**
  * The continuous backup that a directory keeps for the starts that do not name one. It is a file beside PD's data and
  * not a record in it, because paths belong to one host, and because no backup or restore may carry it elsewhere.
+ *
+ * Invariant: `home` names the directory for which PD's ledger was written. A copy keeps its original's file until that
+ * original is gone, or the copy has begun a backup in an empty target, which replaces the ledger.
  */
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
@@ -10,8 +13,8 @@ import { errorMessage, isJsonObject, rethrowAssertion, TikvError } from "../../b
 import { replaceFile, syncDirectory } from "../../base/os/index.js";
 
 const FILE = "RUTILE_BACKUP";
-/** PERSISTED. In a copy that was given another target, or none: the FILE that it had from its original. */
-const ORIGINAL_FILE = "RUTILE_BACKUP_ORIGINAL";
+/** PERSISTED. The name of FILE while the backup is turned off: the ledger stays, so its home must stay known. */
+const OFF_FILE = "RUTILE_BACKUP_OFF";
 
 /** PERSISTED. */
 export interface KeptTarget {
@@ -90,8 +93,6 @@ function isClosed(path: string): boolean {
 
 /** The directory of which another one is a copy, and which may still write its backup. */
 export interface Original {
-  /** The file of the copy that tells of it. */
-  readonly file: string;
   /** Its target at the time of the copy. Other spellings can name the same place. */
   readonly target: string;
   /** Why the copy must not continue that backup. */
@@ -100,11 +101,8 @@ export interface Original {
 
 /** The configuration is usually copied with the directory, so it does not prove that a copy replaces its original. */
 export function originalOf(pdDir: string): Original | undefined {
-  return pdDir === "" ? undefined : (originalIn(pdDir, FILE) ?? originalIn(pdDir, ORIGINAL_FILE));
-}
-
-function originalIn(pdDir: string, name: string): Original | undefined {
-  const file = join(pdDir, name);
+  if (pdDir === "") return undefined;
+  const file = join(pdDir, keepsTarget(pdDir) ? FILE : OFF_FILE);
   if (!existsSync(file)) return undefined;
   try {
     const { home, target } = keptIn(file);
@@ -114,9 +112,8 @@ function originalIn(pdDir: string, name: string): Original | undefined {
     const fix = 'set backup.continuous to "" or to a new, empty target. If the copy replaces the original,';
     // A new container has another host name, but the same inode. The original on another host cannot be looked at.
     if ((was.host !== is.host && was.inode !== is.inode) || isClosed(was.path))
-      return { file, target, refusal: `${what} on ${was.host}; ${fix} stop the original, delete ${file} and restart` };
-    const isInPlace = homeOf(was.path) === home && keepsTarget(was.path);
-    return isInPlace ? { file, target, refusal: `${what}; ${fix} move the original away` } : undefined;
+      return { target, refusal: `${what} on ${was.host}; ${fix} stop the original, delete ${file} and restart` };
+    return homeOf(was.path) === home ? { target, refusal: `${what}; ${fix} move the original away` } : undefined;
   } catch (error) {
     rethrowAssertion(error);
     // The original is gone, or a file is damaged. The writer's claims still keep two stores from sharing a log.
@@ -124,14 +121,19 @@ function originalIn(pdDir: string, name: string): Original | undefined {
   }
 }
 
-/** Without `kept`, the directory forgets its target. The caller's PD has the directory. Writes only a change. */
+/** Returns the file with which a directory keeps a target as its own, and its content. */
+export function keptFileOf(pdDir: string, kept: Omit<KeptTarget, "home">): { file: string; text: string } {
+  return { file: join(pdDir, FILE), text: `${JSON.stringify({ ...kept, home: homeOf(pdDir) })}\n` };
+}
+
+/** Without `kept`, the backup is turned off. The caller's PD has the directory. Writes only a change. */
 export async function keepTarget(pdDir: string, kept: Omit<KeptTarget, "home"> | undefined): Promise<void> {
-  const path = join(pdDir, FILE);
-  const before = keepsTarget(pdDir) ? readFileSync(path, "utf8") : undefined;
-  const text = kept && `${JSON.stringify({ ...kept, home: homeOf(pdDir) })}\n`;
-  if (text === before) return;
-  if (originalOf(pdDir)?.file === path) await rename(path, join(pdDir, ORIGINAL_FILE));
-  if (text !== undefined) return replaceFile(path, text);
-  await rm(path, { force: true });
-  await syncDirectory(pdDir);
+  if (kept === undefined) {
+    if (!keepsTarget(pdDir)) return;
+    await rename(join(pdDir, FILE), join(pdDir, OFF_FILE));
+    return syncDirectory(pdDir);
+  }
+  const { file, text } = keptFileOf(pdDir, kept);
+  if (!keepsTarget(pdDir) || readFileSync(file, "utf8") !== text) await replaceFile(file, text);
+  await rm(join(pdDir, OFF_FILE), { force: true });
 }

@@ -24,7 +24,7 @@ import {
   type KeptTarget,
   keepsTarget,
   keepTarget,
-  type Original,
+  keptFileOf,
   originalOf,
   readKeptTarget,
 } from "./kept_target.js";
@@ -88,20 +88,19 @@ export function continuousBackupOf(settings: Settings, pdDir: string, env: Envir
     intervalMs: values["backup.interval"],
   };
   const target = location.kind === "local" ? kept.target : text;
-  const original = originalOf(pdDir);
-  // The writer recognizes the original's backup under any spelling. Under this one, the target may even be empty yet.
-  const fault = original?.target === kept.target ? original.refusal : undefined;
-  const own = { target, key: keyIn(keyPath), intervalMs: kept.intervalMs, copyOf: copyOf(original) };
-  const runner = supervisorOf(own, values, env, fault);
+  const own = { target, key: keyIn(keyPath), intervalMs: kept.intervalMs };
   const id = backupIdOf(target, keyPath);
-  return fault === undefined ? { runner, target, id, keep: () => keep(kept) } : { runner, target, id };
+  const original = originalOf(pdDir);
+  if (original === undefined) return { runner: supervisorOf(own, values, env), target, id, keep: () => keep(kept) };
+  const { refusal } = original;
+  // The writer refuses any target that has a backup. Under the original's spelling, an empty one is the original's too.
+  const fault = original.target === kept.target ? refusal : undefined;
+  const copy = { refusal, ...keptFileOf(pdDir, kept) };
+  const copyNow = () => (isAtHome(pdDir) ? undefined : copy);
+  return { runner: supervisorOf({ ...own, copyNow }, values, env, fault), target, id };
 }
 
-const idOf = (target: string): string => createHash("sha256").update(target).digest("hex");
-
-function copyOf(original: Original | undefined): ContinuousPlan["copyOf"] {
-  return original && { targetId: idOf(original.target), refusal: original.refusal };
-}
+const isAtHome = (pdDir: string): boolean => readKeptTarget(pdDir)?.home === homeOf(pdDir);
 
 function keyIn(path: string): Uint8Array | undefined {
   return path === "" ? undefined : readBackupKey(path, "backup.key-path");
@@ -122,7 +121,7 @@ function keptBackup({ given, values }: Settings, pdDir: string, env: Environment
     rethrowAssertion(error);
     fault = errorMessage(error);
   }
-  const runner = supervisorOf({ target, key, intervalMs, copyOf: copyOf(originalOf(pdDir)) }, values, env, fault);
+  const runner = supervisorOf({ target, key, intervalMs }, values, env, fault);
   return { runner, target, id: fault === undefined ? backupIdOf(target, keyPath) : "" };
 }
 
@@ -137,9 +136,14 @@ function whyNotContinued({ hadCredentials, home }: KeptTarget, pdDir: string): s
   return `the directory keeps its target without the credentials; ${fix}`;
 }
 
+interface OwnPlan extends Pick<ContinuousPlan, "intervalMs" | "key" | "target"> {
+  /** Asked for each writer, because an earlier one may have separated the copy from its original. */
+  copyNow?(): ContinuousPlan["copy"];
+}
+
 /** With a `fault`, no writer ever starts, so nothing touches the target. */
 function supervisorOf(
-  own: Pick<ContinuousPlan, "copyOf" | "intervalMs" | "key" | "target">,
+  { copyNow, ...own }: OwnPlan,
   config: PdConfig,
   env: Environment,
   fault?: string,
@@ -147,7 +151,7 @@ function supervisorOf(
   const shown = backupLocation(own.target).pathOf();
   const plan: ContinuousPlan = {
     ...own,
-    targetId: idOf(shown),
+    targetId: createHash("sha256").update(shown).digest("hex"),
     retentionMs: config["backup.retention"],
     gcHoldMs: config["backup.gc-hold-time"],
     takesUnused: config["backup.restore-if-empty"],
@@ -158,7 +162,7 @@ function supervisorOf(
     monotonicMs: () => env.clock.monotonicMs(),
     startThread: (source, tell, kept) => {
       if (fault !== undefined) throw new Error(fault);
-      return startThread({ source, plan: { ...plan, ...kept } }, tell);
+      return startThread({ source, plan: { ...plan, ...kept, copy: copyNow?.() } }, tell);
     },
   });
   const lag = env.metrics.gauge({

@@ -31,6 +31,9 @@ const FOLLOWS_MAX = 32;
 const ANSWER_MS = 2000;
 const ANSWER_MS_MAX = 12_000;
 
+/** PERSISTED. Replaces an origin in the ledger. No backup has this family. */
+const NO_ORIGIN: Origin = { id: "", family: "", generation: 0, momentTs: 0n };
+
 export function answerMsOf(intervalMs: number): number {
   return Math.min(intervalMs + ANSWER_MS, ANSWER_MS_MAX);
 }
@@ -93,18 +96,11 @@ async function sinceRecovery(deps: WriterDeps, ledger: LedgerView): Promise<Ledg
 
 /** Throws ToolError if the target is not this store's. */
 export async function attach(deps: WriterDeps): Promise<Attachment> {
-  const { place, plan, source, tell } = deps;
-  const stored = await source.ledger();
-  const leftBefore = recordOf<Generation>(stored.generation)?.leftTargetId;
-  const leftTargetId = plan.copyOf?.targetId ?? leftBefore;
-  // Until a copy has begun a generation, its ledger is the original's, and admits it to the original's backup.
-  const inherited = leftTargetId === leftBefore ? undefined : plan.copyOf;
-  const ledger = await sinceRecovery(deps, stored);
+  const { copy, place, plan, source, tell } = deps;
+  const ledger = await sinceRecovery(deps, await source.ledger());
   const { claims } = ledger;
   const own = await ownGeneration(deps, ledger);
   const generations = await generationsIn(place);
-  const beginAt = (origin: Origin | undefined) =>
-    begin(deps, { recoveryId: ledger.recoveryId, leftTargetId }, generations, origin);
   const files = filesOf(place, own?.number ?? 1);
   const position = positionOf({
     ...{ where: place.pathOf(), generations, own, claims },
@@ -115,19 +111,23 @@ export async function attach(deps: WriterDeps): Promise<Attachment> {
     origin: recordOf<Origin>(ledger.origin),
     end: own === undefined ? { number: 0, head: undefined } : await files.end(newestClaim(claims) - 1),
   });
+  // A copy's ledger admits it to whatever its original may continue, under any spelling. So it takes only an empty
+  // target, and keeps no way back.
+  if (copy !== undefined) {
+    if (position.kind === "refuse") throw new ToolError(position.reason);
+    if (generations.length > 0) throw new ToolError(copy.refusal);
+    await source.setOrigin(NO_ORIGIN);
+    return begin(deps, ledger, generations, undefined);
+  }
   if (position.kind === "refuse") {
     const isNew = plan.takesUnused === true && claims.length === 0 && generations.length > 0;
-    if (isNew && (await wasNeverRestorable(generations))) return beginAt(undefined);
+    if (isNew && (await wasNeverRestorable(generations))) return begin(deps, ledger, generations, undefined);
     throw new ToolError(position.reason);
-  }
-  if (inherited !== undefined) {
-    if (generations.length > 0) throw new ToolError(inherited.refusal);
-    return beginAt(undefined);
   }
   if (position.kind === "gone") throw targetGone(place);
   if (position.kind === "begin") {
     if (own !== undefined && position.origin === undefined) await keepWayBack(deps, own, ledger);
-    return beginAt(position.origin);
+    return begin(deps, ledger, generations, position.origin);
   }
   const head = position.kind === "resume" ? position.head : noHead(position.after);
   const successor = successorsOf(generations, position.own, head.number).at(-1);
@@ -174,8 +174,8 @@ async function endsOf(generations: readonly FoundGeneration[]): Promise<LogEnd[]
 }
 
 async function begin(
-  { newId, place, source, tell }: WriterDeps,
-  { leftTargetId, recoveryId }: Pick<Generation, "leftTargetId" | "recoveryId">,
+  { copy, newId, place, source, tell }: WriterDeps,
+  { recoveryId }: LedgerView,
   generations: readonly FoundGeneration[],
   origin: Origin | undefined,
 ): Promise<Attachment> {
@@ -187,7 +187,6 @@ async function begin(
     ...{
       id,
       recoveryId,
-      leftTargetId,
       family: origin?.family ?? generations[0]?.family ?? id,
       startTs: await source.now(),
     },
@@ -198,6 +197,8 @@ async function begin(
   // The ledger first: a generation that its store does not remember would stay empty forever.
   const memory = { generation: recordText(generation), base: undefined, restorableTs: undefined };
   await source.remember({ isNew: true, ...memory });
+  // Not earlier, while the ledger was the original's. Not later, or a crash would shut a copy out of its own target.
+  await copy?.separate();
   await describe(files, generation);
   if (origin !== undefined) {
     const detail = `generation ${generation.number}, from the state at ${pointInTimeText(origin.momentTs)}`;

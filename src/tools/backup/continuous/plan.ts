@@ -11,8 +11,16 @@ export interface ContinuousPlan {
   readonly gcHoldMs: number;
   /** Whether a new store may take over a target that was never restorable, as after backup.restore-if-empty. */
   readonly takesUnused?: boolean;
-  /** Set in a copy of a directory whose original may still run: the original's target, and why it is refused. */
-  readonly copyOf?: { readonly targetId: string; readonly refusal: string } | undefined;
+  /** Set in a copy of a directory, as long as it has the ledger of an original that may still exist. */
+  readonly copy?: CopyPlan | undefined;
+}
+
+export interface CopyPlan {
+  /** Why the copy must not continue an existing backup. */
+  readonly refusal: string;
+  /** Writing `text` to `file` makes it a directory of its own. */
+  readonly file: string;
+  readonly text: string;
 }
 
 export type WriterOrder =

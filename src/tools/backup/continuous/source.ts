@@ -57,6 +57,8 @@ export interface WriterDeps {
   readonly plan: ContinuousPlan;
   readonly place: BackupLocation;
   readonly source: Source;
+  /** Set if the plan has `copy`. `separate` durably records that the directory is no longer a copy. */
+  readonly copy?: { readonly refusal: string; separate(): Promise<void> } | undefined;
   readonly tell: TellNews;
   readonly timers: Timers;
   monotonicMs(): number;

@@ -45,8 +45,6 @@ export interface Generation {
   readonly originTs?: bigint | undefined;
   /** That of PD's ledger at its start. */
   readonly recoveryId?: string | undefined;
-  /** If its store is a copy of another directory: the id of the original's target, which the copy has left. */
-  readonly leftTargetId?: string | undefined;
 }
 
 /** What a store remembers of the restore that has filled it. */

@@ -5,7 +5,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { errorMessage, TikvError, ToolError, withoutSecrets } from "../../../base/index.js";
-import { starter } from "../../../base/os/index.js";
+import { replaceFile, starter } from "../../../base/os/index.js";
 import { poll, startTimer } from "../../../base/timers/index.js";
 import type { BackupResult } from "../../../client/index.js";
 import { type BackupOutcome, type BackupSource, type BackupTask, openTls } from "../../../client/internal.js";
@@ -93,8 +93,10 @@ async function keepLog(from: BackupSource, plan: ContinuousPlan): Promise<void> 
       const timer = startTimer(callback, delayMs);
       return () => timer.stop();
     };
+    const { copy } = plan;
     writer = new LogWriter({
       ...{ plan, tell, timers: { after }, monotonicMs: () => performance.now(), newId: randomUUID },
+      copy: copy && { refusal: copy.refusal, separate: () => replaceFile(copy.file, copy.text) },
       place: backupLocation(plan.target, { key: plan.key, triesMax: S3_TRIES }),
       source: new ClusterSource(plan, session, "ipcTarget" in from ? "" : from.pdEndpoints.join()),
     });

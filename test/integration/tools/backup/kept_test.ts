@@ -1,6 +1,6 @@
 /**
  * What a directory and its backups keep of the settings. `REWRITE=1` writes test/fixtures/backup_kept if it is missing.
- * test/fixtures/kept_target has the file in which a directory keeps its target, and PD's record of a wanted backup.
+ * test/fixtures/kept_target has the files in which a directory keeps its target, and PD's record of a wanted backup.
  * @full
  */
 import {
@@ -19,6 +19,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { openEngine } from "../../../../src/engine/index.js";
+import { originalOf } from "../../../../src/node/continuous_backup/kept_target.js";
 import { open } from "../../../../src/open/index.js";
 import { withPdDirectory } from "../../../../src/pd/index.js";
 import { keyPath, loadClusterId, recordChange } from "../../../../src/pd/storage/index.js";
@@ -182,6 +183,51 @@ test("a copy leaves the original's backup alone under any spelling, also after i
   assert.equal([await restored(shop.target), await restored(own)], [["a=original"], ["a=6"]]);
 });
 
+/** Copies `shop`, and checks that the copy leaves its backup alone after `prepare`, under two spellings. */
+async function checkCopyOf(shop: Shop, prepare: (copy: string) => Promise<unknown>): Promise<void> {
+  const [copy, link] = [join(shop.folder, "staging"), join(shop.folder, "link")];
+  cpSync(shop.dir, copy, { recursive: true });
+  symlinkSync(shop.target, link);
+  await prepare(copy);
+  const files = shop.files();
+  for (const target of [link, shop.target])
+    assert.match(await put(copy, "copy", { "backup.continuous": target }), /is a copy|backup of another store/);
+  assert.equal(shop.files(), files);
+  assert.is(await put(shop.dir, "original", { "backup.continuous": shop.target }), "");
+  assert.equal(await restored(shop.target), ["a=original"]);
+}
+
+test("a copy of a former copy leaves its original's backup alone", async () => {
+  const shop = new Shop();
+  const old = join(shop.folder, "old");
+  await shop.with((db) => db.put("a", "1"), old);
+  cpSync(old, shop.dir, { recursive: true });
+  assert.is(await put(shop.dir, "2", { "backup.continuous": join(shop.folder, "interim") }), "");
+  for (const path of [old, shop.target]) rmSync(path, { recursive: true });
+  await shop.with((db) => db.put("a", "3"));
+  await checkCopyOf(shop, async () => {});
+});
+
+for (const when of ["before", "after"]) {
+  test(`a copy leaves a backup alone that its original has turned off ${when} the copying`, async () => {
+    const shop = new Shop();
+    const turnOff = () => put(shop.dir, "2", { "backup.continuous": "" });
+    await shop.with((db) => db.put("a", "1"));
+    if (when === "before") await turnOff();
+    await checkCopyOf(shop, async () => when === "after" && turnOff());
+    assert.not.ok(existsSync(`${fileOf(shop.dir)}_OFF`));
+  });
+}
+
+test("a copy of a restored store has no way back to its original's backup", async () => {
+  const shop = new Shop();
+  await shop.with((db) => db.put("a", "1"), join(shop.folder, "first"));
+  await done("--data-dir", shop.dir, "restore", shop.target);
+  await shop.with((db) => db.put("a", "2"));
+  const own = { "backup.continuous": join(shop.folder, "own") };
+  await checkCopyOf(shop, async (copy) => assert.is(await put(copy, "3", own), ""));
+});
+
 (canBeOthers() ? test : test.skip)("a copy of another user, who cannot look at the original, is a copy", async () => {
   const shop = new Shop();
   await shop.with((db) => db.put("a", "1"));
@@ -250,6 +296,10 @@ test("the stored file names its target, and a damaged one is refused until the s
   await put(dir, "1");
   cpSync(join(ROOT, "test/fixtures/kept_target/RUTILE_BACKUP"), fileOf(dir));
   assert.match(await put(dir, "2"), /may be a copy.* \/backups\/shop/);
+  rmSync(fileOf(dir));
+  cpSync(join(ROOT, "test/fixtures/kept_target/RUTILE_BACKUP_OFF"), `${fileOf(dir)}_OFF`);
+  assert.is(await put(dir, "2"), "");
+  assert.match(`${originalOf(join(dir, "pd"))?.refusal}`, /on shop-1; .* delete .*RUTILE_BACKUP_OFF/);
   writeFileSync(fileOf(dir), "{}");
   assert.match(await failureOf(open(dir)), /RUTILE_BACKUP: it lacks target; set backup.continuous/);
   assert.match(await put(dir, "3", { "backup.continuous": "" }), "is turned off");
