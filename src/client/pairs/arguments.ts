@@ -163,10 +163,14 @@ const BOUNDS = ["prefix", "startsWith", "start", "end", "limit"] as const;
  */
 export function deletionCall(given: Parameters<typeof rangeCall>[0], ...rules: readonly OptionRule[]): SummedRange {
   const call = rangeCall(given, ...rules);
-  for (const options of given.filter(isObject)) {
+  // Arguments are named like properties, so that one rule covers both. Only trailing ones can be omitted.
+  const names = isObject(given[0]) ? [] : ["start", "end"].slice(0, given.length);
+  const positional = Object.fromEntries(names.map((name, at) => [name, given[at]]));
+  for (const options of [positional, ...given.filter(isObject)]) {
     const name = BOUNDS.find((bound) => bound in options && !isGiven(call[bound]));
     if (name === undefined) continue;
-    const expected = `${name === "limit" ? "a number" : "a key"}; to delete without this bound, omit the property`;
+    const fix = options === positional ? 'pass ""' : "omit the property";
+    const expected = `${name === "limit" ? "a number" : "a key"}; to delete without this bound, ${fix}`;
     throw invalidArgument(invalidValueText(name, (options as SummedRange)[name], expected));
   }
   return call;

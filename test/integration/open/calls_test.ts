@@ -414,6 +414,15 @@ test("a deletion refuses a bound that is given as undefined", async () => {
       ];
       for (const end of await Promise.all(calls.map(rejection))) assert.match(end, `${name}: given undefined`);
     }
+    for (const bounds of [
+      { start: "kept/", end: undefined },
+      { start: undefined, end: "kept/z" },
+    ]) {
+      const given = [bounds.start as string, bounds.end as string, { prefix: "kept/" } as object] as const;
+      const calls = [client.deleteRange(...given), db.transaction((txn) => txn.deleteRange(...given))];
+      const refusal = `${bounds.start === undefined ? "start" : "end"}: given undefined`;
+      for (const end of await Promise.all(calls.map(rejection))) assert.match(end, refusal);
+    }
     assert.is(await client.count(range), 1);
     await client.deleteRange({ ...range, signal: undefined });
     assert.is(await client.count(range), 0);
