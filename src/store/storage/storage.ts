@@ -543,8 +543,7 @@ export class RaftStorage implements Storage, BatchPath {
       return reply;
     };
     const reply = await this.unlogged.guard(() => this.gaps.around({ keys }, destroy));
-    if (reply.ok) await tellOtherReplicas(span, this.deps);
-    return reply;
+    return reply.ok ? tellOtherReplicas(span, this.deps) : reply;
   }
 
   async noteDestroyed(keys: KeyRange): Promise<Reply<void>> {

@@ -101,12 +101,12 @@ test("a range deletion ends no later watch after a change of leader", async () =
 test("UnsafeDestroyRange ends a watch whichever stores have it first, and no later watch", async () => {
   const { cluster, stop } = await startTxnCluster({ stores: 3, config: { "schedule.leader-schedule-limit": 0 } });
   const db = (await open(cluster.pdEndpoints, OPTIONS)).text;
-  const destroy = async (store: number): Promise<void> => {
+  const destroy = async (store: number, error = /^$/): Promise<void> => {
     const channel = openChannel(`${cluster.stores[store % 3]?.address}`, undefined);
     const range = { startKey: utf8("k/a"), endKey: utf8("k/b") };
     const reply = await callUnary(channel, methodInfo("tikvpb.Tikv", "UnsafeDestroyRange"), range, 60_000);
     channel.close();
-    assert.is(reply.ok && reply.value.error, "");
+    assert.match(`${reply.ok && reply.value.error}`, error);
   };
   const lead = async (store: number): Promise<void> => {
     for (const { id } of await cluster.regions()) await cluster.transferLeader(id, store % 3);
@@ -131,6 +131,11 @@ test("UnsafeDestroyRange ends a watch whichever stores have it first, and no lat
     await lead(leader + 2);
     await db.put("k/a", "2");
     assert.equal(await lines(later, 1), ["k/a=2"]);
+
+    const unreachable = mock.method(CheckLeaderClient.prototype, "tellDestroyed", async () => false);
+    await destroy(leader, /has not confirmed .* repeat the request/).finally(() => unreachable.mock.restore());
+    await destroy(leader);
+    assert.match(await rejection(later.next()), "a range deletion");
   } finally {
     await db.close();
     await stop();

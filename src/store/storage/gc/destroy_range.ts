@@ -3,12 +3,12 @@
  * engine, without Raft. The range may hold most of the store. A binding without range deletes takes it
  * in slices, because one batch would hold up all other writes until its last key is gone.
  */
-import { type Logger, ok } from "../../../base/index.js";
+import { ok } from "../../../base/index.js";
 import type { Engine } from "../../../engine/index.js";
 import { type KeySpan, spansOverlap } from "../../../format/region/index.js";
 import type { JobScheduler } from "../../jobs/index.js";
 import { deleteSpan, type RegionRouter } from "../../raftstore/index.js";
-import { closingFailure } from "../errors.js";
+import { closingFailure, keyFailure } from "../errors.js";
 import type { Reply } from "../request.js";
 import type { CheckLeaderPort } from "../resolved_ts/leaders.js";
 
@@ -44,23 +44,25 @@ export async function destroyRange(
 interface TellDeps {
   readonly router: Pick<RegionRouter, "delegates" | "storeId">;
   readonly checkLeader?: Pick<CheckLeaderPort, "tellDestroyed">;
-  readonly logger: Logger;
 }
 
 /**
  * Tells the stores of the other replicas that `span` is destroyed here, so that they end its watches too. Each store
  * gets its own request, at its own time. If only this store ended them, a watch would miss the deletion by moving from
  * a leader that has yet to make it to one that has made it long before.
+ *
+ * Fails if one of them has not recorded it, so that the caller repeats the request, as TiDB's GC does.
  */
-export async function tellOtherReplicas(span: KeySpan, { checkLeader, logger, router }: TellDeps): Promise<void> {
+export async function tellOtherReplicas(span: KeySpan, { checkLeader, router }: TellDeps): Promise<Reply<void>> {
   const others = new Set<number>();
   for (const { region } of router.delegates()) {
     if (spansOverlap(region, span)) for (const { storeId } of region.peers) others.add(storeId);
   }
   others.delete(router.storeId);
-  const tell = async (storeId: number): Promise<void> => {
-    if ((await checkLeader?.tellDestroyed?.(storeId, { start: span.startKey, end: span.endKey })) !== false) return;
-    logger.warn("a store has not heard of a destroyed range, so its watches may miss that", { store_id: storeId });
-  };
-  await Promise.all([...others].map(tell));
+  const keys = { start: span.startKey, end: span.endKey };
+  const answers = await Promise.all([...others].map((storeId) => checkLeader?.tellDestroyed?.(storeId, keys)));
+  const silent = [...others].find((_, at) => answers[at] === false);
+  if (silent === undefined) return ok(undefined);
+  const what = `the range is deleted on this store, but store ${silent} has not confirmed that it ended its watches`;
+  return keyFailure(`${what}; repeat the request when that store is available`);
 }
