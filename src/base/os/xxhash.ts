@@ -44,8 +44,8 @@ export function xxh64(bytes: Uint8Array, seed: bigint): bigint {
 }
 
 /**
- * Returns the hash of a pair, whose XOR over a range is the checksum of transactional keys. A CRC would not do: it is
- * linear, so the same change in two pairs cancels out.
+ * Returns the hash of a pair, of which the checksums of transactional keys and of exports are made. A CRC would not do:
+ * it is linear, so the same change in two pairs cancels out.
  */
 export function pairHash(key: Uint8Array, value: Uint8Array): bigint {
   return xxh64(value, xxh64(key, 0n));

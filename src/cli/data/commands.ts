@@ -14,7 +14,7 @@ import {
   patiently,
   type RangeBounds,
   RangeSet,
-  savedTotals,
+  shownTotals,
   totalsText,
 } from "../../tools/import_export/index.js";
 import { bytesOf, POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/arguments.js";
@@ -171,7 +171,7 @@ function selectedBy(flags: DataFlags): RangeBounds[] {
 function report(context: CtlContext, { timestamp, totals }: Exported, seconds: number, isBeside: boolean): void {
   const at = timestamp === undefined ? "" : `, timestamp ${timestamp}`;
   const text = `${totalsText(totals, seconds)}${at}`;
-  const value = { ...savedTotals(totals), seconds, timestamp: timestamp?.toString() };
+  const value = { ...shownTotals(totals), seconds, timestamp: timestamp?.toString() };
   if (isBeside) context.note(text);
   else context.printOne(text, value);
 }

@@ -84,6 +84,7 @@ export async function exportFromCluster(context: CtlContext, pd: PdClient, order
     range: keys.hull,
     identity,
     shareBefore: progress.isShown ? await shares(config, pd, kinds, keys.hull, isTxn) : () => undefined,
+    isHashed: true,
     saveMs: SAVE_MS,
     progress,
     onResume: (pairs) => context.note(`resuming after ${pairs} pairs`),

@@ -13,7 +13,7 @@ import {
   patiently,
   RepeatedKeys,
   reportProblems,
-  savedTotals,
+  shownTotals,
   type Totals,
   totalsText,
   withClient,
@@ -121,6 +121,7 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     format: flags.format,
     columns: { ...flags, ...records?.choice },
     preview,
+    isHashed: true,
     saveMs: SAVE_MS,
     progress,
     note,
@@ -156,5 +157,5 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     note(`${repeats.replaced} of ${rows.pairs} rows are replaced by a later row with their key`);
   const totals = repeats.without(rows);
   const { seconds } = progress;
-  context.printOne(totalsText(totals, seconds), { ...savedTotals(totals), seconds });
+  context.printOne(totalsText(totals, seconds), { ...shownTotals(totals), seconds });
 }

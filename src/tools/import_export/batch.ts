@@ -3,11 +3,13 @@ import { assert, MIB, rethrowAssertion } from "../../base/index.js";
 import {
   checksumWith,
   crc64,
+  EXPORT_PAIR_HEAD_BYTES,
   type ExportBlock,
   exportBlock,
   type Kernels,
   loadKernels,
 } from "../../base/kernel/index.js";
+import { pairHash } from "../../base/os/index.js";
 import type { DataPair } from "./format/index.js";
 
 export type Batch = readonly DataPair[] | ExportBlock;
@@ -50,6 +52,24 @@ export function checksumOf(pairs: readonly DataPair[]): bigint {
   const kernels = kernelsIfAny();
   if (kernels !== undefined) return checksumWith(kernels)(pairs);
   return pairs.reduce((sum, { key, value }) => sum ^ crc64(key, value), 0n);
+}
+
+/** Returns the sum of `pairHash` modulo 2^64; undefined without WebAssembly. */
+export function hashOf(batch: Batch): bigint | undefined {
+  if (kernelsIfAny() === undefined) return undefined;
+  let sum = 0n;
+  for (const { key, value } of isBlock(batch) ? pairsOf(batch) : batch) sum += pairHash(key, value);
+  return BigInt.asUintN(64, sum);
+}
+
+function* pairsOf({ content }: ExportBlock): Generator<Pick<DataPair, "key" | "value">> {
+  const view = new DataView(content.buffer, content.byteOffset, content.length);
+  for (let at = 0; at < content.length;) {
+    const keyAt = at + EXPORT_PAIR_HEAD_BYTES;
+    const valueAt = keyAt + view.getUint32(at, true);
+    at = valueAt + view.getUint32(at + 4, true);
+    yield { key: content.subarray(keyAt, valueAt), value: content.subarray(valueAt, at) };
+  }
 }
 
 export function lastKeyOf(batch: Batch): Uint8Array {

@@ -17,7 +17,7 @@ import { type Batch, firstKeyOf, isBlock, lastKeyOf } from "./batch.js";
 import { type Encoder, encodeBlock, FORMATS, type FormatName, type Totals } from "./format/index.js";
 import type { ProgressLine } from "./progress.js";
 import { ahead, type Reader } from "./sides.js";
-import { loadedTotals, NO_TOTALS, type SavedTotals, savedTotals, withPairs } from "./totals.js";
+import { loadedTotals, noTotals, type SavedTotals, savedTotals, withPairs } from "./totals.js";
 
 /** How far an export has got. */
 export interface ExportState extends SavedTotals {
@@ -46,6 +46,8 @@ export interface ExportPlan {
   readonly rawBefore?: Reader | undefined;
   /** Returns the share of the range that lies before a key, if that is known. */
   readonly shareBefore: (key: Uint8Array) => number | undefined;
+  /** Whether the totals get a `hash`, which costs a call for each pair. */
+  readonly isHashed?: boolean;
   readonly saveMs: number;
   readonly progress: Pick<ProgressLine, "show">;
   /** Ends the export between two batches. */
@@ -121,7 +123,7 @@ function openReader(plan: ExportPlan, saved: ExportState | undefined): Promise<R
 async function writePairs(plan: ExportPlan, output: Output<ExportState>): Promise<Exported> {
   const { progress, range, rawBefore } = plan;
   const { saved } = output;
-  let totals = saved === undefined ? NO_TOTALS : loadedTotals(saved);
+  let totals = saved === undefined ? noTotals(plan.isHashed) : loadedTotals(saved);
   if (saved !== undefined) plan.onResume(totals.pairs);
   let next = saved === undefined ? range.start : fromHex(saved.next);
   // Undefined during `rawBefore`, so that no snapshot grows old meanwhile.

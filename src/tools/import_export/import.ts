@@ -20,7 +20,7 @@ import { JobsLast } from "./jobs_last.js";
 import type { ProgressLine } from "./progress.js";
 import type { QueuePauses } from "./queue_pauses.js";
 import type { Writer } from "./sides.js";
-import { NO_TOTALS, withPairs } from "./totals.js";
+import { noTotals, withPairs } from "./totals.js";
 
 const READ = { highWaterMark: 256 * 1024 };
 const JOBS_WRITTEN = "the jobs of the file were written, and a second import of it would run them again";
@@ -47,6 +47,8 @@ export interface ImportPlan {
   readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[] | Promise<readonly DataPair[]>;
   /** Reads as much of a file as it needs before any pair is written. A pipe cannot be read twice, so it is left out. */
   readonly preview?: (pairs: AsyncIterable<readonly DataPair[]>) => Promise<void>;
+  /** Whether the totals get a `hash`, which costs a call for each pair. */
+  readonly isHashed?: boolean;
   readonly saveMs: number;
   readonly progress: ProgressLine;
   readonly note: (text: string) => void;
@@ -163,7 +165,7 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
       yield chunk as Uint8Array;
     }
   };
-  let totals = NO_TOTALS;
+  let totals = noTotals(plan.isHashed);
   const nowSeconds = Math.floor(Date.now() / 1000);
   let foundExpired = 0;
   let isTxn: boolean | undefined;

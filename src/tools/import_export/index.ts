@@ -63,5 +63,5 @@ export {
   withTtlReader,
 } from "./sides.js";
 export { pointInTimeText, timeOf } from "./time.js";
-export { type SavedTotals, savedTotals, summedTotals, totalsText } from "./totals.js";
+export { type SavedTotals, savedTotals, shownTotals, summedTotals, totalsText } from "./totals.js";
 export { rawPairs, withRawOnlyReader } from "./versions.js";

@@ -1,8 +1,9 @@
 /** Finds the rows of an import that repeat a key. */
 import { latin1 } from "../../base/index.js";
-import { bytesOf, checksumOf } from "./batch.js";
-import { DataError, type DataPair, placeText, quoted, type Totals } from "./format/index.js";
+import { bytesOf, hashOf } from "./batch.js";
+import { DataError, type DataPair, placeText, quoted } from "./format/index.js";
 import { KeyTable, RECORD_BYTES } from "./key_table.js";
+import type { Summary } from "./totals.js";
 
 /** The last expiry that a record holds, in the year 2106. It also stands for never. */
 const LAST_EXPIRY = 2 ** 32 - 1;
@@ -11,7 +12,7 @@ export class RepeatedKeys {
   /** Rows that a later row has replaced. */
   replaced = 0;
   private replacedBytes = 0;
-  private replacedChecksum = 0n;
+  private replacedHash = 0n;
   private readonly table = new KeyTable();
   /**
    * What is kept of a row: its place for the message. With `lastWins`, its share of the totals, and the latest expiry
@@ -31,7 +32,7 @@ export class RepeatedKeys {
     if (lastWins) {
       record.writeUInt32LE(bytesOf([pair]), 0);
       record.writeUInt32LE(expires, 4);
-      record.writeBigUInt64LE(checksumOf([pair]), 8);
+      record.writeBigUInt64LE(hashOf([pair]) ?? 0n, 8);
     } else {
       record.writeDoubleLE(pair.line ?? 0, 0);
       record.writeDoubleLE(pair.item ?? 0, 8);
@@ -47,7 +48,7 @@ export class RepeatedKeys {
     }
     this.replaced++;
     this.replacedBytes += old.readUInt32LE(0);
-    this.replacedChecksum ^= old.readBigUInt64LE(8);
+    this.replacedHash += old.readBigUInt64LE(8);
     const replacedExpires = old.readUInt32LE(4);
     if (replacedExpires > expires) {
       record.writeUInt32LE(replacedExpires, 4);
@@ -57,11 +58,11 @@ export class RepeatedKeys {
   }
 
   /** Returns the totals of all rows without the replaced ones, which an export of the result would print. */
-  without({ bytes, checksum, pairs }: Totals): Totals {
+  without({ bytes, hash, pairs }: Summary): Summary {
     return {
       pairs: pairs - this.replaced,
       bytes: bytes - this.replacedBytes,
-      checksum: checksum ^ this.replacedChecksum,
+      hash: hash === undefined ? undefined : BigInt.asUintN(64, hash - this.replacedHash),
     };
   }
 

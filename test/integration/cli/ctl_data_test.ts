@@ -152,6 +152,22 @@ test("a transactional export shows one moment, which it names", async () => {
   assert.is(await ctl("get", "--txn", "x/5"), "old");
 });
 
+test("the checksum shows equal changes in every format, and leaves out replaced rows", async () => {
+  const summaries = new Set<string>();
+  const rowsOf = (value: string) => Array.from({ length: 100 }, (_, i) => `balance/${1000 + i},${value}\n`).join("");
+  for (const value of ["100", "999"]) {
+    const file = join(folder, `${value}.csv`);
+    writeFileSync(file, `key,value\n${rowsOf("5")}${rowsOf(value)}`);
+    const imported = summaryOf((await runCtl(...globals(), "import", "--txn", "--last-wins", file)).out);
+    for (const name of FILES) {
+      const exported = await ctl("export", "--txn", "--prefix", "balance/", join(folder, `${value}-${name}`));
+      assert.is(summaryOf(exported), imported, name);
+    }
+    summaries.add(imported);
+  }
+  assert.is(summaries.size, 2);
+});
+
 test("pipes: one process exports into another that imports, as transactions", async () => {
   const rutile = `'${process.execPath}' '${MAIN}' ctl ${globals().join(" ")}`;
   const script = `${rutile} export --no-ttl --prefix r/n --format binary - | ${rutile} import --txn --format binary -`;

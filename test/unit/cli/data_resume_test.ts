@@ -52,6 +52,7 @@ function planOf(path: string, reader: Reader, plan: Partial<ExportPlan> = {}): E
     identity: "same",
     open: async () => reader,
     shareBefore: () => undefined,
+    isHashed: true,
     saveMs: 0,
     progress: new ProgressLine(),
     onResume: () => {},
@@ -94,6 +95,13 @@ for (const format of FORMAT_NAMES) {
     assert.equal(readdirSync(folder).sort(), ["cut", "whole"]);
   });
 }
+
+test("an export whose saved state has no hash, as from 0.8.0, resumes and shows no checksum", async () => {
+  const path = join(tmpDir("export"), "a.jsonl");
+  await failure(exportPairs(planOf(path, readerOf(100), { isHashed: false })));
+  const { totals } = await exportPairs(planOf(path, readerOf(COUNT)));
+  assert.match(totalsText(totals, 1), /^300 pairs, \d+ bytes, 1.0 s$/);
+});
 
 test("an export leaves out the pair with the empty key, and says so", async () => {
   const path = join(tmpDir("export"), "a.jsonl");
@@ -144,6 +152,7 @@ test("an import that was killed goes on, and prints what the export printed", as
     path,
     format: "csv",
     prepare: (pairs: readonly DataPair[]) => pairs,
+    isHashed: true,
     saveMs: 0,
     note,
   } as const;

@@ -23,13 +23,15 @@ export interface DataPair extends Place {
   readonly replacedExpires?: number;
 }
 
-/** What the last line of an export and of its import shows. */
+/** Sums over pairs, in which their order does not matter. */
 export interface Totals {
   readonly pairs: number;
   /** Bytes of keys and values. */
   readonly bytes: number;
-  /** XOR of the CRC-64 of all pairs, so that their order does not matter. */
+  /** XOR of their CRC-64, as stored formats have it. Equal changes cancel out, so no check may rely on it alone. */
   readonly checksum: bigint;
+  /** Sum of their `pairHash` modulo 2^64, if the plan has asked for it. */
+  readonly hash?: bigint | undefined;
 }
 
 export interface Encoder {
