@@ -200,11 +200,11 @@ async function checkCopyOf(shop: Shop, prepare: (copy: string) => Promise<unknow
 test("a copy of a former copy leaves its original's backup alone", async () => {
   const shop = new Shop();
   const old = join(shop.folder, "old");
-  await shop.with((db) => db.put("a", "1"), old);
+  await put(old, "1", { "backup.continuous": shop.target });
   cpSync(old, shop.dir, { recursive: true });
   assert.is(await put(shop.dir, "2", { "backup.continuous": join(shop.folder, "interim") }), "");
   for (const path of [old, shop.target]) rmSync(path, { recursive: true });
-  await shop.with((db) => db.put("a", "3"));
+  await put(shop.dir, "3", { "backup.continuous": shop.target });
   await checkCopyOf(shop, async () => {});
 });
 
@@ -212,7 +212,7 @@ for (const when of ["before", "after"]) {
   test(`a copy leaves a backup alone that its original has turned off ${when} the copying`, async () => {
     const shop = new Shop();
     const turnOff = () => put(shop.dir, "2", { "backup.continuous": "" });
-    await shop.with((db) => db.put("a", "1"));
+    await put(shop.dir, "1", { "backup.continuous": shop.target });
     if (when === "before") await turnOff();
     await checkCopyOf(shop, async () => when === "after" && turnOff());
     assert.not.ok(existsSync(`${fileOf(shop.dir)}_OFF`));
@@ -221,9 +221,9 @@ for (const when of ["before", "after"]) {
 
 test("a copy of a restored store has no way back to its original's backup", async () => {
   const shop = new Shop();
-  await shop.with((db) => db.put("a", "1"), join(shop.folder, "first"));
+  await put(join(shop.folder, "first"), "1", { "backup.continuous": shop.target });
   await done("--data-dir", shop.dir, "restore", shop.target);
-  await shop.with((db) => db.put("a", "2"));
+  await put(shop.dir, "2", { "backup.continuous": shop.target });
   const own = { "backup.continuous": join(shop.folder, "own") };
   await checkCopyOf(shop, async (copy) => assert.is(await put(copy, "3", own), ""));
 });
@@ -298,7 +298,7 @@ test("the stored file names its target, and a damaged one is refused until the s
   assert.match(await put(dir, "2"), /may be a copy.* \/backups\/shop/);
   rmSync(fileOf(dir));
   cpSync(join(ROOT, "test/fixtures/kept_target/RUTILE_BACKUP_OFF"), `${fileOf(dir)}_OFF`);
-  assert.is(await put(dir, "2"), "");
+  assert.is(await put(dir, "2", { "backup.continuous": "" }), "");
   assert.match(`${originalOf(join(dir, "pd"))?.refusal}`, /on shop-1; .* delete .*RUTILE_BACKUP_OFF/);
   writeFileSync(fileOf(dir), "{}");
   assert.match(await failureOf(open(dir)), /RUTILE_BACKUP: it lacks target; set backup.continuous/);
