@@ -56,12 +56,13 @@ export function summedTotals(all: readonly SavedTotals[]): SavedTotals {
 export type Summary = Omit<Totals, "checksum">;
 
 /** Users see the hash as the checksum. If it is unknown, they see none. */
-export function shownTotals({ bytes, hash, pairs }: Summary): Pick<Summary, "bytes" | "pairs"> & { checksum?: string } {
+export function shownTotals({ bytes, hash, pairs }: Summary): { pairs: number; bytes: number; checksum?: string } {
   return { pairs, bytes, ...(hash !== undefined && { checksum: hexOf(hash) }) };
 }
 
 /** Returns the last line of a command: the same for an export and for its import, but for the time. */
 export function totalsText(totals: Summary, seconds: number): string {
   const { bytes, checksum, pairs } = shownTotals(totals);
-  return `${pairs} pairs, ${bytes} bytes, ${seconds.toFixed(1)} s${checksum === undefined ? "" : `, checksum ${checksum}`}`;
+  const text = `${pairs} pairs, ${bytes} bytes, ${seconds.toFixed(1)} s`;
+  return checksum === undefined ? text : `${text}, checksum ${checksum}`;
 }
