@@ -10,7 +10,7 @@ import { addressOf } from "../pd_client/index.js";
 import { certificateGate } from "../rpc/access/index.js";
 import type { Link } from "../rpc/link/index.js";
 import type { ClientTls } from "../rpc/tls/index.js";
-import { keyPathInEffect } from "./continuous_backup/kept_target.js";
+import { keyPathInEffect } from "./continuous_backup/kept_key.js";
 import type { NodeBackup } from "./continuous_backup/start.js";
 import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { pdConfigJson } from "./effective_config.js";

@@ -1,4 +1,5 @@
 /** Refuses continuous backup settings that cannot take effect, because another process runs the store. */
+import { join } from "node:path";
 import { invalidArgument } from "../client/internal.js";
 import { loadStorage } from "./backup.js";
 import type { OpenOptions } from "./target.js";
@@ -23,9 +24,10 @@ export async function checkOwnersBackup(
   keys: Readonly<Record<string, unknown>>,
   ownersId: string | undefined,
 ): Promise<void> {
-  const { "backup.continuous": given, "backup.key-path": keyPath = "" } = keys;
+  const { "backup.continuous": given, "backup.key-path": givenKey } = keys;
   if (given === undefined || ownersId === undefined) return;
   const target = `${given}`.trim();
+  const keyPath = givenKey ?? (await import("../node/internal.js")).keptKeyPath(join(dir, "pd"));
   if (ownersId === (target && (await loadStorage()).backupIdOf(target, `${keyPath}`))) return;
   const other = target === "" ? "a continuous backup" : "a continuous backup with another target or key file";
   const why = `${dir} is open in a process that runs ${ownersId === "" ? "no continuous backup" : other}`;

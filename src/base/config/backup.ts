@@ -50,6 +50,9 @@ export const BACKUP_FIELDS = {
   "import.num-threads": online(int(2, 1, 1024, "Number of files that a restore reads concurrently, one per thread.")),
 } as const;
 
+/** In PD's /config, this and the cause stand for a `backup.key-path` that a damaged directory cannot tell. */
+export const UNKNOWN_KEY_PATH = "unknown: ";
+
 export const CONTINUOUS_FIELDS = {
   "backup.continuous": kept(
     text(
@@ -77,8 +80,11 @@ export const CONTINUOUS_FIELDS = {
         "new base. If not set, the value recorded in the data directory applies.",
     ),
   ),
-  "backup.key-path": filePath(
-    "File with the key that encrypts the continuous backup, and the backups of db.backup() and rutile ctl.",
+  "backup.key-path": kept(
+    filePath(
+      "File with the key that encrypts the continuous backup, and the backups of db.backup() and rutile ctl. If not " +
+        'set, the path recorded in the data directory applies; "" removes it.',
+    ),
   ),
   "backup.restore-if-empty": bool(
     false,

@@ -1,4 +1,5 @@
 export { ACCESS_RIGHTS, type AccessRight, type AccessRule } from "./access.js";
+export { UNKNOWN_KEY_PATH } from "./backup.js";
 export { isLoopback, openAddresses, ownHosts } from "./listeners.js";
 export { type LogLevel, type LogOptions, logOptions } from "./log.js";
 export * from "./machine/index.js";

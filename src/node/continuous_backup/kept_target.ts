@@ -8,7 +8,7 @@
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { hostname } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { errorMessage, isJsonObject, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFile, syncDirectory } from "../../base/os/index.js";
 
@@ -58,21 +58,13 @@ function keptIn(path: string): KeptTarget {
   } catch (cause) {
     rethrowAssertion(cause);
     const what = `cannot read the target of the continuous backup from ${path}: ${errorMessage(cause)}`;
-    throw new TikvError("RUTILE:Engine:Corruption", `${what}; set backup.continuous to the target, or to ""`, {
-      cause,
-    });
-  }
-}
-
-/** Returns the absolute path of the key that backups of this PD need: the configured one, else the kept one, or "". */
-export function keyPathInEffect(configured: string, pdDir: string): string {
-  if (configured !== "") return resolve(configured);
-  try {
-    return readKeptTarget(pdDir)?.keyPath ?? "";
-  } catch (error) {
-    rethrowAssertion(error);
-    // Only a tool runs with a damaged file, and it must be able to save the data.
-    return "";
+    throw new TikvError(
+      "RUTILE:Engine:Corruption",
+      `${what}; set backup.continuous and backup.key-path, to "" for none`,
+      {
+        cause,
+      },
+    );
   }
 }
 

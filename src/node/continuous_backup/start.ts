@@ -19,6 +19,7 @@ import {
 import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
 import { closeBackup } from "../private_dirs.js";
 import type { Environment } from "../process/environment.js";
+import { keepKeyPath, keptKeyPath } from "./kept_key.js";
 import {
   homeOf,
   type KeptTarget,
@@ -60,18 +61,36 @@ function startThread(
 /** `pdDir` is "" in memory. Throws TikvError for a given target or key that is wrong. */
 export function continuousBackupOf(settings: Settings, pdDir: string, env: Environment): NodeBackup {
   const { given, values } = settings;
+  const configured = values["backup.key-path"];
+  const keyPath = given.has("backup.key-path") ? configured && resolve(configured) : keptKeyPath(pdDir);
+  const backup = backupWithKey({ given, values: { ...values, "backup.key-path": keyPath } }, pdDir, env);
+  const keep = async (): Promise<void> => {
+    // First, because the target's file may hold the only record of the path.
+    if (pdDir !== "") await keepKeyPath(pdDir, keyPath).catch(warnOfUnkept("backup.key-path", env));
+    await backup.keep?.();
+  };
+  return { ...backup, keep };
+}
+
+/** A full disk must not keep a store from starting. */
+function warnOfUnkept(setting: string, { logger }: Environment): (error: unknown) => void {
+  return (error) => {
+    rethrowAssertion(error);
+    const fields = { component: "backup", reason: errorMessage(error) };
+    logger.warn(`the directory cannot record ${setting}, so give it at the next start too`, fields);
+  };
+}
+
+/** In `settings`, the path of the key is the one in effect. */
+function backupWithKey(settings: Settings, pdDir: string, env: Environment): NodeBackup {
+  const { given, values } = settings;
   const text = values["backup.continuous"].trim();
   if (text === "" && !given.has("backup.continuous")) return keptBackup(settings, pdDir, env);
   const keep = async (kept?: Omit<KeptTarget, "home">): Promise<void> => {
     if (pdDir === "") return;
     // Versions that kept no target wrote to it for everybody to read. Rights that are granted after this start stay.
     if (kept !== undefined && isAbsolute(kept.target) && !keepsTarget(pdDir)) closeBackup(kept.target, env.logger);
-    // A full disk must not keep a store from starting.
-    await keepTarget(pdDir, kept).catch((error: unknown) => {
-      rethrowAssertion(error);
-      const fields = { component: "backup", reason: errorMessage(error) };
-      env.logger.warn("the directory cannot record backup.continuous, so give it at the next start too", fields);
-    });
+    await keepTarget(pdDir, kept).catch(warnOfUnkept("backup.continuous", env));
   };
   const turnOff = (): Promise<void> => {
     const fields = { component: "backup", reason: 'backup.continuous is given as ""' };
@@ -84,7 +103,7 @@ export function continuousBackupOf(settings: Settings, pdDir: string, env: Envir
   const kept = {
     target: withoutCredentials(location),
     hadCredentials: location.kind === "s3" && location.accessKey !== "",
-    keyPath: keyPath && resolve(keyPath),
+    keyPath,
     intervalMs: values["backup.interval"],
   };
   const target = location.kind === "local" ? kept.target : text;

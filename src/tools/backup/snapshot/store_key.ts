@@ -1,5 +1,6 @@
 /** Keeps a backup of a store whose backups are encrypted from being written as plaintext. */
 import { isAbsolute } from "node:path";
+import { UNKNOWN_KEY_PATH } from "../../../base/config/index.js";
 import { isJsonObject, ToolError } from "../../../base/index.js";
 import { readBackupKey } from "../../../engine/external_storage/index.js";
 import { isPortless } from "../../../rpc/tls/index.js";
@@ -14,6 +15,10 @@ export async function keyOfStore({ config, pd }: Session, option: string): Promi
   const settings = await askPd(pd, "GET", "config");
   const path = isJsonObject(settings) && isJsonObject(settings.backup) ? settings.backup["key-path"] : undefined;
   if (typeof path !== "string" || path === "") return undefined;
+  if (path.startsWith(UNKNOWN_KEY_PATH)) {
+    const what = `the store's backups may have to be encrypted, so give a key file with ${option}, or repair the store`;
+    throw new ToolError(`${what}: ${path.slice(UNKNOWN_KEY_PATH.length)}`);
+  }
   // An owner of version 0.8.0 tells the path as it was given, relative to its own working directory.
   if (config.pdEndpoints?.every(isPortless) && isAbsolute(path)) return readBackupKey(path, "backup.key-path");
   throw new ToolError(

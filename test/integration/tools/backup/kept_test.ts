@@ -102,11 +102,16 @@ async function put(dir: string, value: string, config: Config = {}): Promise<str
   return lines.map(({ fields, message }) => `${message}: ${fields.reason} ${fields.target}`).join("\n");
 }
 
+function newKeyFile(): string {
+  const keyFile = join(tmpDir("key"), "key");
+  writeFileSync(keyFile, "ab".repeat(32));
+  return keyFile;
+}
+
 test.after(killOwners);
 
 test("a program and a server without the setting continue with the same key, and ctl warns", async () => {
-  const keyFile = join(tmpDir("key"), "key");
-  writeFileSync(keyFile, "ab".repeat(32));
+  const keyFile = newKeyFile();
   const shop = new Shop({ "backup.key-path": keyFile, "storage.api-version": 2 });
   await shop.with((db) => db.put("a", "1"));
   assert.match(await done("--data-dir", shop.dir, "put", "--txn", "b", "ctl"), /backup lacks what this command/);
@@ -121,8 +126,7 @@ test("a program and a server without the setting continue with the same key, and
 });
 
 test("a backup without a key of its own uses that of the directory, and is refused by a server", async () => {
-  const keyFile = join(tmpDir("key"), "key");
-  writeFileSync(keyFile, "ab".repeat(32));
+  const keyFile = newKeyFile();
   const shop = new Shop({ "backup.key-path": keyFile });
   await shop.with((db) => db.put("a", "1"));
   const at = (name: string): string => join(shop.folder, name);
@@ -144,6 +148,38 @@ test("a backup without a key of its own uses that of the directory, and is refus
   }
   for (const name of ["false", "true", "ctl", "served"])
     await done("backup", "verify", at(name), "--key-file", keyFile);
+});
+
+test('a directory keeps its key path, with or without a continuous backup, until it is given as ""', async () => {
+  const [dir, keyPath] = [tmpDir("keyed"), newKeyFile()];
+  const [file, stored] = [join(dir, "pd/RUTILE_BACKUP_KEY_PATH"), `{"keyPath":${JSON.stringify(keyPath)}}\n`];
+  const backUp = async (): Promise<string> => {
+    const target = tmpDir("backup");
+    await done("--data-dir", dir, "backup", target);
+    return target;
+  };
+  const mustEncrypt = async () => assert.match(await refused("backup", "verify", await backUp()), "is encrypted");
+  await put(dir, "1", { "backup.key-path": keyPath });
+  assert.is(readFileSync(file, "utf8"), stored);
+  await mustEncrypt();
+
+  const continuous = { "backup.continuous": tmpDir("target") };
+  assert.is(await put(dir, "2", continuous), "");
+  // As version 0.8.0 leaves the directory.
+  rmSync(file);
+  assert.is(await put(dir, "3", continuous), "");
+  assert.equal(await restored(continuous["backup.continuous"], "--key-file", keyPath), ["a=3"]);
+  const owner = await startOwner(dir);
+  await (await open(dir, { shared: true, config: continuous })).close();
+  await closeOwner(owner);
+  await put(dir, "4", { "backup.continuous": "" });
+  await mustEncrypt();
+
+  writeFileSync(file, "");
+  assert.match(await failureOf(open(dir)), /RUTILE_BACKUP_KEY_PATH: .*; set backup.key-path/);
+  assert.match(await refused("--data-dir", dir, "backup", tmpDir("plain")), "may have to be encrypted");
+  await put(dir, "5", { "backup.key-path": "" });
+  await done("backup", "verify", await backUp());
 });
 
 test('a copy does not write to the target, a moved directory needs the setting, and "" ends the backup', async () => {
@@ -302,7 +338,10 @@ test("the stored file names its target, and a damaged one is refused until the s
   assert.match(`${originalOf(join(dir, "pd"))?.refusal}`, /on shop-1; .* delete .*RUTILE_BACKUP_OFF/);
   writeFileSync(fileOf(dir), "{}");
   assert.match(await failureOf(open(dir)), /RUTILE_BACKUP: it lacks target; set backup.continuous/);
-  assert.match(await put(dir, "3", { "backup.continuous": "" }), "is turned off");
+  assert.match(await refused("--data-dir", dir, "backup", tmpDir("plain")), /may have to be encrypted.*RUTILE_BACKUP/);
+  await done("--data-dir", dir, "backup", tmpDir("saved"), "--key-file", newKeyFile());
+  assert.match(await failureOf(put(dir, "3", { "backup.continuous": "" })), "and backup.key-path");
+  assert.match(await put(dir, "3", { "backup.continuous": "", "backup.key-path": "" }), "is turned off");
   assert.not.ok(existsSync(fileOf(dir)));
 });
 
