@@ -5,7 +5,7 @@
  * PERSISTED: in that folder, the file `secret`, and `tls-HASH` for each directory of `rutile up --tls`.
  */
 import { hash } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Loaded, type Role, tlsPaths } from "../base/config/index.js";
 import { errorMessage, rethrowAssertion, TikvError } from "../base/index.js";
@@ -18,9 +18,15 @@ function privateFolder(): string {
   return folder;
 }
 
+/** Returns the path of the user's own secret. The file exists once a server has needed it. */
+export function ownSecretPath(): string {
+  return join(userConfigFolder(), "secret");
+}
+
 async function ownSecretFile(): Promise<string> {
   const { newSecret } = await import("../rpc/tls/index.js");
-  const path = join(privateFolder(), "secret");
+  privateFolder();
+  const path = ownSecretPath();
   try {
     writeFileSync(path, `${newSecret()}\n`, { flag: "wx", mode: 0o600, flush: true });
   } catch (error) {
@@ -51,12 +57,14 @@ export function certificateFolderOf(dataDir: string): string {
   return join(userConfigFolder(), `tls-${hash("sha256", resolve(dataDir)).slice(0, 16)}`);
 }
 
-/** Prepares that folder. It takes over the certificates that versions up to 0.8.0 kept with the data. */
-export function claimCertificateFolder(dataDir: string): void {
+/**
+ * Prepares that folder, and deletes the certificates that versions up to 0.8.0 kept with the data. Their CA is not
+ * used again, because every copy of the directory has its key. Returns whether there were any.
+ */
+export function claimCertificateFolder(dataDir: string): boolean {
   privateFolder();
-  const [old, folder] = [join(dataDir, "tls"), certificateFolderOf(dataDir)];
-  if (!existsSync(join(old, "ca-key.pem"))) return;
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  cpSync(old, folder, { recursive: true });
+  const old = join(dataDir, "tls");
+  if (!existsSync(join(old, "ca-key.pem"))) return false;
   rmSync(old, { recursive: true });
+  return true;
 }

@@ -109,7 +109,10 @@ async function up(command: Command): Promise<void> {
   const unmet = wantsOthers(config.values) ? [...config.unmet, joining] : config.unmet;
   checkDemands(unmet, { pd: state, store: state }, { error });
   if (tlsDir !== undefined) {
-    if (flags.memory !== true) claimCertificateFolder(flags.dataDir ?? UP_DIR_DEFAULT);
+    if (flags.memory !== true && claimCertificateFolder(flags.dataDir ?? UP_DIR_DEFAULT)) {
+      const what = "the certificates in the data directory are deleted, because each copy of it had their keys";
+      console.error(`rutile: warning: ${what}; give clients the new ones in ${tlsDir}`);
+    }
     writeCertificates({ ...CERTIFICATES, dir: tlsDir });
   }
   const unused = [...config.given].filter((key) => CHOSEN_KEYS.has(key));

@@ -17,8 +17,8 @@ import {
 import {
   arrayPrefixRange,
   arrayStemRange,
-  decodeArrayKey,
   encodeArrayKey,
+  isAmongArrays,
   isPlainText,
   KEY_BIGINT_BOUND,
   type KeyPart,
@@ -132,15 +132,15 @@ export function toKeyBytes(what: string, key: KeyLike): Uint8Array {
 }
 
 /**
- * Like toKeyBytes(), for what names one key. A string with the bytes of an array is refused, or a stranger's string
- * could read and overwrite any array key. A bound or a cursor is only a position, and may be such a string.
+ * Like toKeyBytes(), for what names one key. A string among the arrays is refused, or a stranger's string could read,
+ * overwrite or pose as any array key. A bound or a cursor is only a position, and may be such a string.
  */
 export function toNamedKey(what: string, key: KeyLike): Uint8Array {
   const bytes = toKeyBytes(what, key);
-  if (typeof key !== "string" || decodeArrayKey(bytes) === undefined) return bytes;
+  if (typeof key !== "string" || !isAmongArrays(bytes)) return bytes;
   throw invalidArgument(
-    `${what} is a string with the bytes of the array key ${quoteKey(bytes)}; ` +
-      "to use that key, pass the array or its bytes, and to use any string as a key, put it into an array",
+    `${what} is a string that has control characters and begins like an array key: ${quoteKey(bytes)}; ` +
+      "to reach a stored key, pass its array or its bytes, and to use any string as a key, put it into an array",
   );
 }
 

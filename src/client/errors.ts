@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { EMPTY_BYTES, ERROR_CODES, type ErrorCode, TikvError, withoutClusterSecrets } from "../base/index.js";
-import { decodeArrayKey, type KeyPart, quoteKey } from "../format/codec/index.js";
+import { decodeArrayKey, isAmongArrays, type KeyPart, quoteKey } from "../format/codec/index.js";
 
 /** The name of the process warnings of this package. */
 export const WARNING_NAME = "RutileWarning";
@@ -51,7 +51,7 @@ export type UserKey = KeyPart[] | string | Uint8Array;
  * bytes.
  */
 export function userKeyOf(key: Uint8Array): UserKey {
-  return decodeArrayKey(key) ?? (isUtf8(key) ? Buffer.from(key).toString() : key);
+  return decodeArrayKey(key) ?? (isUtf8(key) && !isAmongArrays(key) ? Buffer.from(key).toString() : key);
 }
 
 /** Ends the message of an error with another remedy. */

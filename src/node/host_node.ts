@@ -26,6 +26,8 @@ import { awaitLeadersBackup } from "./continuous_backup/follower.js";
 import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type HostRole, hostSettings } from "./host_options.js";
+import { dataState } from "./layout.js";
+import { omitsRules, refuseRulesOfHosts } from "./missing_rules.js";
 import { moveDirectory } from "./pd_move.js";
 import { type PdNode, type PdNodeOptions, startPdNode } from "./pd_node.js";
 import type { Environment } from "./process/environment.js";
@@ -144,6 +146,7 @@ export async function startHostNode(config: Loaded<"pd">, role: HostRole, env: E
   if (role.dir !== "") removeStoredKeys(role.dir, logger);
   const settings = hostSettings(config, role, logger);
   if (role.dir !== "") checkDataDir(role.dir);
+  if (dataState("pd", role.dir) === "new" && omitsRules(values, given)) await refuseRulesOfHosts(values);
   const onFatal = (error: unknown): void => {
     if (isHostRemoval(error)) void leave(env, error);
     else env.fatal(error);

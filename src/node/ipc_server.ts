@@ -40,8 +40,13 @@ async function openIpcServer(options: IpcServerOptions, { signal }: Environment)
 }
 
 /** Lets clients of the directory of `rutile start` learn the address of its PD. */
-export async function openServerIpc(dir: string, pdAddress: string, env: Environment): Promise<void> {
-  const owner = { kind: "server", pdAddress, keyMode: "" };
+export async function openServerIpc(
+  dir: string,
+  pdAddress: string,
+  hasOwnSecret: boolean,
+  env: Environment,
+): Promise<void> {
+  const owner = { kind: "server", pdAddress, keyMode: "", hasOwnSecret };
   await openIpcServer({ dir, owner, services: {} }, env).catch((error: unknown) => {
     rethrowAssertion(error);
     env.logger.info("rutile ctl needs --pd instead of --data-dir", {}, error);

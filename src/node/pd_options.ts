@@ -1,7 +1,7 @@
 /** Maps the configuration to PD's options, and to how PD reaches the etcd that holds its data. */
 import { readFileSync } from "node:fs";
 import { type Host, isHttps, isLoopback, type PdConfig, tlsPaths, withoutScheme } from "../base/config/index.js";
-import { errorMessage, type Logger, TikvError } from "../base/index.js";
+import { type Logger, rethrowAssertion, TikvError } from "../base/index.js";
 import { type EtcdOptions, PD_DEFAULTS, type PdOptions, type ScheduleConfig } from "../pd/index.js";
 import { Certificates, type ClientTls } from "../rpc/tls/index.js";
 import { advertised } from "./process/ports.js";
@@ -70,8 +70,10 @@ function etcdUser(config: PdConfig): EtcdOptions["user"] {
     const [password = ""] = readFileSync(path, "utf8").split(/\r?\n/, 1);
     return { name, password };
   } catch (cause) {
-    const text = `etcd.password-path: ${errorMessage(cause)}; specify a file that PD can read`;
-    throw new TikvError("RUTILE:Pd:Etcd", text, { cause });
+    rethrowAssertion(cause);
+    // Neither the path nor the cause is quoted, because the path may be the password.
+    const what = `cannot read the file (${(cause as NodeJS.ErrnoException).code})`;
+    throw new TikvError("RUTILE:Pd:Etcd", `etcd.password-path: ${what}; specify a file that PD can read`);
   }
 }
 

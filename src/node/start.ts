@@ -3,7 +3,7 @@
  * would. They share only the environment (log, stop), and the timestamps of direct calls. Start reading here.
  */
 import { resolve } from "node:path";
-import { type Loaded, type LogOptions, logOptions } from "../base/config/index.js";
+import { hasOwnSecret, type Loaded, type LogOptions, logOptions } from "../base/config/index.js";
 import { requireWebAssembly } from "../base/kernel/index.js";
 import { sleep } from "../base/timers/index.js";
 import { checkDemands } from "./demands.js";
@@ -117,7 +117,7 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     if (store !== undefined) agent?.setStore(store.address, store.keyMode);
     // The lock of PD stands for the whole directory only if PD lies in it.
     const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
-    if (isWhole) await openServerIpc(dirs.base, pd.advertisedAddress, env);
+    if (isWhole) await openServerIpc(dirs.base, pd.advertisedAddress, hasOwnSecret(config), env);
     startBackup(graceMs);
     rememberSecurity(config, [dirs.pd, dirs.store], env.logger);
     const storePart =

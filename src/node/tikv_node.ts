@@ -49,6 +49,7 @@ import { diagnosticsHandlers } from "./diagnostics/service.js";
 import { type StoreFacts, storeConfigJson } from "./effective_config.js";
 import { inKeyModeOf } from "./key_mode.js";
 import { bindEngineMetrics } from "./metrics/engines.js";
+import { omitsRules, refuseRulesOfLeader } from "./missing_rules.js";
 import { LiveConfig } from "./online/live_config.js";
 import { closeMemberOnce } from "./private_dirs.js";
 import type { Environment } from "./process/environment.js";
@@ -169,6 +170,10 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
       timers: realTimers,
       prng: randomPrng(),
       keyLoad,
+      beforeJoining: async () => {
+        // A store without a port has no clients with certificates.
+        if (serve === undefined && omitsRules(config, given)) await refuseRulesOfLeader(pd, logger, signal);
+      },
       ownTimestamp: () => running.store && options.ownTso?.timestampsAtOnce?.(1, running.store.storage.clusterId),
       newestIssued: () => running.store && options.ownTso?.newestIssued?.(running.store.storage.clusterId),
       snapFiles: openSnapFiles(readOnly ? "" : dataDir),

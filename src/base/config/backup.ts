@@ -50,6 +50,19 @@ export const BACKUP_FIELDS = {
   "import.num-threads": online(int(2, 1, 1024, "Number of files that a restore reads concurrently, one per thread.")),
 } as const;
 
+/** A key as hex or base64. */
+const KEY_TEXT = /^\s*([0-9a-f]{64}|[\w+/-]{43}=)\s*$/i;
+
+/** A path that is not the key itself, which the directory would record and /config would show. */
+function keyFilePath(doc: string): Field<string> {
+  const path = filePath(doc);
+  const parse = (value: TomlValue): Result<string, string> =>
+    typeof value === "string" && KEY_TEXT.test(value)
+      ? err("the path of a file, not the key itself")
+      : path.parse(value);
+  return { ...path, parse };
+}
+
 /** In PD's /config, this and the cause stand for a `backup.key-path` that a damaged directory cannot tell. */
 export const UNKNOWN_KEY_PATH = "unknown: ";
 
@@ -81,7 +94,7 @@ export const CONTINUOUS_FIELDS = {
     ),
   ),
   "backup.key-path": kept(
-    filePath(
+    keyFilePath(
       "File with the key that encrypts the continuous backup, and the backups of db.backup() and rutile ctl. If not " +
         'set, the path recorded in the data directory applies; "" removes it.',
     ),

@@ -20,6 +20,8 @@ const TYPOGRAPHIC = /[\u00A0\u202F\u2018-\u201F]/;
 /** The name of a table's entry whose value may be a secret, even if the name is misspelt. */
 const SENSITIVE_NAME = /sec|pass|pwd|tok|cred|key(?!space)/i;
 
+const SENSITIVE_SECTION = /^(backup|security|etcd)(\.|$)/;
+
 /** An error or a warning. */
 export interface Problem {
   /** Where: "rutile.toml:12", "rutile.toml" or "--addr". */
@@ -99,6 +101,12 @@ export function showValue(value: TomlValue): string {
   // Somebody may give the key itself where its path is expected.
   if (full.includes("PRIVATE KEY-----")) return "the text of a private key";
   return full.length <= 80 ? full : `${full.slice(0, 77)}…`;
+}
+
+/** Returns "given …" for a wrong value of `key`. Where people paste secrets, only numbers and booleans are quoted. */
+export function givenText(key: string, value: TomlValue): string {
+  const maySpill = SENSITIVE_SECTION.test(key) && (typeof value === "string" || typeof value === "object");
+  return maySpill ? "invalid value" : `given ${showValue(value)}`;
 }
 
 function show(value: TomlValue): string {

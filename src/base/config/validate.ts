@@ -5,7 +5,7 @@
  */
 import { nearestName } from "../index.js";
 import { type Fields, isTable, type TomlValue, type Values } from "./schema.js";
-import { type Problem, showValue, type TomlDocument } from "./toml.js";
+import { givenText, type Problem, type TomlDocument } from "./toml.js";
 import type { UnusedKey } from "./unused/demands.js";
 import { KNOWN_KEYS } from "./unused/known_keys.js";
 
@@ -76,7 +76,7 @@ class Validation {
       this.places.set(key, where);
       return;
     }
-    const text = `${key}: given ${showValue(value)}, expected ${parsed.error}`;
+    const text = `${key}: ${givenText(key, value)}, expected ${parsed.error}`;
     this.problems.push({ where, text });
   }
 
@@ -91,7 +91,7 @@ class Validation {
   private unknown(key: string, value: TomlValue, where: string): void {
     const isSection = this.sections.has(key);
     if (isSection) {
-      const text = `${key}: given ${showValue(value)}, expected a section [${key}]`;
+      const text = `${key}: ${givenText(key, value)}, expected a section [${key}]`;
       this.problems.push({ where, text });
       return;
     }

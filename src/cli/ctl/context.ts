@@ -21,6 +21,7 @@ import { PATIENT_CLIENT } from "../../tools/import_export/index.js";
 import type { ConfigKeys, DataDir, Purpose } from "../directory/data_dir.js";
 import { EXIT } from "../exit.js";
 import { secretOf } from "../flags.js";
+import { ownSecretPath } from "../own_keys.js";
 import { withFlags } from "./flags/advice.js";
 import {
   bytesText,
@@ -216,7 +217,8 @@ export class CtlContext {
     const hasFiles = (certs ?? ca ?? cert ?? key) !== undefined;
     // The flag wins over the URL, and all of the command line over the variables.
     const ofUrl = inUrl === undefined ? undefined : { source: { secret: inUrl }, name: "--pd" };
-    const secret = secretFile === undefined && (ofUrl !== undefined || hasFiles) ? ofUrl : secretOf(secretFile);
+    const named = secretFile === undefined && (ofUrl !== undefined || hasFiles) ? ofUrl : secretOf(secretFile);
+    const secret = named ?? (hasFiles ? undefined : await this.ownSecret());
     if (secret === undefined && !hasFiles && !isSecure) return undefined;
     const { Certificates, isPortless } = await import("../../rpc/tls/index.js");
     // The flags are for the times when a server has the directory.
@@ -227,6 +229,13 @@ export class CtlContext {
       certificates: new Certificates({ ...files, ...secret?.source }, { ...names, secret: secret?.name }),
       serverName: "",
     };
+  }
+
+  /** Returns the user's own secret if the server of --data-dir has chosen that. */
+  private async ownSecret(): Promise<ReturnType<typeof secretOf>> {
+    await this.endpoints();
+    if (this.dataDir?.needsOwnSecret !== true) return undefined;
+    return { source: { secretFile: ownSecretPath() }, name: "your own secret (to give another, pass --secret-file)" };
   }
 
   /** Returns the options of every client. */

@@ -25,6 +25,8 @@ const NOT_BACKED_UP =
 export type Purpose = "read" | "write" | "import" | "restore";
 
 export class DataDir {
+  /** Whether `pdAddress` has found a server that uses the secret of its user. */
+  needsOwnSecret = false;
   private readonly dir: string;
   private readonly isNew: boolean;
   private readonly ipcClient: IpcClient;
@@ -57,7 +59,8 @@ export class DataDir {
 
   /** Returns host:port of the directory's PD, which works in this thread until close(). */
   async pdAddress(): Promise<string> {
-    const { kind, pdAddress } = await this.routes.owner();
+    const { hasOwnSecret, kind, pdAddress } = await this.routes.owner();
+    this.needsOwnSecret = hasOwnSecret === true;
     this.wasFirst = this.node.isRunning;
     if (this.wasFirst && this.purpose !== "read" && keepsTarget(join(this.dir, "pd"))) this.note(NOT_BACKED_UP);
     // The client of a server comes by the port, and needs no right to the files.

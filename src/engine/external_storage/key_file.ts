@@ -1,11 +1,9 @@
 /** The file with the key of encrypted backups. */
 import { readFileSync, statSync } from "node:fs";
-import { errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
+import { rethrowAssertion, TikvError } from "../../base/index.js";
 import { KEY_BYTES } from "./sealed.js";
 
 const FILE_BYTES_MAX = 1024;
-/** A key as hex or base64, also after it was resolved as a path. */
-const KEY_TEXT = /([0-9a-f]{64}|[\w+/-]{43}=)$/i;
 
 /** Returns the key: 32 bytes, as hex, as base64, or as they are. `name` is the setting that gives the path. */
 export function readBackupKey(path: string, name: string): Uint8Array {
@@ -17,9 +15,9 @@ export function readBackupKey(path: string, name: string): Uint8Array {
     bytes = found.size <= FILE_BYTES_MAX && !found.isCharacterDevice() ? readFileSync(path) : Buffer.alloc(0);
   } catch (error) {
     rethrowAssertion(error);
-    if (KEY_TEXT.test(path))
-      throw refusal("this looks like the key itself; write it to a file, and give that file's path");
-    throw refusal(`cannot read ${path}: ${errorMessage(error)}`);
+    // The path is not quoted, because it may be the key.
+    const hint = "give the path of a file with the key, not the key itself";
+    throw refusal(`cannot read the file (${(error as NodeJS.ErrnoException).code}); ${hint}`);
   }
   // Without marks of byte order, spaces and the zeros of UTF-16, in which PowerShell saves.
   const text = bytes.toString("latin1").replace(/^(\xef\xbb\xbf|\xff\xfe|\xfe\xff)|[\s\0]/g, "");

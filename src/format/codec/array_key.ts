@@ -26,6 +26,11 @@ const ABOVE_PARTS = Uint8Array.of(0xff);
 const FIRST_CODE = 0x01;
 const LAST_CODE = 0x27;
 const SPACE = 0x20;
+const TEXT_CODE = 0x02;
+const FIRST_BIGINT_CODE = 0x0b;
+const LAST_BIGINT_CODE = 0x1d;
+/** The lengths of the parts whose code is a printable character: numbers and booleans. */
+const PRINTABLE_PART_BYTES: Readonly<Record<number, number>> = { 33: 9, 38: 1, 39: 1 };
 
 /** Holds all arrays, and few other keys. */
 export const ARRAY_KEYS: KeyRange = {
@@ -87,6 +92,19 @@ export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
 export function isAmongTexts(parts: readonly KeyPart[]): boolean {
   // The code of a text is a control character, which saves the usual prefix from being encoded twice.
   return parts.length > 0 && typeof parts[0] !== "string" && isPlainText(tupleOf(parts), true);
+}
+
+/**
+ * Returns whether a key lies in the range of an array prefix or stem, and is not a plain text. All arrays do. A string
+ * that does could pose as one of them, so it is refused as a key.
+ */
+export function isAmongArrays(key: Uint8Array): boolean {
+  if (!beginsWithCode(key) || isPlainText(key)) return false;
+  const code = key[0] as number;
+  const length = PRINTABLE_PART_BYTES[code];
+  if (length === undefined) return code <= TEXT_CODE || (code >= FIRST_BIGINT_CODE && code <= LAST_BIGINT_CODE);
+  // The two ends that arrayPrefixRange() gives the first part.
+  return key.length >= length && (!isPlainText(key.subarray(0, length), true) || (key[length] ?? 0) <= LAST_CODE);
 }
 
 /** Returns a test for the keys in the range of a prefix that do not belong to it; undefined if all of them do. */

@@ -5,7 +5,7 @@
  *   client  { nonce }
  *   owner    { signature, version, protocols, knock }   it has signed the nonce with the key of its owner file
  *   client  { service, ticket }                        it has a ticket, or has made the files of `knock`
- *   owner    { ticket, kind, pdAddress, keyMode, backupId } or { refused }
+ *   owner    { ticket, kind, pdAddress, keyMode, backupId, hasOwnSecret } or { refused }
  *
  * Every version must keep the first two lines: by them, two that cannot work together find that out.
  */
@@ -30,6 +30,8 @@ export interface Owner {
   readonly keyMode: string;
   /** Identifies the continuous backup that a program runs; "" if none. A server does not say. */
   readonly backupId?: string;
+  /** Whether a server has chosen the secret of its user, because it was given none. */
+  readonly hasOwnSecret?: boolean;
 }
 
 /** Authenticates its holder without access to the directory, for the lifetime of this owner. */

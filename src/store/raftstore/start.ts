@@ -23,6 +23,8 @@ import { PdRetry, pdError } from "./workers/retry.js";
 export interface OpenDeps extends StoreDeps {
   /** Aborts the waits for PD. */
   readonly signal: AbortSignal;
+  /** Called for a new store once PD answers, and before the store has an id. It throws to refuse the cluster. */
+  readonly beforeJoining?: (() => Promise<void>) | undefined;
   /** Called after each durable step of the first start, so that tests can stop there. */
   readonly onStep?: (step: BootstrapStep) => void;
 }
@@ -104,6 +106,7 @@ class Starter {
     const clusterId = await this.retry.must("get members", () => pd.clusterId());
     const found = checkStore(engine, clusterId);
     if (found !== undefined) return checkApiVersion(engine, found, this.options.apiVersion);
+    await this.deps.beforeJoining?.();
     const storeId = await this.allocId();
     this.deps.onStep?.("store id allocated");
     const ident = { clusterId, storeId, apiVersion: this.options.apiVersion };

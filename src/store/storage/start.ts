@@ -77,6 +77,8 @@ export interface StartDeps {
   readonly runner?: StoreDeps["runner"];
   /** Ends a start that waits for PD: the promise rejects with the signal's reason. */
   readonly signal: AbortSignal;
+  /** See OpenDeps. */
+  readonly beforeJoining?: (() => Promise<void>) | undefined;
   /** PD refuses this store while it runs (removed, other cluster): end the process. */
   readonly onFatal: (error: TikvError) => void;
   /** For tests; the default asks the operating system. */

@@ -352,13 +352,15 @@ test("a string is never an array key, but may be a cursor", async () => {
     ["visitor", "bob"],
   ];
   const forged = "\x02visitor\0\x02ada\0";
-  const refusal = /is a string with the bytes of the array key \["visitor"(,"ada")?\]/;
+  const refusal = /is a string that has control characters and begins like an array key/;
   for (const client of [db, raw]) {
     const { text } = client;
-    await text.batchPut([ada, bob, "\x02visit"].map((key) => ({ key, value: "own" })));
+    await text.batchPut([ada, bob, utf8("\x02visit")].map((key) => ({ key, value: "own" })));
     const calls = [
       () => text.get(forged),
       () => text.put(forged, "forged"),
+      () => text.put(`${forged}x`, "forged"),
+      () => text.put("\x02visit", "forged"),
       () => text.delete(forged),
       () => text.batchGet([forged]),
       () => text.batchPut([{ key: forged, value: "forged" }]),
@@ -371,9 +373,10 @@ test("a string is never an array key, but may be a cursor", async () => {
       () => db.lock(forged),
     ];
     for (const call of calls) assert.match(await rejection(Promise.try<unknown, []>(call)), refusal);
-    assert.equal(await keysOf(text.scan({ prefix: "\x02visit" })), ["\x02visit"]);
-    await text.deleteRange({ prefix: "\x02visit" });
-    assert.equal(await text.batchGet([ada, utf8(forged), "\x02visit"]), ["own", "own", undefined]);
+    assert.equal(await keysOf(text.scan({ prefix: utf8("\x02visit") })), ["\x02visit", ada, bob]);
+    assert.equal(await keysOf(text.scan({ prefix: utf8("\x02visit"), after: "\x02visit" })), [ada, bob]);
+    assert.is(await text.getAndDelete(utf8("\x02visit")), "own");
+    assert.equal(await text.batchGet([ada, utf8(forged)]), ["own", "own"]);
     const prefix = utf8("\x02visitor");
     assert.equal(await keysOf(text.scan({ prefix })), [ada, bob], "what a scan returns is a key");
     assert.equal(await keysOf(text.scan({ prefix, after: forged })), [bob]);
@@ -434,7 +437,9 @@ test("a prefix of booleans passes over the strings that sort among its arrays", 
   const texts = ["'", "' \u001b", "' x", "'!", "''", "'tis", "'tis\0index"];
   const prefix = [true];
   const fill = (writer: Client, keys: readonly unknown[]) =>
-    writer.batchPut(keys.map((key) => ({ key: key as string, value: "1" })));
+    writer.batchPut(
+      keys.map((key) => ({ key: typeof key === "string" ? utf8(key) : (key as Uint8Array), value: "1" })),
+    );
   for (const client of [db, raw]) {
     await fill(client, arrays);
     const alone = await client.checksum({ prefix });

@@ -80,6 +80,15 @@ test("an existing setgid directory stays open to its group alone, also if 0.8.0 
   await visit(dir);
   assert.is(modesOf(dir, FOLDERS.slice(0, -1)), "750");
   assert.is(statSync(dir).mode & 0o2000, 0o2000);
+  for (const engine of ["pd", "store/db"]) assert.is(statSync(join(dir, engine, "RUTILE_GROUP")).size, 0);
+});
+
+test("a setgid directory with the stored mark RUTILE_GROUP keeps the rights that it has", async () => {
+  const dir = openToAll(copyFixture("open_0_3"));
+  chmodSync(dir, 0o2755);
+  for (const engine of ["pd", "store/db"]) writeFileSync(join(dir, engine, "RUTILE_GROUP"), "");
+  await visit(dir);
+  assert.is(modesOf(dir, FOLDERS.slice(0, -1)), "755");
 });
 
 (canBeOthers() ? test : test.skip)("below a setgid folder, another group gets no rights", async () => {

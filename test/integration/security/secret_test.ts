@@ -92,6 +92,31 @@ test("only those with the secret or a certificate from it get in, and the direct
   }
 });
 
+test("a new store or host without access rules does not join a cluster that has some", async () => {
+  const env = { RUTILE_SECRET: newSecret() };
+  const withRules = (rules: string) => ({ env: { ...env, RUTILE_SECURITY_ACCESS_RULES: rules } });
+  const pdLine = (name: string) => ["pd", "--client-urls", "127.0.0.1:0", "--data-dir", tmpDir(name)];
+  const first = new Rutile(pdLine("first"), withRules('[{ name = "app", prefix = "", allow = "read" }]'));
+  try {
+    const pd = `${(await first.ready()).pd}`;
+    const ports = ["--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0"];
+    const store = ["store", "--pd", pd, ...ports, "--data-dir", tmpDir("store")];
+    // Twice: a refused start must not make the store count as a member.
+    for (const line of [store, store, [...pdLine("second"), "--join", pd]]) {
+      const refused = new Rutile(line, { env });
+      assert.is((await refused.exited).code, 1, refused.stderr);
+      assert.match(refused.stderr, "has security.access-rules, which this new member lacks");
+    }
+    // The second start is like that of a store of 0.8.0 that has never had rules.
+    for (const options of [withRules("[]"), { env }]) {
+      const member = new Rutile(store, options);
+      await member.ready().finally(() => member.stop());
+    }
+  } finally {
+    await first.kill();
+  }
+});
+
 /** Returns the files below `dir` that hold a secret or a private key. */
 function keysIn(dir: string): string[] {
   const holdsKey = (path: string): boolean =>
@@ -121,7 +146,7 @@ function keysIn(dir: string): string[] {
   }
 });
 
-test("rutile up --tls keeps its certificates apart from the data, and takes old ones along", async () => {
+test("rutile up --tls keeps its certificates apart from the data, and replaces the CA that lay with it", async () => {
   const [dir, home] = [tmpDir("up"), tmpDir("home")];
   const authority = async (): Promise<string> => {
     const line = ["up", "--tls", "--stores", "1", "--base-port", "0", "--data-dir", dir];
@@ -133,7 +158,7 @@ test("rutile up --tls keeps its certificates apart from the data, and takes old 
   const path = await authority();
   const text = readFileSync(path, "utf8");
   renameSync(dirname(path), join(dir, "tls"));
-  assert.is(readFileSync(await authority(), "utf8"), text);
+  assert.is.not(readFileSync(await authority(), "utf8"), text);
 });
 
 /** Stands in for macOS and Windows. */
@@ -157,8 +182,14 @@ test("a server that cannot tell local users apart makes a secret, which replaces
     await db.put("k", "v").finally(() => db.close());
   };
 
+  const readsByDirectory = async (): Promise<void> => {
+    const ctl = new Rutile(["ctl", "--data-dir", "rutile-data", "get", "k"], { cwd, env, isServer: false });
+    await ctl.exited;
+    assert.is(ctl.stdout, "v\n", ctl.stderr);
+  };
+
   const first = start();
-  await served(first, isPrivate);
+  await served(first, (pd) => isPrivate(pd).then(readsByDirectory));
   assert.match(first.stdout, `--secret-file ${secretFile} dashboard`);
   assert.match(first.stdout, `{ tls: { secretFile: "${secretFile}" } }`);
   assert.equal([statSync(secretFile).mode & 0o777, keysIn(join(cwd, "rutile-data"))], [0o600, []]);
@@ -167,7 +198,7 @@ test("a server that cannot tell local users apart makes a secret, which replaces
   const up = ["up", "--memory", "--stores", "1", "--base-port", "0"];
   await served(new Rutile(up, { cwd, env }), isPrivate);
   assert.is(readFileSync(secretFile, "utf8"), secret);
-  await served(start("--insecure"), async (pd) => assert.is((await runCtl("--pd", pd, "get", "k")).out, "v"));
+  await served(start("--insecure"), readsByDirectory);
 
   writeFileSync(join(cwd, "rutile-data/pd/RUTILE_SECURE"), "");
   for (const [refused, why] of [

@@ -266,4 +266,21 @@ test("a value is accepted exactly if JSON.parse accepts it, and keeps its meanin
   }
 });
 
+test("a text key does not pose as an array, but the strings of an export are read", async () => {
+  const [array, among] = ["\x02user\0\x02ada\0", "\x02user\0\x02eve\0x"];
+  const line = (key: string, more = {}): string => `${JSON.stringify({ key, value: "1", ...more })}\n`;
+  for (const [name, content, choice] of [
+    ["a.csv", `key,value\n${array},1\n`],
+    ["a.csv", `key,value\n${among},1\n`, { txn: false }],
+    ["a.jsonl", line(among)],
+    ["a.jsonl", line(array), { txn: false }],
+    ["a.jsonl", line(array, { key_kind: "txn" })],
+  ] as const) {
+    assert.match(shown(await read(name, content, choice)), /^line \d: the key .* begins like an array key/, content);
+  }
+  assert.is(shown(await read("a.jsonl", line(among, { key_kind: "txn" }))), `${among}=1`);
+  assert.is(shown(await read("a.jsonl", line(among), { txn: false })), `${among}=1`);
+  assert.is(shown(await read("a.csv", `key64,value\n${btoa(array)},1\n`)), `${array}=1`);
+});
+
 test.run();

@@ -22,6 +22,12 @@ for (const [variable, list, mark] of [
   ["RUTILE_SECURITY_ACCESS_RULES", '[{ name = "app", prefix = "", allow = "read" }]', "RUTILE_ACCESS_RULES"],
   ["RUTILE_SECURITY_CERT_ALLOWED_CN", '["server"]', "RUTILE_ALLOWED_CN"],
 ] as const) {
+  test(`a stored ${mark} refuses a start without ${variable}`, () => {
+    const dir = tmpDir("stored");
+    writeFileSync(join(dir, mark), "");
+    assert.throws(() => start(dir, SECRET), new RegExp(variable));
+  });
+
   test(`${variable} ends only with an empty list or --insecure`, () => {
     const [dir, printed] = [tmpDir("marks"), join(tmpDir("config"), "defaults.toml")];
     writeFileSync(printed, printConfig(TIKV_FIELDS, defaultsOf(TIKV_FIELDS)));

@@ -19,6 +19,8 @@ export interface ColumnChoice extends RowChoice, ExpiryChoice {
   readonly null?: readonly string[] | undefined;
   /** Whether the keys are the texts of arrays. */
   readonly array?: boolean | undefined;
+  /** False: the user says that the keys are raw. */
+  readonly txn?: boolean | undefined;
   /** False: expiry times are not read. */
   readonly ttl?: boolean | undefined;
 }

@@ -1,7 +1,14 @@
 /** The fields of text formats: text as it is, any other bytes as base64 in a field of their own. */
 import { isUtf8 } from "node:buffer";
 import { equalBytes, MIB } from "../../../base/index.js";
-import { arrayKeyText, encodeArrayKey, type KeyKind, parseArrayKey } from "../../../format/codec/index.js";
+import {
+  arrayKeyText,
+  decodeArrayKey,
+  encodeArrayKey,
+  isAmongArrays,
+  type KeyKind,
+  parseArrayKey,
+} from "../../../format/codec/index.js";
 import type { Notes } from "./notes.js";
 import { DataError, type DataPair, EXPIRES_MAX, type Place, placeText, quoted, RECORD_BYTES_MAX } from "./pair.js";
 
@@ -11,6 +18,8 @@ export type Field = (typeof FIELDS)[number];
 export type Fields = { [F in Field]?: string | undefined } & {
   /** Whether `key` is the text of an array. */
   isArray?: boolean | undefined;
+  /** Whether the file is known as an export, although it has no `key_kind`. */
+  isOldExport?: boolean | undefined;
   /** The bytes of a collection's record, in place of the key and the value. */
   stored?: Pick<DataPair, "key" | "value">;
 };
@@ -73,9 +82,19 @@ function bytesOf(fields: Fields, name: "key" | "value"): Uint8Array | undefined 
   throw new DataError(`${name}64 is not valid base64; put unencoded text in ${name}`);
 }
 
+/** As in the client, a string may not pose as an array. An export has the strings that were stored, but no array as one. */
+function textKeyOf(fields: Fields): Uint8Array | undefined {
+  const key = bytesOf(fields, "key");
+  if (key === undefined || !isAmongArrays(key)) return key;
+  if ((fields.key_kind !== undefined || fields.isOldExport) && decodeArrayKey(key) === undefined) return key;
+  const problem = `the key ${quoted(key)} is a string that has control characters and begins like an array key`;
+  throw new DataError(`${problem}; give its bytes in key64, or pass --no-txn for an export of raw keys by 0.7.0`);
+}
+
 function keyOf(fields: Fields): Uint8Array | undefined {
   const { isArray = false, key: text, key64 } = fields;
-  if (text === undefined || (!isArray && key64 === undefined)) return bytesOf(fields, "key");
+  if (text === undefined) return bytesOf(fields, "key");
+  if (!isArray && key64 === undefined) return textKeyOf(fields);
   const parts = parseArrayKey(text);
   if (parts === undefined) {
     if (!isArray) return bytesOf(fields, "key");

@@ -16,7 +16,7 @@ import { checkFitsText, type Fields, keyFields, kindName, pairOf, textOrBase64 }
 import { jsonArrayOf, nestedKeyFields } from "./json_key.js";
 import { hasEtcdHeader, type JsonObject, JsonReader, type Member } from "./json_reader.js";
 import { Notes } from "./notes.js";
-import { oldExportMarker } from "./old_export.js";
+import { beginsLikeOldExport, oldExportMarker } from "./old_export.js";
 import { atPlace, DataError, type DataPair, type Decoder, type Encoder, quoted } from "./pair.js";
 import { RowFields, TYPE_FLAGS } from "./row.js";
 import { openText } from "./text.js";
@@ -57,6 +57,7 @@ class Objects {
   constructor(
     private readonly nowSeconds: number,
     private readonly options: ReadOptions,
+    private readonly isOldExport: boolean,
   ) {
     this.notes = new Notes(options.note);
     this.rowFields = new RowFields(options, this.notes);
@@ -96,7 +97,7 @@ class Objects {
 
   private fields(object: JsonObject): Fields {
     const { options } = this;
-    const fields: Fields = { isArray: options.array };
+    const fields: Fields = { isArray: options.array, isOldExport: this.isOldExport };
     const layout = this.layoutOf(object.names);
     for (const [field, index] of layout) {
       const { kind, text } = object.members[index] as Member;
@@ -140,7 +141,7 @@ export function jsonlDecoder(nowSeconds: number, options: ReadOptions = {}): Dec
       const reader = await JsonReader.open(
         choosesColumns(options) ? "each row must be a JSON object" : 'a pair looks like {"key":"a","value":"1"}',
       );
-      const objects = new Objects(nowSeconds, options);
+      const objects = new Objects(nowSeconds, options, options.txn === false && beginsLikeOldExport(file.head));
       const marked = oldExportMarker(file.head);
       let pairs: DataPair[] = [];
       for await (const text of file.chunks) {

@@ -11,13 +11,18 @@ const KEY = `(?:"key":(?:${STRING}|${ARRAY}),)?(?:"key64":${STRING},)?`;
 const LINE = new RegExp(`^\\{${KEY}"value(?:64)?":${STRING}(?:,"expires":\\d+)?\\}\\r?$`);
 const LINE_START = /^\{"key(?:64)?":["[]/;
 
+/** Returns whether the lines at the start of a file are spelled as such an export spells them. */
+export function beginsLikeOldExport(head: string): boolean {
+  const completeLines = head.split("\n").slice(0, -1);
+  return LINE_START.test(head) && completeLines.every((line) => LINE.test(line));
+}
+
 /**
  * Returns a function that takes the pairs of a file in batches. It sets `mayBeRaw` as long as the file is like such an
- * export: the lines of `head` are spelled as an export spells them, and the keys ascend.
+ * export: it begins like one, and the keys ascend.
  */
 export function oldExportMarker(head: string): (pairs: readonly DataPair[]) => readonly DataPair[] {
-  const completeLines = head.split("\n").slice(0, -1);
-  let isAlike = LINE_START.test(head) && completeLines.every((line) => LINE.test(line));
+  let isAlike = beginsLikeOldExport(head);
   let lastKey: Uint8Array = EMPTY_BYTES;
   return (pairs) => {
     for (const { isTxn, key } of pairs) {

@@ -140,7 +140,7 @@ test("a backup without a key of its own uses that of the directory, and is refus
   try {
     assert.match(await failureOf(db.backup(at("refused"))), /has backup.key-path, .* the option keyFile/);
     assert.match(await refused("--pd", `${server.ready.pd}`, "backup", at("refused")), /key-path, .* --key-file/);
-    const pasted = await failureOf(db.backup(at("refused"), { keyFile: "ab".repeat(32) }));
+    const pasted = await failureOf(db.backup(at("refused"), { keyFile: `${"ab".repeat(32)} ` }));
     assert.equal([/the key itself/.test(pasted), /abab/.test(pasted), existsSync(at("refused"))], [true, false, false]);
     await db.backup(at("served"), { keyFile });
   } finally {

@@ -261,6 +261,10 @@ test("no problem quotes a secret, wherever it was typed", () => {
     'etcd.pasword = "hidden"',
     'security.access-rules = [{ token = "hidden", prefix = "", allow = "read" }]',
     '[[security]]\nsecret = "hidden"',
+    'security.access-rules = [{ bearer = "hidden", prefix = "", allow = "read" }]',
+    'etcd.endpoints = ["user:hidden@host:2379"]',
+    'backup.key-path = "hidden\\n"',
+    `backup.key-path = "${"hidden/".repeat(6)}0= "`,
   ]) {
     const lines = linesOf(text);
     assert.ok(lines.length > 0, text);

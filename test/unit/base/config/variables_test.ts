@@ -78,7 +78,7 @@ test("a wrong value names its variable, and never shows a private key", () => {
   assert.equal(loaded.ok ? [] : loaded.problems.map((one) => formatProblem(one).split(",")[0]), [
     'RUTILE_LEASE: lease: given "3\\nname = 1"',
     'RUTILE_GC_ENABLE: gc.enable: given "yes"',
-    "RUTILE_SECURITY_KEY_PATH: security.key-path: given the text of a private key",
+    "RUTILE_SECURITY_KEY_PATH: security.key-path: invalid value",
   ]);
 });
 

@@ -8,7 +8,9 @@ import {
   arrayPrefixRange,
   decodeArrayKey,
   encodeArrayKey,
+  isAmongArrays,
   isAmongTexts,
+  isPlainText,
   KEY_BIGINT_BOUND,
   type KeyPart,
   parseArrayKey,
@@ -103,6 +105,21 @@ test("a plain text begins with the bytes of a prefix only if isAmongTexts says s
     assert.is(isAmongTexts(prefix), beginsText, `${prefix}`);
   }
   assert.is(prefixes.filter(isAmongTexts).length, 4);
+});
+
+test("all keys in the range of a prefix are among the arrays, except plain texts", () => {
+  const spaced = decodeArrayKey(utf8("!@ spaced\0"));
+  assert.ok(spaced !== undefined);
+  for (const parts of [...VECTORS.map(([parts]) => parts), [true], [false], spaced]) {
+    const { end, start } = arrayPrefixRange(parts.slice(0, 1));
+    assert.ok(isAmongArrays(encodeArrayKey(parts)), toHex(start));
+    for (const rest of ["\0", "x", "x\0", "'", "'\0", "(\0", "\x02eve\0x"]) {
+      const key = Buffer.concat([start, utf8(rest)]);
+      assert.is(isAmongArrays(key), keyInRange(key, start, end) && !isPlainText(key), toHex(key));
+    }
+  }
+  for (const text of ["", "a\0", "\0a", "\n\0", "#\0", "!a\0b", "\rabc"])
+    assert.not.ok(isAmongArrays(utf8(text)), text);
 });
 
 test("-0 is the key of 0", () => {
