@@ -469,7 +469,7 @@ test("a prefix of booleans passes over the strings that sort among its arrays", 
     assert.equal(seen, [...arrays, [true, "b"]]);
     await client.deleteRange({ prefix });
     assert.equal(await keysOf(client.text.scan({ prefix: "'" })), texts);
-    await client.batchDelete(texts);
+    await client.batchDelete(texts.map((text) => utf8(text)));
   }
 });
 

@@ -100,7 +100,7 @@ test("a new store or host without access rules does not join a cluster that has 
   try {
     const pd = `${(await first.ready()).pd}`;
     const ports = ["--addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0"];
-    const store = ["store", "--pd", pd, ...ports, "--data-dir", tmpDir("store")];
+    const store = ["store", "--pd-endpoints", pd, ...ports, "--data-dir", tmpDir("store")];
     // Twice: a refused start must not make the store count as a member.
     for (const line of [store, store, [...pdLine("second"), "--join", pd]]) {
       const refused = new Rutile(line, { env });

@@ -262,13 +262,20 @@ test("no problem quotes a secret, wherever it was typed", () => {
     'security.access-rules = [{ token = "hidden", prefix = "", allow = "read" }]',
     '[[security]]\nsecret = "hidden"',
     'security.access-rules = [{ bearer = "hidden", prefix = "", allow = "read" }]',
-    'etcd.endpoints = ["user:hidden@host:2379"]',
-    'backup.key-path = "hidden\\n"',
-    `backup.key-path = "${"hidden/".repeat(6)}0= "`,
   ]) {
     const lines = linesOf(text);
     assert.ok(lines.length > 0, text);
     assert.not.match(lines.join(), "hidden", text);
+  }
+  for (const text of [
+    'etcd.endpoints = ["user:hidden@host:2379"]',
+    'backup.key-path = "hidden\\n"',
+    `backup.key-path = "${"hidden/".repeat(6)}0= "`,
+  ]) {
+    const read = parseToml(text, "f.toml");
+    assert.ok(read.ok);
+    const lines = validate(PD_FIELDS, { document: read.document }).problems.map(formatProblem);
+    assert.equal([lines.length, lines.join().includes("hidden")], [1, false], text);
   }
   assert.not.match(describeGiven(`s3://id:${"hidden".repeat(9)}@bucket`), "hidden");
 });
