@@ -215,7 +215,7 @@ export const TEXT: Coding<TextForm> = {
 function isSameJson(stored: Uint8Array, given: Uint8Array): boolean {
   if (equalBytes(stored, given)) return true;
   try {
-    return jsonText("the value", parseJson(UTF8.decode(stored))) === UTF8.decode(given);
+    return jsonText("the value", parseJson(UTF8.decode(stored), stored)) === UTF8.decode(given);
   } catch (error) {
     rethrowAssertion(error);
     return false;
@@ -282,7 +282,7 @@ const writeJson: Coding<Form>["bytes"] = (what, given) => toBytes(what, jsonText
 export const JSON_TEXT: Coding<JsonForm> = {
   key: textKey,
   value: readerOf(
-    (bytes) => parseJson(decodeText(bytes)),
+    (bytes) => parseJson(decodeText(bytes), bytes),
     () => "JSON",
   ),
   noValue: undefined,

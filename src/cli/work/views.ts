@@ -19,7 +19,7 @@ export async function storedIn(view: ViewName | undefined, given: Uint8Array): P
   const { parseJson, VALUES } = await import("../../client/internal.js");
   let value: unknown;
   try {
-    value = parseJson(utf8Decode(given).replace(/^\uFEFF/, ""));
+    value = parseJson(utf8Decode(given).replace(/^\uFEFF/, ""), given);
   } catch (error) {
     rethrowAssertion(error);
     throw new InvalidArgumentError(

@@ -163,7 +163,7 @@ export function isLockKey(key: Uint8Array): boolean {
 /** Returns undefined if the bytes are not valid JSON. */
 export function parsed(json: Uint8Array): unknown {
   try {
-    return parseJson(utf8Decode(json));
+    return parseJson(utf8Decode(json), json);
   } catch (error) {
     rethrowAssertion(error);
     return undefined;

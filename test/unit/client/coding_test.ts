@@ -98,6 +98,44 @@ test("json reads an integer that a number would change as a bigint, wherever it 
   assert.not.ok(JSON_TEXT.isSame(utf8("[9007199254740993]"), utf8("[9007199254740992]")));
 });
 
+test("json finds such an integer beside long strings and among many numbers", () => {
+  const integer = 2n ** 53n + 1n;
+  const many = (item: unknown): unknown[] => Array.from({ length: 2000 }, () => item);
+  const long = "lorem ipsum ".repeat(500);
+  for (const filler of [
+    long,
+    many(7),
+    many(1767225600000),
+    many(0.1 + 0.2),
+    many([0.5, long.slice(0, 50)]),
+    many({ a: 1 }),
+  ]) {
+    for (const value of [[filler], [filler, integer], { a: { b: -integer }, filler }, [integer, filler].flat()])
+      assert.equal(read(stored(value)), value);
+  }
+  const deep = read(`${"[".repeat(1500)}${integer}${"]".repeat(1500)}`) as unknown[];
+  assert.equal(deep.flat(1500), [integer]);
+});
+
+test("json keeps an integer that is written with a fraction of zeros", () => {
+  const text = "[9007199254740993.0,-9007199254740993.00,9007199254740992.0,3.0]";
+  assert.is(stored(read(text)), "[9007199254740993,-9007199254740993,9007199254740992,3]");
+});
+
+test("BigInt.prototype.toJSON does not turn a long integer into a string", () => {
+  Reflect.set(BigInt.prototype, "toJSON", function (this: bigint) {
+    return `${this}`;
+  });
+  try {
+    for (const text of ["1234567890123456789", '{"id":1234567890123456789,"a":[-9007199254740993]}'])
+      assert.is(stored(read(text)), text);
+    assert.throws(() => stored(10n ** 18n), /would be read back as a number/);
+    assert.is(stored([5n]), '["5"]');
+  } finally {
+    Reflect.deleteProperty(BigInt.prototype, "toJSON");
+  }
+});
+
 test("json reads every number that it has written as that number", () => {
   const numbers = [2 ** 53, -(2 ** 60), 1e20, 1e21, 1.7e308, 1e-7 / 3, 1772373900123 * 1e6];
   assert.equal(read(stored(numbers)), numbers);
