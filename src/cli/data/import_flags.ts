@@ -45,7 +45,9 @@ function addValueFlags(command: Command): Command {
     .option("--dates <names>", "the columns that become Dates in a collection; ISO strings in the json view", namesOf)
     .option("--bigints <names>", "the columns that become bigints in a collection of the values view", namesOf)
     .option("--strings <names>", "the columns that become strings, even if JSON has them as numbers", namesOf)
-    .option("--null <texts>", "the texts that mean no value, such as NULL,NA", namesOf)
+    .option("--null <texts>", 'the texts that mean no value, such as NULL,NA; "" if there are none', (list) =>
+      list === "" ? [] : namesOf(list),
+    )
     .addOption(
       choiceOption(
         "--decimal-mark <mark>",

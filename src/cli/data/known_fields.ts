@@ -19,13 +19,11 @@ const DEPTH_MAX = 8;
 export const isPlainObject = (value: unknown): value is Record<string, unknown> =>
   isJsonObject(value) && Object.getPrototypeOf(value) === Object.prototype;
 
-/** An integer that a number would change has no other form than a bigint, so it may stand among numbers. */
-function typesOf(value: unknown, hasBigints: boolean): readonly [FieldType, ...FieldType[]] {
-  if (value instanceof Date) return ["dates"];
-  if (typeof value === "bigint") {
-    return !hasBigints ? ["numbers"] : Number.isSafeInteger(Number(value)) ? ["bigints"] : ["bigints", "numbers"];
-  }
-  return [(["strings", "numbers", "booleans"] as const).find((type) => type === `${typeof value}s`) ?? "others"];
+/** In the json view, a bigint is only a number with more digits. */
+function typeOf(value: unknown, hasBigints: boolean): FieldType {
+  if (value instanceof Date) return "dates";
+  if (typeof value === "bigint") return hasBigints ? "bigints" : "numbers";
+  return (["strings", "numbers", "booleans"] as const).find((type) => type === `${typeof value}s`) ?? "others";
 }
 
 /** A field, or the record itself. */
@@ -59,7 +57,7 @@ export class KnownField {
   /** Learns from a stored value of this field. */
   learn(value: unknown, depth = 0, types = this.types): void {
     if (value === undefined || value === null || depth > DEPTH_MAX) return;
-    types.add(typesOf(value, this.hasBigints)[0]);
+    types.add(typeOf(value, this.hasBigints));
     if (Array.isArray(value)) for (const item of value) this.learn(item, depth + 1, this.itemTypes);
     if (!isPlainObject(value)) return;
     for (const [name, inner] of Object.entries(value)) this.add(name).learn(inner, depth + 1);
@@ -81,11 +79,11 @@ export class KnownField {
     if (Array.isArray(value)) for (const item of value) this.check(item, flag, this.itemTypes);
     const [stored] = types;
     if (stored === undefined || value === undefined || value === null) return;
-    const given = typesOf(value, this.hasBigints);
-    if (given.some((type) => types.has(type))) return;
+    const given = typeOf(value, this.hasBigints);
+    if (types.has(given)) return;
     const named = stored === "others" ? "correct the file, or import JSON with that type" : `add it to --${stored}`;
     const fix = flag === undefined ? named : `omit it from --${flag}${stored === "strings" ? "" : `, and ${named}`}`;
-    const problem = `is ${TYPE_NAMES[stored]} in the collection, but would be ${TYPE_NAMES[given[0]]} here`;
+    const problem = `is ${TYPE_NAMES[stored]} in the collection, but would be ${TYPE_NAMES[given]} here`;
     throw new DataError(`the field ${quoted(this.path)} ${problem}; ${fix}`);
   }
 

@@ -23,6 +23,7 @@ class Digits {
 /** Finds every number that a double may not keep, and some strings. */
 const LONG_NUMBER = /[\d.]{16}|\de[+-]?\d{3}/i;
 const WHOLE = /^-?\d+$/;
+const STRING_WRAPPER = /^\$(oid|uuid|date|number(Int|Long|Double|Decimal))$/;
 
 /** Like JSON.parse, but keeps the spelling of numbers where it may matter. scalarOf() then reads them. */
 export function parseRow(json: string, { strings }: ValueChoice): unknown {
@@ -66,9 +67,10 @@ export function unwrapped(value: unknown, name: string, choice: ValueChoice): un
   const inner = value[type];
   if (!type.startsWith("$") || another !== undefined) return value;
   if (typeof inner === "string") {
+    if (!STRING_WRAPPER.test(type)) return value;
+    if (choice.null?.includes(inner) === true) return null;
     if (type === "$oid" || type === "$uuid") return inner;
-    if (type === "$date") return dateOf(inner, name, choice);
-    return /^\$number(Int|Long|Double|Decimal)$/.test(type) ? new Digits(inner) : value;
+    return type === "$date" ? dateOf(inner, name, choice) : new Digits(inner);
   }
   const { $numberLong, base64 } = isPlainObject(inner) ? inner : {};
   if (type === "$binary" && typeof base64 === "string") {
@@ -78,11 +80,15 @@ export function unwrapped(value: unknown, name: string, choice: ValueChoice): un
   return ms !== undefined && WHOLE.test(ms) ? dateAt(Number(ms), ms, name) : value;
 }
 
-/** In the values view, all integers beyond 2^53 are bigints, so that ids of one length have one type. */
-function numberOf(json: string, { view }: ValueChoice): number | bigint {
-  const number = Number(json);
-  if (Number.isSafeInteger(number) || !WHOLE.test(json)) return number;
-  return view === "json" ? jsonInteger(json) : BigInt(json);
+/**
+ * In the values view, a bigint never equals a number, not even in a unique index. So only --bigints makes one, and the
+ * type of a field does not depend on its digits. Throws DataError.
+ */
+function numberOf(json: string, name: string, { view }: ValueChoice): number | bigint {
+  const number = WHOLE.test(json) ? jsonInteger(json) : Number(json);
+  if (typeof number === "number" || view === "json") return number;
+  const fix = "name it in --bigints or --strings";
+  throw new DataError(`${quoted(json)} in ${quoted(name)} has more digits than a number keeps; ${fix}`);
 }
 
 function converted(value: unknown, flag: TypeFlag, name: string, choice: ValueChoice, separator?: string): unknown {
@@ -95,7 +101,7 @@ function converted(value: unknown, flag: TypeFlag, name: string, choice: ValueCh
   if (flag === "dates") return dateOf(text, name, choice);
   // The decimal mark of JSON's own numbers is always a point.
   const json = numberJson(text, name, typeof value === "string" ? choice : { round: choice.round }, separator);
-  if (flag === "numbers") return /e/i.test(text) ? Number(json) : numberOf(json, choice);
+  if (flag === "numbers") return /e/i.test(text) ? Number(json) : numberOf(json, name, choice);
   if (WHOLE.test(json) && !/e/i.test(text)) return BigInt(json);
   throw new DataError(`${quoted(text)} in ${quoted(name)} is not an integer in plain digits; omit it from --bigints`);
 }
@@ -111,7 +117,9 @@ export function scalarOf(
   choice: ValueChoice,
   separator?: string,
 ): unknown {
-  if (value === null || (typeof value === "string" && choice.null?.includes(value) === true)) return null;
+  // Whatever a flag converts is read as text, like a cell.
+  const text = typeof value === "string" || flag !== undefined ? textOf(value) : undefined;
+  if (value === null || (text !== undefined && choice.null?.includes(text) === true)) return null;
   const type = flag ?? (value instanceof Digits ? "numbers" : undefined);
   const scalar = type === undefined ? value : converted(value, type, name, choice, separator);
   return scalar instanceof Date && choice.view === "json" ? scalar.toISOString() : scalar;

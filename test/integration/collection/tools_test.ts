@@ -145,7 +145,8 @@ onDirectory(
       x: ids[0],
       n: 1,
     });
-    await ctl(...into("post", "id,by.id,x"));
+    assert.match(await refused(...flags, ...into("post", "id,by.id,x")), /more digits .* --bigints/);
+    await ctl("import", table, "--collection", "post", "--bigints", "id,by.id,x");
     await all.migrate("m", (old) => ({ ...old, n: 1 }));
     for (const id of ids) {
       await all.update(id, (old) => ({ ...old, n: 2 }));
@@ -199,7 +200,16 @@ onDirectory(
 onDirectory(
   "--number-rows gives a table a key, and a second file replaces no record unasked",
   async ({ ctl, db, flags }) => {
-    const command = (text: string) => ["import", file("a.csv", text), "--collection", "visit", "--number-rows", "n"];
+    const command = (text: string) => [
+      "import",
+      file("a.csv", text),
+      "--collection",
+      "visit",
+      "--number-rows",
+      "n",
+      "--strings",
+      "page",
+    ];
     await ctl(...command("page\na\na\n"));
     await ctl(...command("page\na\na\n"));
     assert.match(await refused(...flags, ...command("page\nb\n")), /line 2: .* to add the rows, pass --first-number 3/);
@@ -214,7 +224,7 @@ onDirectory(
     for (const wrong of [
       ["--dates", "page", "--time-zone", "Mars"],
       ["--time-zone", "UTC"],
-      ["--bigints", "page"],
+      ["--bigints", "n"],
     ])
       assert.is((await runCtl(...flags, ...command("page\n1\n"), ...wrong)).code, 2, wrong.join(" "));
   },

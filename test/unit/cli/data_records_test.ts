@@ -3,9 +3,11 @@
 import { deepStrictEqual } from "node:assert";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { Command } from "commander";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { utf8 } from "../../../src/base/index.js";
+import { utf8, utf8Decode } from "../../../src/base/index.js";
+import { addImportFlags } from "../../../src/cli/data/import_flags.js";
 import { KnownField } from "../../../src/cli/data/known_fields.js";
 import { RecordMaker } from "../../../src/cli/data/record_maker.js";
 import type { ValueChoice } from "../../../src/cli/data/record_values.js";
@@ -50,7 +52,7 @@ const fixture = (name: string): Buffer => readFileSync(join(ROOT, "test/fixtures
 
 const ROWS = [
   {
-    id: 1,
+    id: 1n,
     name: 'Zoë, "Z"',
     seats: 3,
     price: 4.5,
@@ -58,7 +60,7 @@ const ROWS = [
     seen: new Date("2026-03-01T14:05:00.123Z"),
     made: new Date("2026-07-01T14:05:00Z"),
   },
-  { id: 2, name: "'-'" },
+  { id: 2n, name: "'-'" },
   {
     id: 1234567890123456789n,
     name: "two\nlines\tC:\\new",
@@ -69,7 +71,7 @@ const ROWS = [
     made: new Date("1999-12-31T23:59:59Z"),
   },
 ];
-const TYPES: Flags = { numbers: ["id", "seats", "price"], booleans: ["vip"], dates: ["seen", "made"] };
+const TYPES: Flags = { bigints: ["id"], numbers: ["seats", "price"], booleans: ["vip"], dates: ["seen", "made"] };
 const UTC: Flags = { timeZone: "UTC" };
 const OUTFILE: Flags = { ...UTC, escapes: true, columns: Object.keys(ROWS[0] as object) };
 
@@ -154,13 +156,20 @@ test("a number is read exactly, or refused", async () => {
     ["-.5E2", -50],
     ["0.10000000000000001", 0.1],
     ["1.2345678901234568e+18", 1.2345678901234568e18],
-    ["9007199254740993.0", 9007199254740993n],
-    ["-1234567890123456800", -1234567890123456800n],
+    ["9007199254740993.0", /more digits than a number keeps; name it in --bigints/, { round: true }],
+    ["-1234567890123456800", -1234567890123456800],
     ["9007199254740993.0", 9007199254740993n, { view: "json" }],
     ["1e999", /"1e999" in "x" is too large/, { round: true }],
     ["1e-999", /would be rounded to 0; pass --round/],
     ["9.007199254740993e15", /would be rounded/],
     ["12345678901234567.99", /would be rounded/],
+    ["70368744177664.09", /would be rounded to 70368744177664.1;/],
+    ["10.000000000000000001", /would be rounded to 10;/],
+    ["25.500000000000000007", /would be rounded to 25.5;/],
+    // As %.17g and NumPy print them.
+    ["70368744177664.094", 70368744177664.1],
+    ["9.1999999999999993", 9.2],
+    ["1.000000000000000056e-01", 0.1],
     ["0.33333333333333333333", /would be rounded/],
     ["0.33333333333333333333", 1 / 3, { round: true }],
     ["4,50", 4.5, {}, ";"],
@@ -182,7 +191,9 @@ test("a number is read exactly, or refused", async () => {
     ["5.5", /is not an integer/],
   ]);
   const json = (text: string, flags: Flags = {}) => imported(`{"id":1,"x":[{"y":${text}}]}`, flags);
-  deepStrictEqual((await json("9007199254740993.0")).records, [{ id: 1, x: [{ y: 9007199254740993n }] }]);
+  for (const flags of [{ view: "json" }, { bigints: ["x.y"] }] as const)
+    deepStrictEqual((await json("9007199254740993.0", flags)).records, [{ id: 1, x: [{ y: 9007199254740993n }] }]);
+  deepStrictEqual((await json("12.999999999999999999")).records, [{ id: 1, x: [{ y: 13 }] }]);
   deepStrictEqual((await json("4.50", { strings: ["x.y"] })).records, [{ id: 1, x: [{ y: "4.50" }] }]);
   deepStrictEqual((await json("1.234", { numbers: ["x.y"], decimalMark: "comma" })).records, [
     { id: 1, x: [{ y: 1.234 }] },
@@ -191,6 +202,54 @@ test("a number is read exactly, or refused", async () => {
     assert.match(`${(await json("1e999", { view })).refusal}`, /^line 1: "1e999" in "x.y" is too large/);
     assert.match(`${(await json("0.12345678901234567891", { view })).refusal}`, /--round/);
   }
+});
+
+test("in the values view, only --bigints makes a bigint, so no integer misses an index by its type", async () => {
+  const read = (digits: string, stored: unknown, flags: Flags = {}) =>
+    imported(`{"id":2,"ns":${digits},"mass":5000000000000000000}`, flags, [{ id: 1, ns: stored }], ["ns"]);
+  const digits = "1700000000000000000";
+  deepStrictEqual((await read(digits, 17e17)).records, [{ id: 2, ns: 17e17, mass: 5e18 }]);
+  assert.match(`${(await read("1700000000000000001", 17e17)).refusal}`, /more digits .* --bigints/);
+  assert.match(`${(await read(digits, 17e17, { bigints: ["ns"] })).refusal}`, /is a number in the collection/);
+  assert.match(`${(await read(digits, BigInt(digits))).refusal}`, /is a bigint in the collection.* --bigints/);
+  deepStrictEqual((await read(digits, 1n, { bigints: ["ns"] })).records, [{ id: 2, ns: BigInt(digits), mass: 5e18 }]);
+});
+
+test("--null settles each value of JSON whose refusal names it", async () => {
+  for (const [json, text, flags] of [
+    ['{"$numberDouble":"NaN"}', "NaN", {}],
+    ['{"$numberDecimal":"-Infinity"}', "-Infinity", {}],
+    ['{"$date":"0000-00-00"}', "0000-00-00", {}],
+    ["-1", "-1", { booleans: ["x"] }],
+  ] as const) {
+    const content = `{"id":1,"x":${json}}`;
+    assert.match(`${(await imported(content, flags)).refusal}`, /--null/);
+    deepStrictEqual((await imported(content, { ...flags, null: [text] })).records, [{ id: 1, x: null }]);
+  }
+});
+
+test('--null "" keeps both NULL and empty cells as text', async () => {
+  const read = (...args: string[]) => {
+    const flags = addImportFlags(new Command())
+      .parse(["--row-as-json", ...args], { from: "user" })
+      .opts<ColumnChoice>();
+    return readFileAs("a.csv", chunksOf(Buffer.from("key,a,b\nk,NULL,\n"), 1 << 16), flags);
+  };
+  assert.match(`${(await read()).refusal}`, 'otherwise --null ""');
+  const { pairs } = await read("--null", "");
+  assert.equal(
+    pairs.map(({ value }) => utf8Decode(value)),
+    ['{"key":"k","a":"NULL","b":""}'],
+  );
+});
+
+test("a CSV cell whose backslashes may all be MySQL's escapes needs a flag", async () => {
+  await assertCells({}, [
+    ...["C:\\\\new", "two\\\nlines", "a\\0"].map((cell): Cell => [cell, /--escapes, and otherwise --no-escapes/]),
+    ["C:\\\\new", "C:\\new", { escapes: true }],
+    ["C:\\\\new", "C:\\\\new", { escapes: false }],
+    ...["C:\\new\\01", "\\\\server\\share", "C:\\"].map((cell): Cell => [cell, cell]),
+  ]);
 });
 
 test("a date is read as it is meant, or refused", async () => {
@@ -268,22 +327,24 @@ test("a field keeps the type that it has in the collection", async () => {
   assert.match((await read("id,rank\nc,3\n")).notes.join(), /the indexed field "rank" is imported as strings/);
 });
 
-test("rows without a key are numbered, and a title is never taken for their header", async () => {
+test("rows without a key are numbered, and neither a title nor a row is taken for their header", async () => {
   const read = (content: string, flags: Flags = {}) => imported(content, { numberRows: "id", ...flags });
   const rows = [
     { id: 1, a: "x", b: "y" },
     { id: 2, a: "x", b: "y" },
   ];
   for (const content of ["a;b\nx;y\n;\n\na;b\nx;y\n", '[{"a":"x","b":"y"},{"a":"x","b":"y"}]'])
-    deepStrictEqual((await read(content)).records, rows);
-  deepStrictEqual((await read("a\nvalue\n", { firstNumber: 7 })).records, [{ id: 7, a: "value" }]);
+    deepStrictEqual((await read(content, { strings: ["a"] })).records, rows);
+  deepStrictEqual((await read("a\nvalue\n", { firstNumber: 7, strings: ["a"] })).records, [{ id: 7, a: "value" }]);
   for (const title of ["Visits", "Visits;", "Visits\nof March"]) {
     const content = `${title}\n\na;b\nx;y\nx;y\n`;
-    assert.match(`${(await read(content)).refusal}`, /^line 1: .* may be a title; .* --strings/);
+    assert.match(`${(await read(content)).refusal}`, /^line 1: .* a title or a row; .* --strings/);
     deepStrictEqual((await read(content, { strings: ["a"] })).records, rows);
   }
+  assert.match(`${(await read("x|y\nx|y\n")).refusal}`, /^line 1: .* a title or a row; .* --columns/);
+  deepStrictEqual((await read("x|y\nx|y\n", { columns: ["a", "b"] })).records, rows);
   assert.match(`${(await read("a,b\n", { numbers: ["c"] })).refusal}`, /no column "c", which --numbers names/);
-  assert.match(`${(await read("ID,b\n1,2\n")).refusal}`, /already has "ID"/);
+  assert.match(`${(await read("ID,b\n1,2\n", { numbers: ["b"] })).refusal}`, /already has "ID"/);
   assert.match(`${(await imported("a,b\n1,2\n", {})).refusal}`, /no column "id", .* --number-rows/);
 });
 

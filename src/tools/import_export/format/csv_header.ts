@@ -14,8 +14,6 @@ const SEPARATOR_LINE = /^"?sep=.?"?$/i;
 const BLANK_LINE = /^[\s,;|"]*$/;
 /** Lines with text among which the header is looked for. */
 const SEARCHED_MAX = 50;
-/** Lines with text that are compared with a first line, to see whether that may be a title. */
-const COMPARED_MAX = 5;
 
 export interface TableStart {
   readonly dialect: Dialect;
@@ -83,24 +81,11 @@ function rankOf({ line, names }: Candidate, choice: ColumnChoice): [lacks: numbe
   return [lacked.length, names.length];
 }
 
-const widthOf = (names: readonly string[]): number => names.findLastIndex((name) => name !== "") + 1;
-
-/** Where no flag names a column, only its width tells a title from a header. Throws DataError if it may be a title. */
-async function checkNoTitle(Csv: typeof Parser, file: TextFile, first: Candidate, choice: ColumnChoice): Promise<void> {
-  const width = widthOf(first.names);
-  // Later lines may lie within a quoted cell, and the reader of the rows refuses those that are too wide.
-  for (const start of textLines(file)
-    .drop(1)
-    .take(width === 1 ? COMPARED_MAX : 1)) {
-    for (const separator of width === 1 ? SEPARATORS : [first.dialect.separator]) {
-      const next = await candidateAt(Csv, file, start, dialectOf(start, separator, choice)).catch((error: unknown) => {
-        if (!(error instanceof DataError)) throw error;
-      });
-      if (next === undefined || widthOf(next.names) <= width) continue;
-      const problem = `line ${next.line} has more cells, so this line may be a title`;
-      throw new DataError(`${problem}; to mark the header, name one of its columns in --strings or --numbers`, first);
-    }
-  }
+/** Only a name that the flags expect tells a header from a title or a first row. Throws DataError if there is none. */
+function checkIsHeader(first: Candidate, choice: ColumnChoice): void {
+  if (!needsNoColumn(choice) || choice.columns !== undefined || lackedByTypes([], choice).length > 0) return;
+  const fix = "name a column of the header in --strings or --numbers, or pass --columns if the file has no header";
+  throw new DataError(`this line may be the header, a title or a row; ${fix}`, first);
 }
 
 /** Throws DataError, which lists the columns of the line that looks most like a header. */
@@ -125,8 +110,7 @@ export async function findTable(Csv: typeof Parser, file: TextFile, choice: Colu
     // The first row of a file without a header is data, whose fault must not make another separator win.
     if (choice.columns !== undefined && best?.cells !== 0 && failure !== undefined) throw failure;
     if (best?.lacks === 0) {
-      const isGuess = needsNoColumn(choice) && choice.columns === undefined && lackedByTypes([], choice).length === 0;
-      if (isGuess) await checkNoTitle(Csv, file, best.candidate, choice);
+      checkIsHeader(best.candidate, choice);
       return best.candidate;
     }
     // Without a header there is no title either: the first line is data.

@@ -36,7 +36,12 @@ export function unescaped(cell: string): string {
   );
 }
 
-/** Returns whether a cell suggests that its file has escapes. In a CSV file, C:\new is more likely a path. */
+/**
+ * Returns whether a cell suggests that its file has escapes. In a CSV file, C:\new is more likely a path, so there each
+ * backslash must be one that MySQL's INTO OUTFILE writes.
+ */
 export function seemsEscaped(cell: string, separator: string): boolean {
-  return cell === ESCAPED_NULL || (separator === "\t" && /\\([nrt\\]|$)/.test(cell));
+  if (!cell.includes("\\")) return false;
+  if (cell === ESCAPED_NULL || !cell.replace(/\\[\\0\n]/g, "").includes("\\")) return true;
+  return separator === "\t" && /\\([nrt\\]|$)/.test(cell);
 }
