@@ -109,7 +109,8 @@ export class RecordMaker {
     if (typeof scalar !== "bigint" || this.choice.view !== "json" || place.field?.isIndexed !== true) return scalar;
     throw new DataError(
       `${scalar} in ${quoted(path)} would be rounded in a key or an index of a json collection; name the field in ` +
-        "--strings, once any stored numbers in it are strings, or import into a new collection with --view values and --bigints",
+        "--strings, once any stored numbers in it are strings, or import into a new collection with " +
+        "--view values and --bigints",
     );
   }
 
