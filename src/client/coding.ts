@@ -169,7 +169,7 @@ function valueBytes(what: string, given: BytesLike): Uint8Array {
 
 /**
  * Returns a key for the caller. An array key is returned as an array, or without `givesArrays` as bytes. It is never
- * returned as a string. A stored string among the arrays stays a string, which is valid as a cursor. Throws Undecodable.
+ * returned as a string. A stored string among the arrays stays a string, which is a valid cursor. Throws Undecodable.
  */
 export function keyFor<F extends Form>(
   coding: Coding<F>,

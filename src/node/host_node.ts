@@ -27,10 +27,10 @@ import { continuousBackupOf } from "./continuous_backup/start.js";
 import type { ContinuousBackup } from "./continuous_backup/supervisor.js";
 import { type HostRole, hostSettings } from "./host_options.js";
 import { dataState } from "./layout.js";
-import { omitsRules, refuseRulesOfHosts } from "./missing_rules.js";
 import { moveDirectory } from "./pd_move.js";
 import { type PdNode, type PdNodeOptions, startPdNode } from "./pd_node.js";
 import type { Environment } from "./process/environment.js";
+import { omitsRules, refuseRulesOfHosts } from "./process/missing_rules.js";
 import { isHostRemoval, leave, partOf } from "./process/removal.js";
 import { checkDataDir } from "./process/startup_checks.js";
 

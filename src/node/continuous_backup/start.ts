@@ -66,19 +66,19 @@ export function continuousBackupOf(settings: Settings, pdDir: string, env: Envir
   const backup = backupWithKey({ given, values: { ...values, "backup.key-path": keyPath } }, pdDir, env);
   const keep = async (): Promise<void> => {
     // First, because the target's file may hold the only record of the path.
-    if (pdDir !== "") await keepKeyPath(pdDir, keyPath).catch(warnOfUnkept("backup.key-path", env));
+    if (pdDir !== "") await warnIfUnkept("backup.key-path", keepKeyPath(pdDir, keyPath), env);
     await backup.keep?.();
   };
   return { ...backup, keep };
 }
 
 /** A full disk must not keep a store from starting. */
-function warnOfUnkept(setting: string, { logger }: Environment): (error: unknown) => void {
-  return (error) => {
+async function warnIfUnkept(setting: string, keeping: Promise<void>, { logger }: Environment): Promise<void> {
+  await keeping.catch((error: unknown) => {
     rethrowAssertion(error);
     const fields = { component: "backup", reason: errorMessage(error) };
     logger.warn(`the directory cannot record ${setting}, so give it at the next start too`, fields);
-  };
+  });
 }
 
 /** In `settings`, the path of the key is the one in effect. */
@@ -90,7 +90,7 @@ function backupWithKey(settings: Settings, pdDir: string, env: Environment): Nod
     if (pdDir === "") return;
     // Versions that kept no target wrote to it for everybody to read. Rights that are granted after this start stay.
     if (kept !== undefined && isAbsolute(kept.target) && !keepsTarget(pdDir)) closeBackup(kept.target, env.logger);
-    await keepTarget(pdDir, kept).catch(warnOfUnkept("backup.continuous", env));
+    await warnIfUnkept("backup.continuous", keepTarget(pdDir, kept), env);
   };
   const turnOff = (): Promise<void> => {
     const fields = { component: "backup", reason: 'backup.continuous is given as ""' };

@@ -82,12 +82,12 @@ function bytesOf(fields: Fields, name: "key" | "value"): Uint8Array | undefined 
   throw new DataError(`${name}64 is not valid base64; put unencoded text in ${name}`);
 }
 
-/** As in the client, a string may not pose as an array. An export has the strings that were stored, but no array as one. */
+/** A string may not pose as an array. An export has whatever strings were stored, but never an array as a string. */
 function textKeyOf(fields: Fields): Uint8Array | undefined {
   const key = bytesOf(fields, "key");
   if (key === undefined || !isAmongArrays(key)) return key;
   if ((fields.key_kind !== undefined || fields.isOldExport) && decodeArrayKey(key) === undefined) return key;
-  const problem = `the key ${quoted(key)} is a string that has control characters and begins like an array key`;
+  const problem = `the key ${quoted(`${fields.key}`)} is a string that has control characters and begins like an array key`;
   throw new DataError(`${problem}; give its bytes in key64, or pass --no-txn for an export of raw keys by 0.7.0`);
 }
 

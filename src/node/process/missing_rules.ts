@@ -2,12 +2,12 @@
  * Keeps a new member that was given no access rules out of a cluster that has some. Each member enforces only its own
  * rules, so this one would let every certificate do everything. After the first start, its directory remembers them.
  */
-import { checksClients, type PdConfig, type TikvConfig, variableOf, withoutScheme } from "../base/config/index.js";
-import { isJsonObject, type Logger, NULL_LOGGER, TikvError } from "../base/index.js";
-import { sleep } from "../base/timers/index.js";
-import { askPdAt, type PdClient } from "../pd_client/index.js";
-import type { ClientTls } from "../rpc/tls/index.js";
-import { openTls } from "./tls.js";
+import { checksClients, type PdConfig, type TikvConfig, variableOf, withoutScheme } from "../../base/config/index.js";
+import { isJsonObject, type Logger, NULL_LOGGER, TikvError } from "../../base/index.js";
+import { sleep } from "../../base/timers/index.js";
+import { askPdAt, type PdClient } from "../../pd_client/index.js";
+import type { ClientTls } from "../../rpc/tls/index.js";
+import { openTls } from "../tls.js";
 
 const KEY = "security.access-rules";
 const ASK_TIMEOUT_MS = 5000;
