@@ -87,7 +87,7 @@ function textKeyOf(fields: Fields): Uint8Array | undefined {
   const key = bytesOf(fields, "key");
   if (key === undefined || !isAmongArrays(key)) return key;
   if ((fields.key_kind !== undefined || fields.isOldExport) && decodeArrayKey(key) === undefined) return key;
-  const problem = `the key ${quoted(`${fields.key}`)} is a string that has control characters and begins like an array key`;
+  const problem = `the key ${quoted(`${fields.key}`)} has control characters and begins like an array key`;
   throw new DataError(`${problem}; give its bytes in key64, or pass --no-txn for an export of raw keys by 0.7.0`);
 }
 
