@@ -22,6 +22,7 @@ export {
   type StoredIndex,
   shapeProblem,
 } from "./collection/definition.js";
+export { finishRemoval } from "./collection/drop.js";
 export { checkIndex } from "./collection/indexes.js";
 export { CollectionLayout, fieldOf, partOf, unlessInvalid } from "./collection/layout.js";
 export type { CollectionHost } from "./collection/store.js";
@@ -49,7 +50,7 @@ export { msOf, stampOf } from "./queue/layout.js";
 export { withFreedKeys, withoutTakenKeys } from "./queue/restored_keys.js";
 export { choicesEndMs } from "./queue/worker/job_selector.js";
 export { unlessRawRefused } from "./raw/ranges.js";
-export { nameOfDefinition, SECTION, sectionOf } from "./records/collection_keys.js";
+export { isDropped, nameOfDefinition, SECTION, sectionOf } from "./records/collection_keys.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";
 export { isLockKey, parsed, queueRecordOf } from "./records/recognize.js";
 export { recordText } from "./records/text.js";

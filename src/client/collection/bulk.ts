@@ -7,18 +7,21 @@
  * - A copied definition waits until the end. It then adds its indexes as collection() does, and never removes one.
  *   While a unique index returns, no other writer may take a value in it, because a duplicate would end its build.
  * - The deletion of a definition waits too, and takes effect only if no record is left.
+ * - Nothing is written under the marker of a drop; that removal is completed first. A copied marker counts as the
+ *   deletion of the definition, and takes the records that came with it away unless they have joined a collection.
  * - A record that cannot be written waits too. If it cannot be written at the end either, it is left out and reported.
  *   No record stops the command, because a restore that does not end leaves a database that does not open.
  */
 
 import { MIB, nextKey, rethrowAssertion } from "../../base/index.js";
-import { arrayPrefixRange, encodeArrayKey } from "../../format/codec/index.js";
+import { arrayPrefixRange, encodeArrayKey, quoteKey } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { BYTES, UndecodableError } from "../coding.js";
 import { ClientError, replaceRemedy } from "../errors.js";
-import { nameOfDefinition, SECTION, sectionOf } from "../records/collection_keys.js";
+import { holdsName, isDropped, nameOfDefinition, SECTION, sectionOf } from "../records/collection_keys.js";
 import { WriteConflictError } from "../txn/errors.js";
 import { type Expiry, expiryAfter, expiryAt } from "../txn/expiry.js";
+import { reservedError } from "../txn/plain_writes.js";
 import { adoptWrite, innerOf, type Transaction } from "../txn/transaction.js";
 import { definitionKeyOf, findDefinition } from "./catalog.js";
 import {
@@ -29,6 +32,7 @@ import {
   indexIn,
   shapeProblem,
 } from "./definition.js";
+import { afterRemovals, BeingDroppedError, finishRemoval, markerIn } from "./drop.js";
 import { InvalidRecordError, mismatch, partsText, UniqueIndexError } from "./errors.js";
 import { beginRebuild, buildIndex, rebuilding } from "./indexes.js";
 import type { LongIntegers, RecordChange } from "./layout.js";
@@ -79,14 +83,19 @@ function addsIndex({ indexes }: Definition, to: Definition): boolean {
   return indexes.some(({ name, state }) => state === "ready" && indexIn(to, name)?.state !== "ready");
 }
 
-/** Reads the key of a definition. Even its absence must hold until the commit, or a new index would lack records. */
-function definitionBytes(host: CollectionHost, txn: Transaction, name: string): Promise<Uint8Array | undefined> {
+/**
+ * Reads the key of a definition. Even its absence must hold until the commit, or a new index would lack records. Throws
+ * BeingDroppedError.
+ */
+async function definitionBytes(host: CollectionHost, txn: Transaction, name: string): Promise<Uint8Array | undefined> {
   innerOf(txn).checkAtCommit(definitionKeyOf(host, name));
-  return txn.get([name]);
+  const bytes = await txn.get([name]);
+  if (isDropped(bytes)) throw new BeingDroppedError(name);
+  return bytes;
 }
 
 function serializably<T>(host: CollectionHost, work: (txn: Transaction) => Promise<T>): Promise<T> {
-  return host.transactions.run(BYTES, work, { isolation: "serializable" });
+  return afterRemovals(host, () => host.transactions.run(BYTES, work, { isolation: "serializable" }));
 }
 
 /**
@@ -98,7 +107,7 @@ async function sweepEntries(host: CollectionHost, name: string): Promise<void> {
   for (let start: Uint8Array | undefined = first; start !== undefined;) {
     const page = { start, end, limit: SWEEP_PAGE, keyOnly: true };
     start = await serializably(host, async (txn): Promise<Uint8Array | undefined> => {
-      if (decodeDefinition(name, await txn.get([name])) !== undefined) return undefined;
+      if (decodeDefinition(name, await definitionBytes(host, txn, name)) !== undefined) return undefined;
       const keys = (await txn.scan(page).toArray()).map(({ key }) => key);
       for (const key of keys) adoptWrite(txn, key, undefined, 0n);
       const last = keys.at(-1);
@@ -113,7 +122,7 @@ async function establish(host: CollectionHost, name: string, wanted: Definition)
   for (;;) {
     await sweepEntries(host, name);
     const stored = await serializably(host, async (txn) => {
-      const found = decodeDefinition(name, await txn.get([name]));
+      const found = decodeDefinition(name, await definitionBytes(host, txn, name));
       // Another command may have copied entries since the sweep.
       if (found !== undefined || (await txn.count({ prefix: [name, SECTION.index], limit: 1 })) > 0) return found;
       const definition = { ...wanted, indexes };
@@ -142,6 +151,8 @@ async function claimIndexes(store: CollectionStore, stored: Definition, wanted: 
 export class BulkWrites {
   /** The last definition of each collection among the changes; undefined if it is deleted. */
   readonly #definitions = new Map<string, Definition | undefined>();
+  /** Those of them whose last value is the marker of a drop. */
+  readonly #dropped = new Set<string>();
   /** The collections whose definitions an undo brings back, and whose unique indexes it has not claimed yet. */
   readonly #undone = new Set<string>();
   /** By map key: the records that could not be written. A later change may replace one, or free its unique value. */
@@ -177,7 +188,10 @@ export class BulkWrites {
     const name = nameOfDefinition(key);
     if (name === undefined) return false;
     const definition = decodeDefinition(name, value);
-    const isOfDefinition = definition !== undefined || (value === undefined && this.#definitions.has(name));
+    if (isDropped(value)) this.#dropped.add(name);
+    else this.#dropped.delete(name);
+    const isOfDefinition =
+      definition !== undefined || this.#dropped.has(name) || (value === undefined && this.#definitions.has(name));
     if (isOfDefinition) this.#definitions.set(name, definition);
     else this.#definitions.delete(name);
     return isOfDefinition;
@@ -199,7 +213,15 @@ export class BulkWrites {
     return was !== undefined && is !== undefined && shapeProblem(is, was) === undefined && !addsIndex(was, is);
   }
 
-  /** Writes changes with distinct keys in an optimistic transaction. Only keys of a collection's shape cause reads. */
+  /** Runs a transaction that calls write(), again if that has met a collection which is being deleted. */
+  run<T>(host: CollectionHost, transaction: () => Promise<T>): Promise<T> {
+    return afterRemovals(host, transaction);
+  }
+
+  /**
+   * Writes changes with distinct keys in an optimistic transaction; see run(). Only keys of a collection's shape cause
+   * reads.
+   */
   async write(host: CollectionHost, txn: Transaction, changes: readonly BulkChange[]): Promise<void> {
     await this.#claimUndone(host);
     await this.#noteDeleted(host, changes);
@@ -207,8 +229,7 @@ export class BulkWrites {
     for (const change of changes) {
       if (this.note(change)) continue;
       const place = sectionOf(change.key);
-      if (place === undefined || place.section === SECTION.migration)
-        adoptWrite(txn, change.key, change.value, change.expiresTs);
+      if (place === undefined) adoptWrite(txn, change.key, change.value, change.expiresTs);
       else if (byName.has(place.name)) byName.get(place.name)?.push(change);
       else byName.set(place.name, [change]);
     }
@@ -236,12 +257,15 @@ export class BulkWrites {
         // Records that are left, or that programs have written meanwhile, keep their collection.
         await serializably(host, async (txn) => {
           const [found, records] = await Promise.all([
-            txn.get([name]),
+            definitionBytes(host, txn, name),
             txn.count({ prefix: [name, SECTION.record], limit: 1 }),
           ]);
           if (decodeDefinition(name, found) !== undefined && records === 0)
             adoptWrite(txn, encodeArrayKey([name]), undefined, 0n);
+          else if (found === undefined && this.#dropped.has(name))
+            adoptWrite(txn, encodeArrayKey([name]), markerIn("json"), 0n);
         });
+        await finishRemoval(host, name);
         await sweepEntries(host, name);
         continue;
       }
@@ -287,8 +311,11 @@ export class BulkWrites {
     for (let most = 2; names.length > 0; most = Math.min(4 * most, changes.length)) {
       const some = names.splice(0, sizes.fit(most));
       const stored = await host.pairs.batchGet(some.map(keyOf), {});
-      for (const name of some)
-        if (decodeDefinition(name, stored.get(mapKey(keyOf(name))))) this.#definitions.set(name, undefined);
+      for (const name of some) {
+        const bytes = stored.get(mapKey(keyOf(name)));
+        if (isDropped(bytes)) throw new BeingDroppedError(name);
+        if (decodeDefinition(name, bytes)) this.#definitions.set(name, undefined);
+      }
     }
   }
 
@@ -322,14 +349,16 @@ export class BulkWrites {
     name: string,
     all: readonly BulkChange[],
   ): Promise<Refusals> {
-    const records = all.filter(({ key }) => sectionOf(key)?.section === SECTION.record);
+    const {
+      [SECTION.index]: entries = [],
+      [SECTION.migration]: progress = [],
+      [SECTION.record]: records = [],
+    } = Object.groupBy(all, ({ key }) => `${sectionOf(key)?.section}`);
     const refusals: Refusals = new Map();
     const definition = decodeDefinition(name, await definitionBytes(host, txn, name));
-    if (definition === undefined) {
-      for (const { expiresTs, key, value } of this.#definitions.has(name) ? records : all)
-        adoptWrite(txn, key, value, expiresTs);
-      return refusals;
-    }
+    const plain = definition ? [] : [...records, ...(this.#definitions.has(name) ? [] : entries)];
+    for (const { expiresTs, key, value } of [...progress, ...plain]) adoptWrite(txn, key, value, expiresTs);
+    if (definition === undefined) return refusals;
     const misfit = this.#misfit(name, definition);
     if (misfit !== undefined) return new Map(records.map((record) => [record, () => misfit]));
     const store = new CollectionStore(host, name, definition, this.#definitions.get(name) && "restorer");
@@ -364,7 +393,7 @@ export class BulkWrites {
 
 /**
  * Puts or deletes a key together with its entries, if it is the key of a record. Returns false, and writes nothing, for
- * any other key.
+ * any other key. Throws InvalidArgument for the key of a stored definition.
  */
 export async function writeIfRecord(
   host: CollectionHost,
@@ -373,6 +402,11 @@ export async function writeIfRecord(
   value: Uint8Array | undefined,
   ttlSeconds?: number,
 ): Promise<boolean> {
+  const name = nameOfDefinition(key);
+  if (name !== undefined && holdsName(await txn.get(key))) {
+    const remedy = "To delete the collection, call its drop(), or deleteRange() with its prefix.";
+    throw reservedError(`the key ${quoteKey(key)}`, name, remedy);
+  }
   const place = sectionOf(key);
   if (place?.section !== SECTION.record) return false;
   const definition = decodeDefinition(place.name, await definitionBytes(host, txn, place.name));

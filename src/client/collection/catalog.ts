@@ -4,7 +4,7 @@ import { nextKey } from "../../base/index.js";
 import { arrayStemRange, decodeArrayKey, quoteKey } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
-import { nameOfDefinition } from "../records/collection_keys.js";
+import { isDropped, nameOfDefinition } from "../records/collection_keys.js";
 import { withJobs } from "../txn/internal_keys.js";
 import { readOne } from "../txn/own_reads.js";
 import { openedCollections } from "../txn/plain_writes.js";
@@ -23,7 +23,7 @@ import {
   type RecordShape,
   shapeProblem,
 } from "./definition.js";
-import { finishRemoval, isDropped } from "./drop.js";
+import { finishRemoval } from "./drop.js";
 import { mismatch } from "./errors.js";
 import { buildIndex, checkUnchanged, finishDrop } from "./indexes.js";
 import { CollectionLayout, rangeOf } from "./layout.js";
@@ -74,7 +74,7 @@ async function create(
       );
     });
     if (stored !== undefined) return stored;
-    await finishRemoval(host, layout, options);
+    await finishRemoval(host, name, options);
   }
 }
 

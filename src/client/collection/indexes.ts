@@ -28,6 +28,7 @@ import { type LongIntegers, SECTION, unlessInvalid } from "./layout.js";
 import {
   PASS_START,
   type PageEntry,
+  PageSize,
   type PassStep,
   positionAfter,
   positionIn,
@@ -100,16 +101,17 @@ async function missingEntries(
 
 /** Completes the drop of an index, if one has begun. */
 export async function finishDrop(store: CollectionStore, name: string, options: OperationOptions): Promise<void> {
+  const pages = new PageSize(PAGE);
   const step = async ({ page, writer }: PassStep): Promise<boolean> => {
     const definition = await writer.load([]);
     const index = indexIn(definition, name);
     if (index?.state !== "dropping") return false;
-    const found = await page(writer.layout.rangeOf([SECTION.index, name]), undefined, PAGE);
+    const found = await page(writer.layout.rangeOf([SECTION.index, name]), undefined, pages.size);
     if (found.length === 0) await setState(writer, definition, index);
     else await writer.writeKeys(found.map(({ key }) => ({ key })));
     return found.length > 0;
   };
-  while (await runStep(store, options, step));
+  while (await pages.run(() => runStep(store, options, step)));
 }
 
 /** Returns whether the index existed. */
@@ -132,6 +134,7 @@ async function buildStep(
   store: CollectionStore,
   { advance, page, writer }: PassStep,
   wanted: IndexShape,
+  size = PAGE,
 ): Promise<BuildOutcome> {
   const { layout } = writer;
   const key = layout.buildKey(wanted.name);
@@ -148,7 +151,7 @@ async function buildStep(
   if (index.state !== "building") return index.state;
   const position = positionIn(layout, key, writer.get(key)?.value);
   // The index is in the definition by now, so records beyond the last one get their entries from their writers.
-  const [records, from] = await advance(layout.records, position, PAGE);
+  const [records, from] = await advance(layout.records, position, size);
   const { errors, writes } = await missingEntries(writer, index, records, store.isRestorer ? "rounded" : "refused");
   if (errors[0] !== undefined) {
     await setState(writer, definition, index, "dropping");
@@ -165,8 +168,11 @@ async function buildStep(
 export async function buildIndex(store: CollectionStore, wanted: IndexShape, options: PassOptions): Promise<void> {
   store.host.transactions.checkWritable();
   const report = reporter(store, wanted.name, options);
+  const pages = new PageSize(PAGE);
   for (;;) {
-    const outcome = await runStep(store, options, (pass) => buildStep(store, pass, wanted));
+    const outcome = await pages.run(() =>
+      runStep(store, options, (pass) => buildStep(store, pass, wanted, pages.size)),
+    );
     if (outcome === "ready") return;
     if (typeof outcome === "number") await report(outcome);
     else if (outcome === "dropping") await finishDrop(store, wanted.name, options);
@@ -244,9 +250,10 @@ export async function checkIndex(store: CollectionStore, index: StoredIndex, rep
   // Stale entries go first, because one may hold the unique value of another record.
   for (const kind of ["stale", "missing"] as const) {
     const range = kind === "stale" ? layout.entriesOf(index.name) : layout.records;
+    const pages = new PageSize(PAGE);
     for (let position = PASS_START; !position.isDone;) {
-      const { errors, found, from, writes } = await runStep(store, {}, async ({ advance, writer }) => {
-        const [found, from] = await advance(range, position, PAGE);
+      const step = async ({ advance, writer }: PassStep) => {
+        const [found, from] = await advance(range, position, pages.size);
         const { errors, writes } =
           kind === "stale"
             ? { writes: await staleEntries(writer, index, found), errors: [] }
@@ -255,7 +262,8 @@ export async function checkIndex(store: CollectionStore, index: StoredIndex, rep
         if (problem !== undefined) throw problem;
         if (repairs) await writer.writeKeys(writes);
         return { errors, found, from, writes };
-      });
+      };
+      const { errors, found, from, writes } = await pages.run(() => runStep(store, {}, step));
       if (kind === "stale") findings.entries += found.length;
       findings[kind] += writes.length;
       findings.unfit += errors.length;

@@ -9,6 +9,7 @@ import { toBigInt } from "../../format/pb/index.js";
 import type { WireRange } from "../key_mode.js";
 import { scanPages } from "../region/scan.js";
 import type { KeyWrite } from "../txn/compound_writes.js";
+import { TxnTooLargeError } from "../txn/errors.js";
 import { type Entry, expiryAt } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import type { OperationOptions } from "../types.js";
@@ -27,6 +28,40 @@ const MIGRATION_PAGE_MS = 250;
  * own record conflicts in every attempt, and must end.
  */
 export const STEP_RETRIES = 100;
+
+/** How many records the next transaction of a long call takes. Only a write shows how large their entries are. */
+export class PageSize {
+  readonly #most: number;
+  #size: number;
+
+  constructor(most: number) {
+    this.#most = most;
+    this.#size = most;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  halve(): void {
+    this.#size = Math.ceil(this.#size / 2);
+  }
+
+  /** Runs the transaction of a page, with half the records for as long as it is too large. Throws TxnTooLarge for one. */
+  async run<T>(transaction: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        const result = await transaction();
+        // Doubling would fail at every other page.
+        this.#size = Math.min(this.#most, Math.ceil(1.125 * this.#size));
+        return result;
+      } catch (error) {
+        if (!(error instanceof TxnTooLargeError) || this.#size === 1) throw error;
+        this.halve();
+      }
+    }
+  }
+}
 
 export interface PageEntry extends Entry {
   readonly key: Uint8Array;
@@ -127,12 +162,13 @@ export async function migrate(
   const [{ layout }, { time }] = [store, store.context.parts];
   const key = layout.keyOf([SECTION.migration, name]);
   const report = reporter(store, name, options);
+  const pages = new PageSize(MIGRATION_PAGE);
   const step = async ({ advance, writer }: PassStep): Promise<PassPosition> => {
     await writer.load([key]);
     const position = positionIn(layout, key, writer.get(key)?.value);
     if (position.isDone) return position;
     store.host.transactions.checkWritable();
-    const [olds, from] = await advance(layout.records, position, MIGRATION_PAGE);
+    const [olds, from] = await advance(layout.records, position, pages.size);
     const [changes, passed]: [RecordChange[], PageEntry[]] = [[], []];
     const untilMs = time.nowMs() + MIGRATION_PAGE_MS;
     for (const old of olds) {
@@ -147,7 +183,7 @@ export async function migrate(
     return next;
   };
   for (;;) {
-    const { isDone, records } = await runStep(store, options, step);
+    const { isDone, records } = await pages.run(() => runStep(store, options, step));
     if (isDone) return;
     await report(records);
   }

@@ -7,7 +7,7 @@ import { quoteKey } from "../../format/codec/index.js";
 import { userPart } from "../coding.js";
 import { ClientError } from "../errors.js";
 import type { KeyMode } from "../key_mode.js";
-import { definitionFields, nameOfDefinition, sectionOf } from "../records/collection_keys.js";
+import { holdsName, nameOfDefinition, sectionOf } from "../records/collection_keys.js";
 
 const REMEDY =
   "Use the collection's methods, such as put(), deleteRange() and drop(). " +
@@ -22,9 +22,9 @@ export function openedCollections(mode: KeyMode): Set<string> {
 }
 
 /** Returns the error for a plain write. `subject` names what it would have written. */
-export function reservedError(subject: string, collection: string): ClientError {
+export function reservedError(subject: string, collection: string, remedy = REMEDY): ClientError {
   const text = `${subject} is reserved for the collection ${JSON.stringify(collection)}`;
-  return new ClientError("RUTILE:Client:InvalidArgument", text, { remedy: REMEDY });
+  return new ClientError("RUTILE:Client:InvalidArgument", text, { remedy });
 }
 
 /** Throws InvalidArgument if a key in request form is a collection's, unless the client has `internalKeys`. */
@@ -34,6 +34,6 @@ export function checkPlainWrite(mode: KeyMode, wire: Uint8Array, value?: Uint8Ar
   const own = sectionOf(key)?.name;
   const name = own ?? nameOfDefinition(key);
   if (name === undefined) return;
-  if (own !== undefined || OPENED.get(mode)?.has(name) || definitionFields(value) !== undefined)
+  if (own !== undefined || OPENED.get(mode)?.has(name) || holdsName(value))
     throw reservedError(`the key ${quoteKey(key)}`, name);
 }

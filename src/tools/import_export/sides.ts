@@ -270,20 +270,22 @@ export function txnWriter(client: Client, bulk: BulkWrites, adjust?: AdjustChang
   let expired = 0;
   const tsOf = (expires: number): bigint => (expires === 0 ? 0n : tsOfSeconds(expires));
   const write = async (pairs: readonly DataPair[]): Promise<void> => {
-    const leftOut = await client.transaction(async (txn) => {
-      const isAlive = (expires: number): boolean => !hasExpired({ expiresTs: tsOf(expires) }, txn.startTs);
-      let gone = 0;
-      const changes: KeyChange[] = [];
-      for (const pair of (await adjust?.(txn, pairs)) ?? pairs) {
-        if (isAlive(pair.expires)) changes.push({ key: pair.key, value: pair.value, expiresTs: tsOf(pair.expires) });
-        else {
-          gone++;
-          if (deletesKey(pair, isAlive)) changes.push(deletionOf(pair.key));
+    const leftOut = await bulk.run(collectionsOf(client), () =>
+      client.transaction(async (txn) => {
+        const isAlive = (expires: number): boolean => !hasExpired({ expiresTs: tsOf(expires) }, txn.startTs);
+        let gone = 0;
+        const changes: KeyChange[] = [];
+        for (const pair of (await adjust?.(txn, pairs)) ?? pairs) {
+          if (isAlive(pair.expires)) changes.push({ key: pair.key, value: pair.value, expiresTs: tsOf(pair.expires) });
+          else {
+            gone++;
+            if (deletesKey(pair, isAlive)) changes.push(deletionOf(pair.key));
+          }
         }
-      }
-      await bulk.write(collectionsOf(client), txn, changes);
-      return gone;
-    });
+        await bulk.write(collectionsOf(client), txn, changes);
+        return gone;
+      }),
+    );
     expired += leftOut;
   };
   return {
@@ -321,11 +323,13 @@ export function txnChangeWriter(client: Client, bulk: BulkWrites, adjust?: Adjus
   const write = async (changes: readonly KeyChange[]): Promise<void> => {
     // The transactions of later calls may overtake this one, and must know its collections.
     for (const change of changes) bulk.note(change);
-    await client.transaction(async (txn) => {
-      const adjusted = (await adjust?.(txn, changes)) ?? changes;
-      const alive = adjusted.map((change) => (hasExpired(change, txn.startTs) ? deletionOf(change.key) : change));
-      await bulk.write(collectionsOf(client), txn, alive);
-    });
+    await bulk.run(collectionsOf(client), () =>
+      client.transaction(async (txn) => {
+        const adjusted = (await adjust?.(txn, changes)) ?? changes;
+        const alive = adjusted.map((change) => (hasExpired(change, txn.startTs) ? deletionOf(change.key) : change));
+        await bulk.write(collectionsOf(client), txn, alive);
+      }),
+    );
   };
   return { most: TXN_WRITE, expired: 0, write: halving(write) };
 }

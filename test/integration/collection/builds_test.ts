@@ -234,6 +234,35 @@ test("a migration stops at a bad result, and continues when it is corrected", ()
     assert.ok(passed > 0);
   }));
 
+test("builds, migrations and deletions shrink their pages until they fit a transaction", () =>
+  inMemory(
+    async (db) => {
+      type Post = { id: number; tags: string[]; body?: string };
+      const plain = await db.json.collection<Post>("post", { key: "id" });
+      const tags = ["a", "b", "c"].map((tag) => tag.repeat(200));
+      const fill = (to: Pick<typeof plain, "put">) =>
+        Promise.all(Array.from({ length: 40 }, (_, id) => to.put({ id, tags })));
+      await fill(plain);
+      const indexes = { tag: { on: { field: "tags", each: true }, covering: true } } as const;
+      const posts = await db.json.collection<Post>("post", { key: "id", indexes });
+      await posts.migrate("body", (old) => ({ ...old, body: "x" }));
+      assert.equal(
+        [await posts.count({ filter: ({ body }) => body === "x" }), await audit(db, "post")],
+        [40, { tag: "ready" }],
+      );
+      await failure(
+        posts.migrate("huge", (old) => ({ ...old, body: "x".repeat(8000) })),
+        "TxnTooLarge",
+      );
+      assert.is(await posts.deleteRange({ equal: [] }), 40);
+      await fill(posts);
+      await posts.dropIndex("tag");
+      await (await db.json.collection<Post>("post", { key: "id", indexes })).drop();
+      assert.is(await db.count({ prefix: ["post"] }), 0);
+    },
+    { txnBytesMax: 16_000 },
+  ));
+
 test("a slow migration commits short pages, so that it does not keep writers waiting", () =>
   inMemory(async (db) => {
     const all = await customersOf(db);

@@ -2,11 +2,12 @@
 import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { fromHex } from "../../../src/base/index.js";
+import { fromHex, MIB } from "../../../src/base/index.js";
+import { CollectionWriter } from "../../../src/client/collection/writer.js";
 import { OpenTransaction } from "../../../src/client/txn/open_transaction.js";
 import { BatchWrite } from "../../../src/client/txn/single/writes.js";
 import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
-import { type Client, open } from "../../../src/open/index.js";
+import { type Client, open, type Transaction } from "../../../src/open/index.js";
 import { elsewhere } from "../../support/txn/elsewhere.js";
 import { textOf } from "../../tidy/sources.js";
 import { ALL_READY, audit, bypass, customer, customers, customersOf, failure, idsOf, TXN_MODES } from "./support.js";
@@ -72,6 +73,63 @@ withCustomers("deleteRange counts a record once, whatever entries lead to it", 0
   }
 });
 
+withCustomers("the limit of deleteRange counts entries as scan does, also across pages", 0, async (_, db) => {
+  const indexes = { tag: { on: { field: "tags", each: true } } } as const;
+  const posts = await db.json.collection<{ id: number; tags: number[] }>("post", { key: "id", indexes });
+  const tag = posts.index("tag");
+  const records = Array.from({ length: 400 }, (_, id) => ({ id, tags: [id, id + 100.5] }));
+  for (const range of [{ limit: 200 }, { limit: 600 }, { limit: 600, reverse: true }]) {
+    for (const hasTxn of [false, true]) {
+      await posts.batchPut(records);
+      const yielded = new Set(idsOf(await tag.scan(range).toArray()));
+      const run = (txn?: Transaction) => tag.deleteRange({ equal: [], ...range, txn });
+      assert.is(await (hasTxn ? db.transaction(run) : run()), yielded.size, JSON.stringify(range));
+      assert.equal(idsOf(await posts.scan().toArray()), idsOf(records.filter(({ id }) => !yielded.has(id))));
+    }
+  }
+});
+
+withCustomers("deleteRange keeps its place among the client's writes", 0, async (all) => {
+  for (const order of [all, all.index("status")]) {
+    await all.batchPut(customers(300));
+    const results = await Promise.all([
+      all.put(customer(300)),
+      order.deleteRange({ equal: [] }),
+      all.update(298, (old) => old),
+      all.put(customer(299)),
+    ]);
+    assert.equal([results[1], results[2], idsOf(await all.scan().toArray())], [301, undefined, [299]]);
+  }
+  const deleting = all.deleteRange({ start: 299 });
+  await all.put(customer(1));
+  assert.equal([await deleting, idsOf(await all.scan().toArray())], [1, [1]]);
+});
+
+test("close() waits for a deleteRange", async () => {
+  const db = await open(":memory:");
+  const all = await customersOf(db);
+  await all.batchPut(customers(300));
+  assert.is((await Promise.all([all.deleteRange({ equal: [] }), db.close()]))[0], 300);
+});
+
+test("a page of deleteRange is bounded in bytes, and so is a deleteRange in a transaction", async () => {
+  await using db = await open(":memory:", { txnBytesMax: 6 * MIB });
+  const all = await customersOf(db);
+  for (const order of [all, all.index("status")]) {
+    for (let id = 0; id < 9; id++) await all.put(customer(id, { unit: "x".repeat(MIB) }));
+    await failure(
+      db.transaction((txn) => order.deleteRange({ equal: [], txn })),
+      "TxnTooLarge",
+    );
+    const spy = mock.method(CollectionWriter.prototype, "write");
+    assert.is(await order.deleteRange({ equal: [] }).finally(() => spy.mock.restore()), 9);
+    assert.equal(
+      spy.mock.calls.map((call) => call.arguments[0].length),
+      [4, 4, 1],
+    );
+  }
+});
+
 withCustomers("deleteRange refuses a bound that is missing", 3, async (all, db) => {
   using snapshot = await db.snapshot();
   const ranges = [
@@ -99,7 +157,8 @@ withCustomers("deleteRange spares a record that leaves the range before its page
   const trial = { equal: ["trial"] } as const;
   for (const mode of [undefined, ...TXN_MODES]) {
     await all.batchPut(customers(3));
-    const leave = () => elsewhere(() => all.put(customer(1, { status: "active" })));
+    // A single write of this client would wait for its turn.
+    const leave = () => elsewhere(() => db.transaction((txn) => all.put(customer(1, { status: "active" }), { txn })));
     const status = all.index("status");
     // The first read of keys is that of the selection, so nothing is locked yet.
     const spy = mock.method(
@@ -118,12 +177,12 @@ withCustomers("deleteRange spares a record that leaves the range before its page
   }
 });
 
-withCustomers("deleteRange ends while writers keep changing and adding records of its range", 300, async (all) => {
+withCustomers("deleteRange ends while writers keep changing and adding records of its range", 300, async (all, db) => {
   let isOver = false;
   const writers = [0, 1, 2].map(async (writer) => {
     for (let i = 0; !isOver; i++) {
-      await all.update((97 * i + writer) % 300, (old) => ({ ...old, unit: `${i}` }));
-      await all.put(customer(-1 - writer - 3 * (i % 20), { unit: `${i}` }));
+      await db.transaction((txn) => all.update((97 * i + writer) % 300, (old) => ({ ...old, unit: `${i}` }), { txn }));
+      await db.transaction((txn) => all.put(customer(-1 - writer - 3 * (i % 20), { unit: `${i}` }), { txn }));
     }
   });
   const count = await all.deleteRange({ equal: [] }).finally(() => (isOver = true));
@@ -153,6 +212,8 @@ withCustomers("concurrent writes of a transaction share their reads", 80, async 
   // Records that expire read their unique entries too.
   assert.is(await together((id, options) => all.delete(id, options), "readCommitted"), 2);
   assert.is(await all.count(), 40);
+  // Only its function knows which unique value an update takes.
+  assert.is(await together((id, options) => all.update(40 + id, (old) => ({ ...old, email: `${id}@y` }), options)), 41);
 });
 
 withCustomers("writes that share their reads still take effect and fail one by one", 2, async (all, db) => {
@@ -259,6 +320,7 @@ withCustomers("an interrupted drop is completed by drop() or collection()", 0, a
   for (const complete of [() => all.drop(), async () => (await customersOf(db)).drop()]) {
     for (const [key, value] of stored) await bypass(db, fromHex(key), fromHex(value));
     await failure(all.count(), "CollectionMismatch", "has been deleted");
+    await failure(db.deleteRange({ ...PREFIX, limit: 1 }), "InvalidArgument", "a part of the range");
     await complete();
     assert.is(await db.count(PREFIX), 0);
   }
@@ -293,6 +355,8 @@ withCustomers("plain writes of a collection's keys are refused", 3, async (all, 
   }
   for (const range of [{ prefix: record }, { prefix: ["customer", "#index"] }, { start: "", end: record }])
     await failure(db.deleteRange(range), "InvalidArgument", "a part of the range");
+  for (const limit of [1, 2, 1000])
+    await failure(db.deleteRange({ ...PREFIX, limit }), "InvalidArgument", "a part of the range");
   await failure(db.put(["copy"], before[0]?.value ?? ""), "InvalidArgument", '"copy"');
   await db.put(["customer", 1], "a key of the program");
   await db.deleteRange({ prefix: ["customer", 1] });

@@ -21,6 +21,7 @@ import {
   ProgressLine,
   secondsOfTs,
   tsOfSeconds,
+  txnChangeWriter,
   txnWriter,
   type Writer,
 } from "../../../src/tools/import_export/index.js";
@@ -433,6 +434,85 @@ onDirectory("no write passes a unique index that an undo, import or restore rebu
     await failure(duplicate(), "UniqueIndex");
     assert.equal(await audit(db), ALL_READY);
   }
+});
+
+/** Leaves what a drop() leaves if it is killed after its first step. */
+const beginDrop = (db: Client): Promise<void> => bypass(db, ["customer"], { rutileDroppedCollection: 1 });
+
+onDirectory("an undo finds no records where a drop was interrupted, and completes it first", async ({ ctl, db }) => {
+  await (await customersOf(db)).batchPut(customers(5));
+  const at = `${await db.timestamp()}`;
+  const undo = (...more: string[]) => ctl("undo", "--collection", "customer", ...more);
+  const found = async () => [idsOf(await (await customersOf(db)).scan().toArray()), await audit(db)];
+  await beginDrop(db);
+  const [midway, left] = [`${await db.timestamp()}`, await db.count({ prefix: ["customer"] })];
+  assert.match(await undo("--at", at), "6 to restore, 0 to change, 0 to delete");
+  assert.is(await db.count({ prefix: ["customer"] }), left);
+  await undo("--at", at, "--equal", "3", "--yes");
+  assert.equal(await found(), [[3], ALL_READY]);
+  await beginDrop(db);
+  await undo("--at", at, "--yes");
+  assert.equal(await found(), [[0, 1, 2, 3, 4], ALL_READY]);
+  await undo("--at", midway, "--equal", "3", "--yes");
+  assert.equal(await found(), [[0, 1, 2, 4], ALL_READY]);
+  await undo("--at", midway, "--yes");
+  assert.is(await db.count({ prefix: ["customer"] }), 0);
+});
+
+onDirectory("imports and restores write nothing under the marker of a drop, and copy none", async ({ db }) => {
+  const pairs = async (): Promise<{ key: Uint8Array; value: Uint8Array | undefined; expiresTs: bigint }[]> =>
+    (await db.scan({ prefix: ["customer"] }).toArray()).map(({ key, value }) => ({
+      key: encodeArrayKey(key),
+      value,
+      expiresTs: 0n,
+    }));
+  const copy = async (changes: Awaited<ReturnType<typeof pairs>>, meanwhile?: () => Promise<unknown>) => {
+    const bulk = new BulkWrites();
+    await txnChangeWriter(db, bulk).write(changes);
+    await meanwhile?.();
+    assert.equal(await bulk.finish(collectionsOf(db)), []);
+  };
+  const found = async () => [idsOf(await (await customersOf(db)).scan().toArray()), await audit(db)];
+  const dropWith = async (id: number): Promise<void> => {
+    await (await customersOf(db)).put(customer(id));
+    await beginDrop(db);
+  };
+  await (await customersOf(db)).put(customer(1));
+  const whole = await pairs();
+  // A program that opens the collection meanwhile would complete the removal.
+  for (const meanwhile of [undefined, () => customersOf(db).catch(() => {})]) {
+    await dropWith(2);
+    await copy(whole, meanwhile);
+    assert.equal(await found(), [[1], ALL_READY]);
+  }
+  await dropWith(2);
+  await copy(whole.slice(0, 1));
+  assert.equal(await found(), [[], ALL_READY]);
+  await dropWith(2);
+  const midway = await pairs();
+  await copy([{ key: encodeArrayKey(["customer"]), value: undefined, expiresTs: 0n }]);
+  assert.equal(await pairs(), []);
+  await copy(midway);
+  assert.equal(await pairs(), []);
+  await (await customersOf(db)).put(customer(3));
+  await copy(midway);
+  assert.equal(await found(), [[2, 3], ALL_READY]);
+});
+
+onDirectory("ctl put and delete refuse the key of a definition", async ({ ctl, db, flags }) => {
+  await (await customersOf(db)).put(customer(1));
+  for (const prepare of [undefined, beginDrop]) {
+    await prepare?.(db);
+    const before = await db.get(["customer"]);
+    for (const args of [
+      ["delete", '["customer"]'],
+      ["put", '["customer"]', "1"],
+    ])
+      assert.match(await refused(...flags, ...args), 'is reserved for the collection "customer"');
+    assert.equal(await db.get(["customer"]), before);
+  }
+  await ctl("put", '["other"]', "1");
+  await ctl("delete", '["other"]');
 });
 
 onDirectory("check finds what has bypassed a collection, and --repair corrects it", async ({ ctl, db, flags }) => {

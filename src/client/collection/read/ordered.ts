@@ -10,7 +10,7 @@ import type { SnapshotReader } from "../../txn/snapshot_reader.js";
 import { bytesViewOf, innerOf } from "../../txn/transaction.js";
 import { checkArgument, limitsOf, toParts } from "../arguments.js";
 import type { IndexShape } from "../definition.js";
-import { checkDeletedRange, deleteRecords, type SelectPage } from "../range_deletes.js";
+import { checkDeletedRange, deleteRecords } from "../range_deletes.js";
 import type { CollectionStore } from "../store.js";
 import type { RecordOptions, RecordPage, RecordReadOptions, RecordScan, RecordScanOptions } from "../types.js";
 import { CursorCodec, type RecordCursor } from "./cursors.js";
@@ -81,24 +81,16 @@ export class OrderedRecords {
 
   async page(options: GivenScan = {}): Promise<RecordPage<unknown>> {
     const read = { ...this.#readOf("page", options), limit: options.limit ?? PAGE_DEFAULT };
-    return this.#page(read, options.reverse === true, (hit) => hit.record);
+    return this.#page(read, options.reverse === true);
   }
 
   async deleteRange(options: GivenScan = {}): Promise<number> {
-    const limits = { ...limitsOf("deleteRange", options), limit: options.limit };
+    limitsOf("deleteRange", options);
     checkDeletedRange(options);
-    const read = this.#readOf("scan", options);
-    const codec = new CursorCodec(read.order, read.selection, read.reverse);
-    const select: SelectPage = (reads, cursor, limit) =>
-      this.#page(
-        { ...read, ...reads, limit, from: cursor === undefined ? cursor : codec.decode(cursor) },
-        read.reverse,
-        ({ key, value }) => ({ key, value }),
-      );
-    return deleteRecords(this.#store, read.open, select, limits);
+    return deleteRecords(this.#store, this.#readOf("scan", options));
   }
 
-  async #page<T>(read: RangeRead, reverse: boolean, convert: (hit: Hit) => T): Promise<RecordPage<T>> {
+  async #page(read: RangeRead, reverse: boolean): Promise<RecordPage<unknown>> {
     const { from, order, selection } = read;
     const codec = new CursorCodec(order, selection, reverse);
     const isBack = from?.isBack ?? false;
@@ -108,11 +100,11 @@ export class OrderedRecords {
     const onMore = (last: Entry): void => {
       onward = cursorAt(last, isBack);
     };
-    const records: T[] = [];
+    const records: unknown[] = [];
     let first: Entry | undefined;
     for await (const page of recordPages(this.#store, read, onMore)) {
       first ??= page[0]?.entry;
-      for (const hit of page) records.push(convert(hit));
+      for (const hit of page) records.push(hit.record);
     }
     // The records of an empty page have been deleted, and the way back begins where the page would have.
     const turned = (it: RecordCursor): string => codec.encode({ ...it, isBack: !isBack, isInclusive: !it.isInclusive });

@@ -269,7 +269,7 @@ export class TxnPairs implements PairAccess {
           for (const { key } of page) found.push(key);
         }
         const keys = found.filter(isWanted);
-        const { names, write } = pageDeletion(mode, range, keys);
+        const { names, write } = pageDeletion(mode, range, limit, keys);
         left -= keys.length;
         if (keys.length > 0) {
           const deleting = this.#writer.write(write, call.options, call);

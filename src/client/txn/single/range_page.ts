@@ -1,5 +1,6 @@
 /**
- * Deletes one page of a plain deleteRange. A range may take a collection away as a whole, but not a part of it.
+ * Deletes one page of a plain deleteRange. A range may take a collection away as a whole, but not a part of it. A
+ * limit could end anywhere, so a call with one takes no collection.
  *
  * The definition is the collection's first key, and no write of a record commits without it. So the keys that follow
  * are deleted only in the transaction that deletes the definition, or in one that finds none. Otherwise they belong to
@@ -9,7 +10,7 @@ import { compareBytes } from "../../../base/index.js";
 import { arrayPrefixRange } from "../../../format/codec/index.js";
 import { userPart } from "../../coding.js";
 import type { KeyMode, WireRange } from "../../key_mode.js";
-import { definitionFields, nameOfDefinition, sectionOf } from "../../records/collection_keys.js";
+import { definitionFields, holdsName, nameOfDefinition, sectionOf } from "../../records/collection_keys.js";
 import type { OpenTransaction } from "../open_transaction.js";
 import { readMany } from "../own_reads.js";
 import { reservedError } from "../plain_writes.js";
@@ -46,9 +47,8 @@ class CheckedDeletes implements SingleWrite<void> {
     );
     const spared = new Set<string | undefined>();
     for (const [i, { isCovered, name }] of this.#suspects.entries()) {
-      if (definitionFields(values[i]) === undefined) continue;
-      if (!isCovered) throw reservedError("a part of the range", name);
-      spared.add(name);
+      if (!isCovered && holdsName(values[i])) throw reservedError("a part of the range", name);
+      if (definitionFields(values[i]) !== undefined) spared.add(name);
     }
     const keys = this.keys.filter((key) => !spared.has(sectionOf(userPart(key, this.#mode))?.name));
     return new BatchWrite([], keys).runIn(txn);
@@ -59,6 +59,7 @@ class CheckedDeletes implements SingleWrite<void> {
 export function pageDeletion(
   mode: KeyMode,
   range: WireRange,
+  limit: number,
   keys: readonly Uint8Array[],
 ): { readonly write: SingleWrite<void>; readonly names: ReadonlySet<string> } {
   const [names, owners] = [new Set<string>(), new Set<string>()];
@@ -72,7 +73,9 @@ export function pageDeletion(
     const prefix = arrayPrefixRange([name]);
     const { end, start } = mode.range(prefix.start, prefix.end);
     const isCovered =
-      compareBytes(range.start, start) <= 0 && (range.end.length === 0 || compareBytes(end, range.end) <= 0);
+      limit === Infinity &&
+      compareBytes(range.start, start) <= 0 &&
+      (range.end.length === 0 || compareBytes(end, range.end) <= 0);
     const isSuspect = isCovered ? !names.has(name) : mode.hidesInternalKeys === true;
     return isSuspect ? { name, definitionKey: start, isCovered } : [];
   });

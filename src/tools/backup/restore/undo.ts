@@ -12,7 +12,9 @@ import {
   type BulkWrites,
   type CarriedJob,
   type ClientConfig,
+  collectionsOf,
   connectTool,
+  finishRemoval,
   logFeedOf,
   scanWithExpiry,
   withTimers,
@@ -51,6 +53,7 @@ import { joined, namedChange, namedPair, pastPairs } from "./past.js";
 import type { RestorePoint } from "./point.js";
 import { checkMode } from "./restore.js";
 import type { KeySelection } from "./selection.js";
+import { withoutDropped } from "./undo_drops.js";
 import { JobTally, type PairSource, putQueuesBack, queueOfSchedule, roleOf, takeJobsAway } from "./undo_jobs.js";
 
 const PAGE = 1024;
@@ -109,7 +112,11 @@ interface Sides {
   readonly present: PairSource;
   /** Reads the current state again, at a newer timestamp. */
   readonly readAnew: () => Promise<PairSource>;
-  readonly collections: { readonly bulk: BulkWrites; finish(): Promise<readonly Error[]> };
+  readonly collections: {
+    readonly bulk: BulkWrites;
+    finishRemoval(name: string): Promise<void>;
+    finish(): Promise<readonly Error[]>;
+  };
 }
 
 export function pairSourceOf(snapshot: Snapshot): PairSource {
@@ -146,7 +153,7 @@ function isSame(a: KeyChange, b: KeyChange): boolean {
  * past schedule. `onPastJob` gets each past job.
  */
 async function compare(
-  { isTxn, keys }: UndoOrder,
+  { isConfirmed, isTxn, keys }: UndoOrder,
   { collections, past, present }: Sides,
   nowTs: bigint,
   onChange: (change: KeyChange) => Promise<void>,
@@ -156,7 +163,9 @@ async function compare(
   const examples: Undone["examples"][number][] = [];
   const pastJobs = new JobTally(keys);
   let presentJobs = 0;
-  for await (const [then, now] of joined(past(keys), present(keys))) {
+  const onDropped = isConfirmed ? collections.finishRemoval : undefined;
+  const [older, newer] = isTxn ? [withoutDropped(past), withoutDropped(present, onDropped)] : [past, present];
+  for await (const [then, now] of joined(older(keys), newer(keys))) {
     const [was, is] = isTxn ? [then && roleOf(then), now && roleOf(now)] : [];
     if (typeof was === "object") {
       pastJobs.add(was);
@@ -324,7 +333,12 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
         past: point === undefined ? await open(at) : (keys) => pastPairs(point, part, keys),
         present: await open(nowTs),
         readAnew: open,
-        collections: { bulk: bulkOf(access, part), finish: () => finishCollections(access) },
+        collections: {
+          bulk: bulkOf(access, part),
+          finishRemoval: (name) =>
+            withClient(configOf(access, part), (client) => finishRemoval(collectionsOf(client), name)),
+          finish: () => finishCollections(access),
+        },
       }),
     );
   } catch (error) {
