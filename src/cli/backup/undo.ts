@@ -102,6 +102,8 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
       session,
     );
     session.progress.end();
+    if (flags.equal?.length && !undone.hasRecords)
+      context.note("--equal selects no record, either now or at that time; check its values and their types");
     report(context, undone, yes);
   });
 }

@@ -1,7 +1,7 @@
 /** The flags that select records of a collection. Their values get their types from the stored records. */
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type KeyRange, ToolError } from "../../base/index.js";
-import { type KeyPart, UndecodableError } from "../../client/index.js";
+import { ClientError, type KeyPart, UndecodableError } from "../../client/index.js";
 import {
   collectionsOf,
   type FieldShape,
@@ -22,18 +22,22 @@ type FieldValue = KeyPart | Date;
 /** A year or a month stands for its first day. */
 const PERIOD = /^\d{4}(-\d\d)?$/;
 
+const INTEGER = /^-?\d+$/;
+
 function typeName(value: unknown): string {
   if (value instanceof Date) return DATE_EXPECTED;
   return value instanceof Uint8Array ? "bytes such as 0x00ff" : `a ${typeof value}`;
 }
 
-/** Returns what a text can mean. The first is what it spells. */
-function readingsOf(text: string): FieldValue[] {
+/** Returns what a text can mean. The first is what it spells. Without bigints, one counts as the same number, if any. */
+function readingsOf(text: string, hasBigints = true): FieldValue[] {
   const [part, another] = parseArrayKey(`[${text}]`) ?? [];
   const spelled = part === undefined || another !== undefined ? text : part;
   const date = parseDate(PERIOD.test(text) ? `${text}-01-01`.slice(0, 10) : text);
-  const integer = /^-?\d+$/.test(text) ? BigInt(text) : undefined;
-  const readings = [spelled, text, date, integer].filter((it) => it !== undefined);
+  const integer = INTEGER.test(text) ? BigInt(text) : undefined;
+  const readings = [spelled, text, date, integer]
+    .map((it) => (typeof it === "bigint" && !hasBigints ? parseArrayKey(`[${it}]`)?.[0] : it))
+    .filter((it) => it !== undefined);
   return readings.filter((it, i) => readings.findIndex((other) => typeName(other) === typeName(it)) === i);
 }
 
@@ -55,27 +59,54 @@ export class FlagValues {
   async fix(texts: readonly string[]): Promise<void> {
     for (const text of texts) {
       const isNull = text === "null" && this.fields[this.equal.length]?.nulls;
-      this.equal.push(isNull ? null : await this.next(text));
+      this.equal.push(isNull ? null : ((await this.matches(text))[0] as FieldValue));
     }
   }
 
-  /** Returns a value of the next field. */
+  /** Returns a bound of the next field. */
   async next(text: string): Promise<FieldValue> {
-    return (await this.readings(text))[0] as FieldValue;
+    return this.fitting(text, await this.types())[0] as FieldValue;
   }
 
   /**
-   * Returns what a text means in the next field: one value, or all that are possible if no record shows a type. Values
-   * sort by type, so if the first and the last have one type, a value of another type would select nothing.
+   * Returns the values of the next field that a text selects. At most the first has records now; an undo may find the
+   * others in the past. In a field with several types, the text means the first of its readings that has records.
    */
-  async readings(text: string): Promise<FieldValue[]> {
-    const readings = readingsOf(text);
-    const [type, ...others] = new Set((await this.ends()).map(typeName));
-    if (type === undefined) return readings;
-    const value = others.length > 0 ? readings[0] : readings.find((it) => typeName(it) === type);
-    if (value !== undefined) return [value];
+  async matches(text: string): Promise<FieldValue[]> {
+    const types = await this.types();
+    for (const value of types.length > 1 ? readingsOf(text, this.hasBigints) : [])
+      if (await this.hasRecords(value)) return [value];
+    return this.fitting(text, types);
+  }
+
+  /** Returns the readings of a text, and first the one with the field's only type. Throws if none can select anything. */
+  private fitting(text: string, types: readonly string[]): FieldValue[] {
+    const readings = readingsOf(text, this.hasBigints);
     const field = JSON.stringify(this.fields[this.equal.length]?.field);
-    throw new InvalidArgumentError(`the field ${field} needs ${type}, not ${JSON.stringify(text)}`);
+    const isRounded = /^-?\d+n?$/.test(text) && readings.every((it) => typeof it === "string");
+    if (isRounded && types.includes(typeName(0))) {
+      const remedy = `pass the number ${Number.parseFloat(text)}, or a string in double quotes`;
+      throw new InvalidArgumentError(`the field ${field} has numbers, which would round ${text}; ${remedy}`);
+    }
+    if (types.length !== 1) return readings;
+    const value = readings.find((it) => typeName(it) === types[0]);
+    if (value !== undefined) return [value, ...readings.filter((it) => it !== value)];
+    throw new InvalidArgumentError(`the field ${field} needs ${types[0]}, not ${JSON.stringify(text)}`);
+  }
+
+  private async hasRecords(value: FieldValue): Promise<boolean> {
+    try {
+      return (await this.order.count({ equal: [...this.equal, value], limit: 1 })) > 0;
+    } catch (error) {
+      // The collection refuses a type that no record has.
+      if (error instanceof ClientError && error.code === "RUTILE:Client:InvalidArgument") return false;
+      throw error;
+    }
+  }
+
+  /** Values sort by type, so if the first and the last record have one type in the next field, all have it. */
+  private async types(): Promise<string[]> {
+    return [...new Set((await this.ends()).map(typeName))];
   }
 
   /** Returns the values that the first and the last record have in the next field. */
@@ -128,14 +159,14 @@ export interface CollectionKeys {
   readonly stored: StoredCollection["definition"] | undefined;
 }
 
-/** Returns the first parts of the keys that `texts` select. Where all records are gone, every reading counts. */
+/** Returns the first parts of the keys that `texts` select. */
 async function prefixesOf(found: StoredCollection | undefined, texts: readonly string[]): Promise<KeyPart[][]> {
   const values = found && new FlagValues(found);
   if (values !== undefined && texts.length > values.fields.length)
     throw new InvalidArgumentError(`--equal has too many values: the key is ${JSON.stringify(found?.definition.key)}`);
   let prefixes: KeyPart[][] = [[]];
   for (const text of texts) {
-    const readings = (await values?.readings(text)) ?? readingsOf(text);
+    const readings = (await values?.matches(text)) ?? readingsOf(text);
     values?.equal.push(readings[0] as FieldValue);
     prefixes = prefixes.flatMap((prefix) => readings.map((value) => [...prefix, partOf(value) as KeyPart]));
   }

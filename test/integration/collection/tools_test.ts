@@ -436,6 +436,31 @@ onDirectory("no write passes a unique index that an undo, import or restore rebu
   }
 });
 
+onDirectory("--equal finds a value whatever type its field has or had, or says why not", async ({ ctl, db, flags }) => {
+  const all = await db.json.collection<{ t: string | number; id: number }>("big", { key: ["t", "id"] });
+  const [long, near] = ["1234567890123456789", "1234567890123456800"];
+  const records = ["7", "8", long, 8, Number(near)].map((t, id) => ({ t, id }));
+  await all.batchPut(records);
+  const found = async (text: string) => idsOf(linesOf(await ctl("collection", "scan", "big", "--equal", text)));
+  for (const [text, id] of [
+    ["7", 0],
+    ['"8"', 1],
+    [long, 2],
+    ["8", 3],
+    [near, 4],
+    [`${near}n`, 4],
+  ] as const)
+    assert.equal(await found(text), [id], text);
+  const undo = ["undo", "--collection", "big", "--at", `${await db.timestamp()}`, "--yes", "--equal"];
+  await all.deleteRange({ start: "" });
+  const { code, error } = await runCtl(...flags, ...undo, long);
+  assert.equal([code, error.includes(`would round ${long}; pass the number ${near}`)], [2, true], error);
+  assert.match((await runCtl(...flags, ...undo, "9")).error, "--equal selects no record");
+  assert.not.match((await runCtl(...flags, ...undo, "7")).error, "selects no record");
+  await ctl(...undo, `"${long}"`);
+  assert.equal(idsOf(await all.scan().toArray()), [2, 0, 3, 4]);
+});
+
 /** Leaves what a drop() leaves if it is killed after its first step. */
 const beginDrop = (db: Client): Promise<void> => bypass(db, ["customer"], { rutileDroppedCollection: 1 });
 

@@ -16,7 +16,9 @@ import {
   connectTool,
   finishRemoval,
   logFeedOf,
+  SECTION,
   scanWithExpiry,
+  sectionOf,
   withTimers,
 } from "../../../client/internal.js";
 import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
@@ -99,11 +101,13 @@ export interface Undone {
   readonly isReversible: boolean;
   /** The waiting and active jobs, at the target time and before the undo. `counts` excludes them. */
   readonly jobs: { readonly past: number; readonly present: number };
+  /** Whether either state has a record of a collection among the keys. */
+  readonly hasRecords: boolean;
   readonly counts: Readonly<Record<UndoAction, number>>;
   readonly examples: readonly { readonly action: UndoAction; readonly key: Uint8Array }[];
 }
 
-type Differences = Pick<Undone, "counts" | "examples" | "jobs">;
+type Differences = Pick<Undone, "counts" | "examples" | "hasRecords" | "jobs">;
 type Written = Differences & { readonly unfit: readonly Error[] };
 
 /** The two states that an undo compares. */
@@ -163,6 +167,7 @@ async function compare(
   const examples: Undone["examples"][number][] = [];
   const pastJobs = new JobTally(keys);
   let presentJobs = 0;
+  let hasRecords = false;
   const onDropped = isConfirmed ? collections.finishRemoval : undefined;
   const [older, newer] = isTxn ? [withoutDropped(past), withoutDropped(present, onDropped)] : [past, present];
   for await (const [then, now] of joined(older(keys), newer(keys))) {
@@ -178,6 +183,7 @@ async function compare(
     if ((was ?? is) !== undefined) continue;
     const wanted = then !== undefined && (then.expiresTs === 0n || then.expiresTs > nowTs) ? then : undefined;
     const key = (wanted ?? now)?.key;
+    hasRecords ||= key !== undefined && sectionOf(key)?.section === SECTION.record;
     if (key === undefined || (isTxn && collections.bulk.isDerived(key, wanted?.value, now?.value))) continue;
     if (wanted && now && isSame(wanted, now)) {
       if (isTxn && queueOfSchedule(wanted) !== undefined) await onChange(wanted);
@@ -190,7 +196,7 @@ async function compare(
     await onChange(wanted ?? deletionOf(key));
   }
   const jobs = { past: pastJobs.count, present: presentJobs };
-  return { counts, examples, jobs, jobSpan: pastJobs.span };
+  return { counts, examples, hasRecords, jobs, jobSpan: pastJobs.span };
 }
 
 async function writeDifferences(
@@ -306,8 +312,8 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
   };
   const apply = async (sides: Sides): Promise<Undone> => {
     if (!order.isConfirmed) {
-      const { counts, examples, jobs } = await compare(order, sides, nowTs, async () => {});
-      return { at, before, counts, examples, jobs, isReversible: isTxn || isLogged };
+      const { counts, examples, hasRecords, jobs } = await compare(order, sides, nowTs, async () => {});
+      return { at, before, counts, examples, hasRecords, jobs, isReversible: isTxn || isLogged };
     }
     const barrier = `${barrierPrefix(order)}${at}-${before}`;
     await patiently(() => pd.setGcBarrier(barrier, point === undefined ? at : before, RESUME_SECONDS));
