@@ -29,7 +29,7 @@ function typeName(value: unknown): string {
   return value instanceof Uint8Array ? "bytes such as 0x00ff" : `a ${typeof value}`;
 }
 
-/** Returns what a text can mean. The first is what it spells. Without bigints, one counts as the same number, if any. */
+/** Returns what a text can mean. The first is what it spells. In JSON, a bigint means the same number, if any. */
 function readingsOf(text: string, hasBigints = true): FieldValue[] {
   const [part, another] = parseArrayKey(`[${text}]`) ?? [];
   const spelled = part === undefined || another !== undefined ? text : part;
@@ -79,7 +79,7 @@ export class FlagValues {
     return this.fitting(text, types);
   }
 
-  /** Returns the readings of a text, and first the one with the field's only type. Throws if none can select anything. */
+  /** Returns the readings of a text, first the one with the field's only type. Throws if none can have records. */
   private fitting(text: string, types: readonly string[]): FieldValue[] {
     const readings = readingsOf(text, this.hasBigints);
     const field = JSON.stringify(this.fields[this.equal.length]?.field);

@@ -47,7 +47,7 @@ export class PageSize {
     this.#size = Math.ceil(this.#size / 2);
   }
 
-  /** Runs the transaction of a page, with half the records for as long as it is too large. Throws TxnTooLarge for one. */
+  /** Runs the transaction of a page, and halves the page while it is too large. Throws TxnTooLarge at one record. */
   async run<T>(transaction: () => Promise<T>): Promise<T> {
     for (;;) {
       try {

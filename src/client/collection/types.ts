@@ -289,8 +289,8 @@ export interface RecordIndex<R, Values = readonly FieldValue[]> {
   count(options?: RecordRange<Values> & RecordCountOptions<R>): Promise<number>;
   /**
    * Deletes the records that scan() would yield, and returns their number, in which each counts once. Without `txn`,
-   * each page of records is one transaction, and records that are written meanwhile may stay. A bound that is
-   * undefined is refused; to delete all records, pass `equal: []`.
+   * each page of records is one transaction, the client's later writes wait for the call, and records that others write
+   * meanwhile may stay. A bound that is undefined is refused; to delete all records, pass `equal: []`.
    */
   deleteRange(options: RecordRange<Values> & RecordDeleteOptions<R>): Promise<number>;
 }

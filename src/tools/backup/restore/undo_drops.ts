@@ -10,7 +10,7 @@ async function hasMarker(source: PairSource, key: Uint8Array): Promise<boolean> 
   return false;
 }
 
-/** Returns a state without the collections that are being deleted in it. It awaits `onDropped` at the first key of each. */
+/** Returns a state without the collections that are being deleted. It awaits `onDropped` at the first key of each. */
 export function withoutDropped(source: PairSource, onDropped?: (name: string) => Promise<void>): PairSource {
   return async function* (keys) {
     // The keys of a collection are adjacent, and that of its definition is the first.
