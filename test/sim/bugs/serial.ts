@@ -2,6 +2,7 @@
 import type { Bug } from "./bug.js";
 
 const STORE_CHECK = "src/store/storage/read/commit_reads.ts";
+const PAGE_CHECK = "src/store/storage/read/changed_reads.ts";
 
 export const SERIAL_BUGS: readonly Bug[] = [
   {
@@ -108,6 +109,22 @@ export const SERIAL_BUGS: readonly Bug[] = [
     what: "a store checks reads in Regions that it may not lead",
     file: STORE_CHECK,
     edits: [{ find: "if (holdsAll(leader, reads))", replace: "if (true)" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "page_check_passes_changed_keys",
+    what: "a store's check between two phases ignores newer versions",
+    file: PAGE_CHECK,
+    edits: [{ find: "is !== undefined && is.commitTs <= readTs", replace: "true" }],
+    workload: "serializable",
+    usesLink: true,
+  },
+  {
+    name: "page_check_passes_locks",
+    what: "a store's check between two phases ignores locks and the commits that are being written",
+    file: PAGE_CHECK,
+    edits: [{ find: "return lockConflict(", replace: "return false && lockConflict(" }],
     workload: "serializable",
     usesLink: true,
   },
