@@ -4,6 +4,7 @@ import { serverIsBusy } from "../../../format/region/index.js";
 import { regionErrorToProto } from "../error_map.js";
 import type { Rpc } from "../rpc.js";
 
+/** KvPessimisticLock is missing: while it waits for a lock, it would keep the requests for free keys waiting too. */
 const BUDGETED: ReadonlySet<Rpc["method"]> = new Set([
   "RawGet",
   "RawBatchGet",
@@ -16,7 +17,6 @@ const BUDGETED: ReadonlySet<Rpc["method"]> = new Set([
   "KvBufferBatchGet",
   "KvScan",
   "KvScanLock",
-  "KvPessimisticLock",
   "MvccGetByKey",
   "MvccGetByStartTs",
   "Coprocessor",

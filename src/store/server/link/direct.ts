@@ -47,8 +47,8 @@ import { newExecDetails } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
 import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
 import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
-import { lockInOrder } from "./locks.js";
-import { BATCH_GET, GET, LOCK, readPairs, SCAN, type ThrottleRead, valuesOf } from "./reads.js";
+import { lockInOrder, lockWithinBudget } from "./locks.js";
+import { BATCH_GET, GET, readPairs, SCAN, type ThrottleRead, valuesOf } from "./reads.js";
 
 const { Op } = kvrpcpb;
 const TAG_START_TS = 0x20;
@@ -222,8 +222,7 @@ export class DirectCalls {
     const { clock, storage } = this.context;
     const ctx = this.commits.ctxOf(message.context);
     const call = { txn: storage.txn, timestamps: this.timestamps, clock, ctx, caller, admit };
-    const lock = (): Promise<LinkResponse> => lockInOrder(call, message, reads);
-    return message.returnValues ? admit(LOCK, lock) : lock();
+    return message.returnValues ? lockWithinBudget(call, message, reads) : lockInOrder(call, message, reads);
   }
 
   /** Calls `use` with the largest of `count` new timestamps. Without them, the call is declined. */

@@ -38,6 +38,8 @@ interface LockCall {
   readonly ctx: TxnContext;
   readonly caller: LinkCaller;
   readonly admit: ThrottleRead;
+  /** Called when it begins to wait for another transaction. */
+  readonly onWait?: () => void;
 }
 
 /** The first keys of a request, as far as they are locked. */
@@ -50,6 +52,27 @@ interface Taken {
   /** Why the next key is not locked. Without either, the client asks again. */
   error?: kvrpcpb.IKeyError;
   undetermined?: string;
+}
+
+/** Ends a read of the budget without an answer. It is never sent. */
+const WAITING = unavailable("the call waits for a lock");
+
+/**
+ * As lockInOrder(), for a call that returns values. It counts as a read until it waits for another transaction: it may
+ * do that for a second, and must not keep the calls for free keys waiting meanwhile.
+ */
+export async function lockWithinBudget(
+  call: LockCall,
+  message: kvrpcpb.PessimisticLockRequest,
+  reads: readonly Uint8Array[] | undefined,
+): Promise<LinkResponse> {
+  let locking: Promise<LinkResponse> | undefined;
+  const served = await call.admit(BATCH_GET, () => {
+    const { promise, resolve } = Promise.withResolvers<LinkResponse>();
+    locking = lockInOrder({ ...call, onWait: () => resolve(WAITING) }, message, reads);
+    return Promise.race([locking, promise]);
+  });
+  return served === WAITING && locking ? locking : served;
 }
 
 /**
@@ -129,7 +152,9 @@ async function take(call: LockCall, request: AcquirePessimisticLockRequest): Pro
       isInOrder: true,
       longValuesMax: request.returnValues ? COMMAND_LONG_VALUES_MAX : Infinity,
     };
-    const reply = await txn.run<"acquirePessimisticLock">(ctx, command, newExecDetails());
+    const details = newExecDetails();
+    details.onLockWait = call.onWait;
+    const reply = await txn.run<"acquirePessimisticLock">(ctx, command, details);
     if (!reply.ok && reply.error.type === "region") {
       const { error } = reply.error;
       return error.kind === "undetermined" ? { ...taken, undetermined: error.message } : taken;

@@ -9,9 +9,9 @@ import { answered } from "../rpc.js";
 import { TXN_RPCS } from "../txn/service.js";
 
 /** A direct call waits for the read budget as one of these methods does. */
-export const [GET, BATCH_GET, SCAN, LOCK] = ["KvGet", "KvBatchGet", "KvScan", "KvPessimisticLock"].map((name) =>
+export const [GET, BATCH_GET, SCAN] = ["KvGet", "KvBatchGet", "KvScan"].map((name) =>
   TXN_RPCS.find(({ method }) => method === name),
-) as [Rpc, Rpc, Rpc, Rpc];
+) as [Rpc, Rpc, Rpc];
 
 /**
  * Runs `read` once the budget has room. That comes after the wait for a timestamp: reads that are admitted and wait

@@ -64,6 +64,7 @@ export class LockWaitDriver implements LockWaits {
       ...(deadlineMs !== undefined && { deadlineMs }),
     });
     this.waiting.set(token, { blocked, sinceMs: nowMs });
+    blocked.details.onLockWait?.();
     metrics.onWait(manager.queueLength(wait.key));
     this.carryOut(nowMs, effects);
   }

@@ -70,6 +70,8 @@ export interface ExecDetails {
   writeMs: number;
   /** Waiting for a lock in the lock manager. */
   lockWaitMs: number;
+  /** Called when such a wait begins. */
+  onLockWait?: (() => void) | undefined;
 }
 
 /** `value` undefined = not found. `commitTs` of the version that was read; 0n for a lock's value. */

@@ -91,13 +91,7 @@ test("a refusal is ServerIsBusy in the response of its own method", () => {
 });
 
 test("calls that read a value on the side wait as gets do, and can be refused", () => {
-  for (const method of [
-    "RawGetKeyTTL",
-    "RawCompareAndSwap",
-    "KvPessimisticLock",
-    "MvccGetByKey",
-    "MvccGetByStartTs",
-  ] as const) {
+  for (const method of ["RawGetKeyTTL", "RawCompareAndSwap", "MvccGetByKey", "MvccGetByStartTs"] as const) {
     const entry = rpc(method, 0, "", () => ({}));
     assert.is(setUp().reader.ask(100, entry).begun.length, SHARE, method);
     assert.ok(busyResponse(entry).length > 0, method);

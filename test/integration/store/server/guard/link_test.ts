@@ -456,6 +456,20 @@ for (const enableRequestBatch of [true, false]) {
         const locks = await calls.call(...Array(20).fill(lock));
         assert.ok(locks.every(({ body }) => body.length > MIB));
         assert.ok(delayed() - before >= 10, `lock: ${delayed() - before} waited`);
+
+        const rivals = Array.from({ length: 20 }, () => {
+          const rivalTs = timestamps(1);
+          const own = { startVersion: fromBigInt(rivalTs), ...lockOf([KEYS[0]], rivalTs), returnValues: true };
+          const request = { context: served.context, ...own, waitTimeout: 800, isFirstLock: true };
+          return [DIRECT.lock, kvrpcpb.PessimisticLockRequest.encode(request).finish()] as const;
+        });
+        await eventually("calls that wait for a lock hold no part of the budget", async () => {
+          const waits = calls.call(...rivals);
+          await sleep(400);
+          const now = metrics.scrape();
+          await waits;
+          return Number(now["rutile_read_budget_bytes held"]) < MIB;
+        });
       },
     );
   });
