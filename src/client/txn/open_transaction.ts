@@ -164,11 +164,14 @@ export class OpenTransaction {
 
   /**
    * Whether another write of `key` since the snapshot keeps it from committing, because of what the program has read or
-   * written. `isLost`: it has failed on that key. What only checkAtCommit() names does not count.
+   * written.
    */
-  conflictsOn(key: Uint8Array, isLost: boolean): boolean {
-    const { isSerializable, seen } = this.isolation;
-    return (isSerializable && seen.mayBeStale(key)) || (this.#own.has(key) && (isLost || !this.isPessimistic));
+  conflictsOn(key: Uint8Array): boolean {
+    const { isSerializable, reads } = this.isolation;
+    const isStale = reads?.mayBeStale(key) === true;
+    if (isSerializable && isStale) return true;
+    if (!this.isPessimistic) return this.#own.has(key);
+    return isStale && (this.#own.has(key) || this.#unfinishedKeys.some((it) => equalBytes(it, key)));
   }
 
   /** Whether it has begun with locks, for which the program has not asked. */

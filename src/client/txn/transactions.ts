@@ -169,7 +169,7 @@ export class Transactions {
         } catch (error) {
           await txn.rollback();
           rethrowAssertion(error);
-          start = await retries.next(open, open.deferredConflict ?? error);
+          start = await retries.next(open, error);
         }
       }
     } finally {

@@ -5,7 +5,6 @@
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { mapKey } from "../../arguments.js";
 import { replaceRemedy } from "../../errors.js";
 import type { TxnClientContext } from "../context.js";
 import { CommitUndeterminedError, WriteConflictError } from "../errors.js";
@@ -29,7 +28,7 @@ interface OutsideWrite {
 /** An attempt that has failed. */
 interface Loser {
   /** Whether a write of the key during the attempt has kept it from committing. */
-  conflictsOn(key: Uint8Array, isLost: boolean): boolean;
+  conflictsOn(key: Uint8Array): boolean;
 }
 
 /** Whether a transaction has lost on its own function's write. An outer one must not run that function again. */
@@ -93,14 +92,10 @@ export class OutsideWrites {
     }
   }
 
-  /**
-   * Throws WriteConflict if one of the writes has made the attempt fail. `lostKey` is the key of its conflict, but a
-   * store names only one of several.
-   */
-  checkNoneOf(attempt: Loser, lostKey: Uint8Array | undefined): void {
-    const lostName = lostKey && mapKey(lostKey);
+  /** Throws WriteConflict if one of the writes has made the attempt fail. Its own error names only one of the keys. */
+  checkNoneOf(attempt: Loser): void {
     for (const { call, keys } of this.#writes.filter(({ mayHaveWritten }) => mayHaveWritten)) {
-      const key = keys.find((it) => attempt.conflictsOn(it, mapKey(it) === lostName));
+      const key = keys.find((it) => attempt.conflictsOn(it));
       if (key === undefined) continue;
       const reason = `the transaction's own function has written it with ${call}, so it is not run again`;
       const error = new WriteConflictError(this.#context.parts.mode.fromWire(key), 0n, 0n, reason);

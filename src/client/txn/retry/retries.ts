@@ -97,12 +97,14 @@ export class Retries {
   }
 
   /**
-   * Waits until the next attempt can start after `last` has failed with `error`. Returns its locks, or undefined if it
+   * Waits until the next attempt can start after `last` has failed with `thrown`. Returns its locks, or undefined if it
    * takes none. Throws the error for the program if no attempt follows, and on the timeout or signal of the options.
    */
-  async next(last: OpenTransaction, error: unknown): Promise<LockedStart | undefined> {
+  async next(last: OpenTransaction, thrown: unknown): Promise<LockedStart | undefined> {
+    if (isOwnConflict(thrown)) throw thrown;
+    const error = last.deferredConflict ?? thrown;
     explainOwnLock(error, last.lockTs);
-    if (last.state !== "rolledBack" || !isRetryable(error) || isOwnConflict(error)) throw error;
+    if (last.state !== "rolledBack" || !isRetryable(error)) throw error;
     this.#choice ??= new KeyChoice(this.#context);
     const { isPessimistic, lockTs } = last;
     const isShort = this.#workMs < SHORT_FUNCTION_MS;
@@ -135,7 +137,7 @@ export class Retries {
   #checkMayRetry(last: OpenTransaction, failed: FailedAttempt, error: unknown, choice: KeyChoice): void {
     const { mode } = this.#context.parts;
     const key = error instanceof WriteConflictError || error instanceof DeadlockError ? error.key : undefined;
-    this.#outside?.checkNoneOf(last, key && mode.toWire(key));
+    this.#outside?.checkNoneOf(last);
     const lost = last.lostRead(error, failed.used);
     if (key !== undefined) choice.onConflict(mode.toWire(key), lost);
     const futile = this.#futile;

@@ -467,6 +467,7 @@ each("a transaction that loses on its own function's write is not run again, and
   const accounts = await db.collection("account", { key: "id", indexes: { cents: { on: "cents" } } });
   const [jobs, keyed] = [db.queue("jobs"), { key: "one", replace: true }];
   const read = (txn: Txn) => txn.get("own");
+  const lostEarlier = (txn: Txn) => txn.batchGet(["a", "own"]).then(() => other.put("a", 1));
   const manual = async (): Promise<void> => {
     const txn = await db.begin();
     await txn.put("own", 1);
@@ -479,6 +480,8 @@ each("a transaction that loses on its own function's write is not run again, and
     ["put()", (txn) => txn.put("own", 2), () => db.put("own", 1), { isolation: "snapshot" }],
     ["put()", read, () => db.put("own", 1), { pessimistic: true }],
     ["put()", read, () => db.put("own", 1), { pessimistic: true, isolation: "snapshot" }, "own"],
+    // It loses on a key that another client has written, before it reaches its own.
+    ["put()", lostEarlier, () => db.put("own", 1), { pessimistic: true, isolation: "snapshot" }, "a"],
     ["put()", read, () => db.transaction(() => db.put("own", 1))],
     // The store names the key that another client has written.
     ["put()", (txn) => txn.batchGet(["a", "own", "z"]), () => batchOf(other, "a", "z").then(() => db.put("own", 1))],
@@ -501,7 +504,7 @@ each("a transaction that loses on its own function's write is not run again, and
       runs++;
       await use(txn);
       await write();
-      await txn.put(last, 1);
+      await Promise.all([txn.put(last, 1), last === "a" && txn.put("own", 1)]);
     };
     const error = await failure(db.transaction(() => db.transaction(work, how)));
     assert.equal([error.code, runs], ["KV:Storage:WriteConflict", 1], `case ${i}`);
