@@ -209,6 +209,9 @@ withDb("a value of another type than its field is refused, or compares as it is 
     await failure(dates.count({ startsWith: "2026-01-05T10:00:00Z" }), "InvalidArgument", "pass a Date");
     const texts = await indexOver(view as never, [ten.toISOString(), "bob", "~+275760-01-01T00:00:00.000Z"], options);
     assert.equal(await found(texts, { equal: ["ada"] }), [], "texts that look like Dates break no search");
+    const gaps = await indexOver(view as never, ["", ten, eleven, "never"], options);
+    await failure(gaps.count({ end: "2026-01-05T12:30:00+02:00" }), "InvalidArgument", "pass a Date");
+    assert.equal(await found(gaps, { start: ten, end: eleven }), [1], "other strings beside the Dates");
   }
   await refused(await indexOver(db.values, [ten]), "Dates", ten.toISOString().toLowerCase());
   await refused(await indexOver(db.json as never, [5, 500]), "numbers", "100", ten, true);

@@ -35,6 +35,8 @@ type Kind = PartType | "date";
 const STORED_DATE = /^(?:(?:\d{4}|~\+\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z|-\d{16})$/;
 /** As a bound, a year, month or day sorts right before its first instant in UTC. The empty string precedes all. */
 const PERIOD = /^(?:\d{4}(?:-\d\d){0,2})?$/;
+/** A string in any other form than the stored one that begins so would select the wrong hour among Dates. */
+const TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/i;
 /** Its end completes the beginning of a Date. */
 const SOME_DATE = new Date(0).toISOString();
 /** The least string after those that begin with a digit. */
@@ -51,6 +53,10 @@ const PLURALS: Record<Kind, string> = {
 
 const isStoredDate = (text: string, { fold }: FieldShape): boolean =>
   STORED_DATE.test(fold ? text.toUpperCase() : text);
+
+/** Returns the keys whose value begins with a digit, as a Date of the years 0 to 9999 does. */
+const digitsRange = (holder: readonly KeyPart[], field: FieldShape): KeyRange =>
+  valueRange(holder, field, "string", "0", AFTER_DIGITS);
 
 const kindOf = (part: KeyPart, field: FieldShape): Kind =>
   typeof part === "string" && isStoredDate(part, field) ? "date" : typeOfPart(part);
@@ -96,6 +102,9 @@ export class FieldTypes {
    * `found` is a key that the call has read anyway.
    */
   async check(tests: readonly TypeTest[], peek: PeekKey, found?: Uint8Array): Promise<void> {
+    // Other strings beside the Dates, such as an empty one, would settle this test wrongly.
+    const timed = tests.find((test) => this.#isOtherTime(test));
+    if (timed !== undefined) await this.#checkNoDates(timed, peek);
     let open = tests;
     // One key usually settles all tests. The first may have nulls, which tell nothing.
     for (const reverse of [false, true]) {
@@ -113,13 +122,9 @@ export class FieldTypes {
   async #search(test: TypeTest, peek: PeekKey): Promise<void> {
     const { at, holders } = test;
     const [field, kinds] = [this.#fields[at] as FieldShape, this.#kindsFor(test)];
-    const kindIn = async ({ end, start }: KeyRange, reverse: boolean): Promise<Kind | undefined> => {
-      const key = await peek(this.#mode.range(start, end), reverse);
-      return key && this.#kindsIn(key)[at];
-    };
     let other: Kind | undefined;
     for (const holder of holders) {
-      const first = await kindIn(presentRange(holder, field), false);
+      const first = await this.#kindIn(presentRange(holder, field), at, peek);
       if (first === undefined) continue;
       if (kinds.includes(first)) return;
       other = first;
@@ -127,14 +132,35 @@ export class FieldTypes {
       const ranges = [...types].map((type) => valueRange(holder, field, type));
       // Users' texts that look like Dates may stand at both ends, and must not make the search for words fail.
       if (types.has("string")) ranges.push(valueRange(holder, field, "string", AFTER_DIGITS));
+      if (kinds.includes("date")) ranges.push(digitsRange(holder, field));
       for (const range of ranges) {
         for (const reverse of [false, true]) {
-          const kind = await kindIn(range, reverse);
+          const kind = await this.#kindIn(range, at, peek, reverse);
           if (kind !== undefined && kinds.includes(kind)) return;
         }
       }
     }
     if (other !== undefined) throw refusal(test, field, other);
+  }
+
+  #isOtherTime({ at, part, use }: TypeTest): boolean {
+    const isTime = typeof part === "string" && use !== "stem" && TIME.test(part);
+    return isTime && !isStoredDate(part, this.#fields[at] as FieldShape);
+  }
+
+  async #checkNoDates(test: TypeTest, peek: PeekKey): Promise<void> {
+    const field = this.#fields[test.at] as FieldShape;
+    for (const holder of test.holders) {
+      for (const reverse of [false, true]) {
+        const kind = await this.#kindIn(digitsRange(holder, field), test.at, peek, reverse);
+        if (kind === "date") throw refusal(test, field, kind);
+      }
+    }
+  }
+
+  async #kindIn({ end, start }: KeyRange, at: number, peek: PeekKey, reverse = false): Promise<Kind | undefined> {
+    const key = await peek(this.#mode.range(start, end), reverse);
+    return key && this.#kindsIn(key)[at];
   }
 
   #kindsFor(test: TypeTest): Kind[] {
