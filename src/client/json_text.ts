@@ -21,15 +21,11 @@ interface Step {
 /**
  * Returns the JSON of `given`; `what` names it in an error. An object with toJSON, such as a Date,
  * is written as that method says, and a property that is undefined is left out. A bigint is written
- * with its digits if it is read back as a bigint. Beyond 2^53, BigInt.prototype.toJSON is ignored, because it would
- * turn an id that was read into a string. Throws InvalidArgument, which names the place within `given`.
+ * with its digits if it is read back as a bigint. Throws InvalidArgument, which names the place within `given`.
  */
 export function jsonText(what: string, given: unknown): string {
   const path: Step[] = [];
-  const isPatched = "toJSON" in BigInt.prototype;
-  function check(this: Holder, name: string, converted: unknown): unknown {
-    const original = isPatched ? this[name] : undefined;
-    const value = typeof original === "bigint" && !Number.isSafeInteger(Number(original)) ? original : converted;
+  function check(this: Holder, name: string, value: unknown): unknown {
     while (path.length > 0 && path.at(-1)?.value !== this) path.pop();
     const isProperty = path.length > 0 && !Array.isArray(this);
     const problem = value === undefined && isProperty ? undefined : problemWith(value, this, name);

@@ -146,7 +146,7 @@ onDirectory(
       x: ids[0],
       n: 1,
     });
-    assert.match(await refused(...flags, ...into("post", "id,by.id,x")), /more digits .* --bigints/);
+    assert.match(await refused(...flags, ...into("post", "id,by.id,x")), /lose its digits .* --bigints/);
     await ctl("import", table, "--collection", "post", "--bigints", "id,by.id,x");
     await all.migrate("m", (old) => ({ ...old, n: 1 }));
     for (const id of ids) {

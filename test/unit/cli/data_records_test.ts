@@ -133,8 +133,8 @@ test("MongoDB's wrappers are read at any depth, in both views and without a flag
   });
 });
 
-test("the 20 digits that SQLite prints for a double are that double", async () => {
-  const { records } = await imported(fixture("sqlite_reals.json"), { numberRows: "id" });
+test("the 20 digits that SQLite prints for a double are that double with --round", async () => {
+  const { records } = await imported(fixture("sqlite_reals.json"), { numberRows: "id", round: true });
   deepStrictEqual(Object.values(records[0] ?? {}), [1, 4.1, 0.1, 19.99, 1e-7, 123456.789, 1 / 3, 1e100, 2.5e-30]);
 });
 
@@ -156,7 +156,8 @@ test("a number is read exactly, or refused", async () => {
     ["-.5E2", -50],
     ["0.10000000000000001", 0.1],
     ["1.2345678901234568e+18", 1.2345678901234568e18],
-    ["9007199254740993.0", /more digits than a number keeps; name it in --bigints/, { round: true }],
+    ["9007199254740993.0", /would lose its digits as a number; name it in --bigints/],
+    ["602000000000000000000000", 6.02e23, { round: true }],
     ["-1234567890123456800", -1234567890123456800],
     ["9007199254740993.0", 9007199254740993n, { view: "json" }],
     ["1e999", /"1e999" in "x" is too large/, { round: true }],
@@ -193,7 +194,8 @@ test("a number is read exactly, or refused", async () => {
   const json = (text: string, flags: Flags = {}) => imported(`{"id":1,"x":[{"y":${text}}]}`, flags);
   for (const flags of [{ view: "json" }, { bigints: ["x.y"] }] as const)
     deepStrictEqual((await json("9007199254740993.0", flags)).records, [{ id: 1, x: [{ y: 9007199254740993n }] }]);
-  deepStrictEqual((await json("12.999999999999999999")).records, [{ id: 1, x: [{ y: 13 }] }]);
+  for (const text of ["12.999999999999999999", '{"$numberDecimal":"10.000000000000000001"}'])
+    assert.match(`${(await json(text)).refusal}`, /would be rounded to 1[03]; pass --round/);
   deepStrictEqual((await json("4.50", { strings: ["x.y"] })).records, [{ id: 1, x: [{ y: "4.50" }] }]);
   deepStrictEqual((await json("1.234", { numbers: ["x.y"], decimalMark: "comma" })).records, [
     { id: 1, x: [{ y: 1.234 }] },
@@ -209,7 +211,7 @@ test("in the values view, only --bigints makes a bigint, so no integer misses an
     imported(`{"id":2,"ns":${digits},"mass":5000000000000000000}`, flags, [{ id: 1, ns: stored }], ["ns"]);
   const digits = "1700000000000000000";
   deepStrictEqual((await read(digits, 17e17)).records, [{ id: 2, ns: 17e17, mass: 5e18 }]);
-  assert.match(`${(await read("1700000000000000001", 17e17)).refusal}`, /more digits .* --bigints/);
+  assert.match(`${(await read("1700000000000000001", 17e17)).refusal}`, /lose its digits .* --bigints/);
   assert.match(`${(await read(digits, 17e17, { bigints: ["ns"] })).refusal}`, /is a number in the collection/);
   assert.match(`${(await read(digits, BigInt(digits))).refusal}`, /is a bigint in the collection.* --bigints/);
   deepStrictEqual((await read(digits, 1n, { bigints: ["ns"] })).records, [{ id: 2, ns: BigInt(digits), mass: 5e18 }]);
@@ -245,10 +247,12 @@ test('--null "" keeps both NULL and empty cells as text', async () => {
 
 test("a CSV cell whose backslashes may all be MySQL's escapes needs a flag", async () => {
   await assertCells({}, [
-    ...["C:\\\\new", "two\\\nlines", "a\\0"].map((cell): Cell => [cell, /--escapes, and otherwise --no-escapes/]),
+    ...["C:\\\\new", "two\\\nlines", "a\\0", "line\\"].map(
+      (cell): Cell => [cell, /--escapes, and otherwise --no-escapes/],
+    ),
     ["C:\\\\new", "C:\\new", { escapes: true }],
     ["C:\\\\new", "C:\\\\new", { escapes: false }],
-    ...["C:\\new\\01", "\\\\server\\share", "C:\\"].map((cell): Cell => [cell, cell]),
+    ...["C:\\new\\01", "\\\\server\\share"].map((cell): Cell => [cell, cell]),
   ]);
 });
 

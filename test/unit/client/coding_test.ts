@@ -122,15 +122,13 @@ test("json keeps an integer that is written with a fraction of zeros", () => {
   assert.is(stored(read(text)), "[9007199254740993,-9007199254740993,9007199254740992,3]");
 });
 
-test("BigInt.prototype.toJSON does not turn a long integer into a string", () => {
+test("BigInt.prototype.toJSON decides for every bigint, and so keeps its digits too", () => {
   Reflect.set(BigInt.prototype, "toJSON", function (this: bigint) {
     return `${this}`;
   });
   try {
-    for (const text of ["1234567890123456789", '{"id":1234567890123456789,"a":[-9007199254740993]}'])
-      assert.is(stored(read(text)), text);
-    assert.throws(() => stored(10n ** 18n), /would be read back as a number/);
-    assert.is(stored([5n]), '["5"]');
+    assert.is(stored(read('{"id":1234567890123456789}')), '{"id":"1234567890123456789"}');
+    assert.is(stored([5n, 10n ** 18n]), '["5","1000000000000000000"]');
   } finally {
     Reflect.deleteProperty(BigInt.prototype, "toJSON");
   }

@@ -42,6 +42,6 @@ export function unescaped(cell: string): string {
  */
 export function seemsEscaped(cell: string, separator: string): boolean {
   if (!cell.includes("\\")) return false;
-  if (cell === ESCAPED_NULL || !cell.replace(/\\[\\0\n]/g, "").includes("\\")) return true;
+  if (cell === ESCAPED_NULL || !cell.replace(/\\(?:[\\0\n]|$)/g, "").includes("\\")) return true;
   return separator === "\t" && /\\([nrt\\]|$)/.test(cell);
 }

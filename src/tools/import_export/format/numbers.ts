@@ -51,14 +51,11 @@ function plainText(cell: string, name: string, { decimalMark }: NumberChoice, se
  * Returns whether `digits`, without zeros at either end, are what programs print to preserve this double: its shortest
  * form, or at least 17 of its digits.
  */
-function isPrinted(number: number, digits: string, isJson: boolean): boolean {
+function isPrinted(number: number, digits: string): boolean {
   const size = Math.abs(number);
   const own = (count?: number): string => size.toExponential(count && count - 1).replace(/\.|e.*/g, "");
   const padded = digits.padEnd(17, "0");
-  if (digits === own() || (padded.length <= 100 && padded === own(padded.length))) return true;
-  // In JSON, SQLite prints 20 digits, of which the last is not reliable: 13 becomes 12.999999999999999999.
-  if (!isJson || digits.length > 20 || size >= 1e15) return false;
-  return Math.abs(Number(BigInt(digits.padEnd(20, "0")) - BigInt(own(20)))) < 10;
+  return digits === own() || (padded.length <= 100 && padded === own(padded.length));
 }
 
 /**
@@ -72,6 +69,6 @@ export function numberJson(cell: string, name: string, choice: NumberChoice, sep
   const [, sign = "", whole = "", fraction = "", exponent] = PLAIN.exec(text) ?? [];
   if (exponent === undefined && !/[1-9]/.test(fraction)) return `${BigInt(`${sign}0${whole}`)}`;
   const digits = `${whole}${fraction}`.replace(/^0+|0+$/g, "");
-  if (choice.round === true || digits === "" || isPrinted(number, digits, separator === undefined)) return `${number}`;
+  if (choice.round === true || digits === "" || isPrinted(number, digits)) return `${number}`;
   throw refusal(cell, name, `would be rounded to ${number}; pass --round, or name it in --strings`);
 }
