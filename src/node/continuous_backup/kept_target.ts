@@ -3,7 +3,7 @@
  * not a record in it, because paths belong to one host, and because no backup or restore may carry it elsewhere.
  *
  * Invariant: `home` names the directory for which PD's ledger was written. A copy keeps its original's file until that
- * original is gone, or the copy has begun a backup in an empty target, which replaces the ledger.
+ * original is gone, or its cluster has begun a backup in an empty target since the copying, which replaces the ledger.
  */
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
@@ -89,6 +89,8 @@ export interface Original {
   readonly target: string;
   /** Why the copy must not continue that backup. */
   readonly refusal: string;
+  /** When the copy was made, or later; Unix ms. */
+  readonly copiedMs: number;
 }
 
 /** The configuration is usually copied with the directory, so it does not prove that a copy replaces its original. */
@@ -100,12 +102,14 @@ export function originalOf(pdDir: string): Original | undefined {
     const { home, target } = keptIn(file);
     if (home === homeOf(pdDir)) return undefined;
     const [was, is] = [partsOf(home), partsOf(homeOf(pdDir))];
-    const what = `the directory is a copy, and the target belongs to the original, ${was.path}`;
+    const what = `the directory is a copy, and the target was in use before it was copied from ${was.path}`;
+    // Unlike the other times of a file, no program that copies it can preserve this one.
+    const original = { target, copiedMs: statSync(file).ctimeMs };
     const fix = 'set backup.continuous to "" or to a new, empty target. If the copy replaces the original,';
     // A new container has another host name, but the same inode. The original on another host cannot be looked at.
     if ((was.host !== is.host && was.inode !== is.inode) || isClosed(was.path))
-      return { target, refusal: `${what} on ${was.host}; ${fix} stop the original, delete ${file} and restart` };
-    return homeOf(was.path) === home ? { target, refusal: `${what}; ${fix} move the original away` } : undefined;
+      return { ...original, refusal: `${what} on ${was.host}; ${fix} stop the original, delete ${file} and restart` };
+    return homeOf(was.path) === home ? { ...original, refusal: `${what}; ${fix} move the original away` } : undefined;
   } catch (error) {
     rethrowAssertion(error);
     // The original is gone, or a file is damaged. The writer's claims still keep two stores from sharing a log.

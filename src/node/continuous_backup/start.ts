@@ -111,10 +111,10 @@ function backupWithKey(settings: Settings, pdDir: string, env: Environment): Nod
   const id = backupIdOf(target, keyPath);
   const original = originalOf(pdDir);
   if (original === undefined) return { runner: supervisorOf(own, values, env), target, id, keep: () => keep(kept) };
-  const { refusal } = original;
+  const { copiedMs, refusal } = original;
   // The writer refuses any target that has a backup. Under the original's spelling, an empty one is the original's too.
   const fault = original.target === kept.target ? refusal : undefined;
-  const copy = { refusal, ...keptFileOf(pdDir, kept) };
+  const copy = { copiedMs, refusal, ...keptFileOf(pdDir, kept) };
   const copyNow = () => (isAtHome(pdDir) ? undefined : copy);
   return { runner: supervisorOf({ ...own, copyNow }, values, env, fault), target, id };
 }

@@ -97,8 +97,10 @@ async function sinceRecovery(deps: WriterDeps, ledger: LedgerView): Promise<Ledg
 /** Throws ToolError if the target is not this store's. */
 export async function attach(deps: WriterDeps): Promise<Attachment> {
   const { copy, place, plan, source, tell } = deps;
-  const ledger = await sinceRecovery(deps, await source.ledger());
-  const { claims } = ledger;
+  const stored = await source.ledger();
+  const separatedMs = recordOf<Generation>(stored.generation)?.separatedMs;
+  const ledger = await sinceRecovery(deps, stored);
+  const { claims, recoveryId } = ledger;
   const own = await ownGeneration(deps, ledger);
   const generations = await generationsIn(place);
   const files = filesOf(place, own?.number ?? 1);
@@ -113,21 +115,27 @@ export async function attach(deps: WriterDeps): Promise<Attachment> {
   });
   // A copy's ledger admits it to whatever its original may continue, under any spelling. So it takes only an empty
   // target, and keeps no way back.
-  if (copy !== undefined) {
+  if (copy !== undefined && (separatedMs ?? 0) <= copy.copiedMs) {
     if (position.kind === "refuse") throw new ToolError(position.reason);
     if (generations.length > 0) throw new ToolError(copy.refusal);
     await source.setOrigin(NO_ORIGIN);
-    return begin(deps, ledger, generations, undefined);
+    const attachment = await begin(deps, { recoveryId, separatedMs: copy.startedMs }, generations, undefined);
+    // Not earlier, while the ledger was the original's.
+    await copy.separate();
+    return attachment;
   }
+  // The ledger has left the original's backup since the copying, under another member or before a crash.
+  await copy?.separate();
+  const inherited = { recoveryId, separatedMs };
   if (position.kind === "refuse") {
     const isNew = plan.takesUnused === true && claims.length === 0 && generations.length > 0;
-    if (isNew && (await wasNeverRestorable(generations))) return begin(deps, ledger, generations, undefined);
+    if (isNew && (await wasNeverRestorable(generations))) return begin(deps, inherited, generations, undefined);
     throw new ToolError(position.reason);
   }
   if (position.kind === "gone") throw targetGone(place);
   if (position.kind === "begin") {
     if (own !== undefined && position.origin === undefined) await keepWayBack(deps, own, ledger);
-    return begin(deps, ledger, generations, position.origin);
+    return begin(deps, inherited, generations, position.origin);
   }
   const head = position.kind === "resume" ? position.head : noHead(position.after);
   const successor = successorsOf(generations, position.own, head.number).at(-1);
@@ -174,8 +182,8 @@ async function endsOf(generations: readonly FoundGeneration[]): Promise<LogEnd[]
 }
 
 async function begin(
-  { copy, newId, place, source, tell }: WriterDeps,
-  { recoveryId }: LedgerView,
+  { newId, place, source, tell }: WriterDeps,
+  { recoveryId, separatedMs }: Pick<Generation, "recoveryId" | "separatedMs">,
   generations: readonly FoundGeneration[],
   origin: Origin | undefined,
 ): Promise<Attachment> {
@@ -187,6 +195,7 @@ async function begin(
     ...{
       id,
       recoveryId,
+      separatedMs,
       family: origin?.family ?? generations[0]?.family ?? id,
       startTs: await source.now(),
     },
@@ -197,8 +206,6 @@ async function begin(
   // The ledger first: a generation that its store does not remember would stay empty forever.
   const memory = { generation: recordText(generation), base: undefined, restorableTs: undefined };
   await source.remember({ isNew: true, ...memory });
-  // Not earlier, while the ledger was the original's. Not later, or a crash would shut a copy out of its own target.
-  await copy?.separate();
   await describe(files, generation);
   if (origin !== undefined) {
     const detail = `generation ${generation.number}, from the state at ${pointInTimeText(origin.momentTs)}`;

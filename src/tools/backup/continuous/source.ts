@@ -6,7 +6,7 @@ import type { Origin } from "../log/generations.js";
 import type { SegmentBuilder, SegmentHead } from "../log/segment.js";
 import type { Manifest } from "../snapshot/manifest.js";
 import type { PdState } from "../snapshot/pd_state.js";
-import type { ContinuousPlan, TellNews } from "./plan.js";
+import type { ContinuousPlan, CopyPlan, TellNews } from "./plan.js";
 
 /** The cluster is temporarily unavailable. */
 export class SourceAway extends Error {}
@@ -53,12 +53,19 @@ export interface Source {
   writeBase(folders: readonly string[], signal: AbortSignal): Promise<Manifest>;
 }
 
+export interface Copy extends Pick<CopyPlan, "copiedMs" | "refusal"> {
+  /** When the writer started, Unix ms. It is compared with the times of files, so it is not PD's time. */
+  readonly startedMs: number;
+  /** Durably records that the directory is no longer a copy. */
+  separate(): Promise<void>;
+}
+
 export interface WriterDeps {
   readonly plan: ContinuousPlan;
   readonly place: BackupLocation;
   readonly source: Source;
-  /** Set if the plan has `copy`. `separate` durably records that the directory is no longer a copy. */
-  readonly copy?: { readonly refusal: string; separate(): Promise<void> } | undefined;
+  /** Set if the plan has `copy`. */
+  readonly copy?: Copy | undefined;
   readonly tell: TellNews;
   readonly timers: Timers;
   monotonicMs(): number;

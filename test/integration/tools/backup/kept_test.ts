@@ -244,6 +244,32 @@ test("a copy of a former copy leaves its original's backup alone", async () => {
   await checkCopyOf(shop, async () => {});
 });
 
+test("another member of a copied cluster continues its backup, but a member that is copied later does not", async () => {
+  const shop = new Shop();
+  const at = (name: string): string => join(shop.folder, name);
+  const [copy, own] = [at("copy"), { "backup.continuous": at("own") }];
+  await shop.with((db) => db.put("a", "1"));
+  cpSync(shop.dir, copy, { recursive: true });
+  // Members share the ledger, and each has its own file. A link leaves the times of that file alone.
+  const copyMember = (name: string): void => cpSync(fileOf(shop.dir), at(name), { preserveTimestamps: true });
+  const lead = (name: string, config: Config): Promise<string> => {
+    rmSync(fileOf(copy));
+    symlinkSync(at(name), fileOf(copy));
+    return put(copy, name, config);
+  };
+  for (const name of ["second", "third"]) copyMember(name);
+  assert.is(await put(copy, "first", own), "");
+  copyMember("late");
+  assert.match(await lead("late", own), "the directory is a copy");
+  assert.is(await lead("second", own), "");
+  assert.equal(await restored(at("own")), ["a=second"]);
+  const next = { "backup.continuous": at("next") };
+  assert.is(await put(copy, "2", next), "");
+  assert.is(await lead("third", next), "");
+  assert.is(await put(copy, "3"), "");
+  assert.equal([await restored(at("next")), await restored(shop.target)], [["a=3"], ["a=1"]]);
+});
+
 for (const when of ["before", "after"]) {
   test(`a copy leaves a backup alone that its original has turned off ${when} the copying`, async () => {
     const shop = new Shop();
