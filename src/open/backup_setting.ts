@@ -27,7 +27,7 @@ export async function checkOwnersBackup(
   const { "backup.continuous": given, "backup.key-path": givenKey } = keys;
   if (given === undefined || ownersId === undefined) return;
   const target = `${given}`.trim();
-  const keyPath = givenKey ?? (await import("../node/internal.js")).keptKeyPath(join(dir, "pd"));
+  const keyPath = givenKey ?? (target && (await import("../node/internal.js")).keptKeyPathFor(target, join(dir, "pd")));
   if (ownersId === (target && (await loadStorage()).backupIdOf(target, `${keyPath}`))) return;
   const other = target === "" ? "a continuous backup" : "a continuous backup with another target or key file";
   const why = `${dir} is open in a process that runs ${ownersId === "" ? "no continuous backup" : other}`;

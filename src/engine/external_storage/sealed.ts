@@ -104,7 +104,8 @@ const idIn = (head: Uint8Array): Uint8Array => head.subarray(MAGIC.length, MAGIC
 function keyProblemOf(head: Uint8Array, key: Uint8Array): string | undefined {
   const id = idOf(key);
   if (idIn(head).filter((byte, i) => byte === id[i]).length >= TELLING_BYTES) return undefined;
-  if (PLAIN_START.test(utf8Decode(head))) return "is not encrypted; if it never was, omit the key";
+  if (PLAIN_START.test(utf8Decode(head)))
+    return 'is not encrypted; if it never was, omit the key, or set backup.key-path to ""';
   if (!isSealed(head) || head.length < HEAD_BYTES) return undefined;
   const random = head.subarray(MAGIC.length);
   const isFilled = random.some(

@@ -1,13 +1,16 @@
-/** The path of the key that a directory keeps for all its backups, with or without a continuous one. */
+/** The path of the key that a directory keeps for full backups and new targets. A kept target has its own. */
 import { existsSync, readFileSync } from "node:fs";
-import { rm } from "node:fs/promises";
 import { isAbsolute, join, resolve } from "node:path";
 import { UNKNOWN_KEY_PATH } from "../../base/config/index.js";
 import { errorMessage, isJsonObject, rethrowAssertion, TikvError } from "../../base/index.js";
-import { replaceFile, syncDirectory } from "../../base/os/index.js";
-import { readKeptTarget } from "./kept_target.js";
+import { replaceFile } from "../../base/os/index.js";
+import { parseLocation, readBackupKey, withoutCredentials } from "../../engine/external_storage/index.js";
+import { readKeptTarget, readLastTarget } from "./kept_target.js";
 
-/** PERSISTED: `{ "keyPath": an absolute path }`, beside PD's data. Version 0.8.0 kept a path only with its target. */
+/**
+ * PERSISTED: `{ "keyPath": an absolute path, or "" }`, beside PD's data. Without the file, the target's path applies,
+ * because version 0.8.0 kept no other.
+ */
 const FILE = "RUTILE_BACKUP_KEY_PATH";
 
 /** Returns an absolute path, or "". `pdDir` is "" in memory. Throws RUTILE:Engine:Corruption if a file is damaged. */
@@ -16,7 +19,8 @@ export function keptKeyPath(pdDir: string): string {
   if (pdDir === "" || !existsSync(file)) return readKeptTarget(pdDir)?.keyPath ?? "";
   try {
     const kept: unknown = JSON.parse(readFileSync(file, "utf8"));
-    if (isJsonObject(kept) && typeof kept.keyPath === "string" && isAbsolute(kept.keyPath)) return kept.keyPath;
+    const path = isJsonObject(kept) ? kept.keyPath : undefined;
+    if (typeof path === "string" && (path === "" || isAbsolute(path))) return path;
     throw new Error("it lacks keyPath");
   } catch (cause) {
     rethrowAssertion(cause);
@@ -38,12 +42,17 @@ export function keyPathInEffect(configured: string, pdDir: string): string {
   }
 }
 
-/** With "", the directory forgets the path. The caller's PD has the directory. Writes only a change. */
-export async function keepKeyPath(pdDir: string, keyPath: string): Promise<void> {
-  const file = join(pdDir, FILE);
-  const text = keyPath === "" ? undefined : `${JSON.stringify({ keyPath })}\n`;
-  if (text === (existsSync(file) ? readFileSync(file, "utf8") : undefined)) return;
-  if (text !== undefined) return replaceFile(file, text);
-  await rm(file, { force: true });
-  await syncDirectory(pdDir);
+/** Returns the key path for a `target` that is given without one: its own if it is the kept one, else the directory's. */
+export function keptKeyPathFor(target: string, pdDir: string): string {
+  const last = readLastTarget(pdDir);
+  return last?.target === withoutCredentials(parseLocation(target)) ? last.keyPath : keptKeyPath(pdDir);
+}
+
+/** The caller's PD has the directory. Writes only a change, and rejects a new path that has no key. */
+export async function keepKeyPath(pdDir: string, keyPath: string, isGiven: boolean): Promise<void> {
+  if (keyPath === "" && !isGiven) return;
+  const [file, text] = [join(pdDir, FILE), `${JSON.stringify({ keyPath })}\n`];
+  if (existsSync(file) && readFileSync(file, "utf8") === text) return;
+  if (isGiven && keyPath !== "") readBackupKey(keyPath, "backup.key-path");
+  await replaceFile(file, text);
 }

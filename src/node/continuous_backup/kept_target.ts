@@ -49,6 +49,17 @@ export function readKeptTarget(pdDir: string): KeptTarget | undefined {
   return keepsTarget(pdDir) ? keptIn(join(pdDir, FILE)) : undefined;
 }
 
+/** Returns the file of the target, whether the backup is on or off. */
+function fileIn(pdDir: string): string | undefined {
+  return pdDir === "" ? undefined : [FILE, OFF_FILE].map((name) => join(pdDir, name)).find((file) => existsSync(file));
+}
+
+/** Like `readKeptTarget`, but also while the backup is turned off. */
+export function readLastTarget(pdDir: string): KeptTarget | undefined {
+  const file = fileIn(pdDir);
+  return file === undefined ? undefined : keptIn(file);
+}
+
 function keptIn(path: string): KeptTarget {
   try {
     const kept: unknown = JSON.parse(readFileSync(path, "utf8"));
@@ -95,9 +106,8 @@ export interface Original {
 
 /** The configuration is usually copied with the directory, so it does not prove that a copy replaces its original. */
 export function originalOf(pdDir: string): Original | undefined {
-  if (pdDir === "") return undefined;
-  const file = join(pdDir, keepsTarget(pdDir) ? FILE : OFF_FILE);
-  if (!existsSync(file)) return undefined;
+  const file = fileIn(pdDir);
+  if (file === undefined) return undefined;
   try {
     const { home, target } = keptIn(file);
     if (home === homeOf(pdDir)) return undefined;

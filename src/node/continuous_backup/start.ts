@@ -19,7 +19,7 @@ import {
 import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
 import { closeBackup } from "../private_dirs.js";
 import type { Environment } from "../process/environment.js";
-import { keepKeyPath, keptKeyPath } from "./kept_key.js";
+import { keepKeyPath, keptKeyPath, keptKeyPathFor } from "./kept_key.js";
 import {
   homeOf,
   type KeptTarget,
@@ -62,11 +62,12 @@ function startThread(
 export function continuousBackupOf(settings: Settings, pdDir: string, env: Environment): NodeBackup {
   const { given, values } = settings;
   const configured = values["backup.key-path"];
-  const keyPath = given.has("backup.key-path") ? configured && resolve(configured) : keptKeyPath(pdDir);
-  const backup = backupWithKey({ given, values: { ...values, "backup.key-path": keyPath } }, pdDir, env);
+  const givenPath = given.has("backup.key-path") ? configured && resolve(configured) : undefined;
+  const keyPath = givenPath ?? keptKeyPath(pdDir);
+  const backup = backupOf(settings, givenPath, pdDir, env);
   const keep = async (): Promise<void> => {
     // First, because the target's file may hold the only record of the path.
-    if (pdDir !== "") await warnIfUnkept("backup.key-path", keepKeyPath(pdDir, keyPath), env);
+    if (pdDir !== "") await warnIfUnkept("backup.key-path", keepKeyPath(pdDir, keyPath, givenPath !== undefined), env);
     await backup.keep?.();
   };
   return { ...backup, keep };
@@ -81,11 +82,11 @@ async function warnIfUnkept(setting: string, keeping: Promise<void>, { logger }:
   });
 }
 
-/** In `settings`, the path of the key is the one in effect. */
-function backupWithKey(settings: Settings, pdDir: string, env: Environment): NodeBackup {
+/** `givenPath` is the absolute `backup.key-path` of this start, if it has that setting. */
+function backupOf(settings: Settings, givenPath: string | undefined, pdDir: string, env: Environment): NodeBackup {
   const { given, values } = settings;
   const text = values["backup.continuous"].trim();
-  if (text === "" && !given.has("backup.continuous")) return keptBackup(settings, pdDir, env);
+  if (text === "" && !given.has("backup.continuous")) return keptBackup(settings, givenPath, pdDir, env);
   const keep = async (kept?: Omit<KeptTarget, "home">): Promise<void> => {
     if (pdDir === "") return;
     // Versions that kept no target wrote to it for everybody to read. Rights that are granted after this start stay.
@@ -99,7 +100,7 @@ function backupWithKey(settings: Settings, pdDir: string, env: Environment): Nod
   };
   if (text === "") return { ...NO_BACKUP, isTurnedOff: true, keep: turnOff };
   const location = parseLocation(text);
-  const keyPath = values["backup.key-path"];
+  const keyPath = givenPath ?? keptKeyPathFor(text, pdDir);
   const kept = {
     target: withoutCredentials(location),
     hadCredentials: location.kind === "s3" && location.accessKey !== "",
@@ -107,7 +108,9 @@ function backupWithKey(settings: Settings, pdDir: string, env: Environment): Nod
     intervalMs: values["backup.interval"],
   };
   const target = location.kind === "local" ? kept.target : text;
-  const own = { target, key: keyIn(keyPath), intervalMs: kept.intervalMs };
+  const { key, keyFault } = givenPath === undefined ? keyOrFault(keyPath, KEPT_KEY_FIX) : { key: keyIn(keyPath) };
+  const own = { target, key, intervalMs: kept.intervalMs };
+  if (keyFault !== undefined) return { runner: supervisorOf(own, values, env, keyFault), target, id: "" };
   const id = backupIdOf(target, keyPath);
   const original = originalOf(pdDir);
   if (original === undefined) return { runner: supervisorOf(own, values, env), target, id, keep: () => keep(kept) };
@@ -121,25 +124,35 @@ function backupWithKey(settings: Settings, pdDir: string, env: Environment): Nod
 
 const isAtHome = (pdDir: string): boolean => readKeptTarget(pdDir)?.home === homeOf(pdDir);
 
-function keyIn(path: string): Uint8Array | undefined {
-  return path === "" ? undefined : readBackupKey(path, "backup.key-path");
+const KEPT_KEY_FIX = 'restore the file, or set backup.continuous with backup.key-path: another file, or "" for no key';
+
+function keyIn(path: string, remedyIfKept?: string): Uint8Array | undefined {
+  return path === "" ? undefined : readBackupKey(path, "backup.key-path", remedyIfKept);
+}
+
+function keyOrFault(path: string, remedyIfKept?: string): { key?: Uint8Array | undefined; keyFault?: string } {
+  try {
+    return { key: keyIn(path, remedyIfKept) };
+  } catch (error) {
+    rethrowAssertion(error);
+    return { keyFault: errorMessage(error) };
+  }
 }
 
 /** A process that has asked for no backup starts even if it cannot continue this one, and raises its alarm. */
-function keptBackup({ given, values }: Settings, pdDir: string, env: Environment): NodeBackup {
+function keptBackup(
+  { given, values }: Settings,
+  givenPath: string | undefined,
+  pdDir: string,
+  env: Environment,
+): NodeBackup {
   const kept = readKeptTarget(pdDir);
   if (kept === undefined) return NO_BACKUP;
   const { target } = kept;
-  const keyPath = values["backup.key-path"] || kept.keyPath;
+  const keyPath = givenPath || kept.keyPath;
   const intervalMs = given.has("backup.interval") ? values["backup.interval"] : kept.intervalMs;
-  let key: Uint8Array | undefined;
-  let fault = whyNotContinued(kept, pdDir);
-  try {
-    if (fault === undefined) key = keyIn(keyPath);
-  } catch (error) {
-    rethrowAssertion(error);
-    fault = errorMessage(error);
-  }
+  const { key, keyFault } = keyOrFault(keyPath, givenPath ? undefined : KEPT_KEY_FIX);
+  const fault = whyNotContinued(kept, pdDir) ?? keyFault;
   const runner = supervisorOf({ target, key, intervalMs }, values, env, fault);
   return { runner, target, id: fault === undefined ? backupIdOf(target, keyPath) : "" };
 }

@@ -20,7 +20,10 @@ export async function keyOfStore({ config, pd }: Session, option: string): Promi
     throw new ToolError(`${what}: ${path.slice(UNKNOWN_KEY_PATH.length)}`);
   }
   // An owner of version 0.8.0 tells the path as it was given, relative to its own working directory.
-  if (config.pdEndpoints?.every(isPortless) && isAbsolute(path)) return readBackupKey(path, "backup.key-path");
+  if (config.pdEndpoints?.every(isPortless) && isAbsolute(path)) {
+    const fix = 'restore the file, or start the store with backup.key-path set to another one, or to "" for no key';
+    return readBackupKey(path, "backup.key-path", fix);
+  }
   throw new ToolError(
     `the store has backup.key-path, so its backups must be encrypted; give a key file with ${option}`,
   );

@@ -19,6 +19,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { openEngine } from "../../../../src/engine/index.js";
+import { keptKeyPath } from "../../../../src/node/continuous_backup/kept_key.js";
 import { originalOf } from "../../../../src/node/continuous_backup/kept_target.js";
 import { open } from "../../../../src/open/index.js";
 import { withPdDirectory } from "../../../../src/pd/index.js";
@@ -123,6 +124,35 @@ test("a program and a server without the setting continue with the same key, and
   assert.equal(await restored(shop.target, "--key-file", keyFile), ["a=3", "b=ctl"]);
   rmSync(keyFile);
   assert.match(await put(shop.dir, "4"), /has a fault: backup.key-path: cannot read/);
+  const fault = await put(shop.dir, "5", { "backup.continuous": shop.target });
+  assert.ok(fault.includes(`cannot read ${keyFile}`) && fault.includes('""'), fault);
+});
+
+test("a job's key path leaves the kept target alone, and once it is gone fails only full backups", async () => {
+  const [dir, target, keyFile] = [tmpDir("job"), tmpDir("target"), newKeyFile()];
+  const service = { "backup.continuous": target };
+  await put(dir, "1", service);
+  assert.match(await put(dir, "2", { "backup.key-path": keyFile }), "is not encrypted");
+  assert.is(await put(dir, "3"), "");
+  rmSync(keyFile);
+  await put(dir, "4", { "backup.continuous": "" });
+  assert.is(await put(dir, "5", service), "");
+  assert.equal(await restored(target), ["a=5"]);
+  const said = await refused("--data-dir", dir, "backup", tmpDir("full"));
+  assert.ok(said.includes(`cannot read ${keyFile}`) && said.includes('""'), said);
+});
+
+test('a mistyped key path is not recorded, and "" removes the path while the target keeps its key', async () => {
+  const [dir, target, full, keyFile] = [tmpDir("typo"), tmpDir("target"), tmpDir("full"), newKeyFile()];
+  await put(dir, "1", { "backup.continuous": target, "backup.key-path": keyFile });
+  assert.match(await put(dir, "2", { "backup.key-path": `${keyFile}x` }), "cannot record backup.key-path");
+  assert.is(keptKeyPath(join(dir, "pd")), keyFile);
+  assert.is(await put(dir, "3", { "backup.key-path": "" }), "");
+  assert.is(readFileSync(join(dir, "pd/RUTILE_BACKUP_KEY_PATH"), "utf8"), '{"keyPath":""}\n');
+  assert.is(await put(dir, "4"), "");
+  assert.equal(await restored(target, "--key-file", keyFile), ["a=4"]);
+  await done("--data-dir", dir, "backup", full);
+  await done("backup", "verify", full);
 });
 
 test("a backup without a key of its own uses that of the directory, and is refused by a server", async () => {
