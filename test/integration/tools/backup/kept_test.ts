@@ -145,7 +145,7 @@ test("a job's key path leaves the kept target alone, and once it is gone fails o
 test('a mistyped key path is not recorded, and "" removes the path while the target keeps its key', async () => {
   const [dir, target, full, keyFile] = [tmpDir("typo"), tmpDir("target"), tmpDir("full"), newKeyFile()];
   await put(dir, "1", { "backup.continuous": target, "backup.key-path": keyFile });
-  assert.match(await put(dir, "2", { "backup.key-path": `${keyFile}x` }), "cannot record backup.key-path");
+  assert.match(await put(dir, "2", { "backup.key-path": `${keyFile}x` }), "backup.key-path: cannot read");
   assert.is(keptKeyPath(join(dir, "pd")), keyFile);
   assert.is(await put(dir, "3", { "backup.key-path": "" }), "");
   assert.is(readFileSync(join(dir, "pd/RUTILE_BACKUP_KEY_PATH"), "utf8"), '{"keyPath":""}\n');
@@ -278,7 +278,7 @@ test("another member of a copied cluster continues its backup, but a member that
   const shop = new Shop();
   const at = (name: string): string => join(shop.folder, name);
   const [copy, own] = [at("copy"), { "backup.continuous": at("own") }];
-  await shop.with((db) => db.put("a", "1"));
+  await put(shop.dir, "1", { "backup.continuous": shop.target });
   cpSync(shop.dir, copy, { recursive: true });
   // Members share the ledger, and each has its own file. A link leaves the times of that file alone.
   const copyMember = (name: string): void => cpSync(fileOf(shop.dir), at(name), { preserveTimestamps: true });
