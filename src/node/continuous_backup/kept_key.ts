@@ -42,7 +42,7 @@ export function keyPathInEffect(configured: string, pdDir: string): string {
   }
 }
 
-/** Returns the key path for a `target` that is given without one: its own if it is the kept one, else the directory's. */
+/** Returns the key path of a `target` that is given without one: its own if it is kept, else the directory's. */
 export function keptKeyPathFor(target: string, pdDir: string): string {
   const last = readLastTarget(pdDir);
   return last?.target === withoutCredentials(parseLocation(target)) ? last.keyPath : keptKeyPath(pdDir);

@@ -274,7 +274,7 @@ test("a copy of a former copy leaves its original's backup alone", async () => {
   await checkCopyOf(shop, async () => {});
 });
 
-test("another member of a copied cluster continues its backup, but a member that is copied later does not", async () => {
+test("another member of a copied cluster continues its backup, but one that is copied later does not", async () => {
   const shop = new Shop();
   const at = (name: string): string => join(shop.folder, name);
   const [copy, own] = [at("copy"), { "backup.continuous": at("own") }];
