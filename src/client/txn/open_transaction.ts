@@ -163,15 +163,13 @@ export class OpenTransaction {
   }
 
   /**
-   * Whether another write of `key` since the snapshot keeps it from committing, because of what the program has read or
-   * written.
+   * Whether a write of `key` by its own function conflicts with it. If a pessimistic transaction has locked the key
+   * only afterwards, its retry would lock it in advance, and the function would wait for itself.
    */
   conflictsOn(key: Uint8Array): boolean {
-    const { isSerializable, reads } = this.isolation;
-    const isStale = reads?.mayBeStale(key) === true;
-    if (isSerializable && isStale) return true;
-    if (!this.isPessimistic) return this.#own.has(key);
-    return isStale && (this.#own.has(key) || this.#unfinishedKeys.some((it) => equalBytes(it, key)));
+    const { isSerializable, seen } = this.isolation;
+    const isWritten = this.#own.has(key) || this.#unfinishedKeys.some((it) => equalBytes(it, key));
+    return isWritten || (isSerializable && seen.mayBeStale(key));
   }
 
   /** Whether it has begun with locks, for which the program has not asked. */

@@ -27,7 +27,7 @@ interface OutsideWrite {
 
 /** An attempt that has failed. */
 interface Loser {
-  /** Whether a write of the key during the attempt has kept it from committing. */
+  /** Whether its function's write of the key conflicts with it, or would with a retry. */
   conflictsOn(key: Uint8Array): boolean;
 }
 

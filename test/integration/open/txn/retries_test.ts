@@ -482,6 +482,7 @@ each("a transaction that loses on its own function's write is not run again, and
     ["put()", read, () => db.put("own", 1), { pessimistic: true, isolation: "snapshot" }, "own"],
     // It loses on a key that another client has written, before it reaches its own.
     ["put()", lostEarlier, () => db.put("own", 1), { pessimistic: true, isolation: "snapshot" }, "a"],
+    ["put()", (txn) => txn.get("a").then(() => other.put("a", 1)), () => db.put("own", 1), { pessimistic: true }, "a"],
     ["put()", read, () => db.transaction(() => db.put("own", 1))],
     // The store names the key that another client has written.
     ["put()", (txn) => txn.batchGet(["a", "own", "z"]), () => batchOf(other, "a", "z").then(() => db.put("own", 1))],
