@@ -212,6 +212,8 @@ withDb("a value of another type than its field is refused, or compares as it is 
     const gaps = await indexOver(view as never, ["", ten, eleven, "never"], options);
     await failure(gaps.count({ end: "2026-01-05T12:30:00+02:00" }), "InvalidArgument", "pass a Date");
     assert.equal(await found(gaps, { start: ten, end: eleven }), [1], "other strings beside the Dates");
+    const java = await indexOver(view as never, ["2026-01-01T10:00:00Z", "2026-01-01T11:00:00.120Z"], options);
+    assert.equal(await found(java, { equal: ["2026-01-01T10:00:00Z"] }), [0]);
   }
   await refused(await indexOver(db.values, [ten]), "Dates", ten.toISOString().toLowerCase());
   await refused(await indexOver(db.json as never, [5, 500]), "numbers", "100", ten, true);

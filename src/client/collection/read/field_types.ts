@@ -35,7 +35,7 @@ type Kind = PartType | "date";
 const STORED_DATE = /^(?:(?:\d{4}|~\+\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z|-\d{16})$/;
 /** As a bound, a year, month or day sorts right before its first instant in UTC. The empty string precedes all. */
 const PERIOD = /^(?:\d{4}(?:-\d\d){0,2})?$/;
-/** A string in any other form than the stored one that begins so would select the wrong hour among Dates. */
+/** A bound in any other form than the stored one that begins so would select the wrong hour among Dates. */
 const TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/i;
 /** Its end completes the beginning of a Date. */
 const SOME_DATE = new Date(0).toISOString();
@@ -144,7 +144,7 @@ export class FieldTypes {
   }
 
   #isOtherTime({ at, part, use }: TypeTest): boolean {
-    const isTime = typeof part === "string" && use !== "stem" && TIME.test(part);
+    const isTime = typeof part === "string" && use === "bound" && TIME.test(part);
     return isTime && !isStoredDate(part, this.#fields[at] as FieldShape);
   }
 
