@@ -84,11 +84,10 @@ export function unwrapped(value: unknown, name: string, choice: ValueChoice): un
  * In the values view, a bigint never equals a number, not even in a unique index. So only --bigints makes one, and the
  * type of a field does not depend on its digits. Throws DataError.
  */
-function numberOf(json: string, name: string, { round, view }: ValueChoice): number | bigint {
+function numberOf(json: string, name: string, { view }: ValueChoice): number | bigint {
   const number = WHOLE.test(json) ? jsonInteger(json) : Number(json);
   if (typeof number === "number" || view === "json") return number;
-  if (round === true) return Number(json);
-  const fix = "name it in --bigints or --strings, or pass --round";
+  const fix = "name it in --bigints or --strings";
   throw new DataError(`${quoted(json)} in ${quoted(name)} would lose its digits as a number; ${fix}`);
 }
 
