@@ -2,13 +2,13 @@
 
 import { type Command, InvalidArgumentError } from "commander";
 import { HIGHEST_LIMITS } from "../../node/restore/internal.js";
-import { restorePoint, type Undone, undo } from "../../tools/backup/index.js";
+import { restorePoint, type Undone, type UndoOrder, undo } from "../../tools/backup/index.js";
 import { pointInTimeText, RangeSet, timeOf } from "../../tools/import_export/index.js";
 import { POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { table } from "../ctl/output.js";
 import { timestampIn } from "../ctl/point_in_time.js";
-import { addCollectionFlags, type CollectionFlags, collectionKeys } from "../work/record_ranges.js";
+import { addCollectionFlags, type CollectionFlags, checkOneValue, collectionKeys } from "../work/record_ranges.js";
 import {
   addRangeFlags,
   GENERATION_FLAG,
@@ -58,13 +58,20 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
 }
 
 /** An undo of some records leaves the indexes as they are, unless the collection itself has to come back. */
-async function keysOfCollection(context: CtlContext, flags: UndoFlags): Promise<RangeSet | undefined> {
+async function keysOfCollection(
+  context: CtlContext,
+  flags: UndoFlags,
+): Promise<Pick<UndoOrder, "keys" | "collection"> | undefined> {
   const keys = await collectionKeys(context, flags);
-  if (keys === undefined) return undefined;
+  const { collection: name, equal = [] } = flags;
+  if (keys === undefined || name === undefined) return undefined;
   const { definition, ranges, stored } = keys;
-  if (stored === undefined) context.note(`there is no collection ${JSON.stringify(flags.collection)} now`);
+  if (stored === undefined) context.note(`there is no collection ${JSON.stringify(name)} now`);
   const isIntact = stored?.indexes.every(({ rebuild }) => !rebuild);
-  return new RangeSet(isIntact ? ranges : [definition, ...ranges]);
+  return {
+    keys: new RangeSet(isIntact ? ranges : [definition, ...ranges]),
+    collection: { name, equal, isStored: stored !== undefined, check: (hasKeys) => checkOneValue(keys, hasKeys) },
+  };
 }
 
 async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
@@ -78,13 +85,13 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
   const ranges = keysOfFlags(flags) ?? new RangeSet([{}]);
   const place = from === undefined ? undefined : placeOfFlags(from, flags);
   await context.endpoints(HIGHEST_LIMITS);
-  const keys = (await keysOfCollection(context, flags)) ?? ranges;
+  const selection = (await keysOfCollection(context, flags)) ?? { keys: ranges };
   await inSession(context, async (session) => {
     const note = noteBeside(context, session);
     const undone = await undo(
       {
         ...{
-          keys,
+          ...selection,
           keyspace: context.options.keyspace,
           isTxn: txn,
           at: at && (await timestampIn(context, session.pd, at)),
@@ -92,7 +99,6 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
           note,
         },
         from: place && ((time) => restorePoint(place, time, generation)),
-        keysSpelling: flags.collection === undefined ? undefined : [flags.collection, ...(flags.equal ?? [])],
         spelling: `${at?.text} ${place?.pathOf()} ${generation ?? ""}`.trimEnd(),
         onBegin: (time, before) => {
           const wayBack = before === undefined ? NO_WAY_BACK : `--at ${before} undoes this undo`;

@@ -2,6 +2,7 @@
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { ToolError, toHex } from "../../base/index.js";
+import { isDropped } from "../../client/internal.js";
 import type { PdClient } from "../../pd_client/index.js";
 import type { Exported } from "../../tools/import_export/index.js";
 import {
@@ -15,6 +16,7 @@ import {
   type RangeBounds,
   RangeSet,
   shownTotals,
+  snapshotAt,
   totalsText,
 } from "../../tools/import_export/index.js";
 import { bytesOf, POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/arguments.js";
@@ -30,7 +32,13 @@ import {
 import type { CtlContext } from "../ctl/context.js";
 import { namedTxn } from "../ctl/kind.js";
 import { readableIn } from "../ctl/point_in_time.js";
-import { addCollectionFlags, type CollectionFlags, collectionKeys, noSuchCollection } from "../work/record_ranges.js";
+import {
+  addCollectionFlags,
+  type CollectionFlags,
+  checkOneValue,
+  collectionKeys,
+  noSuchCollection,
+} from "../work/record_ranges.js";
 import { type ExportedKinds, exportedKinds, exportFromCluster } from "./export_command.js";
 import { addImportCommand } from "./import_command.js";
 import { addUsageCommand } from "./usage_command.js";
@@ -127,7 +135,7 @@ async function runExport(context: CtlContext, path: string, flags: DataFlags): P
     const config = await context.patientOptions();
     const kinds = await ClusterKinds.of(config, at);
     const exported = await exportedKinds(config, kinds, txn);
-    const selected = (await selectedRecords(context, flags)) ?? selectedBy(flags);
+    const selected = (await selectedRecords(context, flags, at)) ?? selectedBy(flags);
     if (at !== undefined && flags.txn === undefined) await checkNoRawKeys(kinds, selected);
     const identity = await identityOf(context, pd, format, flags, exported, selected, at);
     const order = { path, format, selected, kinds, exported, at, ttl, identity, progress };
@@ -152,10 +160,23 @@ async function checkNoRawKeys(kinds: ClusterKinds, selected: readonly RangeBound
 }
 
 /** The file gets the definition too, so that an import can create the collection with its indexes. */
-async function selectedRecords(context: CtlContext, flags: DataFlags): Promise<RangeBounds[] | undefined> {
+async function selectedRecords(
+  context: CtlContext,
+  flags: DataFlags,
+  at: bigint | undefined,
+): Promise<RangeBounds[] | undefined> {
   const keys = await collectionKeys(context, flags);
-  if (keys && keys.stored === undefined && flags.at === undefined) throw noSuchCollection(`${flags.collection}`);
-  return keys && [keys.definition, ...keys.ranges];
+  if (keys === undefined) return undefined;
+  if (keys.stored === undefined && at === undefined) throw noSuchCollection(`${flags.collection}`);
+  await context.useClient(async (client) => {
+    const snapshot = await snapshotAt(client, at);
+    const definition = await snapshot.get(keys.definition.start);
+    // The keys that an interrupted drop() has left are no records.
+    if (definition === undefined || isDropped(definition))
+      throw new ToolError(`there was no collection ${JSON.stringify(flags.collection)} at that time`);
+    await checkOneValue(keys, async (range) => (await snapshot.count({ ...range, limit: 1 })) > 0);
+  });
+  return [keys.definition, ...keys.ranges];
 }
 
 /** Returns the bounds of each prefix. A flag that is not given stays undefined, as in the identities on disk. */

@@ -1,6 +1,6 @@
 /** The flags that select records of a collection. Their values get their types from the stored records. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type KeyRange, ToolError } from "../../base/index.js";
+import { type KeyRange, ToolError, toHex } from "../../base/index.js";
 import { ClientError, type KeyPart, UndecodableError } from "../../client/index.js";
 import {
   collectionsOf,
@@ -11,7 +11,7 @@ import {
   type StoredCollection,
   storedCollection,
 } from "../../client/internal.js";
-import { arrayPrefixRange, parseArrayKey } from "../../format/codec/index.js";
+import { arrayPrefixRange, parseArrayKey, quoteKey } from "../../format/codec/index.js";
 import { rangeOfKey } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { listOption } from "../repeats.js";
@@ -47,7 +47,7 @@ export class FlagValues {
   readonly fields: readonly FieldShape[];
   /** The values of the fields that are fixed so far. */
   readonly equal: (FieldValue | null)[] = [];
-  private readonly hasBigints: boolean;
+  readonly hasBigints: boolean;
 
   constructor({ collection, definition }: StoredCollection, index?: string) {
     this.hasBigints = definition.view !== "json";
@@ -59,28 +59,25 @@ export class FlagValues {
   async fix(texts: readonly string[]): Promise<void> {
     for (const text of texts) {
       const isNull = text === "null" && this.fields[this.equal.length]?.nulls;
-      this.equal.push(isNull ? null : ((await this.matches(text))[0] as FieldValue));
+      this.equal.push(isNull ? null : await this.match(text));
     }
   }
 
   /** Returns a bound of the next field. */
   async next(text: string): Promise<FieldValue> {
-    return this.fitting(text, await this.types())[0] as FieldValue;
+    return this.fitting(text, await this.types());
   }
 
-  /**
-   * Returns the values of the next field that a text selects. At most the first has records now; an undo may find the
-   * others in the past. In a field with several types, the text means the first of its readings that has records.
-   */
-  async matches(text: string): Promise<FieldValue[]> {
+  /** Returns the value of the next field. If it has several types, that is the first reading that has records. */
+  private async match(text: string): Promise<FieldValue> {
     const types = await this.types();
     for (const value of types.length > 1 ? readingsOf(text, this.hasBigints) : [])
-      if (await this.hasRecords(value)) return [value];
+      if (await this.hasRecords(value)) return value;
     return this.fitting(text, types);
   }
 
-  /** Returns the readings of a text, first the one with the field's only type. Throws if none can have records. */
-  private fitting(text: string, types: readonly string[]): FieldValue[] {
+  /** Returns the reading with the field's only type, or else the first. Throws if none can have records. */
+  private fitting(text: string, types: readonly string[]): FieldValue {
     const readings = readingsOf(text, this.hasBigints);
     const field = JSON.stringify(this.fields[this.equal.length]?.field);
     const isRounded = /^-?\d+n?$/.test(text) && readings.every((it) => typeof it === "string");
@@ -88,9 +85,9 @@ export class FlagValues {
       const remedy = `pass the number ${Number.parseFloat(text)}, or a string in double quotes`;
       throw new InvalidArgumentError(`the field ${field} has numbers, which would round ${text}; ${remedy}`);
     }
-    if (types.length !== 1) return readings;
+    if (types.length !== 1) return readings[0] as FieldValue;
     const value = readings.find((it) => typeName(it) === types[0]);
-    if (value !== undefined) return [value, ...readings.filter((it) => it !== value)];
+    if (value !== undefined) return value;
     throw new InvalidArgumentError(`the field ${field} needs ${types[0]}, not ${JSON.stringify(text)}`);
   }
 
@@ -152,6 +149,7 @@ export function addCollectionFlags(command: Command): Command {
 
 /** The keys that the flags select. */
 export interface CollectionKeys {
+  /** With --equal, one for each value that it can mean; see checkOneValue(). */
   readonly ranges: readonly KeyRange[];
   /** The key without which the records are no collection. */
   readonly definition: KeyRange;
@@ -159,18 +157,30 @@ export interface CollectionKeys {
   readonly stored: StoredCollection["definition"] | undefined;
 }
 
-/** Returns the first parts of the keys that `texts` select. */
+/** Returns the first parts of the keys that `texts` can mean. The past may have types that no record has now. */
 async function prefixesOf(found: StoredCollection | undefined, texts: readonly string[]): Promise<KeyPart[][]> {
   const values = found && new FlagValues(found);
   if (values !== undefined && texts.length > values.fields.length)
     throw new InvalidArgumentError(`--equal has too many values: the key is ${JSON.stringify(found?.definition.key)}`);
+  await values?.fix(texts);
   let prefixes: KeyPart[][] = [[]];
   for (const text of texts) {
-    const readings = (await values?.matches(text)) ?? readingsOf(text);
-    values?.equal.push(readings[0] as FieldValue);
+    const readings = readingsOf(text, values?.hasBigints);
     prefixes = prefixes.flatMap((prefix) => readings.map((value) => [...prefix, partOf(value) as KeyPart]));
   }
   return prefixes;
+}
+
+/** Throws if several of the values that --equal can mean have records, as 7 and "7" may be different tenants. */
+export async function checkOneValue(
+  { ranges }: CollectionKeys,
+  hasKeys: (range: KeyRange) => Promise<boolean>,
+): Promise<void> {
+  const found: string[] = [];
+  for (const range of ranges.length > 1 ? ranges : []) if (await hasKeys(range)) found.push(quoteKey(range.start));
+  if (found.length < 2) return;
+  const remedy = "instead of --collection, pass the one that you mean as --prefix";
+  throw new InvalidArgumentError(`--equal matches the records of ${found.join(" and ")}; ${remedy}`);
 }
 
 /** Returns undefined without --collection. */
@@ -185,6 +195,12 @@ export async function collectionKeys(
     const found = await storedCollection(collectionsOf(client), name);
     const all = arrayPrefixRange([name]);
     const parts = (await prefixesOf(found, equal)).map((prefix) => arrayPrefixRange([name, SECTION.record, ...prefix]));
-    return { ranges: equal.length > 0 ? parts : [all], definition: rangeOfKey(all.start), stored: found?.definition };
+    // A Date in a key is its ISO string, which is a reading too.
+    const distinct = [...new Map(parts.map((range) => [toHex(range.start), range])).values()];
+    return {
+      ranges: equal.length > 0 ? distinct : [all],
+      definition: rangeOfKey(all.start),
+      stored: found?.definition,
+    };
   });
 }

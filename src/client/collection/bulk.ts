@@ -4,6 +4,7 @@
  *
  * - Under a stored definition, records go through the writer, and copied entries are left out.
  * - Without one, there is no index that could be wrong. Records are plain pairs, and entries are deleted at the end.
+ *   But if the command has seen a definition, and brings none, they are left out: they would only block the name.
  * - A copied definition waits until the end. It then adds its indexes as collection() does, and never removes one.
  *   While a unique index returns, no other writer may take a value in it, because a duplicate would end its build.
  * - The deletion of a definition waits too, and takes effect only if no record is left.
@@ -65,6 +66,11 @@ function unfitness(error: unknown): ClientError {
 function overflowError(name: string): ClientError {
   const problem = "some records were left out, because too many did not fit it at the same time";
   return mismatch(name, problem, "Run the command again. If many records swap unique values, drop that index first.");
+}
+
+function deletedError(name: string): ClientError {
+  const remedy = "Its records were left out. To bring the collection back, run the command again.";
+  return mismatch(name, "it was deleted while the command ran", remedy);
 }
 
 function leftOutError(error: ClientError): ClientError {
@@ -155,6 +161,8 @@ export class BulkWrites {
   readonly #dropped = new Set<string>();
   /** The collections whose definitions an undo brings back, and whose unique indexes it has not claimed yet. */
   readonly #undone = new Set<string>();
+  /** The collections that had a stored definition at some time during the command. */
+  readonly #stored = new Set<string>();
   /** By map key: the records that could not be written. A later change may replace one, or free its unique value. */
   readonly #waiting = new Map<string, BulkChange>();
   readonly #waitingMax: number;
@@ -181,6 +189,10 @@ export class BulkWrites {
     const names = [...this.#overflowed];
     this.#overflowed.clear();
     return names;
+  }
+
+  noteStored(name: string): void {
+    this.#stored.add(name);
   }
 
   /** Remembers a change if it is that of a definition, and returns whether it is. */
@@ -356,6 +368,9 @@ export class BulkWrites {
     } = Object.groupBy(all, ({ key }) => `${sectionOf(key)?.section}`);
     const refusals: Refusals = new Map();
     const definition = decodeDefinition(name, await definitionBytes(host, txn, name));
+    if (definition !== undefined) this.noteStored(name);
+    else if (this.#stored.has(name) && !this.#definitions.has(name))
+      return new Map(records.map((record) => [record, () => deletedError(name)]));
     const plain = definition ? [] : [...records, ...(this.#definitions.has(name) ? [] : entries)];
     for (const { expiresTs, key, value } of [...progress, ...plain]) adoptWrite(txn, key, value, expiresTs);
     if (definition === undefined) return refusals;

@@ -245,16 +245,17 @@ export function txnReader(snapshot: Snapshot, keepsExpiry = true): Reader {
   return { ...readerOf(false, batchesOfTxnPage), inBlocks: readerOf(true, blocksOfTxnPage) };
 }
 
+const TOO_LARGE = ["KV:Raftstore:EntryTooLarge", "KV:Storage:WriteConflict", "RUTILE:Client:TxnTooLarge"];
+
 /**
  * Repeats in halves a transaction that fits into no entry of a Region's log, and so was rolled back. Locks name
  * other keys of their transaction, so a pair may fit only by itself. It also halves one that has used up its retries:
- * with their index entries, records can be more keys than a retry locks.
+ * with their index entries, records can be more keys than a retry locks, or than a transaction may have.
  */
 function halving<P>(write: Writer<P>["write"]): Writer<P>["write"] {
   const attempt = (pairs: readonly P[]): Promise<void> =>
     write(pairs).catch(async (error: unknown) => {
-      const isTooLarge =
-        error instanceof TikvError && ["KV:Raftstore:EntryTooLarge", "KV:Storage:WriteConflict"].includes(error.code);
+      const isTooLarge = error instanceof TikvError && TOO_LARGE.includes(error.code);
       if (!isTooLarge || pairs.length < 2) throw error;
       await attempt(pairs.slice(0, pairs.length >> 1));
       await attempt(pairs.slice(pairs.length >> 1));

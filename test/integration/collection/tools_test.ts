@@ -12,6 +12,7 @@ import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../src/base/index.js";
 import { WAITING } from "../../../src/client/collection/bulk.js";
 import { BulkWrites, collectionsOf, scanWithExpiry } from "../../../src/client/internal.js";
+import { TxnTooLargeError } from "../../../src/client/txn/errors.js";
 import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import { arrayPrefixRange, decodeArrayKey, encodeArrayKey } from "../../../src/format/codec/index.js";
 import { type Client, type OpenOptions, open } from "../../../src/open/index.js";
@@ -459,30 +460,72 @@ onDirectory("--equal finds a value whatever type its field has or had, or says w
   assert.not.match((await runCtl(...flags, ...undo, "7")).error, "selects no record");
   await ctl(...undo, `"${long}"`);
   assert.equal(idsOf(await all.scan().toArray()), [2, 0, 3, 4]);
+  // Only the past has "8", and only the present has 7.
+  await all.put({ t: 7, id: 5 });
+  for (const [text, command] of [
+    ["8", undo],
+    ["7", ["export", "-", "--collection", "big", "--equal"]],
+  ] as const) {
+    const { code, error } = await runCtl(...flags, ...command, text);
+    const names = [text, `"${text}"`].map((part) => error.includes(`["big","#record",${part}]`));
+    assert.equal([code, names], [2, [true, true]], error);
+  }
+  await ctl(...undo.slice(0, 1), "--prefix", '["big","#record","8"]', ...undo.slice(3, -1));
+  assert.equal(idsOf(await all.scan().toArray()), [2, 0, 1, 5, 3, 4]);
+});
+
+onDirectory("a command halves a page that is too large for a transaction", async ({ db }) => {
+  const changes = ["a", "b", "c"].map((key) => ({ key: utf8(key), value: utf8(key), expiresTs: 0n }));
+  const writer = txnChangeWriter(db, new BulkWrites(), async (_, page) => {
+    if (page.length > 1) throw new TxnTooLargeError("the transaction", page.length, 1);
+    return page;
+  });
+  await writer.write(changes);
+  assert.is(await db.count({ start: "a", end: "d" }), 3);
+});
+
+onDirectory("a command leaves no records of a collection that is dropped meanwhile", async ({ db }) => {
+  const all = await customersOf(db);
+  await all.batchPut(customers(2));
+  const pairs = await db.scan({ prefix: ["customer", "#record"] }).toArray();
+  const changes = pairs.map(({ key, value }) => ({ key: encodeArrayKey(key), value, expiresTs: 0n }));
+  const bulk = new BulkWrites();
+  await txnChangeWriter(db, bulk).write(changes.slice(0, 1));
+  await all.drop();
+  await txnChangeWriter(db, bulk).write(changes.slice(1));
+  assert.match(`${await bulk.finish(collectionsOf(db))}`, "it was deleted while the command ran");
+  assert.is(await db.count({ prefix: ["customer"] }), 0);
 });
 
 /** Leaves what a drop() leaves if it is killed after its first step. */
 const beginDrop = (db: Client): Promise<void> => bypass(db, ["customer"], { rutileDroppedCollection: 1 });
 
-onDirectory("an undo finds no records where a drop was interrupted, and completes it first", async ({ ctl, db }) => {
-  await (await customersOf(db)).batchPut(customers(5));
-  const at = `${await db.timestamp()}`;
-  const undo = (...more: string[]) => ctl("undo", "--collection", "customer", ...more);
-  const found = async () => [idsOf(await (await customersOf(db)).scan().toArray()), await audit(db)];
-  await beginDrop(db);
-  const [midway, left] = [`${await db.timestamp()}`, await db.count({ prefix: ["customer"] })];
-  assert.match(await undo("--at", at), "6 to restore, 0 to change, 0 to delete");
-  assert.is(await db.count({ prefix: ["customer"] }), left);
-  await undo("--at", at, "--equal", "3", "--yes");
-  assert.equal(await found(), [[3], ALL_READY]);
-  await beginDrop(db);
-  await undo("--at", at, "--yes");
-  assert.equal(await found(), [[0, 1, 2, 3, 4], ALL_READY]);
-  await undo("--at", midway, "--equal", "3", "--yes");
-  assert.equal(await found(), [[0, 1, 2, 4], ALL_READY]);
-  await undo("--at", midway, "--yes");
-  assert.is(await db.count({ prefix: ["customer"] }), 0);
-});
+onDirectory(
+  "an undo finds no records where a drop was interrupted, and completes it first",
+  async ({ ctl, db, flags }) => {
+    await (await customersOf(db)).batchPut(customers(5));
+    const at = `${await db.timestamp()}`;
+    const undo = (...more: string[]) => ctl("undo", "--collection", "customer", ...more);
+    const found = async () => [idsOf(await (await customersOf(db)).scan().toArray()), await audit(db)];
+    await beginDrop(db);
+    const [midway, left] = [`${await db.timestamp()}`, await db.count({ prefix: ["customer"] })];
+    assert.match(await undo("--at", at), "6 to restore, 0 to change, 0 to delete");
+    assert.is(await db.count({ prefix: ["customer"] }), left);
+    await undo("--at", at, "--equal", "3", "--yes");
+    assert.equal(await found(), [[3], ALL_READY]);
+    await beginDrop(db);
+    await undo("--at", at, "--yes");
+    assert.equal(await found(), [[0, 1, 2, 3, 4], ALL_READY]);
+    assert.match(
+      await refused(...flags, "export", "-", "--collection", "customer", "--at", midway),
+      "was no collection",
+    );
+    await undo("--at", midway, "--equal", "3", "--yes");
+    assert.equal(await found(), [[0, 1, 2, 4], ALL_READY]);
+    await undo("--at", midway, "--yes");
+    assert.is(await db.count({ prefix: ["customer"] }), 0);
+  },
+);
 
 onDirectory("imports and restores write nothing under the marker of a drop, and copy none", async ({ db }) => {
   const pairs = async (): Promise<{ key: Uint8Array; value: Uint8Array | undefined; expiresTs: bigint }[]> =>
