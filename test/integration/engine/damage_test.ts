@@ -5,7 +5,7 @@
  * @full
  * @variants RUTILE_ENGINE=rocksdb,librocksdb
  */
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -73,7 +73,7 @@ async function outcomeOf(path: string): Promise<string | number> {
 
 /** Opens a copy whose file `name` has been changed. */
 async function damaged(name: string, change: (bytes: Buffer) => Buffer): Promise<string | number> {
-  const path = join(root, "copy");
+  const path = mkdtempSync(join(root, "copy"));
   cpSync(good, path, { recursive: true });
   const file = join(path, name);
   writeFileSync(file, change(readFileSync(file)));
@@ -119,10 +119,14 @@ async function damageAll(
   change: (bytes: Buffer, offset: number) => Buffer,
 ): Promise<Tally> {
   const tally: Tally = { refused: 0, whole: 0, short: [] };
-  for (const offset of offsets) {
+  // All at once, because a refusal mostly waits.
+  const outcomes = offsets.map(async (offset) => {
     const outcome = await damaged(name, (bytes) => change(bytes, offset)).catch((error: unknown) => {
       throw new Error(`${name} at ${offset}: ${(error as Error).message}`, { cause: error });
     });
+    return { offset, outcome };
+  });
+  for (const { offset, outcome } of await Promise.all(outcomes)) {
     if (typeof outcome === "string") tally.refused++;
     else if (outcome === BATCHES) tally.whole++;
     else tally.short.push({ offset, last: outcome });
