@@ -24,7 +24,7 @@ export {
 } from "./collection/definition.js";
 export { finishRemoval } from "./collection/drop.js";
 export { checkIndex } from "./collection/indexes.js";
-export { CollectionLayout, fieldOf, partOf, unlessInvalid } from "./collection/layout.js";
+export { CollectionLayout, fieldOf, unlessInvalid } from "./collection/layout.js";
 export type { CollectionHost } from "./collection/store.js";
 export { closedError, invalidArgument, WARNING_NAME } from "./errors.js";
 export {

@@ -2,13 +2,13 @@
 
 import { type Command, InvalidArgumentError } from "commander";
 import { HIGHEST_LIMITS } from "../../node/restore/internal.js";
-import { restorePoint, type Undone, type UndoOrder, undo } from "../../tools/backup/index.js";
+import { restorePoint, type Undone, undo } from "../../tools/backup/index.js";
 import { pointInTimeText, RangeSet, timeOf } from "../../tools/import_export/index.js";
 import { POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { table } from "../ctl/output.js";
 import { timestampIn } from "../ctl/point_in_time.js";
-import { addCollectionFlags, type CollectionFlags, checkOneValue, collectionKeys } from "../work/record_ranges.js";
+import { addCollectionFlags, type CollectionFlags, collectionKeys, NO_EQUAL_RECORD } from "../work/record_ranges.js";
 import {
   addRangeFlags,
   GENERATION_FLAG,
@@ -58,20 +58,13 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
 }
 
 /** An undo of some records leaves the indexes as they are, unless the collection itself has to come back. */
-async function keysOfCollection(
-  context: CtlContext,
-  flags: UndoFlags,
-): Promise<Pick<UndoOrder, "keys" | "collection"> | undefined> {
+async function keysOfCollection(context: CtlContext, flags: UndoFlags): Promise<RangeSet | undefined> {
   const keys = await collectionKeys(context, flags);
-  const { collection: name, equal = [] } = flags;
-  if (keys === undefined || name === undefined) return undefined;
-  const { definition, ranges, stored } = keys;
-  if (stored === undefined) context.note(`there is no collection ${JSON.stringify(name)} now`);
+  if (keys === undefined) return undefined;
+  const { definition, range, stored } = keys;
+  if (stored === undefined) context.note(`there is no collection ${JSON.stringify(flags.collection)} now`);
   const isIntact = stored?.indexes.every(({ rebuild }) => !rebuild);
-  return {
-    keys: new RangeSet(isIntact ? ranges : [definition, ...ranges]),
-    collection: { name, equal, isStored: stored !== undefined, check: (hasKeys) => checkOneValue(keys, hasKeys) },
-  };
+  return new RangeSet(isIntact ? [range] : [definition, range]);
 }
 
 async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
@@ -85,13 +78,13 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
   const ranges = keysOfFlags(flags) ?? new RangeSet([{}]);
   const place = from === undefined ? undefined : placeOfFlags(from, flags);
   await context.endpoints(HIGHEST_LIMITS);
-  const selection = (await keysOfCollection(context, flags)) ?? { keys: ranges };
+  const keys = (await keysOfCollection(context, flags)) ?? ranges;
   await inSession(context, async (session) => {
     const note = noteBeside(context, session);
     const undone = await undo(
       {
         ...{
-          ...selection,
+          keys,
           keyspace: context.options.keyspace,
           isTxn: txn,
           at: at && (await timestampIn(context, session.pd, at)),
@@ -99,6 +92,7 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
           note,
         },
         from: place && ((time) => restorePoint(place, time, generation)),
+        collection: flags.collection === undefined ? undefined : { name: flags.collection, equal: flags.equal ?? [] },
         spelling: `${at?.text} ${place?.pathOf()} ${generation ?? ""}`.trimEnd(),
         onBegin: (time, before) => {
           const wayBack = before === undefined ? NO_WAY_BACK : `--at ${before} undoes this undo`;
@@ -109,7 +103,7 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
     );
     session.progress.end();
     if (flags.equal?.length && !undone.hasRecords)
-      context.note("--equal selects no record, either now or at that time; check its values and their types");
+      context.note(`--equal selects no record, either now or at that time; ${NO_EQUAL_RECORD}`);
     report(context, undone, yes);
   });
 }

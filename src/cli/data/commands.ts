@@ -35,8 +35,8 @@ import { readableIn } from "../ctl/point_in_time.js";
 import {
   addCollectionFlags,
   type CollectionFlags,
-  checkOneValue,
   collectionKeys,
+  NO_EQUAL_RECORD,
   noSuchCollection,
 } from "../work/record_ranges.js";
 import { type ExportedKinds, exportedKinds, exportFromCluster } from "./export_command.js";
@@ -174,9 +174,10 @@ async function selectedRecords(
     // The keys that an interrupted drop() has left are no records.
     if (definition === undefined || isDropped(definition))
       throw new ToolError(`there was no collection ${JSON.stringify(flags.collection)} at that time`);
-    await checkOneValue(keys, async (range) => (await snapshot.count({ ...range, limit: 1 })) > 0);
+    if (flags.equal?.length && (await snapshot.count({ ...keys.range, limit: 1 })) === 0)
+      throw new ToolError(`--equal selects no record; ${NO_EQUAL_RECORD}`);
   });
-  return [keys.definition, ...keys.ranges];
+  return [keys.definition, keys.range];
 }
 
 /** Returns the bounds of each prefix. A flag that is not given stays undefined, as in the identities on disk. */

@@ -1,17 +1,16 @@
 /** The flags that select records of a collection. Their values get their types from the stored records. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { type KeyRange, ToolError, toHex } from "../../base/index.js";
+import { type KeyRange, ToolError } from "../../base/index.js";
 import { ClientError, type KeyPart, UndecodableError } from "../../client/index.js";
 import {
   collectionsOf,
   type FieldShape,
   fieldOf,
-  partOf,
   SECTION,
   type StoredCollection,
   storedCollection,
 } from "../../client/internal.js";
-import { arrayPrefixRange, parseArrayKey, quoteKey } from "../../format/codec/index.js";
+import { arrayPrefixRange, parseArrayKey } from "../../format/codec/index.js";
 import { rangeOfKey } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { listOption } from "../repeats.js";
@@ -29,13 +28,17 @@ function typeName(value: unknown): string {
   return value instanceof Uint8Array ? "bytes such as 0x00ff" : `a ${typeof value}`;
 }
 
+/** Reads a text as a part of an array key is read. Any other text is a string. */
+function spelledBy(text: string): KeyPart {
+  const [part, another] = parseArrayKey(`[${text}]`) ?? [];
+  return part === undefined || another !== undefined ? text : part;
+}
+
 /** Returns what a text can mean. The first is what it spells. In JSON, a bigint means the same number, if any. */
 function readingsOf(text: string, hasBigints = true): FieldValue[] {
-  const [part, another] = parseArrayKey(`[${text}]`) ?? [];
-  const spelled = part === undefined || another !== undefined ? text : part;
   const date = parseDate(PERIOD.test(text) ? `${text}-01-01`.slice(0, 10) : text);
   const integer = INTEGER.test(text) ? BigInt(text) : undefined;
-  const readings = [spelled, text, date, integer]
+  const readings = [spelledBy(text), text, date, integer]
     .map((it) => (typeof it === "bigint" && !hasBigints ? parseArrayKey(`[${it}]`)?.[0] : it))
     .filter((it) => it !== undefined);
   return readings.filter((it, i) => readings.findIndex((other) => typeName(other) === typeName(it)) === i);
@@ -47,7 +50,7 @@ export class FlagValues {
   readonly fields: readonly FieldShape[];
   /** The values of the fields that are fixed so far. */
   readonly equal: (FieldValue | null)[] = [];
-  readonly hasBigints: boolean;
+  private readonly hasBigints: boolean;
 
   constructor({ collection, definition }: StoredCollection, index?: string) {
     this.hasBigints = definition.view !== "json";
@@ -144,43 +147,28 @@ export interface CollectionFlags {
 export function addCollectionFlags(command: Command): Command {
   return command
     .addOption(new Option("--collection <name>", "only this collection").conflicts(["prefix", "start", "end"]))
-    .addOption(equalOption("only its records with this value in the next field of their key"));
+    .addOption(equalOption(`only its records with this value in the next field of their key: acme, 7, '"7"'`));
 }
 
 /** The keys that the flags select. */
 export interface CollectionKeys {
-  /** With --equal, one for each value that it can mean; see checkOneValue(). */
-  readonly ranges: readonly KeyRange[];
+  readonly range: KeyRange;
   /** The key without which the records are no collection. */
   readonly definition: KeyRange;
   /** Undefined if there is no such collection now. */
   readonly stored: StoredCollection["definition"] | undefined;
 }
 
-/** Returns the first parts of the keys that `texts` can mean. The past may have types that no record has now. */
-async function prefixesOf(found: StoredCollection | undefined, texts: readonly string[]): Promise<KeyPart[][]> {
-  const values = found && new FlagValues(found);
-  if (values !== undefined && texts.length > values.fields.length)
-    throw new InvalidArgumentError(`--equal has too many values: the key is ${JSON.stringify(found?.definition.key)}`);
-  await values?.fix(texts);
-  let prefixes: KeyPart[][] = [[]];
-  for (const text of texts) {
-    const readings = readingsOf(text, values?.hasBigints);
-    prefixes = prefixes.flatMap((prefix) => readings.map((value) => [...prefix, partOf(value) as KeyPart]));
-  }
-  return prefixes;
-}
+export const NO_EQUAL_RECORD = `check its values and their types; the string 7 is written '"7"'`;
 
-/** Throws if several of the values that --equal can mean have records, as 7 and "7" may be different tenants. */
-export async function checkOneValue(
-  { ranges }: CollectionKeys,
-  hasKeys: (range: KeyRange) => Promise<boolean>,
-): Promise<void> {
-  const found: string[] = [];
-  for (const range of ranges.length > 1 ? ranges : []) if (await hasKeys(range)) found.push(quoteKey(range.start));
-  if (found.length < 2) return;
-  const remedy = "instead of --collection, pass the one that you mean as --prefix";
-  throw new InvalidArgumentError(`--equal matches the records of ${found.join(" and ")}; ${remedy}`);
+/**
+ * Returns the parts that the texts spell. The present records cannot give them a type: 7 and "7" may be two tenants,
+ * one of which has been deleted.
+ */
+function partsOf(stored: StoredCollection["definition"] | undefined, texts: readonly string[]): KeyPart[] {
+  if (stored !== undefined && texts.length > stored.key.length)
+    throw new InvalidArgumentError(`--equal has too many values: the key is ${JSON.stringify(stored.key)}`);
+  return texts.map(spelledBy);
 }
 
 /** Returns undefined without --collection. */
@@ -192,15 +180,9 @@ export async function collectionKeys(
   if (name === undefined) return undefined;
   if (txn === false) throw new InvalidArgumentError("a collection has no raw keys; omit --no-txn");
   return context.useClient(async (client) => {
-    const found = await storedCollection(collectionsOf(client), name);
+    const stored = (await storedCollection(collectionsOf(client), name))?.definition;
     const all = arrayPrefixRange([name]);
-    const parts = (await prefixesOf(found, equal)).map((prefix) => arrayPrefixRange([name, SECTION.record, ...prefix]));
-    // A Date in a key is its ISO string, which is a reading too.
-    const distinct = [...new Map(parts.map((range) => [toHex(range.start), range])).values()];
-    return {
-      ranges: equal.length > 0 ? distinct : [all],
-      definition: rangeOfKey(all.start),
-      stored: found?.definition,
-    };
+    const range = equal.length > 0 ? arrayPrefixRange([name, SECTION.record, ...partsOf(stored, equal)]) : all;
+    return { range, definition: rangeOfKey(all.start), stored };
   });
 }

@@ -20,7 +20,7 @@ import { mapKey } from "../arguments.js";
 import { BYTES, UndecodableError } from "../coding.js";
 import { ClientError, replaceRemedy } from "../errors.js";
 import { holdsName, isDropped, nameOfDefinition, SECTION, sectionOf } from "../records/collection_keys.js";
-import { WriteConflictError } from "../txn/errors.js";
+import { TxnTooLargeError, WriteConflictError } from "../txn/errors.js";
 import { type Expiry, expiryAfter, expiryAt } from "../txn/expiry.js";
 import { reservedError } from "../txn/plain_writes.js";
 import { adoptWrite, innerOf, type Transaction } from "../txn/transaction.js";
@@ -69,8 +69,8 @@ function overflowError(name: string): ClientError {
 }
 
 function deletedError(name: string): ClientError {
-  const remedy = "Its records were left out. To bring the collection back, run the command again.";
-  return mismatch(name, "it was deleted while the command ran", remedy);
+  const remedy = "Its records were left out. To bring it back, run rutile ctl undo with --collection.";
+  return mismatch(name, "it has been deleted", remedy);
 }
 
 function leftOutError(error: ClientError): ClientError {
@@ -260,7 +260,15 @@ export class BulkWrites {
     const waiting = [...this.#waiting.values()];
     for (const name of new Set([...waiting.flatMap(({ key }) => sectionOf(key)?.name ?? []), ...this.#overflowed])) {
       const own = waiting.filter(({ key }) => sectionOf(key)?.name === name);
-      const [first] = (await serializably(host, (txn) => this.#writeCollection(host, txn, name, own))).values();
+      const refusals = await serializably(host, (txn) => this.#writeCollection(host, txn, name, own)).catch(
+        (error: unknown) => {
+          // WAITING does not count their entries.
+          if (!(error instanceof TxnTooLargeError)) throw error;
+          this.#overflowed.add(name);
+          return undefined;
+        },
+      );
+      const [first] = refusals?.values() ?? [];
       if (this.#overflowed.has(name)) problems.push(overflowError(name));
       if (first !== undefined) problems.push(leftOutError(first()));
     }
@@ -369,10 +377,12 @@ export class BulkWrites {
     const refusals: Refusals = new Map();
     const definition = decodeDefinition(name, await definitionBytes(host, txn, name));
     if (definition !== undefined) this.noteStored(name);
-    else if (this.#stored.has(name) && !this.#definitions.has(name))
-      return new Map(records.map((record) => [record, () => deletedError(name)]));
+    const isGone = definition === undefined && this.#stored.has(name) && !this.#definitions.has(name);
     const plain = definition ? [] : [...records, ...(this.#definitions.has(name) ? [] : entries)];
-    for (const { expiresTs, key, value } of [...progress, ...plain]) adoptWrite(txn, key, value, expiresTs);
+    for (const change of [...progress, ...plain]) {
+      if (isGone && change.value !== undefined) refusals.set(change, () => deletedError(name));
+      else adoptWrite(txn, change.key, change.value, change.expiresTs);
+    }
     if (definition === undefined) return refusals;
     const misfit = this.#misfit(name, definition);
     if (misfit !== undefined) return new Map(records.map((record) => [record, () => misfit]));

@@ -5,7 +5,7 @@ import { UNKNOWN_KEY_PATH } from "../../base/config/index.js";
 import { errorMessage, isJsonObject, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFile } from "../../base/os/index.js";
 import { parseLocation, readBackupKey, withoutCredentials } from "../../engine/external_storage/index.js";
-import { readKeptTarget, readLastTarget } from "./kept_target.js";
+import { readLastTarget } from "./kept_target.js";
 
 /**
  * PERSISTED: `{ "keyPath": an absolute path, or "" }`, beside PD's data. Without the file, the target's path applies,
@@ -16,7 +16,7 @@ const FILE = "RUTILE_BACKUP_KEY_PATH";
 /** Returns an absolute path, or "". `pdDir` is "" in memory. Throws RUTILE:Engine:Corruption if a file is damaged. */
 export function keptKeyPath(pdDir: string): string {
   const file = join(pdDir, FILE);
-  if (pdDir === "" || !existsSync(file)) return readKeptTarget(pdDir)?.keyPath ?? "";
+  if (pdDir === "" || !existsSync(file)) return readLastTarget(pdDir)?.keyPath ?? "";
   try {
     const kept: unknown = JSON.parse(readFileSync(file, "utf8"));
     const path = isJsonObject(kept) ? kept.keyPath : undefined;

@@ -376,7 +376,7 @@ onDirectory("undo and export take one tenant of a collection", async ({ ctl, db,
   const tickets = await ticketsOf();
   const [own, other] = ["7", "70"].map((tenant) => [1, 2].map((id) => ({ tenant, id, n: id })));
   await tickets.batchPut([...(own ?? []), ...(other ?? [])]);
-  const tenant = ["--collection", "ticket", "--equal", "7"];
+  const tenant = ["--collection", "ticket", "--equal", '"7"'];
   const undo = ["undo", ...tenant, "--at", `${await db.timestamp()}`, "--yes"];
   const path = join(tmpDirInMemory(), "tenant.jsonl");
   await ctl("export", path, ...tenant);
@@ -384,7 +384,6 @@ onDirectory("undo and export take one tenant of a collection", async ({ ctl, db,
   await tickets.delete(["70", 1]);
   assert.match(await ctl(...undo), "2 to restore, 0 to change, 0 to delete");
   assert.is(await tickets.count(), 3);
-  // Then no record shows that the tenant is a string.
   const ways: [() => Promise<unknown>, string[]][] = [
     [() => tickets.deleteRange({ equal: [] }), undo],
     [() => tickets.drop(), undo],
@@ -399,7 +398,7 @@ onDirectory("undo and export take one tenant of a collection", async ({ ctl, db,
   for (const wrong of [
     ["--equal", "7"],
     [...tenant, "--prefix", "a"],
-    [...tenant, "--equal", "x"],
+    [...tenant, "--equal", "1", "--equal", "2"],
   ])
     assert.is((await runCtl(...flags, "undo", "--at", "1s", ...wrong)).code, 2, wrong.join(" "));
 });
@@ -437,42 +436,36 @@ onDirectory("no write passes a unique index that an undo, import or restore rebu
   }
 });
 
-onDirectory("--equal finds a value whatever type its field has or had, or says why not", async ({ ctl, db, flags }) => {
-  const all = await db.json.collection<{ t: string | number; id: number }>("big", { key: ["t", "id"] });
-  const [long, near] = ["1234567890123456789", "1234567890123456800"];
-  const records = ["7", "8", long, 8, Number(near)].map((t, id) => ({ t, id }));
-  await all.batchPut(records);
-  const found = async (text: string) => idsOf(linesOf(await ctl("collection", "scan", "big", "--equal", text)));
-  for (const [text, id] of [
-    ["7", 0],
-    ['"8"', 1],
-    [long, 2],
-    ["8", 3],
-    [near, 4],
-    [`${near}n`, 4],
-  ] as const)
-    assert.equal(await found(text), [id], text);
-  const undo = ["undo", "--collection", "big", "--at", `${await db.timestamp()}`, "--yes", "--equal"];
-  await all.deleteRange({ start: "" });
-  const { code, error } = await runCtl(...flags, ...undo, long);
-  assert.equal([code, error.includes(`would round ${long}; pass the number ${near}`)], [2, true], error);
-  assert.match((await runCtl(...flags, ...undo, "9")).error, "--equal selects no record");
-  assert.not.match((await runCtl(...flags, ...undo, "7")).error, "selects no record");
-  await ctl(...undo, `"${long}"`);
-  assert.equal(idsOf(await all.scan().toArray()), [2, 0, 3, 4]);
-  // Only the past has "8", and only the present has 7.
-  await all.put({ t: 7, id: 5 });
-  for (const [text, command] of [
-    ["8", undo],
-    ["7", ["export", "-", "--collection", "big", "--equal"]],
-  ] as const) {
-    const { code, error } = await runCtl(...flags, ...command, text);
-    const names = [text, `"${text}"`].map((part) => error.includes(`["big","#record",${part}]`));
-    assert.equal([code, names], [2, [true, true]], error);
-  }
-  await ctl(...undo.slice(0, 1), "--prefix", '["big","#record","8"]', ...undo.slice(3, -1));
-  assert.equal(idsOf(await all.scan().toArray()), [2, 0, 1, 5, 3, 4]);
-});
+onDirectory(
+  "--equal finds a value of any type, but in an undo or export only the one that it spells",
+  async ({ ctl, db, flags }) => {
+    const all = await db.json.collection<{ t: string | number; id: number }>("big", { key: ["t", "id"] });
+    const [long, near] = ["1234567890123456789", "1234567890123456800"];
+    const records = ["7", "8", long, 8, Number(near)].map((t, id) => ({ t, id }));
+    await all.batchPut(records);
+    const found = async (text: string) => idsOf(linesOf(await ctl("collection", "scan", "big", "--equal", text)));
+    for (const [text, id] of [
+      ["7", 0],
+      ['"8"', 1],
+      [long, 2],
+      ["8", 3],
+      [near, 4],
+      [`${near}n`, 4],
+    ] as const)
+      assert.equal(await found(text), [id], text);
+    const undo = ["undo", "--collection", "big", "--at", `${await db.timestamp()}`, "--yes", "--equal"];
+    await all.deleteRange({ start: "" });
+    const { code, error } = await runCtl(...flags, "collection", "scan", "big", "--equal", long);
+    assert.equal([code, error.includes(`would round ${long}; pass the number ${near}`)], [2, true], error);
+    await all.put({ t: 7, id: 5 });
+    assert.match((await runCtl(...flags, ...undo, "9")).error, "--equal selects no record");
+    assert.match(await refused(...flags, "export", "-", "--collection", "big", "--equal", '"7"'), "selects no record");
+    for (const text of ["8", "007"]) assert.match(await ctl(...undo, text), "0 to restore, 0 to change, 0 to delete");
+    for (const text of ['"7"', '"8"', long])
+      assert.match(await ctl(...undo, text), "1 to restore, 0 to change, 0 to delete");
+    assert.equal(idsOf(await all.scan().toArray()), [2, 0, 1, 5, 3, 4]);
+  },
+);
 
 onDirectory("a command halves a page that is too large for a transaction", async ({ db }) => {
   const changes = ["a", "b", "c"].map((key) => ({ key: utf8(key), value: utf8(key), expiresTs: 0n }));
@@ -484,6 +477,28 @@ onDirectory("a command halves a page that is too large for a transaction", async
   assert.is(await db.count({ start: "a", end: "d" }), 3);
 });
 
+onDirectory(
+  "waiting records whose entries exceed a transaction are reported, and fit a second time",
+  async ({ db }) => {
+    const indexes = { n: { on: "n", unique: true }, tag: { on: [{ field: "tags", each: true }] } } as const;
+    const all = await db.json.collection<{ id: number; n: number; tags: number[] }>("tagged", { key: "id", indexes });
+    await all.put({ id: 2, n: 1, tags: [] });
+    const changeOf = (id: number, value?: Uint8Array) => ({
+      key: encodeArrayKey(["tagged", "#record", id]),
+      value,
+      expiresTs: 0n,
+    });
+    const record = changeOf(1, utf8(JSON.stringify({ id: 1, n: 1, tags: [1] })));
+    const [bulk, host] = [new BulkWrites(), collectionsOf(db)];
+    for (const change of [record, changeOf(2)]) await txnChangeWriter(db, bulk).write([change]);
+    const tooLarge = () => Promise.reject(new TxnTooLargeError("the transaction", 2, 1));
+    const spy = mock.method(host.transactions, "run", tooLarge);
+    assert.match(`${await bulk.finish(host).finally(() => spy.mock.restore())}`, "too many did not fit");
+    await txnChangeWriter(db, new BulkWrites()).write([record]);
+    assert.equal(idsOf(await all.index("tag").scan().toArray()), [1]);
+  },
+);
+
 onDirectory("a command leaves no records of a collection that is dropped meanwhile", async ({ db }) => {
   const all = await customersOf(db);
   await all.batchPut(customers(2));
@@ -493,7 +508,7 @@ onDirectory("a command leaves no records of a collection that is dropped meanwhi
   await txnChangeWriter(db, bulk).write(changes.slice(0, 1));
   await all.drop();
   await txnChangeWriter(db, bulk).write(changes.slice(1));
-  assert.match(`${await bulk.finish(collectionsOf(db))}`, "it was deleted while the command ran");
+  assert.match(`${await bulk.finish(collectionsOf(db))}`, "it has been deleted");
   assert.is(await db.count({ prefix: ["customer"] }), 0);
 });
 

@@ -5,15 +5,7 @@
  */
 
 import { createHash } from "node:crypto";
-import {
-  EMPTY_BYTES,
-  equalBytes,
-  type KeyRange,
-  MIB,
-  rethrowAssertion,
-  ToolError,
-  toHex,
-} from "../../../base/index.js";
+import { EMPTY_BYTES, equalBytes, MIB, rethrowAssertion, ToolError, toHex } from "../../../base/index.js";
 import { retry } from "../../../base/timers/index.js";
 import { GcTooEarlyError, type Snapshot } from "../../../client/index.js";
 import {
@@ -41,7 +33,7 @@ import {
   patiently,
   pointInTimeText,
   QueuePauses,
-  RangeSet,
+  type RangeSet,
   reportProblems,
   secondsOfTs,
   snapshotAt,
@@ -81,16 +73,6 @@ const LOG_PACE = { pauseMs: 1000, triesMax: 15 };
 /** The range is in use, and a larger transaction would meet more conflicts. */
 const KEYS_AT_ONCE = 256;
 
-/** The flags that have selected the keys. They may select other ranges at the next run. */
-interface UndoneCollection {
-  readonly name: string;
-  readonly equal: readonly string[];
-  /** Whether it had a definition when the keys were selected. */
-  readonly isStored: boolean;
-  /** Throws if the flags are ambiguous. `hasKeys` looks at both states. */
-  check(hasKeys: (range: KeyRange) => Promise<boolean>): Promise<void>;
-}
-
 export interface UndoOrder extends KeySelection {
   readonly isTxn: boolean;
   /** Undefined: the newest point in time of the backup. */
@@ -99,7 +81,8 @@ export interface UndoOrder extends KeySelection {
   readonly from: ((at: bigint | undefined) => Promise<RestorePoint>) | undefined;
   /** The point in time and the backup as the user has spelled them: an age means another point in time at each run. */
   readonly spelling: string;
-  readonly collection?: UndoneCollection;
+  /** The flags that have selected the keys. They may select other ranges at the next run. */
+  readonly collection?: { readonly name: string; readonly equal: readonly string[] } | undefined;
   /** Without it nothing is written. */
   readonly isConfirmed: boolean;
   readonly note: (text: string) => void;
@@ -161,11 +144,6 @@ function reading<T>(
     });
   }
   return withClient(configOf(access, part), (client) => work(async (at) => pairSourceOf(await snapshotAt(client, at))));
-}
-
-async function eitherHasKeys({ past, present }: Sides, range: KeyRange): Promise<boolean> {
-  for (const source of [present, past]) for await (const _ of source(new RangeSet([range]))) return true;
-  return false;
 }
 
 /** A base keeps expiries in whole seconds. */
@@ -335,9 +313,8 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     return (await patiently(() => pd.updateServiceGcSafePoint(id, UNDO_SECONDS, before))) <= before;
   };
   const apply = async (sides: Sides): Promise<Undone> => {
-    const { collection } = order;
-    await collection?.check((range) => eitherHasKeys(sides, range));
-    if (collection?.isStored) sides.collections.bulk.noteStored(collection.name);
+    // Unless the undo brings the definition back, its records need the stored one.
+    if (order.collection) sides.collections.bulk.noteStored(order.collection.name);
     if (!order.isConfirmed) {
       const { counts, examples, hasRecords, jobs } = await compare(order, sides, nowTs, async () => {});
       return { at, before, counts, examples, hasRecords, jobs, isReversible: isTxn || isLogged };

@@ -155,6 +155,14 @@ test('a mistyped key path is not recorded, and "" removes the path while the tar
   await done("backup", "verify", full);
 });
 
+test("a directory of 0.8.0 keeps its target's key path when the backup is turned off", async () => {
+  const [dir, keyFile] = [tmpDir("old"), newKeyFile()];
+  await put(dir, "1", { "backup.continuous": tmpDir("target"), "backup.key-path": keyFile });
+  rmSync(join(dir, "pd/RUTILE_BACKUP_KEY_PATH"));
+  await put(dir, "2", { "backup.continuous": "", "backup.key-path": `${keyFile}x` });
+  assert.is(keptKeyPath(join(dir, "pd")), keyFile);
+});
+
 test("a backup without a key of its own uses that of the directory, and is refused by a server", async () => {
   const keyFile = newKeyFile();
   const shop = new Shop({ "backup.key-path": keyFile });
