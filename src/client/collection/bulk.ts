@@ -4,7 +4,7 @@
  *
  * - Under a stored definition, records go through the writer, and copied entries are left out.
  * - Without one, there is no index that could be wrong. Records are plain pairs, and entries are deleted at the end.
- *   But if the command has seen a definition, and brings none, they are left out: they would only block the name.
+ *   But once the command has seen a stored definition, its deletion wins: records are left out, and the command fails.
  * - A copied definition waits until the end. It then adds its indexes as collection() does, and never removes one.
  *   While a unique index returns, no other writer may take a value in it, because a duplicate would end its build.
  * - The deletion of a definition waits too, and takes effect only if no record is left.
@@ -71,6 +71,11 @@ function overflowError(name: string): ClientError {
 function deletedError(name: string): ClientError {
   const remedy = "Its records were left out. To bring it back, run rutile ctl undo with --collection.";
   return mismatch(name, "it has been deleted", remedy);
+}
+
+function oversizeError(name: string, key: string): ClientError {
+  const remedy = "It was left out. Drop the index that gives it the most entries, and run the command again.";
+  return mismatch(name, `the record ${key} and its index entries are too large for a transaction`, remedy);
 }
 
 function leftOutError(error: ClientError): ClientError {
@@ -221,6 +226,7 @@ export class BulkWrites {
     }
     const [was, is] = [decodeDefinition(name, past), decodeDefinition(name, present)];
     if (was ?? (past === undefined && is)) this.#definitions.set(name, was);
+    if (is) this.noteStored(name);
     if (was && is && addsIndex(was, is)) this.#undone.add(name);
     return was !== undefined && is !== undefined && shapeProblem(is, was) === undefined && !addsIndex(was, is);
   }
@@ -289,7 +295,11 @@ export class BulkWrites {
         await sweepEntries(host, name);
         continue;
       }
-      const stored = await establish(host, name, wanted);
+      const stored = this.#stored.has(name) ? await findDefinition(host, name) : await establish(host, name, wanted);
+      if (stored === undefined) {
+        problems.push(deletedError(name));
+        continue;
+      }
       const misfit = this.#misfit(name, stored);
       if (misfit !== undefined) {
         problems.push(misfit);
@@ -377,7 +387,7 @@ export class BulkWrites {
     const refusals: Refusals = new Map();
     const definition = decodeDefinition(name, await definitionBytes(host, txn, name));
     if (definition !== undefined) this.noteStored(name);
-    const isGone = definition === undefined && this.#stored.has(name) && !this.#definitions.has(name);
+    const isGone = definition === undefined && this.#stored.has(name);
     const plain = definition ? [] : [...records, ...(this.#definitions.has(name) ? [] : entries)];
     for (const change of [...progress, ...plain]) {
       if (isGone && change.value !== undefined) refusals.set(change, () => deletedError(name));
@@ -402,7 +412,12 @@ export class BulkWrites {
     }
     const changes = (): RecordChange[] => [...pending.values()].map(({ change }) => change);
     await CollectionWriter.run(store, innerOf(txn), {}, async (writer) => {
-      const tryWrite = () => writer.tryWrite(changes(), "rounded");
+      const tryWrite = () =>
+        writer.tryWrite(changes(), "rounded").catch((error: unknown) => {
+          // The caller halves a page, but cannot halve a record.
+          if (!(error instanceof TxnTooLargeError) || pending.size > 1) throw error;
+          return changes().map(({ key, parts }) => ({ key, error: () => oversizeError(name, partsText(parts)) }));
+        });
       // A record that waits keeps its old values, which may in turn block others.
       for (let found = await tryWrite(); found.length > 0; found = await tryWrite()) {
         for (const { error, key } of found) {

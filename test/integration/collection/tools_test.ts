@@ -500,16 +500,33 @@ onDirectory(
 );
 
 onDirectory("a command leaves no records of a collection that is dropped meanwhile", async ({ db }) => {
-  const all = await customersOf(db);
-  await all.batchPut(customers(2));
-  const pairs = await db.scan({ prefix: ["customer", "#record"] }).toArray();
-  const changes = pairs.map(({ key, value }) => ({ key: encodeArrayKey(key), value, expiresTs: 0n }));
+  // Without and with its definition.
+  for (const prefix of [["customer", "#record"], ["customer"]]) {
+    const all = await customersOf(db);
+    await all.batchPut(customers(2));
+    const pairs = await db.scan({ prefix }).toArray();
+    const changes = pairs.map(({ key, value }) => ({ key: encodeArrayKey(key), value, expiresTs: 0n }));
+    const bulk = new BulkWrites();
+    await txnChangeWriter(db, bulk).write(changes.slice(0, -1));
+    await all.drop();
+    await txnChangeWriter(db, bulk).write(changes.slice(-1));
+    assert.match(`${await bulk.finish(collectionsOf(db))}`, "it has been deleted");
+    assert.is(await db.count({ prefix: ["customer"] }), 0);
+  }
+});
+
+onDirectory("a record whose entries exceed a transaction is named, and stops no command", async ({ db }) => {
+  const indexes = { tag: { on: [{ field: "tags", each: true }], covering: true } } as const;
+  const all = await db.json.collection<{ id: number; tags: number[] }>("tagged", { key: "id", indexes });
+  const changes = [600, 1].map((length, id) => ({
+    key: encodeArrayKey(["tagged", "#record", id]),
+    value: utf8(JSON.stringify({ id, tags: Array.from({ length }, (_, tag) => tag), text: "x".repeat(200_000) })),
+    expiresTs: 0n,
+  }));
   const bulk = new BulkWrites();
-  await txnChangeWriter(db, bulk).write(changes.slice(0, 1));
-  await all.drop();
-  await txnChangeWriter(db, bulk).write(changes.slice(1));
-  assert.match(`${await bulk.finish(collectionsOf(db))}`, "it has been deleted");
-  assert.is(await db.count({ prefix: ["customer"] }), 0);
+  await txnChangeWriter(db, bulk).write(changes);
+  assert.match(`${await bulk.finish(collectionsOf(db))}`, /the record \[?0]? and its index entries are too large/);
+  assert.equal([idsOf(await all.scan().toArray()), await audit(db, "tagged")], [[1], { tag: "ready" }]);
 });
 
 /** Leaves what a drop() leaves if it is killed after its first step. */

@@ -21,6 +21,7 @@ import {
   sectionOf,
   withTimers,
 } from "../../../client/internal.js";
+import { encodeArrayKey } from "../../../format/codec/index.js";
 import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
 import type { GcBarrier } from "../../../pd_client/index.js";
 import {
@@ -313,8 +314,9 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     return (await patiently(() => pd.updateServiceGcSafePoint(id, UNDO_SECONDS, before))) <= before;
   };
   const apply = async (sides: Sides): Promise<Undone> => {
-    // Unless the undo brings the definition back, its records need the stored one.
-    if (order.collection) sides.collections.bulk.noteStored(order.collection.name);
+    // The keys lack the definition only if it is stored.
+    const name = order.collection?.name;
+    if (name !== undefined && !order.keys.has(encodeArrayKey([name]))) sides.collections.bulk.noteStored(name);
     if (!order.isConfirmed) {
       const { counts, examples, hasRecords, jobs } = await compare(order, sides, nowTs, async () => {});
       return { at, before, counts, examples, hasRecords, jobs, isReversible: isTxn || isLogged };
