@@ -27,6 +27,8 @@ export interface KeptTarget {
   readonly intervalMs: number;
   /** See `homeOf`. */
   readonly home: string;
+  /** The copies that have started with this file. One that has not led yet has no other, and may be copied itself. */
+  readonly copies?: readonly { readonly home: string; readonly copiedMs: number }[];
 }
 
 const TYPES = { target: "string", hadCredentials: "boolean", keyPath: "string", intervalMs: "number", home: "string" };
@@ -104,27 +106,45 @@ export interface Original {
   readonly copiedMs: number;
 }
 
+/** Returns why a directory must leave the backup of `home` alone; undefined if that directory is gone. */
+function refusalFor(home: string, pdDir: string, file: string): string | undefined {
+  const [was, is] = [partsOf(home), partsOf(homeOf(pdDir))];
+  const what = `the directory is a copy, and the target was in use before it was copied from ${was.path}`;
+  const fix = 'set backup.continuous to "" or to a new, empty target. If the copy replaces the original,';
+  // A new container has another host name, but the same inode. The original on another host cannot be looked at.
+  if ((was.host !== is.host && was.inode !== is.inode) || isClosed(was.path))
+    return `${what} on ${was.host}; ${fix} stop the original, delete ${file} and restart`;
+  return existsSync(was.path) && homeOf(was.path) === home ? `${what}; ${fix} move the original away` : undefined;
+}
+
 /** The configuration is usually copied with the directory, so it does not prove that a copy replaces its original. */
 export function originalOf(pdDir: string): Original | undefined {
   const file = fileIn(pdDir);
   if (file === undefined) return undefined;
   try {
-    const { home, target } = keptIn(file);
-    if (home === homeOf(pdDir)) return undefined;
-    const [was, is] = [partsOf(home), partsOf(homeOf(pdDir))];
-    const what = `the directory is a copy, and the target was in use before it was copied from ${was.path}`;
+    const { copies = [], home, target } = keptIn(file);
+    const own = homeOf(pdDir);
+    if (home === own) return undefined;
+    const others = [home, ...copies.map((copy) => copy.home)].filter((it) => it !== own);
+    const refusal = others.map((it) => refusalFor(it, pdDir, file)).find((it) => it !== undefined);
     // Unlike the other times of a file, no program that copies it can preserve this one.
-    const original = { target, copiedMs: statSync(file).ctimeMs };
-    const fix = 'set backup.continuous to "" or to a new, empty target. If the copy replaces the original,';
-    // A new container has another host name, but the same inode. The original on another host cannot be looked at.
-    if ((was.host !== is.host && was.inode !== is.inode) || isClosed(was.path))
-      return { ...original, refusal: `${what} on ${was.host}; ${fix} stop the original, delete ${file} and restart` };
-    return homeOf(was.path) === home ? { ...original, refusal: `${what}; ${fix} move the original away` } : undefined;
+    const copiedMs = copies.find((copy) => copy.home === own)?.copiedMs ?? statSync(file).ctimeMs;
+    return refusal === undefined ? undefined : { target, refusal, copiedMs };
   } catch (error) {
     rethrowAssertion(error);
-    // The original is gone, or a file is damaged. The writer's claims still keep two stores from sharing a log.
+    // A file is damaged. The writer's claims still keep two stores from sharing a log.
     return undefined;
   }
+}
+
+/** Adds a copy to its file, once. The caller's PD has the directory, and its writer has not started. */
+export async function noteCopy(pdDir: string): Promise<void> {
+  const [file, original] = [fileIn(pdDir), originalOf(pdDir)];
+  if (file === undefined || original === undefined) return;
+  const { copies = [], ...kept } = keptIn(file);
+  const own = { home: homeOf(pdDir), copiedMs: original.copiedMs };
+  if (copies.some(({ home }) => home === own.home)) return;
+  await replaceFile(file, `${JSON.stringify({ ...kept, copies: [...copies, own] })}\n`);
 }
 
 /** Returns the file with which a directory keeps a target as its own, and its content. */

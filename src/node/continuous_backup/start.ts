@@ -26,6 +26,7 @@ import {
   keepsTarget,
   keepTarget,
   keptFileOf,
+  noteCopy,
   originalOf,
   readKeptTarget,
 } from "./kept_target.js";
@@ -68,6 +69,7 @@ export function continuousBackupOf(settings: Settings, pdDir: string, env: Envir
   const keep = async (): Promise<void> => {
     // First, because the target's file may hold the only record of the path.
     if (pdDir !== "") await warnIfUnkept("backup.key-path", keepKeyPath(pdDir, keyPath, givenPath !== undefined), env);
+    await warnIfUnkept("backup.continuous", noteCopy(pdDir), env);
     await backup.keep?.();
   };
   return { ...backup, keep };

@@ -2,6 +2,7 @@
  * What a directory and its backups keep of the settings. `REWRITE=1` writes test/fixtures/backup_kept if it is missing.
  * test/fixtures/kept_target has the files in which a directory keeps its target, and PD's record of a wanted backup.
  * @full
+ * @timeout 900
  */
 import {
   chownSync,
@@ -306,6 +307,23 @@ test("another member of a copied cluster continues its backup, but one that is c
   assert.is(await lead("third", next), "");
   assert.is(await put(copy, "3"), "");
   assert.equal([await restored(at("next")), await restored(shop.target)], [["a=3"], ["a=1"]]);
+});
+
+test("a copy of a member that has not led is a copy, although the first original is gone", async () => {
+  const shop = new Shop();
+  const [member, second] = [join(shop.folder, "member"), join(shop.folder, "second")];
+  const given = { "backup.continuous": shop.target };
+  await put(shop.dir, "1", given);
+  cpSync(shop.dir, member, { recursive: true });
+  await put(member, "2");
+  const copiedMs = originalOf(join(member, "pd"))?.copiedMs;
+  await put(member, "3", { "backup.continuous": "" });
+  assert.is(originalOf(join(member, "pd"))?.copiedMs, copiedMs ?? 0);
+  rmSync(shop.dir, { recursive: true });
+  cpSync(member, second, { recursive: true });
+  assert.match(await put(second, "4", given), `copied from ${member}`);
+  assert.is(await put(member, "5", given), "");
+  assert.equal(await restored(shop.target), ["a=5"]);
 });
 
 for (const when of ["before", "after"]) {
