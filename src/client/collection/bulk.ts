@@ -11,6 +11,7 @@
  * - Nothing is written under the marker of a drop; that removal is completed first. A copied marker counts as the
  *   deletion of the definition, and takes the records that came with it away unless they have joined a collection.
  * - A record that cannot be written waits too. If it cannot be written at the end either, it is left out and reported.
+ *   One that is too large with its entries is reported without waiting.
  *   No record stops the command, because a restore that does not end leaves a database that does not open.
  */
 
@@ -74,7 +75,8 @@ function deletedError(name: string): ClientError {
 }
 
 function oversizeError(name: string, key: string): ClientError {
-  const remedy = "It was left out. Drop the index that gives it the most entries, and run the command again.";
+  const remedy =
+    "Such records were left as they were. Drop the index that gives them the most entries, and run the command again.";
   return mismatch(name, `the record ${key} and its index entries are too large for a transaction`, remedy);
 }
 
@@ -166,8 +168,10 @@ export class BulkWrites {
   readonly #dropped = new Set<string>();
   /** The collections whose definitions an undo brings back, and whose unique indexes it has not claimed yet. */
   readonly #undone = new Set<string>();
-  /** The collections that had a stored definition at some time during the command. */
-  readonly #stored = new Set<string>();
+  /** The collections that have had a stored definition during the command, each with a timestamp at which it was. */
+  readonly #stored = new Map<string, bigint>();
+  /** By collection: why records were left out for good. */
+  readonly #failures = new Map<string, ClientError>();
   /** By map key: the records that could not be written. A later change may replace one, or free its unique value. */
   readonly #waiting = new Map<string, BulkChange>();
   readonly #waitingMax: number;
@@ -181,7 +185,7 @@ export class BulkWrites {
 
   /** Whether some changes that write() has taken are not stored. */
   get isBehind(): boolean {
-    return this.#waiting.size + this.#overflowed.size > 0;
+    return this.#waiting.size + this.#overflowed.size + this.#failures.size > 0;
   }
 
   /** Whether finish() has nothing to do. */
@@ -196,8 +200,9 @@ export class BulkWrites {
     return names;
   }
 
-  noteStored(name: string): void {
-    this.#stored.add(name);
+  /** Without `ts`, the definition was stored before any write of the command began. */
+  noteStored(name: string, ts = 0n): void {
+    this.#stored.getOrInsert(name, ts);
   }
 
   /** Remembers a change if it is that of a definition, and returns whether it is. */
@@ -252,8 +257,13 @@ export class BulkWrites {
       else byName.set(place.name, [change]);
     }
     for (const [name, own] of byName) {
-      const refusals = await this.#writeCollection(host, txn, name, own);
-      for (const change of own) this.#setWaiting(name, change, refusals.has(change));
+      const refusals = await this.#writeCollection(host, txn, name, own).catch((error: unknown) => {
+        // The caller halves a page, but cannot halve a record. Nothing of it has been written.
+        if (!(error instanceof TxnTooLargeError) || changes.length > 1) throw error;
+        for (const { key } of own) this.#failures.set(name, oversizeError(name, quoteKey(key)));
+        return undefined;
+      });
+      for (const change of own) this.#setWaiting(name, change, refusals?.has(change) === true);
     }
   }
 
@@ -313,6 +323,7 @@ export class BulkWrites {
         });
       }
     }
+    problems.push(...this.#failures.values());
     if (problems.length === 0) this.#waiting.clear();
     // Records that wait under another definition report the same problem as their definition.
     return [...new Map(problems.map((problem) => [problem.message, problem])).values()];
@@ -386,12 +397,13 @@ export class BulkWrites {
     } = Object.groupBy(all, ({ key }) => `${sectionOf(key)?.section}`);
     const refusals: Refusals = new Map();
     const definition = decodeDefinition(name, await definitionBytes(host, txn, name));
-    if (definition !== undefined) this.noteStored(name);
-    const isGone = definition === undefined && this.#stored.has(name);
+    if (definition !== undefined) this.noteStored(name, txn.startTs);
+    // An older transaction may merely precede the creation of the collection.
+    const isGone = definition === undefined && txn.startTs > (this.#stored.get(name) ?? txn.startTs);
     const plain = definition ? [] : [...records, ...(this.#definitions.has(name) ? [] : entries)];
-    for (const change of [...progress, ...plain]) {
-      if (isGone && change.value !== undefined) refusals.set(change, () => deletedError(name));
-      else adoptWrite(txn, change.key, change.value, change.expiresTs);
+    for (const { expiresTs, key, value } of [...progress, ...plain]) {
+      if (isGone && value !== undefined) this.#failures.set(name, deletedError(name));
+      else adoptWrite(txn, key, value, expiresTs);
     }
     if (definition === undefined) return refusals;
     const misfit = this.#misfit(name, definition);
@@ -412,12 +424,7 @@ export class BulkWrites {
     }
     const changes = (): RecordChange[] => [...pending.values()].map(({ change }) => change);
     await CollectionWriter.run(store, innerOf(txn), {}, async (writer) => {
-      const tryWrite = () =>
-        writer.tryWrite(changes(), "rounded").catch((error: unknown) => {
-          // The caller halves a page, but cannot halve a record.
-          if (!(error instanceof TxnTooLargeError) || pending.size > 1) throw error;
-          return changes().map(({ key, parts }) => ({ key, error: () => oversizeError(name, partsText(parts)) }));
-        });
+      const tryWrite = () => writer.tryWrite(changes(), "rounded");
       // A record that waits keeps its old values, which may in turn block others.
       for (let found = await tryWrite(); found.length > 0; found = await tryWrite()) {
         for (const { error, key } of found) {

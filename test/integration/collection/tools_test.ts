@@ -510,7 +510,11 @@ onDirectory("a command leaves no records of a collection that is dropped meanwhi
     await txnChangeWriter(db, bulk).write(changes.slice(0, -1));
     await all.drop();
     await txnChangeWriter(db, bulk).write(changes.slice(-1));
+    assert.is(await db.count({ prefix: ["customer"] }), 0);
+    // A new collection of that name does not hide the deletion.
+    const next = prefix.length > 1 ? await customersOf(db) : undefined;
     assert.match(`${await bulk.finish(collectionsOf(db))}`, "it has been deleted");
+    await next?.drop();
     assert.is(await db.count({ prefix: ["customer"] }), 0);
   }
 });
@@ -525,7 +529,7 @@ onDirectory("a record whose entries exceed a transaction is named, and stops no 
   }));
   const bulk = new BulkWrites();
   await txnChangeWriter(db, bulk).write(changes);
-  assert.match(`${await bulk.finish(collectionsOf(db))}`, /the record \[?0]? and its index entries are too large/);
+  assert.match(`${await bulk.finish(collectionsOf(db))}`, '["tagged","#record",0] and its index entries are too large');
   assert.equal([idsOf(await all.scan().toArray()), await audit(db, "tagged")], [[1], { tag: "ready" }]);
 });
 
