@@ -16,7 +16,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -196,7 +196,9 @@ test("new bases come by themselves, and only own files that the retention does n
   assert.ok(span !== undefined && others.length === 0 && span.bases >= 2);
   assert.ok(tsPhysical(span.last) - tsPhysical(span.first) >= 2000n, "the retention is covered");
   assert.ok(mine.every(existsSync));
-  const newest = shop.files().findLast((path) => path.endsWith("txn.bin")) ?? "";
+  // The close may have interrupted a later base.
+  const base = dirname(shop.files().findLast((path) => path.endsWith("manifest.json")) ?? "");
+  const newest = shop.files().findLast((path) => path.startsWith(base) && path.endsWith("txn.bin")) ?? "";
   writeFileSync(newest, "damaged");
   await withRestored([shop.target], async (db, said) => {
     assert.equal(await pairsOf(db), ["a=last"]);
