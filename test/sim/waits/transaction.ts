@@ -233,7 +233,7 @@ class Drawn {
       recorder.deadHoldMs = Math.min(this.leases.mostUs / 1000 + 1_000, DEAD_PESSIMISTIC_MS);
     const text = `run ${recorder.call.runs.length}: ${label}, or wait for the next run`;
     const isShort = recorder.clocks.nowUs() - fromUs < SHORT_US + ROUNDING_US;
-    this.shared = isShort ? [...this.turns, ...(recorder.call.runs.length > 1 ? recorder.call.gotten : [])] : [];
+    this.shared = [...this.turns, ...(isShort && recorder.call.runs.length > 1 ? recorder.call.gotten : [])];
     const phase = recorder.enter("wait", text, { write: locked, share: this.shared, read: checked }, both);
     phase.lease = leaseOfFirstLocks(phase.fromUs);
   }
