@@ -56,6 +56,8 @@ export class KeyChoice {
   readonly #lostRanges: WireRange[] = [];
   /** By map key: whether the client has the right to lock a key that the transaction does not write. */
   readonly #rights = new Map<string, boolean>();
+  /** Whether the latest attempt has asked for the turn of a range. */
+  #hadTurn = false;
 
   constructor(context: TxnClientContext) {
     this.#context = context;
@@ -73,8 +75,12 @@ export class KeyChoice {
     const { reads, written } = last.used;
     const names = new Set(written.map(mapKey));
     const conflicted = this.conflictKeys.filter((key) => names.has(mapKey(key)));
-    const lost = last.isFirst ? [] : (reads?.keys.filter((key) => this.#lostKeys.has(mapKey(key))) ?? []);
-    const read = last.isShort ? await this.#lockable([...this.#turnKeys(written), ...lost], last, op) : [];
+    const locksLost = last.isShort && !last.isFirst;
+    const lost = locksLost ? (reads?.keys.filter((key) => this.#lostKeys.has(mapKey(key))) ?? []) : [];
+    // A crowd makes its own functions slow, so only an attempt that had the turn shows how long the function takes.
+    const turns = last.isShort || !this.#hadTurn ? this.#turnKeys(written) : [];
+    this.#hadTurn = turns.length > 0;
+    const read = await this.#lockable([...turns, ...lost], last, op);
     const others = this.#locksAllWrites(last) ? written : [];
     const keys = withinLimits([...conflicted, ...this.#recentlyContended(written), ...read, ...others]);
     return { keys, locksReads: read.length > 0 };
@@ -88,8 +94,8 @@ export class KeyChoice {
   }
 
   /**
-   * Transactions that each insert a key into a range that all of them have read conflict without a common key. So short
-   * ones take turns by a key that stands for the range, as if they had read it. It ends in a zero byte, so it keeps no
+   * Transactions that each insert a key into a range that all of them have read conflict without a common key. So they
+   * take turns by a key that stands for the range, as if they had read it. It ends in a zero byte, so it keeps no
    * other writer waiting.
    */
   #turnKeys(written: readonly Uint8Array[]): Uint8Array[] {

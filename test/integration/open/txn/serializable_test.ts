@@ -313,14 +313,14 @@ each("a pessimistic retry that has written a changed key runs again, however its
   }
 });
 
-each("once a function is slow, it locks neither what it reads nor the turn of its range", async () => {
+each("once a function is slow in its turn, it locks neither what it reads nor the turn of its range", async () => {
   const { db: held, pause } = await openWithHeldLeases(target(), options());
   await using reporter = held;
   const asked = mock.method(kvrpcpb.PessimisticLockRequest, "encode");
   let runs = 0;
   await reporter.transaction(async (txn) => {
     await Promise.all([txn.get("a/price"), txn.count({ prefix: "slow/" }), txn.put("slow/total", 1)]);
-    if (++runs === 4) return;
+    if (++runs === 5) return;
     await db.put(runs < 3 ? "a/price" : "slow/row", runs);
     if (runs < 3) return;
     pause(300);

@@ -20,8 +20,9 @@ type Txn = Transaction<JsonForm>;
 const SERIALIZABLE = { isolation: "serializable" } as const;
 const { each, options, target } = usePlace();
 let db: Client<JsonForm>;
+let pause: (ms: number) => void;
 test.before.each(async () => {
-  ({ db } = await openWithHeldLeases(target(), options()));
+  ({ db, pause } = await openWithHeldLeases(target(), options()));
 });
 test.after.each(() => {
   mock.restoreAll();
@@ -219,20 +220,26 @@ each("a retry may write a key that it has only read before, and leave one alone 
   }
 });
 
-each("transactions that all add to a range which they count take turns", async () => {
-  let runs = 0;
-  await Promise.all(
-    Array.from({ length: 40 }, (_, guest) =>
-      db.transaction(async (txn) => {
-        runs++;
-        await txn.put(["seat", guest], await txn.count({ prefix: ["seat"] }));
-      }, SERIALIZABLE),
-    ),
-  );
-  const seats = await db.scan({ prefix: ["seat"] }).toArray();
-  assert.is(new Set(seats.map(({ value }) => value)).size, 40);
-  assert.ok(runs <= 3 * 40, `${runs} runs`);
-});
+each(
+  "transactions that all add to a range which they count take turns, though the crowd has made them slow",
+  async () => {
+    let [runs, running] = [0, 0];
+    await Promise.all(
+      Array.from({ length: 40 }, (_, guest) =>
+        db.transaction(async (txn) => {
+          runs++;
+          running++;
+          await txn.put(["seat", guest], await txn.count({ prefix: ["seat"] }));
+          // Only a function that runs alone is short.
+          if (--running > 0) pause(20);
+        }, SERIALIZABLE),
+      ),
+    );
+    const seats = await db.scan({ prefix: ["seat"] }).toArray();
+    assert.is(new Set(seats.map(({ value }) => value)).size, 40);
+    assert.ok(runs <= 3 * 40, `${runs} runs`);
+  },
+);
 
 each("the signal of a retry frees its keys, although its function goes on", async () => {
   const stop = new AbortController();
