@@ -127,8 +127,9 @@ export function originalOf(pdDir: string): Original | undefined {
     if (home === own) return undefined;
     const others = [home, ...copies.map((copy) => copy.home)].filter((it) => it !== own);
     const refusal = others.map((it) => refusalFor(it, pdDir, file)).find((it) => it !== undefined);
-    // Unlike the other times of a file, no program that copies it can preserve this one.
-    const copiedMs = copies.find((copy) => copy.home === own)?.copiedMs ?? statSync(file).ctimeMs;
+    // The inode survives a move and a new container. No program that copies a file can preserve its ctime.
+    const noted = copies.find((copy) => partsOf(copy.home).inode === partsOf(own).inode);
+    const copiedMs = noted?.copiedMs ?? statSync(file).ctimeMs;
     return refusal === undefined ? undefined : { target, refusal, copiedMs };
   } catch (error) {
     rethrowAssertion(error);

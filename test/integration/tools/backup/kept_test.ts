@@ -318,7 +318,9 @@ test("a copy of a member that has not led is a copy, although the first original
   await put(member, "2");
   const copiedMs = originalOf(join(member, "pd"))?.copiedMs;
   await put(member, "3", { "backup.continuous": "" });
-  assert.is(originalOf(join(member, "pd"))?.copiedMs, copiedMs ?? 0);
+  renameSync(member, second);
+  assert.is(originalOf(join(second, "pd"))?.copiedMs, copiedMs ?? 0);
+  renameSync(second, member);
   rmSync(shop.dir, { recursive: true });
   cpSync(member, second, { recursive: true });
   assert.match(await put(second, "4", given), `copied from ${member}`);
