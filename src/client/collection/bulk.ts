@@ -170,7 +170,7 @@ export class BulkWrites {
   readonly #undone = new Set<string>();
   /** The collections that have had a stored definition during the command, each with a timestamp at which it was. */
   readonly #stored = new Map<string, bigint>();
-  /** By collection: why records were left out for good. */
+  /** By the map key of a record or a definition: why records were left out without waiting. */
   readonly #failures = new Map<string, ClientError>();
   /** By map key: the records that could not be written. A later change may replace one, or free its unique value. */
   readonly #waiting = new Map<string, BulkChange>();
@@ -257,10 +257,12 @@ export class BulkWrites {
       else byName.set(place.name, [change]);
     }
     for (const [name, own] of byName) {
+      // In a log, a later version may fit.
+      for (const { key } of own) this.#failures.delete(mapKey(key));
       const refusals = await this.#writeCollection(host, txn, name, own).catch((error: unknown) => {
         // The caller halves a page, but cannot halve a record. Nothing of it has been written.
         if (!(error instanceof TxnTooLargeError) || changes.length > 1) throw error;
-        for (const { key } of own) this.#failures.set(name, oversizeError(name, quoteKey(key)));
+        for (const { key } of own) this.#failures.set(mapKey(key), oversizeError(name, quoteKey(key)));
         return undefined;
       });
       for (const change of own) this.#setWaiting(name, change, refusals?.has(change) === true);
@@ -402,7 +404,7 @@ export class BulkWrites {
     const isGone = definition === undefined && txn.startTs > (this.#stored.get(name) ?? txn.startTs);
     const plain = definition ? [] : [...records, ...(this.#definitions.has(name) ? [] : entries)];
     for (const { expiresTs, key, value } of [...progress, ...plain]) {
-      if (isGone && value !== undefined) this.#failures.set(name, deletedError(name));
+      if (isGone && value !== undefined) this.#failures.set(mapKey(encodeArrayKey([name])), deletedError(name));
       else adoptWrite(txn, key, value, expiresTs);
     }
     if (definition === undefined) return refusals;

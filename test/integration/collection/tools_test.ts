@@ -531,6 +531,9 @@ onDirectory("a record whose entries exceed a transaction is named, and stops no 
   await txnChangeWriter(db, bulk).write(changes);
   assert.match(`${await bulk.finish(collectionsOf(db))}`, '["tagged","#record",0] and its index entries are too large');
   assert.equal([idsOf(await all.scan().toArray()), await audit(db, "tagged")], [[1], { tag: "ready" }]);
+  const mended = changes.slice(0, 1).map((it) => ({ ...it, value: utf8('{"id":0,"tags":[]}') }));
+  await txnChangeWriter(db, bulk).write(mended);
+  assert.equal(await bulk.finish(collectionsOf(db)), []);
 });
 
 /** Leaves what a drop() leaves if it is killed after its first step. */
