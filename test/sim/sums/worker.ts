@@ -56,6 +56,7 @@ const ADDEND_LIMIT = 2n ** 44n;
 const LONG_BYTES = 300;
 /** This client has no link, as on TiKV. */
 const FOREIGN = 1;
+const RESOLVE_MS = 5000;
 const ADDING_STEPS = ["add", "add", "add", "add", "insert"] as const;
 const STEPS = [...ADDING_STEPS, "get", "get", "scan", "put"] as const;
 const PLAIN: Way = { isolation: "serializable", pessimistic: false, asyncCommit: true, onePc: true };
@@ -109,11 +110,13 @@ export class SumsWorker implements StepWorker {
   }
 
   /** Resolves the locks that are left, so that every commit has all its versions. */
-  readAll(): Promise<boolean> {
-    return this.transact(async (attempt) => {
+  async readAll(): Promise<boolean> {
+    const isRead = await this.transact(async (attempt) => {
       await this.scan(attempt, SUMS);
       await attempt.txn.scan({ prefix: EVENTS }).toArray();
     }, PLAIN);
+    // A reader sees a committed lock's value at once, and writes its version in the background.
+    return isRead && this.process.transactions.machinery.context.background.drain(RESOLVE_MS);
   }
 
   private restart(): void {
