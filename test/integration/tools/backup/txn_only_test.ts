@@ -109,7 +109,12 @@ check("a raw swap ends it too", () =>
 (older ? check : test.skip)("the raw pair of a version that does not know the record is found", async () => {
   const dir = tmpDir("txn_only");
   await served(dir, "stop", fill);
-  await served(dir, "kill", (pd) => writeRaw(pd, (raw) => raw.put("raw", "1")), older);
+  // Today's client refuses that version.
+  const put = async (pd: string): Promise<void> => {
+    const ctl = new Rutile(["ctl", "--pd", pd, "--timeout", "120", "put", "raw", "1"], { ...older, isServer: false });
+    assert.is((await ctl.exited).code, 0, ctl.stderr);
+  };
+  await served(dir, "kill", put, older);
   await served(dir, "stop", findsRaw);
 });
 
