@@ -83,7 +83,7 @@ withWine("npm start serves, and stops in order", async () => {
 });
 
 withWine("up serves, and stops its members in order", async () => {
-  const command = "node node_modules/rutile/build/app/src/cli/main.js up --base-port 0";
+  const command = "node node_modules/rutile/build/app/src/cli/main.js up --base-port 0 --insecure";
   assert.match(await project().run(WINE, "serve.mjs", command), "store-3");
 });
 

@@ -17,14 +17,20 @@ while (!existsSync(readyFile)) {
   await setTimeout(50);
 }
 const { pd } = JSON.parse(readFileSync(readyFile, "utf8"));
-const db = await open(`rutile://${pd}`, { timeoutMs: 300_000 });
+// On Windows, a server without a secret creates one.
+const isPlain = process.platform !== "win32" || command.includes("--insecure");
+const secretFile = isPlain ? undefined : join(process.env.XDG_CONFIG_HOME, "rutile", "secret");
+const db = await open(`rutile://${pd}`, { timeoutMs: 300_000, ...(secretFile && { tls: { secretFile } }) });
 await db.text.put("k", "value");
 equal(await db.text.get("k"), "value");
 await db.close();
-// Under Wine, fetch cannot connect.
-const [answer] = await once(get(`http://${pd}/dashboard/views/regions.js`, { agent: false }), "response");
-equal(answer.resume().statusCode, 200);
+if (isPlain) {
+  // Under Wine, fetch cannot connect.
+  const [answer] = await once(get(`http://${pd}/dashboard/views/regions.js`, { agent: false }), "response");
+  equal(answer.resume().statusCode, 200);
+}
+const access = ["--pd-endpoints", pd, ...(isPlain ? [] : ["--secret-file", secretFile])];
 const main = "node_modules/rutile/build/app/src/cli/main.js";
-execFileSync(process.execPath, [main, "ctl", "--pd-endpoints", pd, "backup", backup], { stdio: "inherit" });
+execFileSync(process.execPath, [main, "ctl", ...access, "backup", backup], { stdio: "inherit" });
 server.stdin.end();
 deepEqual(await once(server, "exit"), [0, null]);

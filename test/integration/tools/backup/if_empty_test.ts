@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { backupLocation } from "../../../../src/engine/external_storage/index.js";
+import { backupLocation, readBackupKey } from "../../../../src/engine/external_storage/index.js";
 import { isRestoredAfter } from "../../../../src/format/region/index.js";
 import { type Client, open } from "../../../../src/open/index.js";
 import { verifiedBackup } from "../../../../src/tools/backup/index.js";
@@ -58,10 +58,11 @@ function tomlFile(target: string, top = "", storage = ""): string {
 }
 
 /** A manifest names the cluster. */
-async function clusterIdOf(db: Client): Promise<bigint> {
+async function clusterIdOf(db: Client, keyPath?: string): Promise<bigint> {
   const folder = newDir();
   await db.backup(folder);
-  return BigInt((await verifiedBackup(backupLocation(folder))).clusterId);
+  const key = keyPath === undefined ? undefined : readBackupKey(keyPath, "backup.key-path");
+  return BigInt((await verifiedBackup(backupLocation(folder, { key }))).clusterId);
 }
 
 test("an empty directory takes the newest moment, the key mode and a new cluster id, and only once", async () => {
@@ -86,7 +87,8 @@ test("an empty directory takes the newest moment, the key mode and a new cluster
     { config },
   );
   assert.equal(await withDb(dir, pairsOf, { config, apiVersion: "V2" }), ["a=1", "b=2"]);
-  assert.ok(isRestoredAfter([await withDb(dir, clusterIdOf)], [await withDb(sealed.dir, clusterIdOf)]));
+  const idOf = (db: Client) => clusterIdOf(db, key["backup.key-path"]);
+  assert.ok(isRestoredAfter([await withDb(dir, idOf)], [await withDb(sealed.dir, idOf)]));
   assert.ok(existsSync(join(dir, "notes.txt")));
 });
 
