@@ -35,7 +35,7 @@ function spelledBy(text: string): KeyPart {
 }
 
 /** Returns what a text can mean. The first is what it spells. In JSON, a bigint means the same number, if any. */
-function readingsOf(text: string, hasBigints = true): FieldValue[] {
+function readingsOf(text: string, hasBigints: boolean): FieldValue[] {
   const date = parseDate(PERIOD.test(text) ? `${text}-01-01`.slice(0, 10) : text);
   const integer = INTEGER.test(text) ? BigInt(text) : undefined;
   const readings = [spelledBy(text), text, date, integer]
