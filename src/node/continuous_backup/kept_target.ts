@@ -86,6 +86,9 @@ function partsOf(home: string): { readonly host: string; readonly inode: string;
   return { host, inode, path: path.join(":") };
 }
 
+/** The inode survives a move and a new container. */
+const isSameDirectory = (a: string, b: string): boolean => partsOf(a).inode === partsOf(b).inode;
+
 /** Directories are private, so another user cannot even tell whether one still exists. */
 function isClosed(path: string): boolean {
   try {
@@ -127,8 +130,8 @@ export function originalOf(pdDir: string): Original | undefined {
     if (home === own) return undefined;
     const others = [home, ...copies.map((copy) => copy.home)].filter((it) => it !== own);
     const refusal = others.map((it) => refusalFor(it, pdDir, file)).find((it) => it !== undefined);
-    // The inode survives a move and a new container. No program that copies a file can preserve its ctime.
-    const noted = copies.find((copy) => partsOf(copy.home).inode === partsOf(own).inode);
+    // No program that copies a file can preserve its ctime.
+    const noted = copies.find((copy) => isSameDirectory(copy.home, own));
     const copiedMs = noted?.copiedMs ?? statSync(file).ctimeMs;
     return refusal === undefined ? undefined : { target, refusal, copiedMs };
   } catch (error) {
@@ -138,14 +141,15 @@ export function originalOf(pdDir: string): Original | undefined {
   }
 }
 
-/** Adds a copy to its file, once. The caller's PD has the directory, and its writer has not started. */
+/** Gives a copy its one entry in its file. The caller's PD has the directory, and its writer has not started. */
 export async function noteCopy(pdDir: string): Promise<void> {
   const [file, original] = [fileIn(pdDir), originalOf(pdDir)];
   if (file === undefined || original === undefined) return;
   const { copies = [], ...kept } = keptIn(file);
   const own = { home: homeOf(pdDir), copiedMs: original.copiedMs };
   if (copies.some(({ home }) => home === own.home)) return;
-  await replaceFile(file, `${JSON.stringify({ ...kept, copies: [...copies, own] })}\n`);
+  const others = copies.filter(({ home }) => !isSameDirectory(home, own.home));
+  await replaceFile(file, `${JSON.stringify({ ...kept, copies: [...others, own] })}\n`);
 }
 
 /** Returns the file with which a directory keeps a target as its own, and its content. */
