@@ -4,7 +4,8 @@
  *
  * - Under a stored definition, records go through the writer, and copied entries are left out.
  * - Without one, there is no index that could be wrong. Records are plain pairs, and entries are deleted at the end.
- *   But once the command has seen a stored definition, its deletion wins: records are left out, and the command fails.
+ *   But once the command has seen a stored definition, its deletion wins: records are left out, and the command fails,
+ *   even if another collection has taken the name.
  * - A copied definition waits until the end. It then adds its indexes as collection() does, and never removes one.
  *   While a unique index returns, no other writer may take a value in it, because a duplicate would end its build.
  * - The deletion of a definition waits too, and takes effect only if no record is left.
@@ -38,7 +39,7 @@ import { afterRemovals, BeingDroppedError, finishRemoval, markerIn } from "./dro
 import { InvalidRecordError, mismatch, partsText, UniqueIndexError } from "./errors.js";
 import { beginRebuild, buildIndex, rebuilding } from "./indexes.js";
 import type { LongIntegers, RecordChange } from "./layout.js";
-import { type CollectionHost, CollectionStore } from "./store.js";
+import { type CollectionHost, CollectionStore, identityOf } from "./store.js";
 import { CollectionWriter } from "./writer.js";
 
 /** A pair or a deletion, with its key in the user's form. */
@@ -107,6 +108,42 @@ async function definitionBytes(host: CollectionHost, txn: Transaction, name: str
   return bytes;
 }
 
+/** Returns those of the names that have a stored definition. Throws BeingDroppedError. */
+async function withDefinitions(host: CollectionHost, names: readonly string[]): Promise<string[]> {
+  const keyOf = (name: string): Uint8Array => definitionKeyOf(host, name);
+  const { sizes } = host.transactions.machinery.context.parts;
+  const [left, found]: [string[], string[]] = [[...names], []];
+  // Most such keys are a program's own, with values of any size, so the reads begin small and adapt.
+  for (let most = 2; left.length > 0; most = Math.min(4 * most, names.length)) {
+    const some = left.splice(0, sizes.fit(most));
+    const stored = await host.pairs.batchGet(some.map(keyOf), {});
+    for (const name of some) {
+      const bytes = stored.get(mapKey(keyOf(name)));
+      if (isDropped(bytes)) throw new BeingDroppedError(name);
+      if (decodeDefinition(name, bytes)) found.push(name);
+    }
+  }
+  return found;
+}
+
+/**
+ * Throws InvalidArgument if a plain value would replace a stored definition. Call it in the transaction that writes the
+ * pairs, within BulkWrites.run(): a later definition makes that transaction conflict.
+ */
+export async function checkKeepsDefinitions(
+  host: CollectionHost,
+  pairs: readonly Pick<BulkChange, "key" | "value">[],
+): Promise<void> {
+  const names = pairs.flatMap(({ key, value }) => {
+    const name = nameOfDefinition(key);
+    return name === undefined || holdsName(value) ? [] : name;
+  });
+  const [name] = await withDefinitions(host, names);
+  if (name === undefined) return;
+  const remedy = "Other keys may have been written. Remove that pair from the file, or drop the collection.";
+  throw reservedError(`the key ${quoteKey(encodeArrayKey([name]))}`, name, remedy);
+}
+
 function serializably<T>(host: CollectionHost, work: (txn: Transaction) => Promise<T>): Promise<T> {
   return afterRemovals(host, () => host.transactions.run(BYTES, work, { isolation: "serializable" }));
 }
@@ -168,8 +205,8 @@ export class BulkWrites {
   readonly #dropped = new Set<string>();
   /** The collections whose definitions an undo brings back, and whose unique indexes it has not claimed yet. */
   readonly #undone = new Set<string>();
-  /** The collections that have had a stored definition during the command, each with a timestamp at which it was. */
-  readonly #stored = new Map<string, bigint>();
+  /** By name: the first stored collection that the command has seen, with a timestamp at which it was stored. */
+  readonly #stored = new Map<string, { readonly identity: number; readonly ts: bigint }>();
   /** By the map key of a record or a definition: why records were left out without waiting. */
   readonly #failures = new Map<string, ClientError>();
   /** By map key: the records that could not be written. A later change may replace one, or free its unique value. */
@@ -201,8 +238,18 @@ export class BulkWrites {
   }
 
   /** Without `ts`, the definition was stored before any write of the command began. */
-  noteStored(name: string, ts = 0n): void {
-    this.#stored.getOrInsert(name, ts);
+  noteStored(name: string, definition: Pick<Definition, "revision">, ts = 0n): void {
+    this.#stored.getOrInsert(name, { identity: identityOf(definition), ts });
+  }
+
+  /** Returns a stored definition, unless its collection has replaced the one that the command has seen first. */
+  #unlessReplaced(name: string, found: Definition | undefined): Definition | undefined {
+    const first = this.#stored.get(name);
+    return found && first && identityOf(found) !== first.identity ? undefined : found;
+  }
+
+  async #findStored(host: CollectionHost, name: string): Promise<Definition | undefined> {
+    return this.#unlessReplaced(name, await findDefinition(host, name));
   }
 
   /** Remembers a change if it is that of a definition, and returns whether it is. */
@@ -231,7 +278,7 @@ export class BulkWrites {
     }
     const [was, is] = [decodeDefinition(name, past), decodeDefinition(name, present)];
     if (was ?? (past === undefined && is)) this.#definitions.set(name, was);
-    if (is) this.noteStored(name);
+    if (is) this.noteStored(name, is);
     if (was && is && addsIndex(was, is)) this.#undone.add(name);
     return was !== undefined && is !== undefined && shapeProblem(is, was) === undefined && !addsIndex(was, is);
   }
@@ -298,7 +345,7 @@ export class BulkWrites {
             definitionBytes(host, txn, name),
             txn.count({ prefix: [name, SECTION.record], limit: 1 }),
           ]);
-          if (decodeDefinition(name, found) !== undefined && records === 0)
+          if (this.#unlessReplaced(name, decodeDefinition(name, found)) !== undefined && records === 0)
             adoptWrite(txn, encodeArrayKey([name]), undefined, 0n);
           else if (found === undefined && this.#dropped.has(name))
             adoptWrite(txn, encodeArrayKey([name]), markerIn("json"), 0n);
@@ -307,7 +354,7 @@ export class BulkWrites {
         await sweepEntries(host, name);
         continue;
       }
-      const stored = this.#stored.has(name) ? await findDefinition(host, name) : await establish(host, name, wanted);
+      const stored = await (this.#stored.has(name) ? this.#findStored(host, name) : establish(host, name, wanted));
       if (stored === undefined) {
         problems.push(deletedError(name));
         continue;
@@ -338,7 +385,7 @@ export class BulkWrites {
    */
   async #claimUndone(host: CollectionHost): Promise<void> {
     for (const name of this.#undone) {
-      const [stored, wanted] = [await findDefinition(host, name), this.#definitions.get(name)];
+      const [stored, wanted] = [await this.#findStored(host, name), this.#definitions.get(name)];
       if (stored && wanted && this.#misfit(name, stored) === undefined)
         await claimIndexes(new CollectionStore(host, name, stored, "restorer"), stored, wanted);
       this.#undone.delete(name);
@@ -348,18 +395,7 @@ export class BulkWrites {
   /** A deletion does not say what it has deleted, so the stored value decides whether it is that of a definition. */
   async #noteDeleted(host: CollectionHost, changes: readonly BulkChange[]): Promise<void> {
     const names = changes.flatMap(({ key, value }) => (value === undefined ? (nameOfDefinition(key) ?? []) : []));
-    const keyOf = (name: string): Uint8Array => definitionKeyOf(host, name);
-    const { sizes } = host.transactions.machinery.context.parts;
-    // Most such keys are a program's own, with values of any size, so the reads begin small and adapt.
-    for (let most = 2; names.length > 0; most = Math.min(4 * most, changes.length)) {
-      const some = names.splice(0, sizes.fit(most));
-      const stored = await host.pairs.batchGet(some.map(keyOf), {});
-      for (const name of some) {
-        const bytes = stored.get(mapKey(keyOf(name)));
-        if (isDropped(bytes)) throw new BeingDroppedError(name);
-        if (decodeDefinition(name, bytes)) this.#definitions.set(name, undefined);
-      }
-    }
+    for (const name of await withDefinitions(host, names)) this.#definitions.set(name, undefined);
   }
 
   /** Returns an error if the records of the command cannot fit a stored definition. */
@@ -398,14 +434,17 @@ export class BulkWrites {
       [SECTION.record]: records = [],
     } = Object.groupBy(all, ({ key }) => `${sectionOf(key)?.section}`);
     const refusals: Refusals = new Map();
-    const definition = decodeDefinition(name, await definitionBytes(host, txn, name));
-    if (definition !== undefined) this.noteStored(name, txn.startTs);
+    const found = decodeDefinition(name, await definitionBytes(host, txn, name));
+    if (found !== undefined) this.noteStored(name, found, txn.startTs);
     // An older transaction may merely precede the creation of the collection.
-    const isGone = definition === undefined && txn.startTs > (this.#stored.get(name) ?? txn.startTs);
+    const isLater = txn.startTs > (this.#stored.get(name)?.ts ?? txn.startTs);
+    const definition = isLater ? this.#unlessReplaced(name, found) : found;
+    const isGone = isLater && definition === undefined;
     const plain = definition ? [] : [...records, ...(this.#definitions.has(name) ? [] : entries)];
     for (const { expiresTs, key, value } of [...progress, ...plain]) {
       if (isGone && value !== undefined) this.#failures.set(mapKey(encodeArrayKey([name])), deletedError(name));
-      else adoptWrite(txn, key, value, expiresTs);
+      // Otherwise the key belongs to the collection that has taken the name.
+      else if (found === definition) adoptWrite(txn, key, value, expiresTs);
     }
     if (definition === undefined) return refusals;
     const misfit = this.#misfit(name, definition);

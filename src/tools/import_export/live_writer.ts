@@ -6,12 +6,14 @@ import { txnWriter, type Writer } from "./sides.js";
 
 /**
  * As txnWriter, but jobs come as waiting ones. Their queues must be paused (queue_pauses.ts). It leaves out the keys of
- * locks, and calls `onLock` for each: an old lease would give a lock a second holder, and take its token back.
+ * locks, and calls `onLock` for each: an old lease would give a lock a second holder, and take its token back. It
+ * throws for a plain value at the key of a stored definition.
  */
 export function liveTxnWriter(client: Client, bulk: BulkWrites, onLock: () => void): Writer {
   const internal = import("../../client/internal.js");
   const pairWriter = txnWriter(client, bulk, async (txn, pairs) => {
-    const { withoutTakenKeys, withTimers } = await internal;
+    const { checkKeepsDefinitions, collectionsOf, withoutTakenKeys, withTimers } = await internal;
+    await checkKeepsDefinitions(collectionsOf(client), pairs);
     return withoutTakenKeys(txn, withTimers(pairs));
   });
   const write = async (given: readonly DataPair[]): Promise<void> => {

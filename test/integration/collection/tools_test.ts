@@ -519,6 +519,42 @@ onDirectory("a command leaves no records of a collection that is dropped meanwhi
   }
 });
 
+onDirectory("a command changes no collection that has taken the name meanwhile", async ({ db }) => {
+  for (const prefix of [["customer", "#record"], ["customer"]]) {
+    const old = await customersOf(db);
+    await old.batchPut(customers(3));
+    const pairs = await db.scan({ prefix }).toArray();
+    const changes = pairs.map(({ key, value }) => ({ key: encodeArrayKey(key), value, expiresTs: 0n }));
+    const bulk = new BulkWrites();
+    await txnChangeWriter(db, bulk).write(changes.slice(0, -2));
+    await old.drop();
+    const all = await customersOf(db);
+    const kept = await all.put(customer(1));
+    const deletion = { key: encodeArrayKey(["customer", "#record", 1]), value: undefined, expiresTs: 0n };
+    await txnChangeWriter(db, bulk).write([deletion, ...changes.slice(-1)]);
+    assert.match(`${await bulk.finish(collectionsOf(db))}`, "it has been deleted");
+    assert.equal([await all.scan().toArray(), await audit(db)], [[kept], ALL_READY]);
+    await all.drop();
+  }
+});
+
+onDirectory("an import does not replace a definition with a plain value", async ({ ctl, db, flags }) => {
+  await db.batchPut([
+    { key: ["customer"], value: "plain" },
+    { key: ["other"], value: "plain" },
+  ]);
+  const path = join(tmpDirInMemory(), "plain.jsonl");
+  await ctl("export", path);
+  await db.batchDelete([["customer"], ["other"]]);
+  const all = await customersOf(db);
+  await all.put(customer(1));
+  assert.match(await refused(...flags, "import", path), /the key \["customer"] is reserved for the collection/);
+  assert.is(await all.count(), 1);
+  await all.drop();
+  await ctl("import", path);
+  assert.is(await db.count(), 2);
+});
+
 onDirectory("a record whose entries exceed a transaction is named, and stops no command", async ({ db }) => {
   const indexes = { tag: { on: [{ field: "tags", each: true }], covering: true } } as const;
   const all = await db.json.collection<{ id: number; tags: number[] }>("tagged", { key: "id", indexes });

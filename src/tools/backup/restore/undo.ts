@@ -21,7 +21,6 @@ import {
   sectionOf,
   withTimers,
 } from "../../../client/internal.js";
-import { encodeArrayKey } from "../../../format/codec/index.js";
 import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
 import type { GcBarrier } from "../../../pd_client/index.js";
 import {
@@ -84,6 +83,8 @@ export interface UndoOrder extends KeySelection {
   readonly spelling: string;
   /** The flags that have selected the keys. They may select other ranges at the next run. */
   readonly collection?: { readonly name: string; readonly equal: readonly string[] } | undefined;
+  /** Set if the keys lack the definition of that collection, because it is stored. */
+  readonly storedRevision?: number | undefined;
   /** Without it nothing is written. */
   readonly isConfirmed: boolean;
   readonly note: (text: string) => void;
@@ -314,9 +315,8 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     return (await patiently(() => pd.updateServiceGcSafePoint(id, UNDO_SECONDS, before))) <= before;
   };
   const apply = async (sides: Sides): Promise<Undone> => {
-    // The keys lack the definition only if it is stored.
-    const name = order.collection?.name;
-    if (name !== undefined && !order.keys.has(encodeArrayKey([name]))) sides.collections.bulk.noteStored(name);
+    const { collection, storedRevision: revision } = order;
+    if (collection && revision !== undefined) sides.collections.bulk.noteStored(collection.name, { revision });
     if (!order.isConfirmed) {
       const { counts, examples, hasRecords, jobs } = await compare(order, sides, nowTs, async () => {});
       return { at, before, counts, examples, hasRecords, jobs, isReversible: isTxn || isLogged };
