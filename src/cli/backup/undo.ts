@@ -2,7 +2,7 @@
 
 import { type Command, InvalidArgumentError } from "commander";
 import { HIGHEST_LIMITS } from "../../node/restore/internal.js";
-import { restorePoint, type Undone, type UndoOrder, undo } from "../../tools/backup/index.js";
+import { restorePoint, type Undone, undo } from "../../tools/backup/index.js";
 import { pointInTimeText, RangeSet, timeOf } from "../../tools/import_export/index.js";
 import { POINT_IN_TIME_HELP, type PointInTime, parsePointInTime } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
@@ -57,18 +57,12 @@ export function addUndoCommand(ctl: Command, context: CtlContext): void {
     .action((flags: UndoFlags) => context.guard(() => run(context, flags)));
 }
 
-/** An undo of some records leaves the indexes as they are, unless the collection itself has to come back. */
-async function keysOfCollection(
-  context: CtlContext,
-  flags: UndoFlags,
-): Promise<Pick<UndoOrder, "keys" | "storedRevision"> | undefined> {
+async function keysOfCollection(context: CtlContext, flags: UndoFlags): Promise<RangeSet | undefined> {
   const keys = await collectionKeys(context, flags);
   if (keys === undefined) return undefined;
   const { definition, range, stored } = keys;
   if (stored === undefined) context.note(`there is no collection ${JSON.stringify(flags.collection)} now`);
-  if (stored?.indexes.every(({ rebuild }) => !rebuild))
-    return { keys: new RangeSet([range]), storedRevision: stored.revision };
-  return { keys: new RangeSet([definition, range]) };
+  return new RangeSet([definition, range]);
 }
 
 async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
@@ -82,13 +76,13 @@ async function run(context: CtlContext, flags: UndoFlags): Promise<void> {
   const ranges = keysOfFlags(flags) ?? new RangeSet([{}]);
   const place = from === undefined ? undefined : placeOfFlags(from, flags);
   await context.endpoints(HIGHEST_LIMITS);
-  const selected = (await keysOfCollection(context, flags)) ?? { keys: ranges };
+  const keys = (await keysOfCollection(context, flags)) ?? ranges;
   await inSession(context, async (session) => {
     const note = noteBeside(context, session);
     const undone = await undo(
       {
         ...{
-          ...selected,
+          keys,
           keyspace: context.options.keyspace,
           isTxn: txn,
           at: at && (await timestampIn(context, session.pd, at)),

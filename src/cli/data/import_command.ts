@@ -139,12 +139,14 @@ async function runImport(context: CtlContext, path: string, flags: ImportFlags):
     const { apiVersion, cf, keyspace } = config;
     const identity = JSON.stringify([`${cluster}`, apiVersion, keyspace, cf, Object.entries(flags).sort()]);
     const check = preparing(flags, side, await askLimits(pd, config, SIZES_WAIT_MS), repeats, records);
-    const prepare: ImportPlan["prepare"] = async (found) => {
-      const pairs = await check(found);
-      if (pairs.length > 0) await records?.create(config);
-      return pairs;
-    };
-    const totals = await side.writing(config, path, (parts) => importPairs({ ...plan, prepare, identity, ...parts }));
+    const totals = await side.writing(config, path, (parts) => {
+      const prepare: ImportPlan["prepare"] = async (found) => {
+        const pairs = await check(found);
+        if (pairs.length > 0) await records?.begin(config, parts.collections.bulk);
+        return pairs;
+      };
+      return importPairs({ ...plan, prepare, identity, ...parts });
+    });
     if (side.lockKeys > 0) note(`${side.lockKeys} of the pairs belong to locks and are skipped`);
     reportProblems(side.problems, note);
     return totals;

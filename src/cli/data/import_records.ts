@@ -3,11 +3,13 @@ import { InvalidArgumentError } from "commander";
 import { ToolError } from "../../base/index.js";
 import { type Client, ClientError } from "../../client/index.js";
 import {
+  type BulkWrites,
   type ClientConfig,
   CODINGS,
   CollectionLayout,
   type CollectionView,
   collectionsOf,
+  type Definition,
   findDefinition,
   keyModeOf,
   openCollection,
@@ -64,20 +66,20 @@ function sampleOf(client: Client, layout: CollectionLayout, indexes: readonly St
 }
 
 export class RecordImport {
-  private creation: Promise<unknown> | undefined;
   private readonly maker: RecordMaker;
 
-  /** `indexes`: undefined if the collection does not exist yet. */
+  /** `definition`: undefined while the collection does not exist. */
   private constructor(
     private readonly layout: CollectionLayout,
-    private readonly indexes: readonly StoredIndex[] | undefined,
+    private definition: Definition | undefined,
+    private readonly indexes: readonly StoredIndex[],
     private readonly sample: Sample,
     private readonly flags: RecordFlags,
   ) {
     const { key, view } = layout.shape;
     const record = new KnownField(view === "values");
     for (const path of key) record.addIndexed(path);
-    const indexed = new Set(indexes?.flatMap(({ on }) => on.map(({ field }) => record.addIndexed(field))));
+    const indexed = new Set(indexes.flatMap(({ on }) => on.map(({ field }) => record.addIndexed(field))));
     for (const stored of sample.records) record.learn(stored);
     this.maker = new RecordMaker(record, indexed, { ...flags, view });
   }
@@ -111,8 +113,8 @@ export class RecordImport {
       }
       // The keys of an import have no keyspace.
       const layout = new CollectionLayout(name, shape, keyModeOf("V1", "txn", 0));
-      const indexes = stored?.indexes.filter(({ state }) => state !== "dropping");
-      return new RecordImport(layout, indexes, await sampleOf(client, layout, indexes ?? []), flags);
+      const indexes = stored?.indexes.filter(({ state }) => state !== "dropping") ?? [];
+      return new RecordImport(layout, stored, indexes, await sampleOf(client, layout, indexes), flags);
     });
   }
 
@@ -146,14 +148,19 @@ export class RecordImport {
     throw new DataError(`the number of this row is the key of another record; ${fix}`, pair);
   }
 
-  /** Creates the collection if it is new. Call it before the first write, so that a bad file creates nothing. */
-  async create(config: ClientConfig): Promise<void> {
+  /**
+   * Creates the collection if it is new, and lets its deletion end the import. Call it before the first write, so that a
+   * bad file creates nothing.
+   */
+  async begin(config: ClientConfig, bulk: BulkWrites): Promise<void> {
     const { name, shape } = this.layout;
-    if (this.indexes !== undefined) return;
-    this.creation ??= withClient(config, (client) =>
-      openCollection(collectionsOf(client), CODINGS[shape.view], name, { key: shape.key }),
-    );
-    await this.creation;
+    while (this.definition === undefined) {
+      this.definition = await withClient(config, async (client) => {
+        await openCollection(collectionsOf(client), CODINGS[shape.view], name, { key: shape.key });
+        return findDefinition(collectionsOf(client), name);
+      });
+    }
+    bulk.noteStored(name, this.definition);
   }
 
   /** Throws DataError if the record fits neither the key nor an index. */
@@ -161,7 +168,7 @@ export class RecordImport {
     const { layout } = this;
     try {
       const version = layout.encode("the record", record, undefined);
-      for (const index of this.indexes ?? []) layout.entryKeys(index, version);
+      for (const index of this.indexes) layout.entryKeys(index, version);
       return { key: version.key, value: version.bytes };
     } catch (error) {
       throw error instanceof ClientError ? new DataError(error.withoutRemedy) : error;

@@ -150,7 +150,11 @@ export class ImportSide {
         };
         const plan = { command, advice, writer: txnChangeWriter(txn, bulk), timestamp: () => txn.timestamp() };
         const { lapse, result } = await QueuePauses.outcomeOf(plan, (pauses) =>
-          work({ writer, pauses, collections: { bulk, finish } }),
+          work({
+            writer,
+            pauses,
+            collections: { bulk, finish, resume: (stored) => bulk.resume(collectionsOf(txn), stored) },
+          }),
         );
         if (lapse !== undefined) this.problems.push(lapse);
         return result;

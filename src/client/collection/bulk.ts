@@ -50,6 +50,9 @@ export interface BulkChange {
   readonly expiresTs: bigint;
 }
 
+/** PERSISTED in the journal of an import: the collections that a command has found stored. */
+export type StoredCollections = readonly (readonly [name: string, revision: number])[];
+
 /** The records that wait are written in one transaction, which bounds them. Tests lower the bounds. */
 export const WAITING = { recordsMax: 10_000, bytesMax: 32 * MIB };
 
@@ -206,7 +209,7 @@ export class BulkWrites {
   /** The collections whose definitions an undo brings back, and whose unique indexes it has not claimed yet. */
   readonly #undone = new Set<string>();
   /** By name: the first stored collection that the command has seen, with a timestamp at which it was stored. */
-  readonly #stored = new Map<string, { readonly identity: number; readonly ts: bigint }>();
+  readonly #stored = new Map<string, { readonly revision: number; readonly ts: bigint }>();
   /** By the map key of a record or a definition: why records were left out without waiting. */
   readonly #failures = new Map<string, ClientError>();
   /** By map key: the records that could not be written. A later change may replace one, or free its unique value. */
@@ -238,14 +241,28 @@ export class BulkWrites {
   }
 
   /** Without `ts`, the definition was stored before any write of the command began. */
-  noteStored(name: string, definition: Pick<Definition, "revision">, ts = 0n): void {
-    this.#stored.getOrInsert(name, { identity: identityOf(definition), ts });
+  noteStored(name: string, { revision }: Pick<Definition, "revision">, ts = 0n): void {
+    this.#stored.getOrInsert(name, { revision, ts });
+  }
+
+  get stored(): StoredCollections {
+    return Array.from(this.#stored, ([name, { revision }]) => [name, revision]);
+  }
+
+  /** Takes over the collections of an interrupted run, unless one has been deleted since. Then it returns that name. */
+  async resume(host: CollectionHost, stored: StoredCollections): Promise<string | undefined> {
+    for (const [name, revision] of stored) {
+      const found = await findDefinition(host, name);
+      if (found === undefined || identityOf(found) !== identityOf({ revision })) return name;
+    }
+    for (const [name, revision] of stored) this.noteStored(name, { revision });
+    return undefined;
   }
 
   /** Returns a stored definition, unless its collection has replaced the one that the command has seen first. */
   #unlessReplaced(name: string, found: Definition | undefined): Definition | undefined {
     const first = this.#stored.get(name);
-    return found && first && identityOf(found) !== first.identity ? undefined : found;
+    return found && first && identityOf(found) !== identityOf(first) ? undefined : found;
   }
 
   async #findStored(host: CollectionHost, name: string): Promise<Definition | undefined> {
@@ -268,19 +285,27 @@ export class BulkWrites {
 
   /**
    * For an undo, which passes each key in order with its past and present value. Returns whether the key needs no
-   * write, even if the two differ.
+   * write, even if the two differ. An undo of only some records (`isPartial`) leaves a stored definition as it is, unless
+   * a rebuild has been interrupted.
    */
-  isDerived(key: Uint8Array, past: Uint8Array | undefined, present: Uint8Array | undefined): boolean {
+  isDerived(
+    key: Uint8Array,
+    past: Uint8Array | undefined,
+    present: Uint8Array | undefined,
+    isPartial = false,
+  ): boolean {
     const name = nameOfDefinition(key);
     if (name === undefined) {
       const place = sectionOf(key);
       return place?.section === SECTION.index && this.#definitions.has(place.name);
     }
     const [was, is] = [decodeDefinition(name, past), decodeDefinition(name, present)];
-    if (was ?? (past === undefined && is)) this.#definitions.set(name, was);
     if (is) this.noteStored(name, is);
+    const fits = is !== undefined && (was === undefined || shapeProblem(is, was) === undefined);
+    if (isPartial && fits && is.indexes.every(({ rebuild }) => !rebuild)) return true;
+    if (was ?? (past === undefined && is)) this.#definitions.set(name, was);
     if (was && is && addsIndex(was, is)) this.#undone.add(name);
-    return was !== undefined && is !== undefined && shapeProblem(is, was) === undefined && !addsIndex(was, is);
+    return fits && was !== undefined && !addsIndex(was, is);
   }
 
   /** Runs a transaction that calls write(), again if that has met a collection which is being deleted. */
@@ -359,6 +384,7 @@ export class BulkWrites {
         problems.push(deletedError(name));
         continue;
       }
+      this.noteStored(name, stored);
       const misfit = this.#misfit(name, stored);
       if (misfit !== undefined) {
         problems.push(misfit);

@@ -12,6 +12,7 @@ import { mapKey } from "../arguments.js";
 import { UndecodableError } from "../coding.js";
 import { type ClientError, replaceRemedy } from "../errors.js";
 import type { KeyWrite } from "../txn/compound_writes.js";
+import { TxnTooLargeError } from "../txn/errors.js";
 import { isSameExpiry } from "../txn/expiry.js";
 import type { OperationOptions } from "../types.js";
 import {
@@ -23,7 +24,7 @@ import {
   type StoredIndex,
   withState,
 } from "./definition.js";
-import { InvalidRecordError, mismatch } from "./errors.js";
+import { InvalidRecordError, mismatch, partsText } from "./errors.js";
 import { type LongIntegers, SECTION, unlessInvalid } from "./layout.js";
 import {
   PASS_START,
@@ -153,12 +154,22 @@ async function buildStep(
   // The index is in the definition by now, so records beyond the last one get their entries from their writers.
   const [records, from] = await advance(layout.records, position, size);
   const { errors, writes } = await missingEntries(writer, index, records, store.isRestorer ? "rounded" : "refused");
-  if (errors[0] !== undefined) {
-    await setState(writer, definition, index, "dropping");
-    return errors[0];
-  }
   const next = positionAfter(from, records);
-  await writer.writeKeys([...writes, next.isDone ? { key } : positionWrite(layout, key, next)]);
+  const write = () => writer.writeKeys([...writes, next.isDone ? { key } : positionWrite(layout, key, next)]);
+  const failure =
+    errors[0] ??
+    (await write().catch((error: unknown) => {
+      // The caller halves a page, but cannot halve a record.
+      const [only, other] = records;
+      if (!(error instanceof TxnTooLargeError) || only === undefined || other !== undefined) throw error;
+      const message = `its entries in the index ${JSON.stringify(index.name)} are too large for a transaction`;
+      const what = `the record ${partsText(layout.partsOf(only.key))}`;
+      return new InvalidRecordError(layout.name, what, [{ field: undefined, message }]);
+    }));
+  if (failure !== undefined) {
+    await setState(writer, definition, index, "dropping");
+    return failure;
+  }
   if (!next.isDone) return next.records;
   await setState(writer, definition, index, "ready");
   return "ready";

@@ -6,7 +6,7 @@ export { type Overview, overviewOf } from "./restore/overview.js";
 export { continuousAt, type RestorePoint, restorePoint } from "./restore/point.js";
 export { restore } from "./restore/restore.js";
 export type { KeySelection } from "./restore/selection.js";
-export { type Undone, type UndoOrder, undo } from "./restore/undo.js";
+export { type Undone, undo } from "./restore/undo.js";
 export { backUp, type Session } from "./snapshot/backup.js";
 export { filesByPart, type Manifest, readManifest, verifiedBackup } from "./snapshot/manifest.js";
 export { keyOfStore } from "./snapshot/store_key.js";

@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { rm, stat } from "node:fs/promises";
 import { type ErrorCode, errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFile } from "../../base/os/index.js";
-import type { BulkWrites } from "../../client/internal.js";
+import type { BulkWrites, StoredCollections } from "../../client/internal.js";
 import { type InputFile, isOrdinary, readJsonObject } from "../../engine/external_storage/index.js";
 import {
   type ColumnChoice,
@@ -42,7 +42,11 @@ export interface ImportPlan {
    * With it, the import ends the writes to collections before it writes jobs. Otherwise its caller must. The caller
    * reports what finish() returns.
    */
-  readonly collections?: { readonly bulk: BulkWrites; finish(): Promise<readonly Error[]> };
+  readonly collections?: {
+    readonly bulk: BulkWrites;
+    resume(stored: StoredCollections): Promise<string | undefined>;
+    finish(): Promise<readonly Error[]>;
+  };
   /** Returns the pairs as they are written. Throws DataError if the cluster cannot hold them. */
   readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[] | Promise<readonly DataPair[]>;
   /** Reads as much of a file as it needs before any pair is written. A pipe cannot be read twice, so it is left out. */
@@ -54,7 +58,7 @@ export interface ImportPlan {
   readonly note: (text: string) => void;
 }
 
-/** Beside the file: how many pairs of it are written. */
+/** Beside the file: how many pairs of it are written, and into which collections. */
 class Journal {
   private savedMs = Date.now();
   private isBroken = false;
@@ -63,12 +67,12 @@ class Journal {
     /** Undefined: the import cannot be resumed. */
     private readonly path: string | undefined,
     private readonly identity: string,
-    private readonly plan: Pick<ImportPlan, "note" | "saveMs">,
+    private readonly plan: Pick<ImportPlan, "collections" | "note" | "saveMs">,
     readonly written: number,
   ) {}
 
   static async open(plan: ImportPlan): Promise<Journal> {
-    const { identity, note, path, writer } = plan;
+    const { collections, identity, note, path, writer } = plan;
     if (writer === undefined || identity === undefined || !(await isOrdinary(path))) {
       return new Journal(undefined, "", plan, 0);
     }
@@ -76,8 +80,13 @@ class Journal {
     // A count holds only for one order of the pairs. Up to 0.7.0, that was the order of the file.
     const own = `${identity} ${size} ${mtimeMs} jobs last`;
     const file = `${path}.import.json`;
-    const found = (await readJsonObject(file)) as { identity?: string; written?: number };
-    const written = found?.identity === own ? (found.written ?? 0) : 0;
+    const found = (await readJsonObject(file)) as { identity?: string; written?: number; stored?: StoredCollections };
+    const { stored = [], written = 0 } = found?.identity === own ? found : {};
+    const deleted = await collections?.resume(stored);
+    if (deleted !== undefined) {
+      note(`starting over, because the collection ${JSON.stringify(deleted)} has been deleted since the last run`);
+      return new Journal(file, own, plan, 0);
+    }
     if (written > 0) note(`resuming after ${written} pairs`);
     return new Journal(file, own, plan, written);
   }
@@ -86,7 +95,8 @@ class Journal {
     if (this.path === undefined || this.isBroken) return;
     if (!isLast && Date.now() - this.savedMs < this.plan.saveMs) return;
     try {
-      await replaceFile(this.path, JSON.stringify({ identity: this.identity, written }), {
+      const stored = this.plan.collections?.bulk.stored;
+      await replaceFile(this.path, JSON.stringify({ identity: this.identity, written, stored }), {
         takesAnyFolder: true,
       });
     } catch (error) {

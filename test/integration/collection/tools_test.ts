@@ -10,8 +10,9 @@ import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../src/base/index.js";
+import { RecordImport } from "../../../src/cli/data/import_records.js";
 import { WAITING } from "../../../src/client/collection/bulk.js";
-import { BulkWrites, collectionsOf, scanWithExpiry } from "../../../src/client/internal.js";
+import { BulkWrites, collectionsOf, type StoredCollections, scanWithExpiry } from "../../../src/client/internal.js";
 import { TxnTooLargeError } from "../../../src/client/txn/errors.js";
 import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import { arrayPrefixRange, decodeArrayKey, encodeArrayKey } from "../../../src/format/codec/index.js";
@@ -538,6 +539,50 @@ onDirectory("a command changes no collection that has taken the name meanwhile",
   }
 });
 
+onDirectory("a drop before the first page ends an import of rows", async ({ db, flags }) => {
+  const all = await customersOf(db);
+  const { begin } = RecordImport.prototype;
+  const mocked = mock.method(RecordImport.prototype, "begin", async function (this: RecordImport, config, bulk) {
+    await all.drop();
+    return begin.call(this, config, bulk);
+  } as typeof begin);
+  const importing = refused(...flags, "import", jsonl(customers(3)), "--collection", "customer");
+  assert.match(await importing.finally(() => mocked.mock.restore()), "has been deleted");
+  assert.is(await db.count({ prefix: ["customer"] }), 0);
+});
+
+onDirectory("an index that a stored record makes too large is removed, and the others return", async (site) => {
+  const { ctl, db, flags } = site;
+  const tag = { on: [{ field: "tags", each: true }], covering: true } as const;
+  const all = await db.json.collection("doc", { key: "id", indexes: { a: tag, mail: { on: "mail", unique: true } } });
+  await all.put({ id: 1, mail: "a", tags: [1] });
+  const path = join(tmpDirInMemory(), "doc.jsonl");
+  await ctl("export", path, "--collection", "doc");
+  for (const name of ["a", "mail"]) await all.dropIndex(name);
+  await all.put({ id: 2, mail: "b", tags: Array.from({ length: 600 }, (_, i) => i), text: "x".repeat(200_000) });
+  assert.match(
+    await refused(...flags, "import", path),
+    /the record 2 is invalid: its entries in the index "a" are too/,
+  );
+  assert.equal(await audit(db, "doc"), { mail: "ready" });
+});
+
+onDirectory("undo --equal changes no record of a collection with another key or view", async ({ db, flags }) => {
+  for (const [name, view, field] of [
+    ["key", db.json, "slug"],
+    ["view", db.values, "id"],
+  ] as const) {
+    const old = await db.json.collection(name, { key: ["tenant", "id"] });
+    await old.put({ tenant: "a", id: 1, slug: "old" });
+    const at = `${await db.timestamp()}`;
+    await old.drop();
+    const all = await view.collection(name, { key: ["tenant", field] });
+    const kept = await all.put({ tenant: "a", id: 2, slug: "new" });
+    assert.match(await refused(...flags, "undo", "--collection", name, "--equal", "a", "--at", at, "--yes"), "stored");
+    assert.equal(await all.scan().toArray(), [kept]);
+  }
+});
+
 onDirectory("an import does not replace a definition with a plain value", async ({ ctl, db, flags }) => {
   await db.batchPut([
     { key: ["customer"], value: "plain" },
@@ -772,7 +817,12 @@ onDirectory(
       const write: Writer["write"] = (pairs) =>
         pairs.some(({ key }) => isCut(decodeArrayKey(key))) ? Promise.reject(new Error("cut")) : inner.write(pairs);
       const writer = { ...inner, most: { ...inner.most, writes: 1 }, write };
-      const collections = { bulk, finish: () => bulk.finish(collectionsOf(db)) };
+      const host = collectionsOf(db);
+      const collections = {
+        bulk,
+        finish: () => bulk.finish(host),
+        resume: (stored: StoredCollections) => bulk.resume(host, stored),
+      };
       const plan = {
         path,
         format: undefined,
@@ -789,6 +839,14 @@ onDirectory(
       await run(() => false);
       assert.equal([await all.scan().toArray(), await audit(db)], [customers(2100), ALL_READY]);
     }
+    // The records that the journal counts are gone, so the import starts over.
+    assert.match(await rejection(run((key) => key?.[1] === "#record" && key[2] === 1500)), "cut");
+    const { stored, written } = JSON.parse(readFileSync(`${path}.import.json`, "utf8"));
+    assert.equal([stored, written > 0], [[["customer", Object(await db.json.get(["customer"])).revision]], true]);
+    await all.drop();
+    const later = await customersOf(db);
+    await run(() => false);
+    assert.is(await later.count(), 2100);
   },
 );
 

@@ -83,8 +83,6 @@ export interface UndoOrder extends KeySelection {
   readonly spelling: string;
   /** The flags that have selected the keys. They may select other ranges at the next run. */
   readonly collection?: { readonly name: string; readonly equal: readonly string[] } | undefined;
-  /** Set if the keys lack the definition of that collection, because it is stored. */
-  readonly storedRevision?: number | undefined;
   /** Without it nothing is written. */
   readonly isConfirmed: boolean;
   readonly note: (text: string) => void;
@@ -159,7 +157,7 @@ function isSame(a: KeyChange, b: KeyChange): boolean {
  * past schedule. `onPastJob` gets each past job.
  */
 async function compare(
-  { isConfirmed, isTxn, keys }: UndoOrder,
+  { collection, isConfirmed, isTxn, keys }: UndoOrder,
   { collections, past, present }: Sides,
   nowTs: bigint,
   onChange: (change: KeyChange) => Promise<void>,
@@ -170,6 +168,7 @@ async function compare(
   const pastJobs = new JobTally(keys);
   let presentJobs = 0;
   let hasRecords = false;
+  const isPartial = collection !== undefined && collection.equal.length > 0;
   const onDropped = isConfirmed ? collections.finishRemoval : undefined;
   const [older, newer] = isTxn ? [withoutDropped(past), withoutDropped(present, onDropped)] : [past, present];
   for await (const [then, now] of joined(older(keys), newer(keys))) {
@@ -186,7 +185,7 @@ async function compare(
     const wanted = then !== undefined && (then.expiresTs === 0n || then.expiresTs > nowTs) ? then : undefined;
     const key = (wanted ?? now)?.key;
     hasRecords ||= key !== undefined && sectionOf(key)?.section === SECTION.record;
-    if (key === undefined || (isTxn && collections.bulk.isDerived(key, wanted?.value, now?.value))) continue;
+    if (key === undefined || (isTxn && collections.bulk.isDerived(key, wanted?.value, now?.value, isPartial))) continue;
     if (wanted && now && isSame(wanted, now)) {
       if (isTxn && queueOfSchedule(wanted) !== undefined) await onChange(wanted);
       continue;
@@ -315,8 +314,6 @@ export async function undo(order: UndoOrder, { config, pd, progress }: Session):
     return (await patiently(() => pd.updateServiceGcSafePoint(id, UNDO_SECONDS, before))) <= before;
   };
   const apply = async (sides: Sides): Promise<Undone> => {
-    const { collection, storedRevision: revision } = order;
-    if (collection && revision !== undefined) sides.collections.bulk.noteStored(collection.name, { revision });
     if (!order.isConfirmed) {
       const { counts, examples, hasRecords, jobs } = await compare(order, sides, nowTs, async () => {});
       return { at, before, counts, examples, hasRecords, jobs, isReversible: isTxn || isLogged };
