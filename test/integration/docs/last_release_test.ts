@@ -93,7 +93,7 @@ const DESCRIBED: Readonly<Record<string, string>> = {
 
 /** By the name of the program. A step of the changelog that changes a program belongs here. */
 const EDITS: Readonly<Record<string, readonly Edit[]>> = {
-  "a call on db": [{ step: "Make that call on `txn`", from: "await db.put(", to: "await txn.put(" }],
+  "a call on db": [{ step: "Use `txn`, or pass `{ txn }`", from: "await db.put(", to: "await txn.put(" }],
   "a report under traffic": [
     { step: 'or pass `isolation: "snapshot"`', from: "retry: 2", to: 'isolation: "snapshot"' },
   ],
