@@ -129,6 +129,11 @@ test("the manual has at most 45,000 words, as `wc -w` counts them", () => {
   assert.ok(words <= 45_000, `README.md and docs have ${words} words: shorten a page, or move details beside the code`);
 });
 
+test("the guide to collections has at most 1,500 words", () => {
+  const words = textOf("docs/guide/collections.md").match(/\S+/g)?.length ?? 0;
+  assert.ok(words <= 1500, `docs/guide/collections.md has ${words} words: shorten it`);
+});
+
 test("npm scripts exist", () => {
   const pattern = /npm run (?:--silent )?([\w:]+)/g;
   assert.is(

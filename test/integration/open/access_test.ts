@@ -12,6 +12,7 @@ import { PATIENT, rejection } from "../../support/client/cluster.js";
 import { runCtl } from "../../support/client/ctl.js";
 import { eventually } from "../../support/eventually.js";
 import { KEY_MODES } from "../../support/key_modes.js";
+import { openWithHeldLeases } from "../../support/open/stepped.js";
 import { startRutile } from "../../support/process/rutile_process.js";
 import { tmpDir } from "../../support/tmp.js";
 
@@ -20,13 +21,31 @@ const [server, tls] = [authority.issue("server"), authority.issue("app")];
 const rows = join(tmpDir("access"), "rows.jsonl");
 writeFileSync(rows, '{"id":2}');
 
+/** A retry that may not write a key that it reads continues without that lock. */
+async function checkRetryOfReader(url: string): Promise<void> {
+  await using owner = await open(url, { tls: server, ...PATIENT });
+  const { db: held, pause } = await openWithHeldLeases(url, { tls, ...PATIENT });
+  await using db = held;
+  let runs = 0;
+  await db.transaction(async (txn) => {
+    const beganMs = performance.now();
+    await txn.put("app/order", (await txn.get("price")) ?? 0);
+    // The third attempt would have locked the price.
+    if (++runs <= 3) await owner.json.put("price", runs, { lockWaitMs: 0 } as object);
+    // The function counts as short on any machine.
+    pause(beganMs - performance.now());
+  });
+  assert.equal([runs, await db.get("app/order")], [4, 3]);
+}
+
 for (const [mode, keys] of Object.entries(KEY_MODES)) {
   const keyspace = mode === "V2" ? ", keyspace-id = 0" : "";
   const prefixes = [`'["user"]'`, `'["order"]'`, `"app/"${keyspace}`, `"0xfe"${keyspace}`];
+  const rules = prefixes.map((it) => `{ name = "app", allow = "write", prefix = ${it} }`);
   const config = [
     ...Object.entries(keys).map((entry) => entry.join(" = ")),
     ...(["ca", "cert", "key"] as const).map((name) => `security.${name}-path = "${server[name]}"`),
-    `security.access-rules = [${prefixes.map((it) => `{ name = "app", allow = "write", prefix = ${it} }`)}]`,
+    `security.access-rules = [${rules}, { name = "app", allow = "read", prefix = "price"${keyspace} }]`,
   ].join("\n");
 
   test(`${mode}: a client has its prefixes and no more`, async () => {
@@ -41,6 +60,7 @@ for (const [mode, keys] of Object.entries(KEY_MODES)) {
         for (const key of [["users"], ["user\0"], "user", "apq", Uint8Array.of(0xff)])
           assert.match(await rejection(db.get(key)), "permission denied");
         if (mode !== "V1TTL") {
+          await checkRetryOfReader(`rutile://${pd}`);
           await (await db.json.collection("order", { key: "id" })).put({ id: 1 });
           const orders = await db.json.collection("order", { key: "id", indexes: { n: { on: "n", unique: true } } });
           await orders.migrate("n", (old) => ({ ...old, n: 2 }));
