@@ -10,7 +10,18 @@ import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import { type Client, open, type Transaction } from "../../../src/open/index.js";
 import { elsewhere } from "../../support/txn/elsewhere.js";
 import { textOf } from "../../tidy/sources.js";
-import { ALL_READY, audit, bypass, customer, customers, customersOf, failure, idsOf, TXN_MODES } from "./support.js";
+import {
+  ALL_READY,
+  audit,
+  bypass,
+  type Customer,
+  customer,
+  customers,
+  customersOf,
+  failure,
+  idsOf,
+  TXN_MODES,
+} from "./support.js";
 
 type Customers = Awaited<ReturnType<typeof customersOf>>;
 
@@ -325,6 +336,36 @@ withCustomers("an interrupted drop is completed by drop() or collection()", 0, a
     assert.is(await db.count(PREFIX), 0);
   }
 });
+
+withCustomers(
+  "a stored revision tells a collection from its successor, however far it has counted",
+  0,
+  async (_, db) => {
+    // The revisions are the first and the last of one identity, and the first of the next.
+    const { first, last, successor } = JSON.parse(textOf("test/fixtures/collection/identities.json"));
+    await bypass(db, ["customer"], first);
+    const all = await db.json.collection("customer", { key: "id" });
+    await bypass(db, ["customer"], last);
+    assert.is(await all.count(), 0);
+    await bypass(db, ["customer"], successor);
+    await failure(all.count(), "CollectionMismatch", "another collection has its name");
+  },
+);
+
+withCustomers(
+  "a stored rebuild lets no write pass its unique index, until collection() completes it",
+  0,
+  async (_, db) => {
+    const stored = Object.entries<string>(JSON.parse(textOf("test/fixtures/collection/format_1_rebuilding.json")));
+    for (const [key, value] of stored) await bypass(db, fromHex(key), fromHex(value));
+    // A handle that declares the index would refuse without the stored flag too.
+    const older = await db.json.collection<Customer>("customer", { key: "id" });
+    const duplicate = () => older.put(customer(2, { email: "1@x" }));
+    await failure(duplicate(), "CollectionMismatch", "is being rebuilt");
+    await customersOf(db);
+    await failure(duplicate(), "UniqueIndex");
+  },
+);
 
 withCustomers("plain writes of a collection's keys are refused", 3, async (all, db) => {
   const before = await db.scan(PREFIX).toArray();

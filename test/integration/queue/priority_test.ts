@@ -188,6 +188,19 @@ each("the jobs of the fixture run in order", async (db) => {
   assert.is(await keysOf(db, "kept"), 1);
 });
 
+each("the stored jobs of the time 0 are due then, and run after those with a priority", async (db) => {
+  const pairs: [KeyPart[], string][] = JSON.parse(readFileSync("test/fixtures/queue/time_0.json", "utf8"));
+  for (const [key, value] of pairs) {
+    assert.ok(isSurelyOfQueue(encodeArrayKey(key), utf8(value)), "a program's scans pass over it");
+    await db.put(key, value);
+  }
+  const queue = db.json.queue<string>("zero");
+  const jobs = [await queue.get("000000000000000400000000"), await queue.get({ key: "k" })];
+  for (const job of jobs) assert.equal([job?.state, job?.dueAt], ["waiting", new Date(0)], job?.value);
+  await queue.addMany([{ value: "today" }, { value: "low", priority: 1 }]);
+  assert.equal(await firstRuns(queue, 4), ["low", "plain", "keyed", "today"]);
+});
+
 each("a priority that is no integer from 0 to 100 is refused", async (db) => {
   const queue = db.text.queue("refused");
   for (const priority of [-1, 1.5, 101, Number.NaN]) {

@@ -1,5 +1,5 @@
 /** Exports and imports that stop midway go on there, and a file under its name is complete. */
-import fs, { existsSync, fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import fs, { cpSync, existsSync, fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { mock } from "node:test";
@@ -18,6 +18,7 @@ import { RegionShare } from "../../../src/tools/import_export/region_share.js";
 import type { Reader } from "../../../src/tools/import_export/sides.js";
 import { totalsText } from "../../../src/tools/import_export/totals.js";
 import { tmpDir } from "../../support/tmp.js";
+import { ROOT } from "../../tidy/sources.js";
 
 const COUNT = 300;
 const BATCH = 7;
@@ -101,6 +102,19 @@ test("an export whose saved state has no hash, as from 0.8.0, resumes and shows 
   await failure(exportPairs(planOf(path, readerOf(100), { isHashed: false })));
   const { totals } = await exportPairs(planOf(path, readerOf(COUNT)));
   assert.match(totalsText(totals, 1), /^300 pairs, \d+ bytes, 1.0 s$/);
+});
+
+test("an export resumes from the stored files, and adds to their hash", async () => {
+  const folder = tmpDir("export");
+  const [whole, cut] = [join(folder, "whole"), join(folder, "cut")];
+  for (const end of ["part", "part.json"])
+    cpSync(join(ROOT, `test/fixtures/exports/killed.jsonl.${end}`), `${cut}.${end}`);
+  const [reader, rarely] = [readerOf(COUNT), { saveMs: Infinity }];
+  const expected = await exportPairs(planOf(whole, readerOf(COUNT), rarely));
+  const { totals } = await exportPairs(planOf(cut, reader, rarely));
+  assert.equal([reader.from, totals], [["k0006\0"], expected.totals]);
+  assert.match(totalsText(totals, 1), /checksum [0-9a-f]{16}$/);
+  assert.equal(readFileSync(cut), readFileSync(whole));
 });
 
 test("an export leaves out the pair with the empty key, and says so", async () => {

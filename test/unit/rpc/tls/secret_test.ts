@@ -1,14 +1,16 @@
 /** The text of a secret, its authority, and the places where it must not show. */
 import { randomBytes, X509Certificate } from "node:crypto";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { formatProblem, loadConfig, openAddresses, ownHosts } from "../../../../src/base/config/index.js";
 import { dataDirOf } from "../../../../src/cli/flags.js";
+import { certificateFolderOf, ownSecretPath } from "../../../../src/cli/own_keys.js";
 import { connect } from "../../../../src/client/index.js";
 import { tlsOptionOf } from "../../../../src/client/internal.js";
+import { pathsIn, writeCertificates } from "../../../../src/node/certificate_folder.js";
 import { open } from "../../../../src/open/index.js";
 import { KeyvRutile } from "../../../../src/open/keyv.js";
 import { RutileLevel } from "../../../../src/open/level.js";
@@ -40,6 +42,32 @@ test("the authority of a stored secret still has its name and key", () => {
   const own = signed({ secretFile: join(folder, "secret") });
   assert.equal([own.checkIssued(stored), own.verify(stored.publicKey)], [true, true]);
   assert.not(signed({ secret: SECRET }).verify(stored.publicKey));
+});
+
+test("a stored ~/.config/rutile has the user's secret, and the keys of `up --tls` that a renewal keeps", () => {
+  const [home, { env }] = [tmpDir("home"), process];
+  const [folder, saved] = [join(home, ".config/rutile"), { HOME: env.HOME, XDG_CONFIG_HOME: env.XDG_CONFIG_HOME }];
+  cpSync(join(ROOT, "test/fixtures/user_config"), folder, { recursive: true });
+  using _restore = {
+    [Symbol.dispose]() {
+      for (const [name, value] of Object.entries(saved)) {
+        if (value === undefined) delete env[name];
+        else env[name] = value;
+      }
+    },
+  };
+  Object.assign(env, { HOME: home, XDG_CONFIG_HOME: "" });
+  assert.equal(readSecrets({ secretFile: ownSecretPath() }, "F"), [
+    readFileSync(join(folder, "secret"), "utf8").trim(),
+  ]);
+
+  const dir = certificateFolderOf("/srv/shop/data");
+  assert.is(dir, join(folder, "tls-85208f917e736bbe"));
+  const certificateIn = (path: string) => new X509Certificate(readFileSync(path));
+  const [ca, client] = [certificateIn(join(dir, "ca.pem")), certificateIn(join(dir, "client.pem"))];
+  writeCertificates({ dir, hosts: ["localhost"], clients: ["client"], days: 1 });
+  const renewed = certificateIn(pathsIn(dir, "client").cert);
+  assert.equal([renewed.verify(ca.publicKey), renewed.publicKey.equals(client.publicKey)], [true, true]);
 });
 
 test("files as shells and editors save them are read", () => {
