@@ -27,7 +27,7 @@ export interface KeptTarget {
   readonly intervalMs: number;
   /** See `homeOf`. */
   readonly home: string;
-  /** The copies that have started with this file. One that has not led yet has no other, and may be copied itself. */
+  /** The other directories that have started with this file, the latest last. Each may be copied in turn. */
   readonly copies?: readonly { readonly home: string; readonly copiedMs: number }[];
 }
 
@@ -86,9 +86,6 @@ function partsOf(home: string): { readonly host: string; readonly inode: string;
   return { host, inode, path: path.join(":") };
 }
 
-/** The inode survives a move and a new container. */
-const isSameDirectory = (a: string, b: string): boolean => partsOf(a).inode === partsOf(b).inode;
-
 /** Directories are private, so another user cannot even tell whether one still exists. */
 function isClosed(path: string): boolean {
   try {
@@ -120,35 +117,40 @@ function refusalFor(home: string, pdDir: string, file: string): string | undefin
   return existsSync(was.path) && homeOf(was.path) === home ? `${what}; ${fix} move the original away` : undefined;
 }
 
-/** The configuration is usually copied with the directory, so it does not prove that a copy replaces its original. */
-export function originalOf(pdDir: string): Original | undefined {
+/** Returns undefined if the file is damaged. The writer's claims then still keep two stores from sharing a log. */
+function readableIn(pdDir: string): { readonly file: string; readonly kept: KeptTarget } | undefined {
   const file = fileIn(pdDir);
-  if (file === undefined) return undefined;
   try {
-    const { copies = [], home, target } = keptIn(file);
-    const own = homeOf(pdDir);
-    if (home === own) return undefined;
-    const others = [home, ...copies.map((copy) => copy.home)].filter((it) => it !== own);
-    const refusal = others.map((it) => refusalFor(it, pdDir, file)).find((it) => it !== undefined);
-    // No program that copies a file can preserve its ctime.
-    const noted = copies.find((copy) => isSameDirectory(copy.home, own));
-    const copiedMs = noted?.copiedMs ?? statSync(file).ctimeMs;
-    return refusal === undefined ? undefined : { target, refusal, copiedMs };
+    return file === undefined ? undefined : { file, kept: keptIn(file) };
   } catch (error) {
-    rethrowAssertion(error);
-    // A file is damaged. The writer's claims still keep two stores from sharing a log.
-    return undefined;
+    return rethrowAssertion(error);
   }
 }
 
-/** Gives a copy its one entry in its file. The caller's PD has the directory, and its writer has not started. */
+/** The configuration is usually copied with the directory, so it does not prove that a copy replaces its original. */
+export function originalOf(pdDir: string): Original | undefined {
+  const found = readableIn(pdDir);
+  if (found === undefined) return undefined;
+  const [{ copies = [], home, target }, own] = [found.kept, homeOf(pdDir)];
+  const others = [home, ...copies.map((copy) => copy.home)].filter((it) => it !== own);
+  const refusal = others.map((it) => refusalFor(it, pdDir, found.file)).find((it) => it !== undefined);
+  // The file has been elsewhere unless this directory was its last. No program that copies it can preserve its ctime.
+  const last = copies.at(-1);
+  const copiedMs = last?.home === own ? last.copiedMs : statSync(found.file).ctimeMs;
+  return refusal === undefined ? undefined : { target, refusal, copiedMs };
+}
+
+/**
+ * Enters a directory into a file that another has had, so that its own copies know of it. The caller's PD has the
+ * directory, and its writer has not started.
+ */
 export async function noteCopy(pdDir: string): Promise<void> {
-  const [file, original] = [fileIn(pdDir), originalOf(pdDir)];
-  if (file === undefined || original === undefined) return;
-  const { copies = [], ...kept } = keptIn(file);
-  const own = { home: homeOf(pdDir), copiedMs: original.copiedMs };
-  if (copies.some(({ home }) => home === own.home)) return;
-  const others = copies.filter(({ home }) => !isSameDirectory(home, own.home));
+  const found = readableIn(pdDir);
+  if (found === undefined) return;
+  const [{ copies = [], ...kept }, { file }] = [found.kept, found];
+  const own = { home: homeOf(pdDir), copiedMs: statSync(file).ctimeMs };
+  if ((copies.at(-1) ?? kept).home === own.home) return;
+  const others = copies.filter(({ home }) => home !== own.home && refusalFor(home, pdDir, file) !== undefined);
   await replaceFile(file, `${JSON.stringify({ ...kept, copies: [...others, own] })}\n`);
 }
 

@@ -3,6 +3,7 @@
  * configuration, or else the one that the directory keeps.
  */
 import { createHash } from "node:crypto";
+import { existsSync, realpathSync } from "node:fs";
 import { isAbsolute, resolve } from "node:path";
 import type { Loaded, PdConfig } from "../../base/config/index.js";
 import { errorMessage, rethrowAssertion } from "../../base/index.js";
@@ -19,7 +20,7 @@ import {
 import type { ContinuousNews, ContinuousPlan } from "../../tools/backup/index.js";
 import { closeBackup } from "../private_dirs.js";
 import type { Environment } from "../process/environment.js";
-import { keepKeyPath, keptKeyPath, keptKeyPathFor } from "./kept_key.js";
+import { keepKeyPath, keptKeyPath, keptKeyPathFor, keyPathInEffect } from "./kept_key.js";
 import {
   homeOf,
   type KeptTarget,
@@ -67,6 +68,10 @@ export function continuousBackupOf(settings: Settings, pdDir: string, env: Envir
   const keyPath = givenPath ?? keptKeyPath(pdDir);
   const backup = backupOf(settings, givenPath, pdDir, env);
   const keep = async (): Promise<void> => {
+    if (givenPath === "" && keyPathInEffect("", pdDir) !== "") {
+      const fields = { component: "backup", reason: 'backup.key-path is given as ""' };
+      env.logger.warn("the directory forgets its backup key, so new backups are not encrypted", fields);
+    }
     // First, because the target's file may hold the only record of the path.
     if (pdDir !== "") await warnIfUnkept("backup.key-path", keepKeyPath(pdDir, keyPath, givenPath !== undefined), env);
     await warnIfUnkept("backup.continuous", noteCopy(pdDir), env);
@@ -117,14 +122,21 @@ function backupOf(settings: Settings, givenPath: string | undefined, pdDir: stri
   const original = originalOf(pdDir);
   if (original === undefined) return { runner: supervisorOf(own, values, env), target, id, keep: () => keep(kept) };
   const { copiedMs, refusal } = original;
-  // The writer refuses any target that has a backup. Under the original's spelling, an empty one is the original's too.
-  const fault = original.target === kept.target ? refusal : undefined;
+  // The writer refuses any target that has a backup. Under the original's name, an empty one is the original's too.
+  const fault = withoutLinks(original.target) === withoutLinks(kept.target) ? refusal : undefined;
   const copy = { copiedMs, refusal, ...keptFileOf(pdDir, kept) };
   const copyNow = () => (isAtHome(pdDir) ? undefined : copy);
   return { runner: supervisorOf({ ...own, copyNow }, values, env, fault), target, id };
 }
 
-const isAtHome = (pdDir: string): boolean => readKeptTarget(pdDir)?.home === homeOf(pdDir);
+const withoutLinks = (target: string): string =>
+  isAbsolute(target) && existsSync(target) ? realpathSync(target) : target;
+
+/** Whether the file names no other directory, as after the writer has separated a copy. */
+function isAtHome(pdDir: string): boolean {
+  const kept = readKeptTarget(pdDir);
+  return kept?.home === homeOf(pdDir) && kept.copies === undefined;
+}
 
 const KEPT_KEY_FIX = 'restore the file, or set backup.continuous with backup.key-path: another file, or "" for no key';
 

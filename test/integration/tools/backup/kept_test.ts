@@ -9,6 +9,7 @@ import {
   cpSync,
   existsSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -148,7 +149,7 @@ test('a mistyped key path is not recorded, and "" removes the path while the tar
   await put(dir, "1", { "backup.continuous": target, "backup.key-path": keyFile });
   assert.match(await put(dir, "2", { "backup.key-path": `${keyFile}x` }), "backup.key-path: cannot read");
   assert.is(keptKeyPath(join(dir, "pd")), keyFile);
-  assert.is(await put(dir, "3", { "backup.key-path": "" }), "");
+  assert.match(await put(dir, "3", { "backup.key-path": "" }), "backup.key-path is given as");
   assert.is(readFileSync(join(dir, "pd/RUTILE_BACKUP_KEY_PATH"), "utf8"), '{"keyPath":""}\n');
   assert.is(await put(dir, "4"), "");
   assert.equal(await restored(target, "--key-file", keyFile), ["a=4"]);
@@ -318,8 +319,10 @@ test("a copy of a member that has not led is a copy, although the first original
   await put(member, "2");
   const copiedMs = originalOf(join(member, "pd"))?.copiedMs;
   await put(member, "3", { "backup.continuous": "" });
+  assert.is(originalOf(join(member, "pd"))?.copiedMs, copiedMs ?? 0);
   renameSync(member, second);
-  assert.is(originalOf(join(second, "pd"))?.copiedMs, copiedMs ?? 0);
+  // A later copy may get the inode of a deleted one, so a move must not keep the time.
+  assert.ok((originalOf(join(second, "pd"))?.copiedMs ?? 0) > (copiedMs ?? Infinity));
   await noteCopy(join(second, "pd"));
   renameSync(second, member);
   await noteCopy(join(member, "pd"));
@@ -329,6 +332,41 @@ test("a copy of a member that has not led is a copy, although the first original
   assert.match(await put(second, "4", given), `copied from ${member}`);
   assert.is(await put(member, "5", given), "");
   assert.equal(await restored(shop.target), ["a=5"]);
+});
+
+test("a copy of a directory that has moved while its backup was off leaves that backup alone", async () => {
+  const shop = new Shop();
+  const old = join(shop.folder, "old");
+  await put(old, "1", { "backup.continuous": shop.target });
+  renameSync(old, shop.dir);
+  await put(shop.dir, "2", { "backup.continuous": "" });
+  await checkCopyOf(shop, async () => {});
+});
+
+test("a directory that is filled again from its copy is a copy of that", async () => {
+  const shop = new Shop();
+  const [green, own] = [join(shop.folder, "green"), { "backup.continuous": join(shop.folder, "own") }];
+  await put(shop.dir, "1", { "backup.continuous": shop.target });
+  cpSync(shop.dir, green, { recursive: true });
+  await put(green, "2");
+  // The file of a member that does not lead.
+  const follower = readFileSync(fileOf(green));
+  assert.is(await put(green, "green", own), "");
+  for (const name of readdirSync(join(shop.dir, "pd"))) rmSync(join(shop.dir, "pd", name), { recursive: true });
+  for (const name of readdirSync(shop.dir)) if (name !== "pd") rmSync(join(shop.dir, name), { recursive: true });
+  cpSync(green, shop.dir, { recursive: true });
+  writeFileSync(fileOf(shop.dir), follower);
+  assert.match(await put(shop.dir, "blue", own), `copied from ${green}`);
+  assert.equal(await restored(own["backup.continuous"]), ["a=green"]);
+});
+
+test("a copy leaves the original's emptied target alone behind a link", async () => {
+  const shop = new Shop();
+  await put(shop.dir, "1", { "backup.continuous": shop.target });
+  await checkCopyOf(shop, async () => {
+    for (const name of readdirSync(shop.target)) rmSync(join(shop.target, name), { recursive: true });
+    writeFileSync(join(shop.target, "RUTILE_NEW"), "");
+  });
 });
 
 for (const when of ["before", "after"]) {
