@@ -150,11 +150,7 @@ export class ImportSide {
         };
         const plan = { command, advice, writer: txnChangeWriter(txn, bulk), timestamp: () => txn.timestamp() };
         const { lapse, result } = await QueuePauses.outcomeOf(plan, (pauses) =>
-          work({
-            writer,
-            pauses,
-            collections: { bulk, finish, resume: (stored) => bulk.resume(collectionsOf(txn), stored) },
-          }),
+          work({ writer, pauses, collections: { bulk, finish } }),
         );
         if (lapse !== undefined) this.problems.push(lapse);
         return result;

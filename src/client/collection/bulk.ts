@@ -5,7 +5,7 @@
  * - Under a stored definition, records go through the writer, and copied entries are left out.
  * - Without one, there is no index that could be wrong. Records are plain pairs, and entries are deleted at the end.
  *   But once the command has seen a stored definition, its deletion wins: records are left out, and the command fails,
- *   even if another collection has taken the name.
+ *   even if another collection has taken the name. One that an undo or import has brought back counts as the same.
  * - A copied definition waits until the end. It then adds its indexes as collection() does, and never removes one.
  *   While a unique index returns, no other writer may take a value in it, because a duplicate would end its build.
  * - The deletion of a definition waits too, and takes effect only if no record is left.
@@ -49,9 +49,6 @@ export interface BulkChange {
   /** 0n: never. */
   readonly expiresTs: bigint;
 }
-
-/** PERSISTED in the journal of an import: the collections that a command has found stored. */
-export type StoredCollections = readonly (readonly [name: string, revision: number])[];
 
 /** The records that wait are written in one transaction, which bounds them. Tests lower the bounds. */
 export const WAITING = { recordsMax: 10_000, bytesMax: 32 * MIB };
@@ -245,20 +242,6 @@ export class BulkWrites {
     this.#stored.getOrInsert(name, { revision, ts });
   }
 
-  get stored(): StoredCollections {
-    return Array.from(this.#stored, ([name, { revision }]) => [name, revision]);
-  }
-
-  /** Takes over the collections of an interrupted run, unless one has been deleted since. Then it returns that name. */
-  async resume(host: CollectionHost, stored: StoredCollections): Promise<string | undefined> {
-    for (const [name, revision] of stored) {
-      const found = await findDefinition(host, name);
-      if (found === undefined || identityOf(found) !== identityOf({ revision })) return name;
-    }
-    for (const [name, revision] of stored) this.noteStored(name, { revision });
-    return undefined;
-  }
-
   /** Returns a stored definition, unless its collection has replaced the one that the command has seen first. */
   #unlessReplaced(name: string, found: Definition | undefined): Definition | undefined {
     const first = this.#stored.get(name);
@@ -267,6 +250,11 @@ export class BulkWrites {
 
   async #findStored(host: CollectionHost, name: string): Promise<Definition | undefined> {
     return this.#unlessReplaced(name, await findDefinition(host, name));
+  }
+
+  /** Whether a pair belongs to a collection. */
+  covers({ key, value }: Pick<BulkChange, "key" | "value">): boolean {
+    return sectionOf(key) !== undefined || (nameOfDefinition(key) !== undefined && holdsName(value));
   }
 
   /** Remembers a change if it is that of a definition, and returns whether it is. */
@@ -384,7 +372,6 @@ export class BulkWrites {
         problems.push(deletedError(name));
         continue;
       }
-      this.noteStored(name, stored);
       const misfit = this.#misfit(name, stored);
       if (misfit !== undefined) {
         problems.push(misfit);

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { existsSync, realpathSync } from "node:fs";
-import { isAbsolute, resolve } from "node:path";
+import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import type { Loaded, PdConfig } from "../../base/config/index.js";
 import { errorMessage, rethrowAssertion } from "../../base/index.js";
 import { startWorker } from "../../base/os/index.js";
@@ -129,8 +129,11 @@ function backupOf(settings: Settings, givenPath: string | undefined, pdDir: stri
   return { runner: supervisorOf({ ...own, copyNow }, values, env, fault), target, id };
 }
 
-const withoutLinks = (target: string): string =>
-  isAbsolute(target) && existsSync(target) ? realpathSync(target) : target;
+function withoutLinks(target: string): string {
+  const parent = dirname(target);
+  if (!isAbsolute(target) || parent === target) return target;
+  return existsSync(target) ? realpathSync(target) : join(withoutLinks(parent), basename(target));
+}
 
 /** Whether the file names no other directory, as after the writer has separated a copy. */
 function isAtHome(pdDir: string): boolean {
@@ -166,7 +169,7 @@ function keptBackup(
   const keyPath = givenPath || kept.keyPath;
   const intervalMs = given.has("backup.interval") ? values["backup.interval"] : kept.intervalMs;
   const { key, keyFault } = keyOrFault(keyPath, givenPath ? undefined : KEPT_KEY_FIX);
-  const fault = whyNotContinued(kept, pdDir) ?? keyFault;
+  const fault = whyNotContinued(kept, pdDir) ?? originalOf(pdDir)?.refusal ?? keyFault;
   const runner = supervisorOf({ target, key, intervalMs }, values, env, fault);
   return { runner, target, id: fault === undefined ? backupIdOf(target, keyPath) : "" };
 }

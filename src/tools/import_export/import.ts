@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { rm, stat } from "node:fs/promises";
 import { type ErrorCode, errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
 import { replaceFile } from "../../base/os/index.js";
-import type { BulkWrites, StoredCollections } from "../../client/internal.js";
+import type { BulkWrites } from "../../client/internal.js";
 import { type InputFile, isOrdinary, readJsonObject } from "../../engine/external_storage/index.js";
 import {
   type ColumnChoice,
@@ -42,11 +42,7 @@ export interface ImportPlan {
    * With it, the import ends the writes to collections before it writes jobs. Otherwise its caller must. The caller
    * reports what finish() returns.
    */
-  readonly collections?: {
-    readonly bulk: BulkWrites;
-    resume(stored: StoredCollections): Promise<string | undefined>;
-    finish(): Promise<readonly Error[]>;
-  };
+  readonly collections?: { readonly bulk: BulkWrites; finish(): Promise<readonly Error[]> };
   /** Returns the pairs as they are written. Throws DataError if the cluster cannot hold them. */
   readonly prepare: (pairs: readonly DataPair[]) => readonly DataPair[] | Promise<readonly DataPair[]>;
   /** Reads as much of a file as it needs before any pair is written. A pipe cannot be read twice, so it is left out. */
@@ -58,7 +54,7 @@ export interface ImportPlan {
   readonly note: (text: string) => void;
 }
 
-/** Beside the file: how many pairs of it are written, and into which collections. */
+/** Beside the file: how many pairs of it are written. */
 class Journal {
   private savedMs = Date.now();
   private isBroken = false;
@@ -67,12 +63,12 @@ class Journal {
     /** Undefined: the import cannot be resumed. */
     private readonly path: string | undefined,
     private readonly identity: string,
-    private readonly plan: Pick<ImportPlan, "collections" | "note" | "saveMs">,
+    private readonly plan: Pick<ImportPlan, "note" | "saveMs">,
     readonly written: number,
   ) {}
 
   static async open(plan: ImportPlan): Promise<Journal> {
-    const { collections, identity, note, path, writer } = plan;
+    const { identity, note, path, writer } = plan;
     if (writer === undefined || identity === undefined || !(await isOrdinary(path))) {
       return new Journal(undefined, "", plan, 0);
     }
@@ -80,13 +76,8 @@ class Journal {
     // A count holds only for one order of the pairs. Up to 0.7.0, that was the order of the file.
     const own = `${identity} ${size} ${mtimeMs} jobs last`;
     const file = `${path}.import.json`;
-    const found = (await readJsonObject(file)) as { identity?: string; written?: number; stored?: StoredCollections };
-    const { stored = [], written = 0 } = found?.identity === own ? found : {};
-    const deleted = await collections?.resume(stored);
-    if (deleted !== undefined) {
-      note(`starting over, because the collection ${JSON.stringify(deleted)} has been deleted since the last run`);
-      return new Journal(file, own, plan, 0);
-    }
+    const found = (await readJsonObject(file)) as { identity?: string; written?: number };
+    const written = found?.identity === own ? (found.written ?? 0) : 0;
     if (written > 0) note(`resuming after ${written} pairs`);
     return new Journal(file, own, plan, written);
   }
@@ -95,8 +86,7 @@ class Journal {
     if (this.path === undefined || this.isBroken) return;
     if (!isLast && Date.now() - this.savedMs < this.plan.saveMs) return;
     try {
-      const stored = this.plan.collections?.bulk.stored;
-      await replaceFile(this.path, JSON.stringify({ identity: this.identity, written, stored }), {
+      await replaceFile(this.path, JSON.stringify({ identity: this.identity, written }), {
         takesAnyFolder: true,
       });
     } catch (error) {
@@ -180,19 +170,23 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
   let foundExpired = 0;
   let isTxn: boolean | undefined;
   let knownLeft = journal.written;
-  // A resumed import would skip the records that still wait in memory.
-  const save = async (into: ImportQueue, isLast = false): Promise<void> => {
-    if (collections?.bulk.isBehind !== true) await journal.save(into.written, isLast);
-  };
+  const save = (into: ImportQueue, isLast = false): Promise<void> =>
+    journal.save(Math.max(journal.written, into.written), isLast);
+  let hasRepeated = false;
   const put = async (into: ImportQueue, pairs: readonly DataPair[]): Promise<void> => {
     // This includes the pairs of an interrupted run, whose pauses this run takes over and ends.
     for (const pair of pairs) if (pair.isTxn === true) pauses?.add(pair);
     await pauses?.begin();
-    const known = Math.min(pairs.length, knownLeft);
-    knownLeft -= known;
-    into.skip(known);
-    for (const pair of pairs.slice(0, known)) if (pair.isTxn === true) collections?.bulk.note(pair);
-    for (const pair of pairs.slice(known)) {
+    for (const pair of pairs) {
+      if (knownLeft-- > 0) {
+        // Records may have waited in memory, or their collection may have been dropped since. So none is skipped.
+        if (pair.isTxn !== true || !collections?.bulk.covers(pair)) {
+          into.skip(1);
+          continue;
+        }
+        if (!hasRepeated) note("the records of collections are written again");
+        hasRepeated = true;
+      }
       // A raw and a transactional pair may have the same key, and they have different writers.
       if (pair.isTxn !== isTxn) await into.end();
       isTxn = pair.isTxn;

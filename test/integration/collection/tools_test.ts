@@ -12,7 +12,7 @@ import * as assert from "uvu/assert";
 import { MIB, utf8 } from "../../../src/base/index.js";
 import { RecordImport } from "../../../src/cli/data/import_records.js";
 import { WAITING } from "../../../src/client/collection/bulk.js";
-import { BulkWrites, collectionsOf, type StoredCollections, scanWithExpiry } from "../../../src/client/internal.js";
+import { BulkWrites, collectionsOf, scanWithExpiry } from "../../../src/client/internal.js";
 import { TxnTooLargeError } from "../../../src/client/txn/errors.js";
 import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import { arrayPrefixRange, decodeArrayKey, encodeArrayKey } from "../../../src/format/codec/index.js";
@@ -817,12 +817,7 @@ onDirectory(
       const write: Writer["write"] = (pairs) =>
         pairs.some(({ key }) => isCut(decodeArrayKey(key))) ? Promise.reject(new Error("cut")) : inner.write(pairs);
       const writer = { ...inner, most: { ...inner.most, writes: 1 }, write };
-      const host = collectionsOf(db);
-      const collections = {
-        bulk,
-        finish: () => bulk.finish(host),
-        resume: (stored: StoredCollections) => bulk.resume(host, stored),
-      };
+      const collections = { bulk, finish: () => bulk.finish(collectionsOf(db)) };
       const plan = {
         path,
         format: undefined,
@@ -839,10 +834,8 @@ onDirectory(
       await run(() => false);
       assert.equal([await all.scan().toArray(), await audit(db)], [customers(2100), ALL_READY]);
     }
-    // The records that the journal counts are gone, so the import starts over.
     assert.match(await rejection(run((key) => key?.[1] === "#record" && key[2] === 1500)), "cut");
-    const { stored, written } = JSON.parse(readFileSync(`${path}.import.json`, "utf8"));
-    assert.equal([stored, written > 0], [[["customer", Object(await db.json.get(["customer"])).revision]], true]);
+    assert.ok(JSON.parse(readFileSync(`${path}.import.json`, "utf8")).written > 0);
     await all.drop();
     const later = await customersOf(db);
     await run(() => false);

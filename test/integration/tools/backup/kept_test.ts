@@ -17,7 +17,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { openEngine } from "../../../../src/engine/index.js";
@@ -356,8 +356,19 @@ test("a directory that is filled again from its copy is a copy of that", async (
   for (const name of readdirSync(shop.dir)) if (name !== "pd") rmSync(join(shop.dir, name), { recursive: true });
   cpSync(green, shop.dir, { recursive: true });
   writeFileSync(fileOf(shop.dir), follower);
-  assert.match(await put(shop.dir, "blue", own), `copied from ${green}`);
+  for (const config of [own, {}]) assert.match(await put(shop.dir, "blue", config), `copied from ${green}`);
   assert.equal(await restored(own["backup.continuous"]), ["a=green"]);
+});
+
+test("a copy does not create the original's missing target behind a link", async () => {
+  const shop = new Shop();
+  const [copy, link] = [join(shop.folder, "copy"), join(tmpDir("link"), "link")];
+  await put(shop.dir, "1", { "backup.continuous": shop.target });
+  cpSync(shop.dir, copy, { recursive: true });
+  rmSync(shop.target, { recursive: true });
+  symlinkSync(dirname(shop.target), link);
+  assert.match(await put(copy, "2", { "backup.continuous": join(link, basename(shop.target)) }), "is a copy");
+  assert.not.ok(existsSync(shop.target));
 });
 
 test("a copy leaves the original's emptied target alone behind a link", async () => {
