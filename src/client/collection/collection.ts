@@ -1,20 +1,21 @@
 /** The objects that programs get. types.ts describes their methods, and gives them the types of a schema. */
 
-import { equalBytes, FUNCTION, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
+import { equalBytes, FUNCTION, reportedElsewhere } from "../../base/index.js";
 import { ADMISSION } from "../admission.js";
 import { mapKey, readList } from "../arguments.js";
 import { invalidArgument } from "../errors.js";
 import { isGiven } from "../options/rules.js";
 import type { IsolationName } from "../options/txn.js";
-import { beforeEnd } from "../region/backoff.js";
+import { type Backoffer, beforeEnd } from "../region/backoff.js";
 import { KeyExistsError } from "../txn/errors.js";
 import { type Expiry, expiryAfter } from "../txn/expiry.js";
-import type { OpenTransaction } from "../txn/open_transaction.js";
 import { readMany } from "../txn/own_reads.js";
+import type { LatchedCall } from "../txn/single/writer.js";
 import { checkKeyCount } from "../txn/size_limits.js";
 import type { OperationOptions } from "../types.js";
 import type { Watch } from "../watch/watch.js";
 import { checkArgument, checkName, limitsOf, toParts } from "./arguments.js";
+import { type Decide, isPending, type Soon } from "./decision.js";
 import type { IndexShape } from "./definition.js";
 import { dropCollection } from "./drop.js";
 import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
@@ -35,16 +36,12 @@ import type {
   RecordWatchOptions,
   SchemaResult,
 } from "./types.js";
-import { CollectionWriter, changeTo, isWrongGuess } from "./writer.js";
+import { type WriteMethod, writeAlone, writeWithin } from "./write_calls.js";
+import { type CollectionWriter, changeTo } from "./writer.js";
 
 const STRIPPED =
   "the schema's output has no such field or element, so data could be lost; remove it in the function " +
   "instead, or let the schema keep it, as z.looseObject keeps unknown fields";
-
-/** Most schemas are synchronous. Their calls then copy their arguments and take their turn before they return. */
-type Soon<T> = T | Promise<T>;
-
-const isPending = <T>(value: Soon<T>): value is Promise<T> => typeof Object(value).then === "function";
 
 /** The changes of a call. While a schema validates its records, only their keys as they were given are known. */
 type Prepared = RecordChange[] | { readonly keys: Uint8Array[]; readonly changes: Promise<RecordChange[]> };
@@ -55,11 +52,12 @@ const keysOf = (changes: readonly RecordChange[]): Uint8Array[] => changes.map((
 const bytesOf = (changes: readonly RecordChange[]): number =>
   changes.reduce((sum, { next }) => sum + 2 * (next?.bytes.length ?? 0), 0);
 
-/** Returns how many of the records existed. */
-async function deleteExisting(writer: CollectionWriter, changes: readonly RecordChange[]): Promise<number> {
-  const existing = changes.filter(({ key }) => writer.get(key) !== undefined);
-  if (existing.length > 0) await writer.write(existing);
-  return existing.length;
+/** Deletes the records that exist. */
+function deletion<T>(resultOf: (count: number) => T): Decide<T> {
+  return (all, olds) => {
+    const changes = all.filter((_, i) => olds[i] !== undefined);
+    return { changes, result: resultOf(changes.length) };
+  };
 }
 
 export class OpenCollection extends OrderedRecords {
@@ -119,7 +117,7 @@ export class OpenCollection extends OrderedRecords {
       if (!versions.some(isPending)) return newest(versions as RecordVersion[]);
       return this.#pending(records, Promise.all(versions).then(newest));
     };
-    return this.#change("batchPut", options, prepare, (writer, changes) => writer.write(changes));
+    return this.#change("batchPut", options, prepare, (changes) => ({ changes, result: undefined }));
   }
 
   update(key: unknown, change: (old: unknown) => unknown, options: RecordPutOptions = {}): Promise<unknown> {
@@ -129,37 +127,25 @@ export class OpenCollection extends OrderedRecords {
       ({ ttlSeconds } = options);
       return [this.#place("the key", key)];
     };
-    const write = async (writer: CollectionWriter, [place]: readonly RecordChange[]): Promise<unknown> => {
-      const entry = place && writer.get(place.key);
-      if (place === undefined || entry === undefined) return undefined;
-      const old = writer.layout.stored(place.key, entry, place.parts);
+    const decide: Decide<unknown> = async ([place], [entry], op) => {
+      if (place === undefined || entry === undefined) return { changes: [], result: undefined };
+      const old = this.#store.layout.stored(place.key, entry, place.parts);
       const given = change(old.record);
       if (isPending(given)) {
         // Assertions: it is the program's own promise, and the call fails anyway.
         given.then(undefined, () => {});
         throw invalidArgument("the change returned a promise; await what it needs before update(), in a transaction");
       }
-      const next = await this.#successor(
-        writer,
-        old,
-        given,
-        isGiven(ttlSeconds) ? expiryAfter(ttlSeconds) : old.expiry,
-      );
-      await writer.write([changeTo(next)]);
-      return next.record;
+      const next = await this.#successor(op, old, given, isGiven(ttlSeconds) ? expiryAfter(ttlSeconds) : old.expiry);
+      return { changes: [changeTo(next)], result: next.record };
     };
     // Otherwise a new TTL could bring back a record that has expired since it was read.
-    return this.#change("update", options, prepare, write, "serializable");
+    return this.#change("update", options, prepare, decide, "serializable");
   }
 
   delete(key: unknown, options: RecordOptions = {}): Promise<boolean> {
     const prepare = (): RecordChange[] => [this.#place("the key", key)];
-    return this.#change(
-      "delete",
-      options,
-      prepare,
-      async (writer, changes) => (await deleteExisting(writer, changes)) > 0,
-    );
+    return this.#change("delete", options, prepare, deletion(Boolean));
   }
 
   batchDelete(keys: readonly unknown[], options: RecordOptions = {}): Promise<number> {
@@ -167,7 +153,7 @@ export class OpenCollection extends OrderedRecords {
       const places = readList("keys", keys, (key, i) => this.#place(`keys[${i}]`, key));
       return [...new Map(places.map((place) => [mapKey(place.key), place])).values()];
     };
-    return this.#change("batchDelete", options, prepare, deleteExisting);
+    return this.#change("batchDelete", options, prepare, deletion(Number));
   }
 
   async drop(options: OperationOptions = {}): Promise<void> {
@@ -198,7 +184,9 @@ export class OpenCollection extends OrderedRecords {
     const pass = { ...limitsOf("pass", options), onProgress: options.onProgress };
     const successor = async (writer: CollectionWriter, old: RecordVersion): Promise<RecordVersion> => {
       const given = change(old.record);
-      return this.#successor(writer, old, isPending(given) ? await writer.awaitSchema(given) : given, old.expiry);
+      const { newOp } = writer.call.view;
+      const next = isPending(given) ? await this.#store.awaitSchema(newOp(), given) : given;
+      return this.#successor(newOp(), old, next, old.expiry);
     };
     await migrate(this.#store, name, successor, pass);
   }
@@ -216,13 +204,12 @@ export class OpenCollection extends OrderedRecords {
     const [limits, open] = [limitsOf("get", options), joined(this.#store, options)];
     const snapshot = snapshotOf(this.#store, options);
     // The definition shows that the records are not those of a later collection with the same name.
-    const wanted = [layout.definitionKey, ...keys];
     const read = async (): Promise<(Uint8Array | undefined)[]> => {
-      if (open !== undefined) return readMany(open.readView(limits), wanted);
-      const found = await (snapshot
-        ? snapshot.batchGet(wanted, context.newOp(limits))
-        : host.pairs.batchGet(wanted, limits));
-      return wanted.map((key) => found.get(mapKey(key)));
+      if (open !== undefined) return readMany(open.readView(limits), [layout.definitionKey, ...keys]);
+      const entries = await (snapshot
+        ? snapshot.getEntries([layout.definitionKey, ...keys], context.newOp(limits))
+        : host.pairs.getEntries(layout.definitionKey, keys, limits));
+      return entries.map((entry) => entry?.value);
     };
     const [definition, ...values] = await ADMISSION.run(open ? "step" : "read", read, keys.length);
     await this.#store.confirmRead(definition, { open, snapshot, options: limits });
@@ -236,11 +223,10 @@ export class OpenCollection extends OrderedRecords {
       const changes = version.then((it) => [changeTo(it)]);
       return this.#pending([record], changes);
     };
-    return this.#change(mustBeNew ? "insert" : "put", options, prepare, async (writer, changes) => {
+    return this.#change(mustBeNew ? "insert" : "put", options, prepare, (changes, [old]) => {
       const [{ key, next }] = changes as [RecordChange];
-      if (mustBeNew && writer.get(key) !== undefined) throw new KeyExistsError(writer.layout.mode.fromWire(key));
-      await writer.write(changes);
-      return next?.record;
+      if (mustBeNew && old !== undefined) throw new KeyExistsError(this.#store.layout.mode.fromWire(key));
+      return { changes, result: next?.record };
     });
   }
 
@@ -273,19 +259,14 @@ export class OpenCollection extends OrderedRecords {
   }
 
   /** Returns the version that replaces `old`. Throws InvalidRecord, also if the schema could lose data. */
-  async #successor(
-    writer: CollectionWriter,
-    old: RecordVersion,
-    given: unknown,
-    expiry: Expiry,
-  ): Promise<RecordVersion> {
+  async #successor(op: Backoffer, old: RecordVersion, given: unknown, expiry: Expiry): Promise<RecordVersion> {
     const what = `the new record ${partsText(old.parts)}`;
     const { layout } = this.#store;
     // A schema may change its input. If that cannot be stored, the schema's own issues say more, so they come first.
     const encoding = this.#schema && Promise.try(() => layout.coding.bytes(what, given));
     encoding?.catch(reportedElsewhere);
     const result = this.#applySchema(given);
-    const output = this.#outputOf(what, isPending(result) ? await writer.awaitSchema(result) : result);
+    const output = this.#outputOf(what, isPending(result) ? await this.#store.awaitSchema(op, result) : result);
     const next = layout.encode(what, output, expiry);
     const input = (await encoding) ?? next.bytes;
     const field = equalBytes(input, next.bytes) ? undefined : lossOf(layout.decode(old.key, input), next.record);
@@ -296,57 +277,39 @@ export class OpenCollection extends OrderedRecords {
     throw new InvalidRecordError(this.name, what, [{ field: layout.shape.key.at(at), message }]);
   }
 
-  /** Runs a write in the transaction of `options`, or in its own. `write` finds the records of its changes loaded. */
+  /** Runs a write in the transaction of `options`, or by itself. */
   async #change<T>(
-    method: "put" | "insert" | "batchPut" | "update" | "delete" | "batchDelete",
+    method: WriteMethod,
     options: RecordOptions,
     prepare: () => Prepared,
-    write: (writer: CollectionWriter, changes: readonly RecordChange[]) => Promise<T>,
+    decide: Decide<T>,
     isolation: IsolationName = "snapshot",
   ): Promise<T> {
     const store = this.#store;
-    const [limits, given] = [
-      limitsOf(method === "delete" || method === "batchDelete" ? "call" : "put", options),
-      joined(store, options),
-    ];
-    const runIn = (open: OpenTransaction, prepared: Soon<RecordChange[]>, as?: "guess" | "check"): Promise<T> => {
-      const work = async (writer: CollectionWriter): Promise<T> => {
-        const changes = isPending(prepared) ? await writer.awaitSchema(prepared) : prepared;
-        if (as === "guess") writer.presume(changes);
-        await writer.loadFor(changes);
-        if (as !== undefined) store.onPut(changes.every(({ key }) => writer.get(key) === undefined));
-        return write(writer, changes);
-      };
-      return CollectionWriter.run(store, open, limits, work, given && prepared);
-    };
-    if (given !== undefined) {
-      return given.change(async () => {
+    const limits = limitsOf(method === "delete" || method === "batchDelete" ? "call" : "put", options);
+    const open = joined(store, options);
+    const call = { method, decide, limits, isolation };
+    if (open !== undefined) {
+      return open.change(async () => {
         const prepared = prepare();
         const [known, changes] = Array.isArray(prepared) ? [prepared, prepared] : [[], prepared.changes];
-        return given.admission.run("step", () => runIn(given, changes), known.length, bytesOf(known));
+        return open.admission.run("step", () => writeWithin(store, open, call, changes), known.length, bytesOf(known));
       });
     }
-    const commit = (changes: RecordChange[]): Promise<T> => {
-      const transact = (as?: "guess" | "check"): Promise<T> =>
-        store.run({ isolation, ...limits }, (open) => open.change(() => runIn(open, changes, as)), method);
-      // A record that expires must read the entries that it gives up, which are usually the ones that it takes.
-      if (changes.some(({ next }) => next === undefined || next.expiry !== undefined)) return transact();
-      return transact("guess").catch((error: unknown) => {
-        rethrowAssertion(error);
-        if (!isWrongGuess(error)) throw error;
-        return transact("check");
-      });
-    };
     const prepared = prepare();
     const [keys, known] = Array.isArray(prepared) ? [keysOf(prepared), prepared] : [prepared.keys, []];
-    const run = (): Promise<T> =>
-      store.host.pairs.inTurn(keys, limits, async ({ op }) => {
-        if (Array.isArray(prepared)) return commit(prepared);
-        const changes = await beforeEnd(op, store.context.parts.time, prepared.changes);
-        // The schema may have changed the keys. To wait for their latches while holding others could deadlock.
-        await store.context.undetermined.fence(keysOf(changes), "all", op);
-        return commit(changes);
-      });
-    return ADMISSION.run("transaction", run, keys.length, bytesOf(known));
+    const inTurn = async (latched: LatchedCall): Promise<T> => {
+      if (Array.isArray(prepared)) return writeAlone(store, call, prepared, latched);
+      const changes = await beforeEnd(latched.op, store.context.parts.time, prepared.changes);
+      // The schema may have changed the keys. To wait for their latches while holding others could deadlock.
+      await store.context.undetermined.fence(keysOf(changes), "all", latched.op);
+      return writeAlone(store, call, changes, latched);
+    };
+    return ADMISSION.run(
+      "transaction",
+      () => store.host.pairs.inTurn(keys, limits, inTurn),
+      keys.length,
+      bytesOf(known),
+    );
   }
 }

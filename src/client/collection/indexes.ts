@@ -39,7 +39,8 @@ import {
 } from "./passes.js";
 import type { CollectionStore } from "./store.js";
 import type { PassOptions } from "./types.js";
-import { type CollectionWriter, uniqueError } from "./writer.js";
+import { uniqueError } from "./write_plan.js";
+import type { CollectionWriter } from "./writer.js";
 
 const PAGE = 1024;
 

@@ -10,6 +10,7 @@ import {
   arrayPrefixRange,
   decodeArrayKey,
   encodeArrayKey,
+  extendArrayKey,
   KEY_BIGINT_BOUND,
   type KeyPart,
 } from "../../format/codec/index.js";
@@ -80,15 +81,18 @@ export function partOf(value: unknown): KeyPart | undefined {
   }
 }
 
+/** Most fields have no dot, and split() is slow. */
+const namesIn = (path: string): string[] => (path.includes(".") ? path.split(".") : [path]);
+
 /** Returns the value of a field, such as "address.city". */
 export function fieldOf(record: unknown, path: string): unknown {
   let value = record;
-  for (const name of path.split("."))
-    value = isJsonObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
+  for (const name of namesIn(path)) value = isJsonObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
   return value;
 }
 
-const isList = (value: unknown): value is Iterable<unknown> => Array.isArray(value) || isSet(value);
+const isList = (value: unknown): value is Iterable<unknown> =>
+  typeof value === "object" && (Array.isArray(value) || isSet(value));
 
 /** Returns the range of the keys that begin with these parts. */
 export function rangeOf(mode: KeyMode, parts: readonly KeyPart[]): WireRange {
@@ -108,6 +112,8 @@ export class CollectionLayout {
   readonly definitionKey: Uint8Array;
   readonly all: WireRange;
   readonly records: WireRange;
+  /** By the name of an index. */
+  readonly #buildKeys = new Map<string, Uint8Array>();
 
   constructor(
     readonly name: string,
@@ -138,7 +144,7 @@ export class CollectionLayout {
   }
 
   recordKey(parts: readonly KeyPart[]): Uint8Array {
-    return this.keyOf([SECTION.record, ...parts]);
+    return extendArrayKey(this.records.start, parts);
   }
 
   /** Returns the key of a record that has not been validated; undefined if its fields give none. */
@@ -154,7 +160,7 @@ export class CollectionLayout {
 
   /** The key that holds the progress of an index's build. It precedes the entries, and is deleted with them. */
   buildKey(index: string): Uint8Array {
-    return this.keyOf([SECTION.index, index]);
+    return this.#buildKeys.getOrInsertComputed(index, () => this.keyOf([SECTION.index, index]));
   }
 
   entriesOf(index: string): WireRange {
@@ -223,7 +229,7 @@ export class CollectionLayout {
   ownerOf(key: Uint8Array, value: Uint8Array): KeyPart[] {
     const held = this.decode(key, value);
     const parts: unknown[] = Array.isArray(held) ? held : this.shape.key.map((field) => fieldOf(held, field));
-    return parts.flatMap((part) => this.storedPartOf(part) ?? []);
+    return parts.map((part) => this.storedPartOf(part)).filter((part) => part !== undefined);
   }
 
   /** Like partOf(), for a field of a stored record. */
@@ -240,30 +246,34 @@ export class CollectionLayout {
     const place = placeIn(index, version);
     const columns = index.on.map((field) => this.#valuesAt(field, version.record, place));
     if (columns.some((values) => values.length === 0)) return [];
-    let rows: (KeyPart | null)[][] = [[]];
-    for (const [i, { field }] of index.on.entries()) {
-      const parts = columns[i]?.map((value) => (value === null ? null : this.#partAt(field, value, place, long))) ?? [];
-      rows = rows.flatMap((row) => parts.map((part) => [...row, part]));
-    }
-    return rows;
+    const parts = index.on.map(({ field }, i) =>
+      (columns[i] as unknown[]).map((value) => (value === null ? null : this.#partAt(field, value, place, long))),
+    );
+    const longest = parts.reduce((most, column) => (column.length > most.length ? column : most));
+    return longest.map((_, row) => parts.map((column) => column[column === longest ? row : 0] as KeyPart | null));
   }
 
   /** Returns the values under which a field lists a record. A path through a list or a Map would silently find none. */
   #valuesAt({ each, field, nulls }: FieldShape, record: object, place: Place): unknown[] {
     let values: unknown[] = [record];
-    for (const name of field.split(".")) {
-      values = values.flatMap((holder) => {
+    for (const name of namesIn(field)) {
+      const holders = values;
+      values = [];
+      for (const holder of holders) {
         if (isMap(holder)) throw this.#unfit(field, place, (user) => `it lies in a Map, which ${user} cannot enter`);
         const value = isJsonObject(holder) && Object.hasOwn(holder, name) ? holder[name] : undefined;
-        if (!isList(value)) return [value];
+        if (!isList(value)) {
+          values.push(value);
+          continue;
+        }
         const problem = (user: string): string =>
           each
             ? `${JSON.stringify(name)} is a list of lists, but ${user} needs a list of values`
             : `${JSON.stringify(name)} is a list, so ${user} must declare the field with each: true`;
         const elements = [...value];
         if (!each || elements.some(isList)) throw this.#unfit(field, place, problem);
-        return elements;
-      });
+        for (const element of elements) values.push(element);
+      }
     }
     if (!nulls) return values.filter((value) => value !== undefined && value !== null);
     return values.length === 0 ? [null] : values.map((value) => value ?? null);
@@ -273,7 +283,7 @@ export class CollectionLayout {
     const parts = index.on.map((field, i) => storedPart(field, row[i] ?? null));
     // As in SQL, any number of records may lack a unique value.
     if (!index.unique || row.includes(null)) parts.push(...version.parts);
-    const key = this.keyOf([SECTION.index, index.name, ...parts]);
+    const key = extendArrayKey(this.buildKey(index.name), parts);
     if (key.length <= KEY_BYTES_MAX) return key;
     const fields = [...index.on.map(({ field }) => field), ...this.shape.key];
     throw this.#tooLong(key, fields, parts, placeIn(index, version));

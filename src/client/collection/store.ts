@@ -2,6 +2,7 @@
 import { equalBytes } from "../../base/index.js";
 import type { ClientError } from "../errors.js";
 import type { TransactionOptions } from "../options/txn.js";
+import { type Backoffer, beforeEnd } from "../region/backoff.js";
 import type { TxnClientContext } from "../txn/context.js";
 import { changed } from "../txn/isolation/changes.js";
 import type { Guard } from "../txn/isolation/guard.js";
@@ -69,6 +70,8 @@ export type CollectionUser = { readonly declared: readonly IndexShape[] } | "res
 export class CollectionStore {
   readonly layout: CollectionLayout;
   readonly context: TxnClientContext;
+  /** Whether the last write has met a record that expires. A direct write would then probably read in vain. */
+  expectsExpiry = false;
   readonly #identity: number;
   readonly #user: CollectionUser;
   #last: KnownDefinition | undefined;
@@ -186,8 +189,19 @@ export class CollectionStore {
     throw latest instanceof Error ? latest : changed(definitionKey, undefined, mode);
   }
 
+  /** Awaits the program's schema, which may be asynchronous. Throws Timeout or Aborted if the call ends first. */
+  awaitSchema<T>(op: Backoffer, validated: Promise<T>): Promise<T> {
+    op.note("waiting for the program's schema or function, which must not use this collection through `txn`");
+    return beforeEnd(op, this.context.parts.time, validated);
+  }
+
+  /** Returns a call of the program as a message names it. */
+  callName(method: string): string {
+    return `${method}() of the collection "${this.layout.name}"`;
+  }
+
   /** `method`: the program's call, if that changes records. */
   run<T>(options: TransactionOptions, work: (open: OpenTransaction) => Promise<T>, method?: string): Promise<T> {
-    return transact(this.host, options, work, method && `${method}() of the collection "${this.layout.name}"`);
+    return transact(this.host, options, work, method && this.callName(method));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Writes records together with their index entries. Programs, migrations, imports, undos and restores all write
- * records here, and nowhere else.
+ * Writes records together with their index entries, within a transaction. Programs, migrations, imports, undos and
+ * restores all write records here, except for the calls that need no transaction (direct_write.ts).
  *
  * Invariant: a transaction that changes a record also changes its entries in every index that the stored definition
  * has at the commit, and gives them the record's expiry. So at every timestamp, an index that is ready has exactly
@@ -14,20 +14,18 @@
  *   overwrites or deletes it, even if it does not exist yet. So one of the two fails with a conflict.
  */
 
-import { compareBytes, equalBytes } from "../../base/index.js";
-import type { KeyPart } from "../../format/codec/index.js";
+import { compareBytes } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
-import { beforeEnd } from "../region/backoff.js";
 import { type KeyWrite, type LatchedCall, writeAll } from "../txn/compound_writes.js";
 import { KeyExistsError, TxnTooLargeError } from "../txn/errors.js";
-import { type Entry, isSameExpiry } from "../txn/expiry.js";
+import type { Entry } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import { readEntries } from "../txn/own_reads.js";
 import type { OwnPair } from "../txn/union_store.js";
 import type { OperationOptions } from "../types.js";
-import type { Definition, StoredIndex } from "./definition.js";
-import { InvalidRecordError, MISMATCH, mismatch, UniqueIndexError } from "./errors.js";
+import type { Definition } from "./definition.js";
+import { InvalidRecordError, MISMATCH, UniqueIndexError } from "./errors.js";
 import {
   type CollectionLayout,
   type LongIntegers,
@@ -37,44 +35,9 @@ import {
 } from "./layout.js";
 import { QueuedWrite, type ReadStage } from "./read_ahead.js";
 import type { CollectionStore } from "./store.js";
+import { type Clash, type EntryUse, type EntryUses, entryUses, isDoubtful, planWrites } from "./write_plan.js";
 
 export const changeTo = (next: RecordVersion): RecordChange => ({ key: next.key, parts: next.parts, next });
-
-/** An entry that a change gives up or takes. */
-interface EntryUse {
-  readonly key: Uint8Array;
-  readonly index: StoredIndex;
-  readonly version: RecordVersion;
-}
-
-/** A record that cannot be written, because its unique value is taken, or may be. */
-export interface Clash {
-  readonly key: Uint8Array;
-  readonly error: () => ClientError;
-}
-
-/** Returns the error for a record whose entry in a unique index belongs to the record `owner`. */
-export function uniqueError(
-  layout: CollectionLayout,
-  { index, key, version }: EntryUse,
-  owner: readonly KeyPart[],
-): UniqueIndexError {
-  return new UniqueIndexError(layout.name, index.name, layout.valuesIn(index, version, key), [owner, version.parts]);
-}
-
-function rebuildingError({ name }: CollectionLayout, index: StoredIndex): ClientError {
-  const problem = `its unique index ${JSON.stringify(index.name)} is being rebuilt, and cannot check a new value yet`;
-  const resume = "If the rebuild was interrupted, repeat its command, or call collection() with the index.";
-  return mismatch(name, problem, `Try again when it is complete. ${resume}`);
-}
-
-/**
- * Whether another record may hold the entry that a record gives up. A unique index that is being built may cover
- * duplicates, and the value of an expiring record may have been taken since the record was read.
- */
-function isDoubtful({ index, version }: EntryUse): boolean {
-  return index.unique && (index.state !== "ready" || version.expiry !== undefined);
-}
 
 /** Whether a write may have failed only because of what it has presumed. It has then written nothing. */
 export function isWrongGuess(error: unknown): boolean {
@@ -128,25 +91,17 @@ export class CollectionWriter {
     return queued ? done.finally(() => queued.leave()) : done;
   }
 
-  /** Awaits the program's schema, which may be asynchronous. Throws Timeout or Aborted if the call ends first. */
-  awaitSchema<T>(validated: Promise<T>): Promise<T> {
-    const op = this.call.view.newOp();
-    op.note("waiting for the program's schema or function, which must not use this collection through `txn`");
-    return beforeEnd(op, this.#store.context.parts.time, validated);
-  }
-
   /**
    * Saves reads, by presuming that the definition is the one that was read last, that the unique values of these
-   * records are free, and, after many new records, that these are new too. The commit checks all three, so this is for
-   * a call that has its own transaction. If isWrongGuess() holds for its error, it must run again without presuming.
+   * records are free, and, with `isNew`, that the records are new. The commit checks all three, so this is for a
+   * call that has its own transaction. If isWrongGuess() holds for its error, it must run again without presuming.
    */
-  presume(changes: readonly RecordChange[]): void {
-    const { expectsNewRecords: isNew, last } = this.#store;
+  presume(isNew: boolean): void {
+    const { last } = this.#store;
     if (last === undefined) return;
     this.#presumed = { isNew };
     this.#definition = last.definition;
     this.#open.guardBy(last.guard);
-    if (isNew) for (const { key } of changes) this.#known.set(mapKey(key), undefined);
   }
 
   /** Reads some keys and the definition in one request, unless the call has read them before. */
@@ -171,7 +126,7 @@ export class CollectionWriter {
   }
 
   #likelyKeys(changes: readonly RecordChange[]): Uint8Array[] {
-    const keys = changes.map(({ key }) => key);
+    const keys = this.#presumed?.isNew ? [] : changes.map(({ key }) => key);
     for (const index of this.#presumed ? [] : (this.#store.last?.definition.indexes ?? [])) {
       if (!index.unique || index.state === "dropping") continue;
       for (const { next } of changes) {
@@ -186,12 +141,12 @@ export class CollectionWriter {
     const definition = this.#definition;
     if (stage === "records" || definition === undefined)
       return [...this.#likelyKeys(changes), this.layout.definitionKey];
-    const uses = unlessInvalid(() => this.#entriesOf(changes, definition, "refused", found));
+    const uses = unlessInvalid(() => entryUses(this.layout, changes, definition, "refused", found));
     return uses ? this.#unsure(uses).map(({ key }) => key) : [];
   }
 
   /** Returns the entries that may belong to other records, and so must be read. */
-  #unsure({ released, taken }: Record<"released" | "taken", EntryUse[]>): EntryUse[] {
+  #unsure({ released, taken }: EntryUses): EntryUse[] {
     return [...released.filter(isDoubtful), ...taken.filter(({ index }) => index.unique && !this.#presumed)];
   }
 
@@ -206,61 +161,29 @@ export class CollectionWriter {
     if (clash !== undefined) throw clash.error();
   }
 
-  /**
-   * Like write(), but returns the clashes if there are any. Values must be unique only after all changes, so records
-   * can swap them.
-   */
+  /** Like write(), but returns the clashes if there are any. */
   async tryWrite(changes: readonly RecordChange[], long: LongIntegers): Promise<Clash[]> {
-    const { layout } = this;
     const isLoaded = ({ key }: { readonly key: Uint8Array }): boolean => this.#known.has(mapKey(key));
     const definition = (changes.every(isLoaded) && this.#definition) || (await this.loadFor(changes));
-    const { released, taken } = this.#entriesOf(changes, definition, long);
-    const unsure = this.#unsure({ released, taken });
+    const uses = entryUses(this.layout, changes, definition, long, this.#known);
+    const unsure = this.#unsure(uses);
     if (!unsure.every(isLoaded))
       await this.load(
         unsure.map(({ key }) => key),
         "entries",
       );
-    const writes = new Map<string, KeyWrite>();
-    const rivalOf = ({ key, version }: EntryUse): KeyPart[] | undefined => {
-      const { value } = writes.get(mapKey(key)) ?? this.get(key) ?? {};
-      const owner = value && layout.ownerOf(key, value);
-      return owner && !equalBytes(layout.recordKey(owner), version.key) ? owner : undefined;
-    };
-    for (const use of released) {
-      // If the rival gives the entry up, a build may pass it on to the old version of this record.
-      if (isDoubtful(use) && rivalOf(use)) this.#open.checkAtCommit(use.key);
-      else writes.set(mapKey(use.key), { key: use.key });
-    }
-    const clashes: Clash[] = [];
-    const presumed = new Set<string>();
-    // A record that only rewrites its entry, as in a covering index, adds no duplicate.
-    const nameOf = ({ key, version }: EntryUse): string => JSON.stringify([mapKey(key), mapKey(version.key)]);
-    const held = new Set(released.filter(({ index }) => this.#store.isRebuilding(index)).map(nameOf));
-    for (const use of taken) {
-      const { index, key, version } = use;
-      if (index.unique && !isLoaded(use) && !writes.has(mapKey(key))) presumed.add(mapKey(key));
-      const rival = index.unique ? rivalOf(use) : undefined;
-      if (rival !== undefined) clashes.push({ key: version.key, error: () => uniqueError(layout, use, rival) });
-      else if (this.#store.isRebuilding(index) && !held.has(nameOf(use)))
-        clashes.push({ key: version.key, error: () => rebuildingError(layout, index) });
-      else writes.set(mapKey(key), { key, value: layout.entryValue(index, version), expiry: version.expiry });
-    }
+    const { checked, clashes, writes } = planWrites(this.#store, changes, uses, this.#known);
+    for (const key of checked) this.#open.checkAtCommit(key);
     if (clashes.length > 0) return clashes;
-    for (const { key, next } of changes) {
-      writes.set(mapKey(key), next ? { key, value: next.bytes, expiry: next.expiry } : { key });
-      if (this.#presumed?.isNew) presumed.add(mapKey(key));
-    }
     for (const past of PAST_WRITES.get(this.#open) ?? []) {
       for (const { key } of changes) if (!past.has(mapKey(key))) past.set(mapKey(key), this.call.own.get(key));
     }
-    for (const name of presumed) {
-      const { expiry, key, value } = writes.get(name) as Required<KeyWrite>;
-      writes.delete(name);
+    for (const { expiry, isInsert, key, value } of writes) {
+      if (!isInsert || value === undefined) continue;
       this.call.checkSize(key, value.length);
       this.call.own.insert(key, value, false, expiry);
     }
-    await this.writeKeys([...writes.values()]);
+    await this.writeKeys(writes.filter(({ isInsert }) => !isInsert));
     return [];
   }
 
@@ -268,37 +191,5 @@ export class CollectionWriter {
   async writeKeys(writes: readonly KeyWrite[]): Promise<void> {
     await writeAll(this.call, writes);
     if (!this.#presumed) this.#open.checkAtCommit(this.layout.definitionKey);
-  }
-
-  /** Returns the entries that differ between the old and the new records. Throws InvalidRecord. */
-  #entriesOf(
-    changes: readonly RecordChange[],
-    { indexes }: Definition,
-    long: LongIntegers,
-    known = this.#known,
-  ): Record<"released" | "taken", EntryUse[]> {
-    const { layout } = this;
-    const [released, taken]: [EntryUse[], EntryUse[]] = [[], []];
-    for (const { key, next, parts } of changes) {
-      const entry = known.get(mapKey(key));
-      const old = entry && unlessInvalid(() => layout.stored(key, entry, parts));
-      for (const index of indexes) {
-        if (index.state === "dropping") continue;
-        const before = (old && unlessInvalid(() => layout.entryKeys(index, old))) ?? [];
-        const after = next ? layout.entryKeys(index, next, long) : [];
-        const isAlike =
-          old &&
-          next &&
-          isSameExpiry(old.expiry, next.expiry) &&
-          (!index.covering || equalBytes(old.bytes, next.bytes));
-        const kept = isAlike ? new Set(before.map(mapKey)).intersection(new Set(after.map(mapKey))) : undefined;
-        const usesOf = (keys: Uint8Array[], version: RecordVersion, uses: EntryUse[]): void => {
-          for (const key of keys) if (!kept?.has(mapKey(key))) uses.push({ key, index, version });
-        };
-        if (old) usesOf(before, old, released);
-        if (next) usesOf(after, next, taken);
-      }
-    }
-    return { released, taken };
   }
 }

@@ -52,7 +52,7 @@ export class TxnClientContext {
   readonly retrying: KeyPlaces;
   /** The transactions that wait for their first lock. */
   readonly locking: KeyPlaces;
-  /** By map key: the last time that a retry, as opposed to a first attempt, conflicted on the key. */
+  /** By map key: the last time that a retry or a collection's direct write conflicted on the key. */
   readonly retryConflictsMs = new RecentMap<string, number>(CONFLICT_KEYS_MAX);
   readonly addCounts = new AddCounts();
   readonly prefetched = new PrefetchedTimestamps();

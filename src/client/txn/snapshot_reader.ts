@@ -359,7 +359,7 @@ export function byMapKey(keys: readonly Uint8Array[], values: readonly Part[]): 
 }
 
 /** Returns what a direct read has found for one of its keys. */
-function entryIn({ expiries, values }: ReadResponse, at: number): Entry | undefined {
+export function entryIn({ expiries, values }: ReadResponse, at: number): Entry | undefined {
   const value = values[at];
   return value && { value, expiry: expiryAt(expiries[at] ?? 0n) };
 }

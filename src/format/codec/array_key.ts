@@ -78,6 +78,11 @@ export function encodeArrayKey(parts: readonly KeyPart[]): Uint8Array {
   return tuple.length > 0 && isPlainText(tuple) ? concatBytes(tuple, NULL) : tuple;
 }
 
+/** Like encodeArrayKey(), for parts that follow the encoded `prefix`. That must have a text, so it is no plain text. */
+export function extendArrayKey(prefix: Uint8Array, parts: readonly KeyPart[]): Uint8Array {
+  return concatBytes(prefix, pack(parts.map(itemOf)));
+}
+
 /** Returns the range of an array that is not empty, and of all arrays that begin with its parts. See isAmongTexts(). */
 export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
   const start = tupleOf(parts);

@@ -9,7 +9,8 @@ import { fromHex, toHex } from "../../../src/base/index.js";
 import { ADMISSION } from "../../../src/client/admission.js";
 import { sharedOf } from "../../../src/client/client.js";
 import { CollectionLayout } from "../../../src/client/collection/layout.js";
-import { CollectionWriter } from "../../../src/client/collection/writer.js";
+import { CollectionStore } from "../../../src/client/collection/store.js";
+import { TxnPairs } from "../../../src/client/txn/single/pairs.js";
 import { SnapshotReader } from "../../../src/client/txn/snapshot_reader.js";
 import { UnionStore } from "../../../src/client/txn/union_store.js";
 import { encodeArrayKey } from "../../../src/format/codec/index.js";
@@ -110,8 +111,8 @@ withCustomers("after many new records a put reads nothing, and still notices one
     for (let i = 0; i < 32; i++) await all.put(customer(id++));
   };
   await addMany();
-  const reads = mock.method(SnapshotReader.prototype, "getEntries");
-  await all.insert(customer(id++));
+  const reads = mock.method(TxnPairs.prototype, "getEntries");
+  await all.put(customer(id++));
   await all.batchPut([customer(id++), customer(id++)]);
   reads.mock.restore();
   assert.is(reads.mock.callCount(), 0);
@@ -383,7 +384,7 @@ test("update notices a field that the schema deletes from its input, and refuses
 test("update decodes no more with a synchronous schema than without, and does not wait for it", async () => {
   await using db = await open(":memory:");
   const decode = mock.method(CollectionLayout.prototype, "decode");
-  const awaitSchema = mock.method(CollectionWriter.prototype, "awaitSchema");
+  const awaitSchema = mock.method(CollectionStore.prototype, "awaitSchema");
   using _restore = { [Symbol.dispose]: () => mock.restoreAll() };
   const decodes: number[] = [];
   for (const options of [
@@ -662,7 +663,7 @@ withCustomers("a put reads a unique entry only after its commit has found one", 
   await failure(all.put(customer(2, { email: "1@x" })), "UniqueIndex").finally(() => spy.mock.restore());
   assert.equal(
     spy.mock.calls.map(({ arguments: [keys] }) => keys.length),
-    [1, 1, 3],
+    [3],
   );
 });
 

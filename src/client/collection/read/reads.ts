@@ -83,7 +83,8 @@ class HitReader {
     const keys = entries.map(({ key, value }) => layout.recordKey(layout.ownerOf(key, value)));
     const values = await this.values(keys, entries[0]);
     // Only a write that has bypassed the collection leaves an entry without its record.
-    return keys.flatMap((key, i) => (values[i] ? new Hit(layout, entries[i] as Entry, values[i], key) : []));
+    const hits = keys.map((key, i) => values[i] && new Hit(layout, entries[i] as Entry, values[i], key));
+    return hits.filter((hit) => hit !== undefined);
   }
 
   /**

@@ -132,14 +132,15 @@ export function directBytesMax({ options }: TxnClientContext): number {
 }
 
 /** Returns the store's part if it has all keys, in Regions that have one replica: they share one atomic write there. */
-function solePart(context: TxnClientContext, mutations: readonly DirectMutation[]): StorePart | undefined {
-  const [part, other] =
-    storeParts(
-      context,
-      mutations.map(({ key }) => key),
-    ) ?? [];
+function solePart(context: TxnClientContext, keys: readonly Uint8Array[]): StorePart | undefined {
+  const [part, other] = storeParts(context, keys) ?? [];
   const isSole = part !== undefined && [...part.regions].every(({ peers }) => peers.length === 1);
   return isSole && other === undefined ? part : undefined;
+}
+
+/** Whether the cached Regions of some keys let one call commit them. */
+export function commitsInOneCall(context: TxnClientContext, keys: readonly Uint8Array[]): boolean {
+  return (directRoute(context, keys) ?? solePart(context, keys)) !== undefined;
 }
 
 /** Returns undefined if one phase cannot commit these sorted mutations. Without `terms`, they are blind. */
@@ -150,7 +151,8 @@ export function directWrite(
 ): DirectWrite | undefined {
   const first = (mutations[0] as DirectMutation).key;
   const inOne = directRoute(context, [first, (mutations.at(-1) as DirectMutation).key]);
-  const part = inOne ? undefined : solePart(context, mutations);
+  const keys = (): Uint8Array[] => mutations.map(({ key }) => key);
+  const part = inOne ? undefined : solePart(context, keys());
   const route = inOne ?? part?.route;
   if (route === undefined) return undefined;
   let bytes = 0;
@@ -173,7 +175,7 @@ export function directWrite(
     regions: part?.regions,
     key: first,
     pack: (startTs, mustNotWait) => packWrite(startTs, { ...request, mustNotWait }),
-    fenceKeys: () => mutations.map(({ key }) => key),
+    fenceKeys: keys,
   };
 }
 
@@ -276,13 +278,18 @@ export async function sendWrite(
 
 /**
  * Sends a write that is a transaction of its own, and returns its outcome. A client that can outlive its store chooses
- * the start_ts itself, so that it can ask the next leader about the write. Throws CommitUndetermined.
+ * the start_ts itself, so that it can ask the next leader about the write. So does a caller that has read, by `givenTs`.
+ * Throws CommitUndetermined.
  */
-export async function writeOnce(context: TxnClientContext, write: DirectWrite, op: Backoffer): Promise<SettledOutcome> {
+export async function writeOnce(
+  context: TxnClientContext,
+  write: DirectWrite,
+  op: Backoffer,
+  givenTs?: bigint,
+): Promise<SettledOutcome> {
   const { rpc, time } = context.parts;
-  const startTs = rpc.direct?.stampsWrites
-    ? undefined
-    : (context.prefetched.take(leaseTimeOf(time)) ?? (await context.timestamp(op)));
+  const mustChoose = givenTs === undefined && !rpc.direct?.stampsWrites;
+  const startTs = mustChoose ? (context.prefetched.take(leaseTimeOf(time)) ?? (await context.timestamp(op))) : givenTs;
   const outcome = await writeDirect(context, startTs, write, op);
   if (outcome.kind !== "unknown") return outcome;
   if (startTs === undefined) throw undetermined(op, outcome.why);

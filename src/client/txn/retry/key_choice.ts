@@ -46,6 +46,18 @@ export interface ChosenKeys {
   readonly locksReads: boolean;
 }
 
+/** Remembers that a key is worth its lock in a first retry. */
+export function noteContended({ parts, retryConflictsMs }: TxnClientContext, key: Uint8Array): void {
+  retryConflictsMs.set(mapKey(key), parts.time.nowMs());
+}
+
+const conflictMs = ({ retryConflictsMs }: TxnClientContext, key: Uint8Array): number =>
+  retryConflictsMs.get(mapKey(key)) ?? -Infinity;
+
+export function isContended(context: TxnClientContext, key: Uint8Array): boolean {
+  return conflictMs(context, key) > context.parts.time.nowMs() - CONFLICT_MEMORY_MS;
+}
+
 export class KeyChoice {
   /** The keys on which attempts have conflicted, the latest first. */
   readonly conflictKeys: Uint8Array[] = [];
@@ -64,8 +76,7 @@ export class KeyChoice {
   }
 
   onConflict(key: Uint8Array, lost: LostRead | undefined): void {
-    const { parts, retryConflictsMs } = this.#context;
-    if (this.conflictKeys.unshift(key) > 1) retryConflictsMs.set(mapKey(key), parts.time.nowMs());
+    if (this.conflictKeys.unshift(key) > 1) noteContended(this.#context, key);
     if (lost?.range) this.#lostRanges.push(lost.range);
     else if (lost) this.#lostKeys.add(mapKey(key));
   }
@@ -106,10 +117,9 @@ export class KeyChoice {
 
   /** Returns those of `keys` on which retries have recently conflicted, the latest first. */
   #recentlyContended(keys: readonly Uint8Array[]): Uint8Array[] {
-    const { parts, retryConflictsMs } = this.#context;
-    const sinceMs = parts.time.nowMs() - CONFLICT_MEMORY_MS;
-    const conflictMs = (key: Uint8Array): number => retryConflictsMs.get(mapKey(key)) ?? -Infinity;
-    return keys.filter((key) => conflictMs(key) > sinceMs).sort((a, b) => conflictMs(b) - conflictMs(a));
+    const context = this.#context;
+    const contended = keys.filter((key) => isContended(context, key));
+    return contended.sort((a, b) => conflictMs(context, b) - conflictMs(context, a));
   }
 
   /**

@@ -21,18 +21,19 @@ import { readDirect } from "../direct/calls.js";
 import { heldReader, pagedSnapshot } from "../direct/first_page.js";
 import { hasDirectCalls } from "../direct/routes.js";
 import { ttlDirect } from "../direct/updates.js";
+import type { Entry } from "../expiry.js";
 import { hiddenIn, locksIn } from "../internal_keys.js";
 import type { LockResolver } from "../lock/resolver.js";
 import type { KeySpan } from "../order/latches.js";
 import { checkPlainWrite, openedCollections } from "../plain_writes.js";
 import { OutsideWrites } from "../retry/outside_writes.js";
 import { checkKeyCount } from "../size_limits.js";
-import { byMapKey, type SnapshotReader } from "../snapshot_reader.js";
+import { byMapKey, entryIn, type SnapshotReader } from "../snapshot_reader.js";
 import { sumRange } from "../sums/range_sum.js";
 import { TxnCounters } from "./counters.js";
-import { GetGroups } from "./get_groups.js";
+import { GetGroups, mayShare } from "./get_groups.js";
 import { pageDeletion } from "./range_page.js";
-import { type LatchedCall, type SingleWrite, SingleWriter } from "./writer.js";
+import { type DirectOnly, type LatchedCall, type SingleWrite, SingleWriter } from "./writer.js";
 import { BatchWrite, ExpireWrite, SwapWrite } from "./writes.js";
 
 /** Keys of a range that one request asks for, and that one transaction deletes. */
@@ -65,9 +66,7 @@ export class TxnPairs implements PairAccess {
     this.#resolver = resolver;
     this.#writer = new SingleWriter(context, resolver);
     this.#counters = new TxnCounters(context, resolver, this.#writer);
-    this.#gets = new GetGroups(context, (key, op) =>
-      context.window.run(op, () => this.#atSnapshot(op, (reader) => reader.get(key, op))),
-    );
+    this.#gets = new GetGroups(context, (op, read) => context.window.run(op, () => this.#atSnapshot(op, read)));
   }
 
   /**
@@ -75,9 +74,7 @@ export class TxnPairs implements PairAccess {
    * it has missed could still get a timestamp below that of an earlier snapshot.
    */
   get(key: Uint8Array, options: OperationOptions): Promise<Uint8Array | undefined> {
-    // A group relies on its first get having the earliest deadline.
-    const mayShare = !options.signal && options.timeoutMs === undefined;
-    return this.#traced("Get", () => (mayShare && this.#gets.get(key)) || this.#getAlone(key, options));
+    return this.#traced("Get", () => (mayShare(options) && this.#gets.get(key)) || this.#getAlone(key, options));
   }
 
   batchGet(keys: readonly Uint8Array[], options: OperationOptions): Promise<ReadonlyMap<string, Uint8Array>> {
@@ -170,6 +167,28 @@ export class TxnPairs implements PairAccess {
     }
   }
 
+  /** Reads `common` and then `keys` at one timestamp. Concurrent calls for one key each share the read of `common`. */
+  getEntries(
+    common: Uint8Array,
+    keys: readonly Uint8Array[],
+    options: OperationOptions,
+  ): Promise<(Entry | undefined)[]> {
+    const [key] = keys;
+    const shared = key && keys.length === 1 && mayShare(options) && this.#gets.getWith(common, key);
+    if (shared) return shared;
+    const all = [common, ...keys];
+    return this.#inWindow(options, async (op) => {
+      const direct = await readDirect(this.#context, all, op);
+      return direct ? all.map((_, i) => entryIn(direct, i)) : this.#atSnapshot(op, (it) => it.getEntries(all, op));
+    });
+  }
+
+  /** Returns whether a direct call has committed; if not, it has had no effect. `name` is that of the program's call. */
+  tryWrite(name: string, write: DirectOnly<true>, held: LatchedCall): Promise<true | undefined> {
+    const call = { call: name, keys: () => write.keys, hasWritten: Boolean };
+    return OutsideWrites.note(this.#context, this.#writer.tryWrite(write, held), call);
+  }
+
   async count(range: WireRange, limit: number, options: OperationOptions): Promise<number> {
     return Number((await this.#traced("Count", () => this.#sum("count", range, limit, options))).totalKvs);
   }
@@ -182,7 +201,7 @@ export class TxnPairs implements PairAccess {
   }
 
   /** Returns some calls without their spans, for callers that have a span of their own. */
-  untraced(): Pick<TxnPairs, "get" | "batchGet" | "count" | "scan" | "inTurn"> {
+  untraced(): Pick<TxnPairs, "get" | "batchGet" | "count" | "scan" | "inTurn" | "getEntries" | "tryWrite"> {
     return {
       get: (key, options) => this.#getAlone(key, options),
       batchGet: (keys, options) => this.#getAll(keys, options),
@@ -190,6 +209,8 @@ export class TxnPairs implements PairAccess {
       scan: (plan, options, reverse) =>
         this.#scan(plan, reverse, () => this.#context.newOp(options), hiddenIn(plan.range, this.mode, options)),
       inTurn: (span, options, work) => this.inTurn(span, options, work),
+      getEntries: (common, keys, options) => this.getEntries(common, keys, options),
+      tryWrite: (name, write, held) => this.tryWrite(name, write, held),
     };
   }
 

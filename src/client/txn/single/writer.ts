@@ -40,6 +40,8 @@ export interface SingleWrite<T> {
   runIn(txn: OpenTransaction): Promise<Outcome<T>>;
 }
 
+export type DirectOnly<T> = Omit<SingleWrite<T>, "runIn">;
+
 /** A call that holds the latches of some keys, or waits for them. */
 export interface LatchedCall {
   readonly options: BeginOptions;
@@ -66,7 +68,21 @@ export class SingleWriter {
   }
 
   /** Takes the latch unless the caller has it as `held`, tries the direct call, and otherwise runs a transaction. */
-  async write<T>(write: SingleWrite<T>, options: BeginOptions, held?: LatchedCall): Promise<T> {
+  write<T>(write: SingleWrite<T>, options: BeginOptions, held?: LatchedCall): Promise<T> {
+    return this.#write(write, options, held, (call, memory) => this.#runTransaction(write, call, memory));
+  }
+
+  /** Like write(), for a caller that has its own transaction. Returns undefined if the direct call has had no effect. */
+  tryWrite<T>(write: DirectOnly<T>, held: LatchedCall): Promise<T | undefined> {
+    return this.#write<T | undefined>(write, held.options, held, async () => undefined);
+  }
+
+  async #write<T>(
+    write: Omit<DirectOnly<T>, "hasWritten">,
+    options: BeginOptions,
+    held: LatchedCall | undefined,
+    otherwise: (call: LatchedCall, memory: WindowEntry | undefined) => Promise<T>,
+  ): Promise<T> {
     const context = this.#context;
     const call = held ?? this.latch(write.keys, options);
     const { op } = call;
@@ -90,7 +106,7 @@ export class SingleWriter {
           throw error;
         }
       }
-      return await this.#runTransaction(write, call, memory);
+      return await otherwise(call, memory);
     } finally {
       slot?.leave();
       memory?.leave();
