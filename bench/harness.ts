@@ -24,6 +24,7 @@ export interface BenchContext {
 export const FLAGS = {
   quick: { type: "boolean" },
   alone: { type: "boolean" },
+  covering: { type: "boolean" },
   rows: { type: "string" },
   binding: { type: "string" },
   server: { type: "string" },

@@ -75,6 +75,9 @@ Flags of the areas client, sql and steady, of which network takes the first five
   --rounds N           rounds after the warm-up (default: 3)
   --seconds N          length of a round (default: 3)
 
+Flags of the area collection, beside --quick, --alone, --records, --rounds and --seconds:
+  --covering           makes the sorted index covering
+
 Flags of the area failover:
   --rows A,B           faults: freeze, cut, deaf, fsync, kill, restart; "all" adds mute and apart.
                        Of failover/calm: overload, far, pauses, flap

@@ -1,17 +1,22 @@
-/** Writes and index pages of a collection, beside the same keys written by hand, PostgreSQL and better-sqlite3. */
+/** The calls of a collection, beside PostgreSQL and better-sqlite3. */
 import { open } from "../../src/open/index.js";
 import { ANY_PORTS, Rutile } from "../../test/support/process/rutile.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import { positive } from "../goals/options.js";
 import { type BenchContext, type Report, seededU32 } from "../harness.js";
 import { figure, medianOf } from "../server/support/loads.js";
-import { type Customer, collectionSide, postgresSide, recipeSide, type Side, sqliteSide } from "./sides.js";
+import { type Customer, collectionSide, postgresSide, type Side, sqliteSide } from "./sides.js";
 
-/** The share of the rates by hand that a collection must reach. */
-const GOAL = 0.85;
 const STATUSES = ["trial", "active", "late", "gone"];
 const PAGE = 20;
-const LOADED_AT_ONCE = 1000;
+/** A count passes about this many entries. */
+const COUNTED = 1000;
+const LOAD = { records: 500, callers: 4 };
+const CALLERS = 32;
+const CALLS = ["page", "get", "count", "insert", "put", "update"] as const;
+
+const together = (callers: number, loop: () => Promise<void>): Promise<unknown> =>
+  Promise.all(Array.from({ length: callers }, loop));
 
 /** A side with its own random numbers, so that all sides get the same calls. */
 class Player {
@@ -23,25 +28,55 @@ class Player {
     private readonly records: number,
   ) {}
 
-  async load(): Promise<void> {
-    while (this.nextId < this.records) {
-      const length = Math.min(LOADED_AT_ONCE, this.records - this.nextId);
-      await this.side.load(Array.from({ length }, () => this.customer(this.nextId++)));
-    }
-  }
-
-  insert(): unknown {
-    return this.side.put(this.customer(this.nextId++));
-  }
-
-  /** It moves the record in the sorted index. */
-  replace(): unknown {
-    return this.side.put(this.customer(this.random() % this.records));
+  /** Returns the records a second. */
+  async load(): Promise<number> {
+    const beganMs = performance.now();
+    await together(LOAD.callers, async () => {
+      while (this.nextId < this.records) {
+        const length = Math.min(LOAD.records, this.records - this.nextId);
+        await this.side.load(Array.from({ length }, () => this.customer(this.nextId++)));
+      }
+    });
+    const rate = (1000 * this.records) / (performance.now() - beganMs);
+    await this.side.settle?.();
+    return rate;
   }
 
   async page(): Promise<void> {
     const found = await this.side.page(this.status(), this.random() % (this.records >> 1), PAGE);
-    if (found.length !== PAGE) throw new Error(`${this.side.series}: a page has ${found.length} records`);
+    this.expect(found.length === PAGE, "a page is not full");
+  }
+
+  async get(): Promise<void> {
+    const id = this.loadedId();
+    this.expect(Object(await this.side.get(id)).id === id, "a get has missed its record");
+  }
+
+  async count(): Promise<void> {
+    const width = Math.min(STATUSES.length * COUNTED, this.records >> 1);
+    const since = this.random() % (this.records - width);
+    this.expect((await this.side.count(this.status(), since, since + width)) > 0, "a count is 0");
+  }
+
+  insert(): Promise<unknown> {
+    return this.side.insert(this.customer(this.nextId++));
+  }
+
+  /** It moves the record in the sorted index. */
+  put(): Promise<unknown> {
+    return this.side.put(this.customer(this.loadedId()));
+  }
+
+  async update(): Promise<void> {
+    this.expect(Object(await this.side.update(this.loadedId())).visits > 0, "an update has not counted");
+  }
+
+  private expect(isRight: boolean, problem: string): void {
+    if (!isRight) throw new Error(`${this.side.series}: ${problem}`);
+  }
+
+  private loadedId(): number {
+    return this.random() % this.records;
   }
 
   private status(): string {
@@ -49,47 +84,44 @@ class Player {
   }
 
   private customer(id: number): Customer {
-    return {
-      id,
-      email: `${id}@example.com`,
-      status: this.status(),
-      since: this.random() % this.records,
-      notes: "n".repeat(100),
-    };
+    const [status, since] = [this.status(), this.random() % this.records];
+    return { id, email: `${id}@example.com`, status, since, visits: 0, notes: "n".repeat(100) };
   }
 }
 
-async function rateOf(call: () => unknown, atOnce: number, ms: number): Promise<number> {
+async function rateOf(call: () => Promise<unknown>, callers: number, ms: number): Promise<number> {
   const beganMs = performance.now();
   let calls = 0;
-  const loop = async (): Promise<void> => {
+  await together(callers, async () => {
     do {
       await call();
       calls++;
     } while (performance.now() - beganMs < ms);
-  };
-  await Promise.all(Array.from({ length: atOnce }, loop));
+  });
   return (1000 * calls) / (performance.now() - beganMs);
 }
 
-/** The first two players are the keys by hand and the collection. They take turns, and the first round warms up. */
+/** The first player is the collection. They take turns, and the first round of each call warms up. */
 async function measure(place: string, players: readonly Player[], rounds: number, ms: number): Promise<Report[]> {
   const reports: Report[] = [];
-  for (const player of players) await player.load();
-  for (const call of ["page", "insert", "replace"] as const) {
-    for (const atOnce of [1, 32]) {
-      const all = players.map((player) => ({ player, rates: [] as number[] }));
-      for (let round = 0; round <= rounds; round++) {
-        for (const { player, rates } of round % 2 === 0 ? all : all.toReversed()) {
-          const rate = await rateOf(() => player[call](), atOnce, ms);
-          if (round > 0) rates.push(rate);
-        }
-      }
-      const name = `${place}: ${call}, ${atOnce} at a time`;
-      const [byHand = [], collection = []] = all.map(({ rates }) => rates);
-      const ratio = medianOf(collection.map((rate, round) => rate / (byHand[round] as number)));
-      console.log(`${name}: ${GOAL} of the rate by hand: ${ratio >= GOAL ? "yes" : "NO"} (${ratio.toFixed(2)})`);
-      reports.push(...all.map(({ player, rates }) => figure(name, player.side.series, rates, "-", "calls/s")));
+  const row = async (name: string, count: number, rate: (player: Player) => Promise<number>): Promise<void> => {
+    const all = players.map((player) => ({ player, rates: [] as number[] }));
+    for (let round = 0; round < count; round++)
+      for (const { player, rates } of round % 2 === 0 ? all : all.toReversed()) rates.push(await rate(player));
+    const [own, peer] = all;
+    if (own && peer) {
+      const ratio = medianOf(own.rates.map((it, round) => it / (peer.rates[round] as number)));
+      console.log(`${place}: ${name}: ${ratio.toFixed(2)} of the rate of ${peer.player.side.series}`);
+    }
+    reports.push(...all.map(({ player, rates }) => figure(`${place}: ${name}`, player.side.series, rates, "-", "1/s")));
+  };
+  await row("load", 1, (player) => player.load());
+  await row("page, right after the load", 1, (player) => rateOf(() => player.page(), CALLERS, rounds * ms));
+  for (const call of CALLS) {
+    for (const callers of [1, CALLERS]) {
+      const rate = (player: Player): Promise<number> => rateOf(() => player[call](), callers, ms);
+      for (const player of players) await rate(player);
+      await row(`${call}, ${callers} at a time`, rounds, rate);
     }
   }
   return reports;
@@ -105,23 +137,21 @@ export async function run({ flags = {}, mode }: BenchContext): Promise<Report[]>
   const reports: Report[] = [];
   for (const records of sizes.map((size) => positive("records", size))) {
     for (const place of ["directory", "server"]) {
-      const [servers, sides]: [Rutile[], Side[]] = [[], []];
-      // Each side has a store of its own, so that it does not push the other out of the caches.
-      const openDb = async () => {
-        if (place === "directory") return open(tmpDir("collection"));
-        const server = new Rutile(["start", ...ANY_PORTS, "--data-dir", tmpDir("collection")]);
-        servers.push(server);
-        return open(`rutile://${(await server.ready()).pd}`, { connectTimeoutMs: 60_000 });
-      };
+      const dir = tmpDir("collection");
+      const server = place === "server" ? new Rutile(["start", ...ANY_PORTS, "--data-dir", dir]) : undefined;
+      const sides: Side[] = [];
       try {
-        for (const start of [recipeSide, collectionSide]) sides.push(await start(openDb));
-        const other = flags.alone ? undefined : place === "directory" ? sqliteSide() : await postgresSide();
+        const db = await (server
+          ? open(`rutile://${(await server.ready()).pd}`, { connectTimeoutMs: 60_000 })
+          : open(dir));
+        sides.push(await collectionSide(db, Boolean(flags.covering)));
+        const other = flags.alone ? undefined : server ? await postgresSide() : sqliteSide();
         if (other !== undefined) sides.push(other);
         const players = sides.map((side) => new Player(side, records));
         reports.push(...(await measure(`${place}, ${records} records`, players, rounds, 1000 * seconds)));
       } finally {
         for (const side of sides) await side.close();
-        for (const server of servers) await server.stop();
+        await server?.stop();
       }
     }
   }

@@ -1,7 +1,7 @@
 /** Customers with a unique and a sorted index, in each store that the bench compares. All sync every write. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { JsonForm, open, Transaction } from "../../src/open/index.js";
+import type { Client } from "../../src/open/index.js";
 import { tmpDir } from "../../test/support/tmp.js";
 import { PEERS_FOLDER, peer } from "../embedded/stores.js";
 import { poolOf } from "../network/support/calls.js";
@@ -12,77 +12,77 @@ export interface Customer {
   readonly email: string;
   readonly status: string;
   readonly since: number;
+  readonly visits: number;
   readonly notes: string;
 }
 
-export interface Side {
+interface Calls {
+  get(id: number): Promise<unknown>;
+  insert(customer: Customer): Promise<unknown>;
+  /** Adds or replaces a customer. */
+  put(customer: Customer): Promise<unknown>;
+  /** Counts a visit, which no index has, and returns the customer. */
+  update(id: number): Promise<unknown>;
+  /** Returns the first customers with a status, from a time on. */
+  page(status: string, since: number, limit: number): Promise<unknown[]>;
+  count(status: string, since: number, until: number): Promise<number>;
+}
+
+export interface Side extends Calls {
   readonly series: string;
   /** Adds new customers in one transaction. */
   load(customers: readonly Customer[]): unknown;
-  /** Adds or replaces a customer. */
-  put(customer: Customer): unknown;
-  /** Returns the first customers with a status, from a time on. */
-  page(status: string, since: number, limit: number): Promise<unknown[]>;
+  /** Called once after the load. */
+  settle?(): unknown;
   close(): unknown;
 }
 
-type Open = () => ReturnType<typeof open>;
-
-export async function collectionSide(openDb: Open): Promise<Side> {
-  const db = await openDb();
-  const indexes = { email: { on: "email", unique: true }, status: { on: ["status", "since"] } } as const;
+export async function collectionSide(db: Client, covering: boolean): Promise<Side> {
+  const indexes = { email: { on: "email", unique: true }, status: { on: ["status", "since"], covering } } as const;
   const customers = await db.json.collection<Customer>("customer", { key: "id", indexes });
+  const sorted = customers.index("status");
   return {
     series: "collection",
     load: (all) => customers.batchPut(all),
+    get: (id) => customers.get(id),
+    insert: (customer) => customers.insert(customer),
     put: (customer) => customers.put(customer),
-    page: async (status, start, limit) =>
-      (await customers.index("status").page({ equal: [status], start, limit })).records,
-    close: () => db.close(),
-  };
-}
-
-/** The same keys, as a program writes them by hand. */
-export async function recipeSide(openDb: Open): Promise<Side> {
-  const db = (await openDb()).json;
-  const add = async (txn: Transaction<JsonForm>, customer: Customer): Promise<void> => {
-    const { email, id, since, status } = customer;
-    await txn.insert(["email", email], id);
-    await txn.put(["status", status, since, id], id);
-    await txn.put(["user", id], customer);
-  };
-  return {
-    series: "by hand",
-    load: (all) => db.transaction((txn) => Promise.all(all.map((customer) => add(txn, customer)))),
-    put: (customer) =>
-      db.transaction(async (txn) => {
-        const old = await txn.get<Customer>(["user", customer.id]);
-        if (old)
-          await txn.batchDelete([
-            ["email", old.email],
-            ["status", old.status, old.since, old.id],
-          ]);
-        await add(txn, customer);
-      }),
-    page: (status, since, limit) =>
-      db.transaction(async (txn) => {
-        const hits = await txn
-          .scan<number>({ prefix: ["status", status], start: ["status", status, since], limit })
-          .toArray();
-        return txn.batchGet(hits.map(({ value: id }) => ["user", id]));
-      }),
+    update: (id) => customers.update(id, (old) => ({ ...old, visits: old.visits + 1 })),
+    page: async (status, start, limit) => (await sorted.page({ equal: [status], start, limit })).records,
+    count: (status, start, end) => sorted.count({ equal: [status], start, end }),
     close: () => db.close(),
   };
 }
 
 const TABLE = `create table customer
-  (id integer primary key, email text unique, status text, since integer, notes text);
+  (id integer primary key, email text unique, status text, since integer, visits integer, notes text);
   create index by_status on customer (status, since, id)`;
-const REPLACING = `on conflict (id) do update
-  set email = excluded.email, status = excluded.status, since = excluded.since, notes = excluded.notes`;
-const pageSql = (...[status, since, limit]: string[]): string =>
-  `select * from customer where status = ${status} and since >= ${since} order by since, id limit ${limit}`;
-const cellsOf = ({ email, id, notes, since, status }: Customer): unknown[] => [id, email, status, since, notes];
+const INSERT = "insert into customer values ($1, $2, $3, $4, $5, $6)";
+const SQL = {
+  get: "select * from customer where id = $1",
+  insert: INSERT,
+  put: `${INSERT} on conflict (id) do update set email = excluded.email, status = excluded.status,
+    since = excluded.since, visits = excluded.visits, notes = excluded.notes`,
+  update: "update customer set visits = visits + 1 where id = $1 returning *",
+  page: "select * from customer where status = $1 and since >= $2 order by since, id limit $3",
+  count: "select count(*) as count from customer where status = $1 and since >= $2 and since < $3",
+};
+
+function cellsOf({ email, id, notes, since, status, visits }: Customer): unknown[] {
+  return [id, email, status, since, visits, notes];
+}
+
+/** `ask` runs a statement, and returns its rows. */
+function sqlCalls(ask: (name: keyof typeof SQL, values: unknown[]) => Promise<unknown[]>): Calls {
+  return {
+    get: async (id) => (await ask("get", [id]))[0],
+    insert: (customer) => ask("insert", cellsOf(customer)),
+    put: (customer) => ask("put", cellsOf(customer)),
+    update: async (id) => (await ask("update", [id]))[0],
+    page: (...values) => ask("page", values),
+    count: async (...values) => Number(Object((await ask("count", values))[0]).count),
+  };
+}
 
 export async function postgresSide(): Promise<Side | undefined> {
   const served = await postgres();
@@ -96,15 +96,22 @@ export async function postgresSide(): Promise<Side | undefined> {
       ask("load", "insert into customer select * from json_populate_recordset(null::customer, $1)", [
         JSON.stringify(all),
       ]),
-    put: (customer) => ask("put", `insert into customer values ($1, $2, $3, $4, $5) ${REPLACING}`, cellsOf(customer)),
-    page: (...values) => ask("page", pageSql("$1", "$2", "$3"), values),
+    settle: () => pool.query("vacuum analyze customer"),
+    ...sqlCalls((name, values) => ask(name, SQL[name], values)),
     close: () => pool.end().finally(served.stop),
   };
 }
 
+interface Statement {
+  /** Whether it returns rows. */
+  readonly reader: boolean;
+  run(values: unknown[]): unknown;
+  all(values: unknown[]): unknown[];
+}
+
 interface Sqlite {
   exec(sql: string): void;
-  prepare(sql: string): { run(values: unknown[]): unknown; all(values: unknown[]): unknown[] };
+  prepare(sql: string): Statement;
   transaction<A>(run: (argument: A) => void): (argument: A) => void;
   close(): void;
 }
@@ -116,15 +123,17 @@ export function sqliteSide(): Side | undefined {
   }
   const db = new (peer<new (file: string) => Sqlite>("better-sqlite3"))(join(tmpDir("sqlite"), "customers.db"));
   db.exec(`pragma journal_mode = wal; pragma synchronous = full; ${TABLE}`);
-  const insert = db.prepare(`insert into customer values (?, ?, ?, ?, ?) ${REPLACING}`);
-  const select = db.prepare(pageSql("?", "?", "?"));
+  const prepared = new Map<string, Statement>();
+  const ask = (name: keyof typeof SQL, values: unknown[]): unknown[] => {
+    const statement = prepared.getOrInsertComputed(name, () => db.prepare(SQL[name].replaceAll(/\$\d/g, "?")));
+    return statement.reader ? statement.all(values) : [statement.run(values)];
+  };
   return {
     series: "better-sqlite3",
     load: db.transaction((all: readonly Customer[]) => {
-      for (const customer of all) insert.run(cellsOf(customer));
+      for (const customer of all) ask("insert", cellsOf(customer));
     }),
-    put: (customer) => insert.run(cellsOf(customer)),
-    page: async (...values) => select.all(values),
+    ...sqlCalls(async (name, values) => ask(name, values)),
     close: () => db.close(),
   };
 }
