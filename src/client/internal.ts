@@ -4,7 +4,8 @@ export { toKeyBytes } from "./arguments.js";
 export { type LogFeed, type LoggedChange, type LogWatch, logFeedOf } from "./change_feed.js";
 export { collectionsOf } from "./client.js";
 export { BYTES, VALUES } from "./coding.js";
-export { BulkWrites, checkKeepsDefinitions, writeIfRecord } from "./collection/bulk.js";
+export { BulkWrites, writeIfRecord } from "./collection/bulk.js";
+export { checkKeepsDefinitions } from "./collection/bulk_definitions.js";
 export {
   collectionNames,
   findDefinition,

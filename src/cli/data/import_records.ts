@@ -149,8 +149,8 @@ export class RecordImport {
   }
 
   /**
-   * Creates the collection if it is new, and lets its deletion end the import. Call it before the first write, so that a
-   * bad file creates nothing.
+   * Creates the collection if it is new, and lets its deletion end the import. Call it before the first write, so that
+   * a bad file creates nothing.
    */
   async begin(config: ClientConfig, bulk: BulkWrites): Promise<void> {
     const { name, shape } = this.layout;

@@ -278,7 +278,7 @@ export async function sendWrite(
 
 /**
  * Sends a write that is a transaction of its own, and returns its outcome. A client that can outlive its store chooses
- * the start_ts itself, so that it can ask the next leader about the write. So does a caller that has read, by `givenTs`.
+ * the start_ts itself, so that it can ask the next leader about the write. A caller that has read passes `givenTs`.
  * Throws CommitUndetermined.
  */
 export async function writeOnce(

@@ -183,7 +183,7 @@ export class TxnPairs implements PairAccess {
     });
   }
 
-  /** Returns whether a direct call has committed; if not, it has had no effect. `name` is that of the program's call. */
+  /** Returns whether a direct call has committed; if not, it has had no effect. `name` names the program's call. */
   tryWrite(name: string, write: DirectOnly<true>, held: LatchedCall): Promise<true | undefined> {
     const call = { call: name, keys: () => write.keys, hasWritten: Boolean };
     return OutsideWrites.note(this.#context, this.#writer.tryWrite(write, held), call);

@@ -72,7 +72,7 @@ export class SingleWriter {
     return this.#write(write, options, held, (call, memory) => this.#runTransaction(write, call, memory));
   }
 
-  /** Like write(), for a caller that has its own transaction. Returns undefined if the direct call has had no effect. */
+  /** Like write(), for a caller with its own transaction. Returns undefined if the direct call has had no effect. */
   tryWrite<T>(write: DirectOnly<T>, held: LatchedCall): Promise<T | undefined> {
     return this.#write<T | undefined>(write, held.options, held, async () => undefined);
   }
