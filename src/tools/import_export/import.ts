@@ -170,29 +170,26 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
   let foundExpired = 0;
   let isTxn: boolean | undefined;
   let knownLeft = journal.written;
-  const save = (into: ImportQueue, isLast = false): Promise<void> =>
-    journal.save(Math.max(journal.written, into.written), isLast);
-  let hasRepeated = false;
   const put = async (into: ImportQueue, pairs: readonly DataPair[]): Promise<void> => {
     // This includes the pairs of an interrupted run, whose pauses this run takes over and ends.
     for (const pair of pairs) if (pair.isTxn === true) pauses?.add(pair);
     await pauses?.begin();
-    for (const pair of pairs) {
-      if (knownLeft-- > 0) {
-        // Records may have waited in memory, or their collection may have been dropped since. So none is skipped.
-        if (pair.isTxn !== true || !collections?.bulk.covers(pair)) {
-          into.skip(1);
-          continue;
-        }
-        if (!hasRepeated) note("the records of collections are written again");
-        hasRepeated = true;
-      }
+    // Records may have waited in memory, or their collection may have been dropped since. So they are written again,
+    // and so are the jobs, whose changes of records that undoes.
+    const counted = pairs.slice(0, knownLeft);
+    const first = counted.findIndex((pair) => pair.isTxn === true && collections?.bulk.covers(pair));
+    const known = first < 0 ? counted.length : first;
+    knownLeft = first < 0 ? knownLeft - known : 0;
+    into.skip(known);
+    if (first >= 0)
+      note(`pair ${into.written + 1} belongs to a collection, so all pairs from there on are written again`);
+    for (const pair of pairs.slice(known)) {
       // A raw and a transactional pair may have the same key, and they have different writers.
       if (pair.isTxn !== isTxn) await into.end();
       isTxn = pair.isTxn;
       await into.put(pair);
     }
-    await save(into);
+    await journal.save(into.written);
   };
   const jobs = new JobsLast();
   try {
@@ -218,7 +215,7 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
     }
   } catch (error) {
     if (!(error instanceof DataError)) {
-      if (queue !== undefined) await save(queue, true);
+      if (queue !== undefined) await journal.save(queue.written, true);
       throw error;
     }
     await queue?.end();

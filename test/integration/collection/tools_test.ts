@@ -4,7 +4,7 @@
  * @timeout 600
  */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mock } from "node:test";
 import { test } from "uvu";
@@ -842,6 +842,30 @@ onDirectory(
     assert.is(await later.count(), 2100);
   },
 );
+
+onDirectory("a resumed import that resets records also writes their jobs again", async ({ ctl, db }) => {
+  const [all, queue] = [await customersOf(db), db.json.queue("pay")];
+  await Promise.all([all.put(customer(1)), queue.add(1)]);
+  const path = join(tmpDirInMemory(), "pairs.jsonl");
+  await ctl("export", path);
+  const written: unknown[] = [];
+  const bulk = new BulkWrites();
+  const inner = txnWriter(db, bulk);
+  const writer: Writer = { ...inner, write: async (pairs) => void written.push(...pairs) };
+  const plan = { path, format: undefined, identity: "same", saveMs: 0, progress: new ProgressLine(), note: () => {} };
+  const collections = { bulk, finish: async () => [] };
+  const run = () => importPairs({ ...plan, writer, collections, prepare: (pairs) => pairs });
+  const { pairs } = await run();
+  const { mtimeMs, size } = statSync(path);
+  writeFileSync(
+    `${path}.import.json`,
+    JSON.stringify({ identity: `same ${size} ${mtimeMs} jobs last`, written: pairs }),
+  );
+  const notes = mock.method(plan, "note");
+  await run();
+  assert.match(`${notes.mock.calls[0]?.arguments}`, `resuming after ${pairs} pairs`);
+  assert.equal(written.slice(pairs), written.slice(0, pairs));
+});
 
 test("a restore copies a wrong index, and a forced one ends if records do not fit their indexes", async () => {
   const [dir, copy, backup] = [tmpDirInMemory(), tmpDirInMemory(), join(tmpDirInMemory(), "backup")];
