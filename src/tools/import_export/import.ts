@@ -175,7 +175,7 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
     for (const pair of pairs) if (pair.isTxn === true) pauses?.add(pair);
     await pauses?.begin();
     // Records may have waited in memory, or their collection may have been dropped since. So they are written again,
-    // and so are the jobs, whose changes of records that undoes.
+    // and so is all that follows, such as the jobs whose work that undoes.
     const counted = pairs.slice(0, knownLeft);
     const first = counted.findIndex((pair) => pair.isTxn === true && collections?.bulk.covers(pair));
     const known = first < 0 ? counted.length : first;
