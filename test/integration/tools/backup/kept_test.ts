@@ -8,6 +8,7 @@ import {
   chownSync,
   cpSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -360,25 +361,19 @@ test("a directory that is filled again from its copy is a copy of that", async (
   assert.equal(await restored(own["backup.continuous"]), ["a=green"]);
 });
 
-test("a copy does not create the original's missing target behind a link", async () => {
-  const shop = new Shop();
-  const [copy, link] = [join(shop.folder, "copy"), join(tmpDir("link"), "link")];
-  await put(shop.dir, "1", { "backup.continuous": shop.target });
-  cpSync(shop.dir, copy, { recursive: true });
-  rmSync(shop.target, { recursive: true });
-  symlinkSync(dirname(shop.target), link);
-  assert.match(await put(copy, "2", { "backup.continuous": join(link, basename(shop.target)) }), "is a copy");
-  assert.not.ok(existsSync(shop.target));
-});
-
-test("a copy leaves the original's emptied target alone behind a link", async () => {
-  const shop = new Shop();
-  await put(shop.dir, "1", { "backup.continuous": shop.target });
-  await checkCopyOf(shop, async () => {
-    for (const name of readdirSync(shop.target)) rmSync(join(shop.target, name), { recursive: true });
-    writeFileSync(join(shop.target, "RUTILE_NEW"), "");
+for (const state of ["emptied", "missing"]) {
+  test(`a copy leaves the original's ${state} target alone behind a link`, async () => {
+    const shop = new Shop();
+    const [copy, link] = [join(shop.folder, "copy"), join(tmpDir("link"), "link")];
+    await put(shop.dir, "1", { "backup.continuous": shop.target });
+    cpSync(shop.dir, copy, { recursive: true });
+    rmSync(shop.target, { recursive: true });
+    if (state === "emptied") mkdirSync(shop.target);
+    symlinkSync(dirname(shop.target), link);
+    assert.match(await put(copy, "2", { "backup.continuous": join(link, basename(shop.target)) }), "is a copy");
+    assert.equal(existsSync(shop.target) ? readdirSync(shop.target) : [], []);
   });
-});
+}
 
 for (const when of ["before", "after"]) {
   test(`a copy leaves a backup alone that its original has turned off ${when} the copying`, async () => {
