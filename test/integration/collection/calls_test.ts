@@ -111,11 +111,12 @@ withCustomers("after many new records a put reads nothing, and still notices one
     for (let i = 0; i < 32; i++) await all.put(customer(id++));
   };
   await addMany();
-  const reads = mock.method(TxnPairs.prototype, "getEntries");
+  const reads = [mock.method(TxnPairs.prototype, "getEntries"), mock.method(SnapshotReader.prototype, "getEntries")];
+  await all.insert(customer(id++));
   await all.put(customer(id++));
   await all.batchPut([customer(id++), customer(id++)]);
-  reads.mock.restore();
-  assert.is(reads.mock.callCount(), 0);
+  mock.restoreAll();
+  for (const spy of reads) assert.is(spy.mock.callCount(), 0);
   await all.put(customer(1, { email: "other@x", status: "active" }));
   await addMany();
   await failure(all.insert(customer(2, { email: "new@x" })), "AlreadyExist");
@@ -659,11 +660,13 @@ withCustomers("a read of an index does not pass over all writes of its transacti
 withCustomers("a put reads a unique entry only after its commit has found one", async (all) => {
   await all.put(customer(0));
   const spy = mock.method(SnapshotReader.prototype, "getEntries");
+  const direct = mock.method(TxnPairs.prototype, "getEntries");
   await all.put(customer(1));
-  await failure(all.put(customer(2, { email: "1@x" })), "UniqueIndex").finally(() => spy.mock.restore());
+  await failure(all.put(customer(2, { email: "1@x" })), "UniqueIndex").finally(() => mock.restoreAll());
+  const reads = [...direct.mock.calls.map((it) => it.arguments[1]), ...spy.mock.calls.map((it) => it.arguments[0])];
   assert.equal(
-    spy.mock.calls.map(({ arguments: [keys] }) => keys.length),
-    [3],
+    reads.map((keys) => keys.length),
+    [1, 1, 3],
   );
 });
 
