@@ -100,7 +100,7 @@ export class BulkWrites {
   /** The collections whose definitions an undo brings back, and whose unique indexes it has not claimed yet. */
   readonly #undone = new Set<string>();
   /** By name: the first stored collection that the command has seen, with a timestamp at which it was stored. */
-  readonly #stored = new Map<string, { readonly revision: number; readonly ts: bigint }>();
+  readonly #stored = new Map<string, { readonly identity: number; readonly ts: bigint }>();
   /** By the map key of a record or a definition: why records were left out without waiting. */
   readonly #failures = new Map<string, ClientError>();
   /** By map key: the records that could not be written. A later change may replace one, or free its unique value. */
@@ -132,14 +132,14 @@ export class BulkWrites {
   }
 
   /** Without `ts`, the definition was stored before any write of the command began. */
-  noteStored(name: string, { revision }: Pick<Definition, "revision">, ts = 0n): void {
-    this.#stored.getOrInsert(name, { revision, ts });
+  noteStored(name: string, definition: Definition, ts = 0n): void {
+    this.#stored.getOrInsert(name, { identity: identityOf(definition), ts });
   }
 
   /** Returns a stored definition, unless its collection has replaced the one that the command has seen first. */
   #unlessReplaced(name: string, found: Definition | undefined): Definition | undefined {
     const first = this.#stored.get(name);
-    return found && first && identityOf(found) !== identityOf(first) ? undefined : found;
+    return found && first && identityOf(found) !== first.identity ? undefined : found;
   }
 
   async #findStored(host: CollectionHost, name: string): Promise<Definition | undefined> {

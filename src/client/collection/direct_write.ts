@@ -11,6 +11,7 @@
  */
 import { compareBytes, EMPTY_BYTES } from "../../base/index.js";
 import { kvrpcpb } from "../../format/pb/index.js";
+import { WRITE_DECLINED } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import { leaseTimeOf } from "../lease_time.js";
 import { ONE_PC_KEYS_MAX } from "../txn/commit/plan.js";
@@ -101,7 +102,7 @@ export async function writeDirectly<T>(
     const plain = directWrite(context, mutations, { primary: written[0] as Uint8Array });
     const reads = { readTs: startTs, keys: [], ranges: [], held: last.guard, scannedMax: 0 };
     const write = plain && checkedWrite(context, plain, reads);
-    const { kind } = write ? await writeOnce(context, write, op, startTs) : { kind: "declined" };
+    const { kind } = write ? await writeOnce(context, write, op, startTs) : WRITE_DECLINED;
     if (kind === "written") return { result: true, isChanged: true };
     if (keys.length === 1 && (kind === "conflict" || kind === "locked")) noteContended(context, keys[0] as Uint8Array);
     op.check();

@@ -52,7 +52,7 @@ const IDENTITIES = 2 ** 31;
 /** Returns the revision of a new collection. `random` is in [0, 1). */
 export const firstRevision = (random: number): number => Math.floor(random * IDENTITIES) * REVISIONS + 1;
 
-export const identityOf = ({ revision }: Pick<Definition, "revision">): number => Math.floor(revision / REVISIONS);
+export const identityOf = ({ revision }: Definition): number => Math.floor(revision / REVISIONS);
 
 /** Runs `work` in a transaction. Snapshot isolation is enough for the writes of a collection; see writer.ts. */
 export function transact<T>(
