@@ -15,17 +15,19 @@ type Row = {
 };
 
 const MAIL = { key: "id", indexes: { mail: { on: "mail", unique: true } } } as const;
-const opened = open(":memory:");
-test.after(async () => (await opened).close());
-test.after.each(() => mock.restoreAll());
+const opened: Client[] = [];
+test.after.each(async () => {
+  mock.restoreAll();
+  await opened.pop()?.close();
+});
 
 const rowsOf = (db: Client) => db.json.collection("row", MAIL);
 const visited = (old: unknown): Row => ({ ...(old as Row), visits: ((old as Row).visits ?? 0) + 1 });
 
-/** Returns a new collection with the record 1. */
+/** Returns a collection with the record 1. The client is new: after a conflict, it would run transactions. */
 async function fresh() {
-  const db = await opened;
-  await db.deleteRange({ prefix: ["row"] });
+  const db = await open(":memory:");
+  opened.push(db);
   const rows = await rowsOf(db);
   await rows.put({ id: 1, mail: "a" });
   return { db, rows };
