@@ -196,11 +196,31 @@ function addRealTimeEdges(graph: DependencyGraph, records: readonly TxnRecord[])
 }
 
 /**
+ * Returns the transactions whose reads count. Only a commit makes reads consistent: before it, `getForUpdate` may
+ * return a newer value than a scan has. So one of unknown outcome counts once another has read one of its appends.
+ */
+function thoseThatCount(records: readonly TxnRecord[], appends: Map<string, Map<number, Append>>): TxnRecord[] {
+  const witnessed = new Set<TxnRecord | undefined>();
+  for (const record of records) {
+    const lists = record.operations.flatMap((it) =>
+      it.kind === "scan" ? it.found : it.kind === "read" ? [[it.key, it.list ?? []] as const] : [],
+    );
+    for (const [key, list] of lists) {
+      for (const value of list) {
+        const writer = appends.get(key)?.get(value)?.record;
+        if (writer !== record) witnessed.add(writer);
+      }
+    }
+  }
+  return records.filter((it) => it.outcome === "committed" || (it.outcome === "unknown" && witnessed.has(it)));
+}
+
+/**
  * Returns the dependency graph of a history. Throws CheckFailed for reads that no isolation allows.
  */
 export function dependencies(records: readonly TxnRecord[]): DependencyGraph {
   const appends = appendsOf(records);
-  const seen = records.filter(({ outcome }) => outcome !== "aborted");
+  const seen = thoseThatCount(records, appends);
   const keys = [...appends.keys()].sort();
   const reads = seen.flatMap((record) => snapshotReads(record, keys));
   const orders = versionOrders(reads);

@@ -141,6 +141,14 @@ test("a transaction of unknown outcome closes a cycle only if its write is seen"
   assert.throws(() => check("cd"), /G2/);
 });
 
+test("the reads of a transaction of unknown outcome count once another has seen its write", () => {
+  const torn = [read("x"), read("x", 1), append("x", 2), read("x", 1, 2)];
+  const check = (last: TxnOperation) =>
+    checkListAppend(history([ok, [append("x", 1)]], ["unknown", torn], [ok, [last]]));
+  check(read("x", 1));
+  assert.throws(() => check(read("x", 1, 2)), /differ/);
+});
+
 test("a scan keeps its order, range and limit, and omits no key", () => {
   const writes = [..."acd"].map((key) => append(key, 1));
   const check = (it: ListScan) => checkListAppend(history([ok, writes], [ok, [it]], [ok, [scan("cd")]]));
