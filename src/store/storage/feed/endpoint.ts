@@ -19,6 +19,7 @@ import {
 import type { BatchRecords } from "../../../engine/index.js";
 import { API_VERSION, type ApiVersion } from "../../../format/codec/index.js";
 import {
+  NO_TIMESTAMP,
   notLeader,
   type RegionError,
   refusal,
@@ -141,11 +142,15 @@ export class ChangeFeed {
 
   /** Ends the watches that miss the write of a gap. */
   onGap(gap: FeedGap): void {
+    // An open gap has no timestamp from which a watch could go on. The next subscription meets it, and closes it.
+    const end: FeedEnd = gap.isOpen
+      ? { type: "region", error: serverIsBusy(NO_TIMESTAMP) }
+      : { type: "gap", ts: gap.ts };
     for (const { feeds, peer } of [...this.regions.values()]) {
       if (!keysMeet(gap.keys, { start: peer.region.startKey, end: peer.region.endKey })) continue;
       for (const feed of [...feeds]) {
         const { keys, mindsGaps, request } = feed.subscription;
-        if (mindsGaps && isMissed(gap, request.checkpointTs, keys)) this.finish(feed, { type: "gap", ts: gap.ts });
+        if (mindsGaps && isMissed(gap, request.checkpointTs, keys)) this.finish(feed, end);
       }
     }
   }

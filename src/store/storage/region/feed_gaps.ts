@@ -124,7 +124,6 @@ export class FeedGaps {
       .catch((error: unknown) => {
         rethrowAssertion(error);
         this.deps.logger.error("close a gap in the change feed", {}, error);
-        this.deps.onClosed(gap);
       })
       .finally(() => this.pending.delete(gap.ts));
   }
@@ -159,12 +158,15 @@ export class FeedGaps {
     const last = series?.last;
     const [record, replaced] = last === undefined ? [closed, [open]] : [joinGaps(last, closed), [open, last]];
     if (series !== undefined) series.last = record;
-    let isReplicated = false;
-    for (let tries = 0; peer !== undefined && tries < CLOSING_TRIES && !isReplicated && !this.isStopped; tries++) {
-      isReplicated = (await this.replicate(peer, peer.region.isInFlashback === true, record, replaced)).ok;
+    try {
+      let isReplicated = false;
+      for (let tries = 0; peer !== undefined && tries < CLOSING_TRIES && !isReplicated && !this.isStopped; tries++) {
+        isReplicated = (await this.replicate(peer, peer.region.isInFlashback === true, record, replaced)).ok;
+      }
+      if (!isReplicated) await this.store(record, replaced);
+    } finally {
+      this.deps.onClosed(closed);
     }
-    if (!isReplicated) await this.store(record, replaced);
-    this.deps.onClosed(closed);
   }
 
   private batchOf(gap: FeedGap, replaced: readonly FeedGap[]): WriteBatch {

@@ -167,14 +167,17 @@ async function endOfGap(call: WatchCall): Promise<bigint> {
   return toBigInt(end.safePoint ?? 0);
 }
 
-test("a gap that was left open ends the watches that run, and the next one closes it", () =>
+test("a gap that was left open interrupts the watches that run, and the next one closes it", () =>
   withRig({ feed }, async (rig) => {
     const watch = rig.watch(rig.ts());
     await watch.reaches(1n);
     onClosing(rig, async () => err({ kind: "unavailable", message: "PD is down" }));
     assert.is((await deleteBToD(rig)).regionError, null);
-    assert.equal(await watch.take(), ["INITIALIZED", ...TOO_OLD]);
-    const gapTs = await endOfGap(rig.watch(rig.ts()));
+    const end = await eventually("the watch ends", () => watch.events.at(-1)?.end ?? false);
+    assert.ok(end.regionError?.serverIsBusy);
+    const sinceTs = rig.ts();
+    const gapTs = await endOfGap(rig.watch(sinceTs));
+    assert.ok(gapTs > sinceTs);
     await rig.watch(gapTs).reaches(gapTs);
   }));
 
