@@ -23,7 +23,7 @@ const LAZY = {
   "node:http2": ["connect", "constants", "createSecureServer", "createServer"],
   "node:https": ["request"],
   "node:tls": ["checkServerIdentity", "connect", "createSecureContext", "createServer"],
-  "node:v8": ["getHeapStatistics", "setFlagsFromString"],
+  "node:v8": ["deserialize", "getHeapStatistics", "serialize", "setFlagsFromString"],
   pino: ["pino"],
   "prom-client": ["collectDefaultMetrics"],
   re2js: ["RE2JS", "RE2JSException"],

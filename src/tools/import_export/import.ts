@@ -73,8 +73,8 @@ class Journal {
       return new Journal(undefined, "", plan, 0);
     }
     const { mtimeMs, size } = await stat(path);
-    // A count holds only for one order of the pairs. Up to 0.7.0, that was the order of the file.
-    const own = `${identity} ${size} ${mtimeMs} jobs last`;
+    // A count holds only for one order of the pairs. Up to 0.8.0, some jobs could come earlier.
+    const own = `${identity} ${size} ${mtimeMs} all jobs last`;
     const file = `${path}.import.json`;
     const found = (await readJsonObject(file)) as { identity?: string; written?: number };
     const written = found?.identity === own ? (found.written ?? 0) : 0;
@@ -191,7 +191,7 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
     }
     await journal.save(into.written);
   };
-  const jobs = new JobsLast();
+  using jobs = new JobsLast();
   try {
     if (size !== undefined) {
       await plan.preview?.(fileDecoder(path, format, nowSeconds, { ...columns, note: () => {} })(count()));
@@ -208,10 +208,9 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
     if (queue !== undefined) {
       await queue.end();
       const unfit = (await collections?.finish()) ?? [];
-      const held = jobs.release();
-      await put(queue, held);
+      for (const batch of jobs.batches()) await put(queue, batch);
       await queue.end();
-      if (unfit.length > 0 && held.length > 0) note(JOBS_WRITTEN);
+      if (unfit.length > 0 && jobs.count > 0) note(JOBS_WRITTEN);
     }
   } catch (error) {
     if (!(error instanceof DataError)) {

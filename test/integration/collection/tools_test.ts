@@ -859,7 +859,7 @@ onDirectory("a resumed import that resets records also writes their jobs again",
   const { mtimeMs, size } = statSync(path);
   writeFileSync(
     `${path}.import.json`,
-    JSON.stringify({ identity: `same ${size} ${mtimeMs} jobs last`, written: pairs }),
+    JSON.stringify({ identity: `same ${size} ${mtimeMs} all jobs last`, written: pairs }),
   );
   const notes = mock.method(plan, "note");
   await run();

@@ -1,4 +1,5 @@
 /** Exports and imports that stop midway go on there, and a file under its name is complete. */
+import { deepStrictEqual } from "node:assert";
 import fs, { cpSync, existsSync, fstatSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
@@ -182,23 +183,27 @@ test("an import that was killed goes on, and prints what the export printed", as
   );
   assert.not(existsSync(`${path}.import.json`));
 
-  // The progress of 0.7.0 counts the pairs in another order.
+  // The progress of 0.8.0 counts the pairs in another order.
   const { mtimeMs, size } = statSync(path);
-  writeFileSync(`${path}.import.json`, JSON.stringify({ identity: `same ${size} ${mtimeMs}`, written: 90 }));
+  writeFileSync(`${path}.import.json`, JSON.stringify({ identity: `same ${size} ${mtimeMs} jobs last`, written: 90 }));
   written.length = 0;
   await run();
   assert.is(written.length, COUNT);
 });
 
-test("an import holds back schedules as it does jobs", () => {
+test("an import holds back schedules and jobs until the end, also more than fit into its memory", () => {
   const pairOf = (...parts: string[]): DataPair => ({
-    ...(PAIRS[1] as DataPair),
     key: encodeArrayKey(parts),
+    value: new Uint8Array(2 << 20).fill(parts.join().length),
+    expires: 7,
     isTxn: true,
+    line: 3,
   });
-  const [schedule, record, jobs] = [pairOf("a", "job-schedule", "s"), pairOf("z"), new JobsLast()];
-  assert.equal(jobs.pass([schedule, record]), [record]);
-  assert.is(jobs.release().length, 1);
+  using jobs = new JobsLast();
+  const record = pairOf("z");
+  const held = Array.from({ length: 40 }, (_, i) => pairOf("a", "job-schedule", "s".repeat(i)));
+  for (const job of held) deepStrictEqual(jobs.pass([job, record]), [record]);
+  deepStrictEqual(jobs.batches().toArray().flat(), held);
 });
 
 /** Returns what an import has saved beside a file. */
