@@ -3,7 +3,7 @@
  * not a record in it, because paths belong to one host, and because no backup or restore may carry it elsewhere.
  *
  * Invariant: `home` names the directory for which PD's ledger was written. A copy keeps its original's file until that
- * original is gone, or its cluster has begun a backup in an empty target since the copying, which replaces the ledger.
+ * original is gone, or the copy has begun a backup in an empty target, which replaces the ledger.
  */
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
@@ -27,8 +27,8 @@ export interface KeptTarget {
   readonly intervalMs: number;
   /** See `homeOf`. */
   readonly home: string;
-  /** The other directories that have started with this file, the latest last. Each may be copied in turn. */
-  readonly copies?: readonly { readonly home: string; readonly copiedMs: number }[];
+  /** The other directories that have started with this file. Each may be copied in turn. */
+  readonly copies?: readonly string[];
 }
 
 const TYPES = { target: "string", hadCredentials: "boolean", keyPath: "string", intervalMs: "number", home: "string" };
@@ -67,6 +67,8 @@ function keptIn(path: string): KeptTarget {
     const kept: unknown = JSON.parse(readFileSync(path, "utf8"));
     const wrong = Object.entries(TYPES).find(([name, type]) => !isJsonObject(kept) || typeof kept[name] !== type);
     if (wrong !== undefined) throw new Error(`it lacks ${wrong[0]}`);
+    const { copies = [] } = kept as KeptTarget;
+    if (!copies.every((home) => typeof home === "string")) throw new Error("its copies are not strings");
     return kept as KeptTarget;
   } catch (cause) {
     rethrowAssertion(cause);
@@ -102,19 +104,17 @@ export interface Original {
   readonly target: string;
   /** Why the copy must not continue that backup. */
   readonly refusal: string;
-  /** When the copy was made, or later; Unix ms. */
-  readonly copiedMs: number;
 }
 
 /** Returns why a directory must leave the backup of `home` alone; undefined if that directory is gone. */
 function refusalFor(home: string, pdDir: string, file: string): string | undefined {
   const [was, is] = [partsOf(home), partsOf(homeOf(pdDir))];
-  const what = `the directory is a copy, and the target was in use before it was copied from ${was.path}`;
-  const fix = 'set backup.continuous to "" or to a new, empty target. If the copy replaces the original,';
   // A new container has another host name, but the same inode. The original on another host cannot be looked at.
-  if ((was.host !== is.host && was.inode !== is.inode) || isClosed(was.path))
-    return `${what} on ${was.host}; ${fix} stop the original, delete ${file} and restart`;
-  return existsSync(was.path) && homeOf(was.path) === home ? `${what}; ${fix} move the original away` : undefined;
+  const isHidden = (was.host !== is.host && was.inode !== is.inode) || isClosed(was.path);
+  if (!isHidden && !(existsSync(was.path) && homeOf(was.path) === home)) return undefined;
+  const what = `the directory is a copy of ${was.path}${isHidden ? ` on ${was.host}` : ""}, so it continues no backup`;
+  const when = "If it replaces the stopped original, or another host of this copied cluster has begun the backup,";
+  return `${what}; set backup.continuous to "" or to a new, empty target. ${when} delete ${file} and restart`;
 }
 
 /** Returns undefined if the file is damaged. The writer's claims then still keep two stores from sharing a log. */
@@ -132,12 +132,9 @@ export function originalOf(pdDir: string): Original | undefined {
   const found = readableIn(pdDir);
   if (found === undefined) return undefined;
   const [{ copies = [], home, target }, own] = [found.kept, homeOf(pdDir)];
-  const others = [home, ...copies.map((copy) => copy.home)].filter((it) => it !== own);
+  const others = [home, ...copies].filter((it) => it !== own);
   const refusal = others.map((it) => refusalFor(it, pdDir, found.file)).find((it) => it !== undefined);
-  // The file has been elsewhere unless this directory was its last. No program that copies it can preserve its ctime.
-  const last = copies.at(-1);
-  const copiedMs = last?.home === own ? last.copiedMs : statSync(found.file).ctimeMs;
-  return refusal === undefined ? undefined : { target, refusal, copiedMs };
+  return refusal === undefined ? undefined : { target, refusal };
 }
 
 /**
@@ -148,9 +145,9 @@ export async function noteCopy(pdDir: string): Promise<void> {
   const found = readableIn(pdDir);
   if (found === undefined) return;
   const [{ copies = [], ...kept }, { file }] = [found.kept, found];
-  const own = { home: homeOf(pdDir), copiedMs: statSync(file).ctimeMs };
-  if ((copies.at(-1) ?? kept).home === own.home) return;
-  const others = copies.filter(({ home }) => home !== own.home && refusalFor(home, pdDir, file) !== undefined);
+  const own = homeOf(pdDir);
+  if (kept.home === own || copies.includes(own)) return;
+  const others = copies.filter((home) => refusalFor(home, pdDir, file) !== undefined);
   await replaceFile(file, `${JSON.stringify({ ...kept, copies: [...others, own] })}\n`);
 }
 

@@ -3,8 +3,7 @@
  * configuration, or else the one that the directory keeps.
  */
 import { createHash } from "node:crypto";
-import { existsSync, realpathSync } from "node:fs";
-import { basename, dirname, isAbsolute, join, resolve } from "node:path";
+import { isAbsolute, resolve } from "node:path";
 import type { Loaded, PdConfig } from "../../base/config/index.js";
 import { errorMessage, rethrowAssertion } from "../../base/index.js";
 import { startWorker } from "../../base/os/index.js";
@@ -31,6 +30,7 @@ import {
   originalOf,
   readKeptTarget,
 } from "./kept_target.js";
+import { isSamePlace } from "./same_place.js";
 import { ContinuousBackup, type WriterThread } from "./supervisor.js";
 
 export interface NodeBackup {
@@ -121,18 +121,13 @@ function backupOf(settings: Settings, givenPath: string | undefined, pdDir: stri
   const id = backupIdOf(target, keyPath);
   const original = originalOf(pdDir);
   if (original === undefined) return { runner: supervisorOf(own, values, env), target, id, keep: () => keep(kept) };
-  const { copiedMs, refusal } = original;
-  // The writer refuses any target that has a backup. Under the original's name, an empty one is the original's too.
-  const fault = withoutLinks(original.target) === withoutLinks(kept.target) ? refusal : undefined;
-  const copy = { copiedMs, refusal, ...keptFileOf(pdDir, kept) };
-  const copyNow = () => (isAtHome(pdDir) ? undefined : copy);
-  return { runner: supervisorOf({ ...own, copyNow }, values, env, fault), target, id };
-}
-
-function withoutLinks(target: string): string {
-  const parent = dirname(target);
-  if (!isAbsolute(target) || parent === target) return target;
-  return existsSync(target) ? realpathSync(target) : join(withoutLinks(parent), basename(target));
+  const copyNow = (): ContinuousPlan["copy"] => {
+    if (isAtHome(pdDir)) return undefined;
+    // The writer refuses any target that has a backup. The original's is refused even while it is empty or missing.
+    if (isSamePlace(original.target, kept.target)) throw new Error(original.refusal);
+    return { refusal: original.refusal, ...keptFileOf(pdDir, kept) };
+  };
+  return { runner: supervisorOf({ ...own, copyNow }, values, env), target, id };
 }
 
 /** Whether the file names no other directory, as after the writer has separated a copy. */
@@ -186,7 +181,7 @@ function whyNotContinued({ hadCredentials, home }: KeptTarget, pdDir: string): s
 }
 
 interface OwnPlan extends Pick<ContinuousPlan, "intervalMs" | "key" | "target"> {
-  /** Asked for each writer, because an earlier one may have separated the copy from its original. */
+  /** Asked for each writer, because an earlier one may have separated the copy. Throws if none may start. */
   copyNow?(): ContinuousPlan["copy"];
 }
 

@@ -97,9 +97,7 @@ async function sinceRecovery(deps: WriterDeps, ledger: LedgerView): Promise<Ledg
 /** Throws ToolError if the target is not this store's. */
 export async function attach(deps: WriterDeps): Promise<Attachment> {
   const { copy, place, plan, source, tell } = deps;
-  const stored = await source.ledger();
-  const separatedMs = recordOf<Generation>(stored.generation)?.separatedMs;
-  const ledger = await sinceRecovery(deps, stored);
+  const ledger = await sinceRecovery(deps, await source.ledger());
   const { claims, recoveryId } = ledger;
   const own = await ownGeneration(deps, ledger);
   const generations = await generationsIn(place);
@@ -115,27 +113,21 @@ export async function attach(deps: WriterDeps): Promise<Attachment> {
   });
   // A copy's ledger admits it to whatever its original may continue, under any spelling. So it takes only an empty
   // target, and keeps no way back.
-  if (copy !== undefined && (separatedMs ?? 0) <= copy.copiedMs) {
+  if (copy !== undefined) {
     if (position.kind === "refuse") throw new ToolError(position.reason);
     if (generations.length > 0) throw new ToolError(copy.refusal);
     await source.setOrigin(NO_ORIGIN);
-    const attachment = await begin(deps, { recoveryId, separatedMs: copy.startedMs }, generations, undefined);
-    // Not earlier, while the ledger was the original's.
-    await copy.separate();
-    return attachment;
+    return begin(deps, recoveryId, generations, undefined);
   }
-  // The ledger has left the original's backup since the copying, under another member or before a crash.
-  await copy?.separate();
-  const inherited = { recoveryId, separatedMs };
   if (position.kind === "refuse") {
     const isNew = plan.takesUnused === true && claims.length === 0 && generations.length > 0;
-    if (isNew && (await wasNeverRestorable(generations))) return begin(deps, inherited, generations, undefined);
+    if (isNew && (await wasNeverRestorable(generations))) return begin(deps, recoveryId, generations, undefined);
     throw new ToolError(position.reason);
   }
   if (position.kind === "gone") throw targetGone(place);
   if (position.kind === "begin") {
     if (own !== undefined && position.origin === undefined) await keepWayBack(deps, own, ledger);
-    return begin(deps, inherited, generations, position.origin);
+    return begin(deps, recoveryId, generations, position.origin);
   }
   const head = position.kind === "resume" ? position.head : noHead(position.after);
   const successor = successorsOf(generations, position.own, head.number).at(-1);
@@ -182,8 +174,8 @@ async function endsOf(generations: readonly FoundGeneration[]): Promise<LogEnd[]
 }
 
 async function begin(
-  { newId, place, source, tell }: WriterDeps,
-  { recoveryId, separatedMs }: Pick<Generation, "recoveryId" | "separatedMs">,
+  { copy, newId, place, source, tell }: WriterDeps,
+  recoveryId: string | undefined,
   generations: readonly FoundGeneration[],
   origin: Origin | undefined,
 ): Promise<Attachment> {
@@ -192,13 +184,7 @@ async function begin(
   const abandoned = origin?.id === recoveryId ? origin?.generation : undefined;
   const generation: Generation = {
     number: (generations.at(-1)?.number ?? 0) + 1,
-    ...{
-      id,
-      recoveryId,
-      separatedMs,
-      family: origin?.family ?? generations[0]?.family ?? id,
-      startTs: await source.now(),
-    },
+    ...{ id, recoveryId, family: origin?.family ?? generations[0]?.family ?? id, startTs: await source.now() },
     follows: (await endsOf(generations)).filter((end) => end.generation !== abandoned),
     ...{ originId: origin?.id, originGeneration: origin?.generation, originTs: origin?.momentTs },
   };
@@ -206,6 +192,8 @@ async function begin(
   // The ledger first: a generation that its store does not remember would stay empty forever.
   const memory = { generation: recordText(generation), base: undefined, restorableTs: undefined };
   await source.remember({ isNew: true, ...memory });
+  // Not earlier, while the ledger was the original's, and not later, when the target is no longer empty.
+  await copy?.separate();
   await describe(files, generation);
   if (origin !== undefined) {
     const detail = `generation ${generation.number}, from the state at ${pointInTimeText(origin.momentTs)}`;

@@ -18,8 +18,6 @@ export interface ContinuousPlan {
 export interface CopyPlan {
   /** Why the copy must not continue an existing backup. */
   readonly refusal: string;
-  /** When the directory was copied, or later; Unix ms. */
-  readonly copiedMs: number;
   /** Writing `text` to `file` makes it a directory of its own. */
   readonly file: string;
   readonly text: string;

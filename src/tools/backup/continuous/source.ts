@@ -53,9 +53,7 @@ export interface Source {
   writeBase(folders: readonly string[], signal: AbortSignal): Promise<Manifest>;
 }
 
-export interface Copy extends Pick<CopyPlan, "copiedMs" | "refusal"> {
-  /** When the writer started, Unix ms. It is compared with the times of files, so it is not PD's time. */
-  readonly startedMs: number;
+export interface Copy extends Pick<CopyPlan, "refusal"> {
   /** Durably records that the directory is no longer a copy. */
   separate(): Promise<void>;
 }

@@ -45,8 +45,6 @@ export interface Generation {
   readonly originTs?: bigint | undefined;
   /** That of PD's ledger at its start. */
   readonly recoveryId?: string | undefined;
-  /** When its cluster, a copy, left its original's backup; Unix ms. Later generations of that cluster inherit it. */
-  readonly separatedMs?: number | undefined;
 }
 
 /** What a store remembers of the restore that has filled it. */

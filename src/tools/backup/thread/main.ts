@@ -96,7 +96,7 @@ async function keepLog(from: BackupSource, plan: ContinuousPlan): Promise<void> 
     const { copy } = plan;
     writer = new LogWriter({
       ...{ plan, tell, timers: { after }, monotonicMs: () => performance.now(), newId: randomUUID },
-      copy: copy && { ...copy, startedMs: Date.now(), separate: () => replaceFile(copy.file, copy.text) },
+      copy: copy && { ...copy, separate: () => replaceFile(copy.file, copy.text) },
       place: backupLocation(plan.target, { key: plan.key, triesMax: S3_TRIES }),
       source: new ClusterSource(plan, session, "ipcTarget" in from ? "" : from.pdEndpoints.join()),
     });

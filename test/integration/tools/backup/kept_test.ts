@@ -285,30 +285,18 @@ test("a copy of a former copy leaves its original's backup alone", async () => {
   await checkCopyOf(shop, async () => {});
 });
 
-test("another member of a copied cluster continues its backup, but one that is copied later does not", async () => {
+test("another member of a copied cluster continues its backup once its file is deleted, as it is told", async () => {
   const shop = new Shop();
-  const at = (name: string): string => join(shop.folder, name);
-  const [copy, own] = [at("copy"), { "backup.continuous": at("own") }];
+  const [copy, own] = [join(shop.folder, "copy"), { "backup.continuous": join(shop.folder, "own") }];
   await put(shop.dir, "1", { "backup.continuous": shop.target });
   cpSync(shop.dir, copy, { recursive: true });
-  // Members share the ledger, and each has its own file. A link leaves the times of that file alone.
-  const copyMember = (name: string): void => cpSync(fileOf(shop.dir), at(name), { preserveTimestamps: true });
-  const lead = (name: string, config: Config): Promise<string> => {
-    rmSync(fileOf(copy));
-    symlinkSync(at(name), fileOf(copy));
-    return put(copy, name, config);
-  };
-  for (const name of ["second", "third"]) copyMember(name);
   assert.is(await put(copy, "first", own), "");
-  copyMember("late");
-  assert.match(await lead("late", own), "the directory is a copy");
-  assert.is(await lead("second", own), "");
-  assert.equal(await restored(at("own")), ["a=second"]);
-  const next = { "backup.continuous": at("next") };
-  assert.is(await put(copy, "2", next), "");
-  assert.is(await lead("third", next), "");
-  assert.is(await put(copy, "3"), "");
-  assert.equal([await restored(at("next")), await restored(shop.target)], [["a=3"], ["a=1"]]);
+  // Members share the ledger, and each has its own file.
+  cpSync(fileOf(shop.dir), fileOf(copy));
+  assert.match(await put(copy, "refused", own), `has begun the backup, delete ${fileOf(copy)} and restart`);
+  rmSync(fileOf(copy));
+  assert.is(await put(copy, "second", own), "");
+  assert.equal([await restored(own["backup.continuous"]), await restored(shop.target)], [["a=second"], ["a=1"]]);
 });
 
 test("a copy of a member that has not led is a copy, although the first original is gone", async () => {
@@ -318,19 +306,15 @@ test("a copy of a member that has not led is a copy, although the first original
   await put(shop.dir, "1", given);
   cpSync(shop.dir, member, { recursive: true });
   await put(member, "2");
-  const copiedMs = originalOf(join(member, "pd"))?.copiedMs;
   await put(member, "3", { "backup.continuous": "" });
-  assert.is(originalOf(join(member, "pd"))?.copiedMs, copiedMs ?? 0);
   renameSync(member, second);
-  // A later copy may get the inode of a deleted one, so a move must not keep the time.
-  assert.ok((originalOf(join(second, "pd"))?.copiedMs ?? 0) > (copiedMs ?? Infinity));
   await noteCopy(join(second, "pd"));
   renameSync(second, member);
   await noteCopy(join(member, "pd"));
   assert.is(readLastTarget(join(member, "pd"))?.copies?.length, 1);
   rmSync(shop.dir, { recursive: true });
   cpSync(member, second, { recursive: true });
-  assert.match(await put(second, "4", given), `copied from ${member}`);
+  assert.match(await put(second, "4", given), `a copy of ${member}`);
   assert.is(await put(member, "5", given), "");
   assert.equal(await restored(shop.target), ["a=5"]);
 });
@@ -357,7 +341,7 @@ test("a directory that is filled again from its copy is a copy of that", async (
   for (const name of readdirSync(shop.dir)) if (name !== "pd") rmSync(join(shop.dir, name), { recursive: true });
   cpSync(green, shop.dir, { recursive: true });
   writeFileSync(fileOf(shop.dir), follower);
-  for (const config of [own, {}]) assert.match(await put(shop.dir, "blue", config), `copied from ${green}`);
+  for (const config of [own, {}]) assert.match(await put(shop.dir, "blue", config), `a copy of ${green}`);
   assert.equal(await restored(own["backup.continuous"]), ["a=green"]);
 });
 
@@ -466,7 +450,7 @@ test("the stored file names its target, and a damaged one is refused until the s
   rmSync(fileOf(dir));
   cpSync(join(ROOT, "test/fixtures/kept_target/RUTILE_BACKUP_OFF"), `${fileOf(dir)}_OFF`);
   assert.is(await put(dir, "2", { "backup.continuous": "" }), "");
-  assert.match(`${originalOf(join(dir, "pd"))?.refusal}`, /on shop-1; .* delete .*RUTILE_BACKUP_OFF/);
+  assert.match(`${originalOf(join(dir, "pd"))?.refusal}`, /on shop-1, .* delete .*RUTILE_BACKUP_OFF/);
   writeFileSync(fileOf(dir), "{}");
   assert.match(await failureOf(open(dir)), /RUTILE_BACKUP: it lacks target; set backup.continuous/);
   assert.match(await refused("--data-dir", dir, "backup", tmpDir("plain")), /may have to be encrypted.*RUTILE_BACKUP/);

@@ -1,10 +1,11 @@
 /** Who may write to the target of a continuous backup. The lives of test/sim/backup check the other rules. */
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { homeOf, originalOf } from "../../../../src/node/continuous_backup/kept_target.js";
+import { isSamePlace } from "../../../../src/node/continuous_backup/same_place.js";
 import { attach } from "../../../../src/tools/backup/continuous/attach.js";
 import { positionOf } from "../../../../src/tools/backup/continuous/rules/position.js";
 import { tmpDirInMemory } from "../../../support/tmp.js";
@@ -15,7 +16,6 @@ import { ROOT } from "../../../tidy/sources.js";
  * ledger.json and origin.json are from a copy that has left the target `original` for the target `own`.
  */
 const FIXTURE = join(ROOT, "test/fixtures/separated_copy");
-const SEPARATED_MS = 1_799_506_378_347;
 const stored = (name: string): string => readFileSync(join(FIXTURE, name), "utf8");
 
 function storedTarget(name: string): string {
@@ -24,12 +24,12 @@ function storedTarget(name: string): string {
   return target;
 }
 
-/** Attaches a writer with the stored records of PD. Returns the `separatedMs` of its generation, or its error. */
+/** Attaches a writer with the stored records of PD. Returns the number of its generation, or its error. */
 function attachTo(target: string, copy?: object): Promise<unknown> {
   const ledger = { ...JSON.parse(stored("ledger.json")), origin: JSON.parse(stored("origin.json")).text };
   const source = { ledger: async () => ledger };
   return attach({ copy, source, place: backupLocation(target), plan: {} } as never).then(
-    ({ generation }) => generation.separatedMs,
+    ({ generation }) => generation.number,
     (error: Error) => error.message,
   );
 }
@@ -48,23 +48,39 @@ test("old hosts take a target back from a restored store, but not from their rec
   assert.is(kindBeside({ ...next, recoveryId: "o" }), "refuse");
 });
 
-test("a stored copy knows when it was made, and is an original for its own copies", () => {
+test("a stored copy is an original for its own copies", () => {
   const [dir, text] = [tmpDirInMemory("pd"), stored("RUTILE_BACKUP")];
-  const { copies, home } = JSON.parse(text);
-  const originalWith = (from: string, to: string) => {
-    writeFileSync(join(dir, "RUTILE_BACKUP"), text.replace(from, to));
-    return originalOf(dir);
-  };
   // A home has a host and an inode, which no fixture can keep.
-  assert.is(originalWith(copies[0].home, homeOf(dir))?.copiedMs, 1_799_506_395_016.9612);
-  assert.match(`${originalWith(home, `${homeOf(dir)}-gone`)?.refusal}`, /copied from \S+\/staging\/pd on shop-2;/);
+  writeFileSync(join(dir, "RUTILE_BACKUP"), text.replace(JSON.parse(text).home, `${homeOf(dir)}-gone`));
+  assert.match(`${originalOf(dir)?.refusal}`, /a copy of \S+\/staging\/pd on shop-2,/);
 });
 
-test("a stored generation admits the members that were copied before its cluster left the original", async () => {
-  const attachCopyOf = (copiedMs: number) =>
-    attachTo(storedTarget("own"), { copiedMs, refusal: "a later copy", separate: async () => {} });
-  assert.is(await attachCopyOf(SEPARATED_MS - 1), SEPARATED_MS);
-  assert.is(await attachCopyOf(SEPARATED_MS), "a later copy");
+test("a copy does not continue the generation in its ledger", async () => {
+  assert.is(await attachTo(storedTarget("own")), 1);
+  assert.is(await attachTo(storedTarget("own"), { refusal: "a copy" }), "a copy");
+});
+
+test("an empty or missing target is recognized under its other names", () => {
+  const top = tmpDirInMemory("places");
+  const at = (name: string): string => join(top, name);
+  mkdirSync(at("disk/empty"), { recursive: true });
+  const links = { folder: "disk", "disk/dangling": "../disk/missing", chain: "folder/dangling", loop: "loop" };
+  for (const [name, to] of Object.entries(links)) symlinkSync(to, at(name));
+  const groups = [
+    ["disk/empty", "folder/empty"].map(at),
+    ["disk/missing", "folder/missing", "folder/dangling", "chain"].map(at),
+    ["disk/missing/below", "chain/below"].map(at),
+    [at("loop")],
+    ["s3://b/p?endpoint=", "s3://b/p/?region=r&endpoint=http%3A%2F%2F127.0.0.1"],
+    ["s3://b?endpoint=", "s3://b/?endpoint="],
+  ];
+  for (const group of groups) {
+    for (const name of group)
+      assert.equal(
+        groups.flat().filter((other) => isSamePlace(name, other)),
+        group,
+      );
+  }
 });
 
 test("a stored origin that is cleared leads into no backup, even one whose family is unknown", async () => {
