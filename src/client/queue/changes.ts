@@ -1,12 +1,13 @@
 /** A program's changes to a queue: add, cancel, retry and discard jobs, and clear the queue. */
 
 import { mapKey } from "../arguments.js";
+import { OutsideWrites } from "../txn/retry/outside_writes.js";
 import { innerOf, type Transaction } from "../txn/transaction.js";
 import type { KvPair, OperationOptions } from "../types.js";
 import { AddGroups } from "./add_groups.js";
 import { JobFinder, type JobName, type Located, LockingFinder } from "./finder.js";
 import { BATCH_MAX, type CallScope, type Jobs, KEYED_RETRIES } from "./jobs.js";
-import { msOf, type SectionRange, type StoredJob } from "./layout.js";
+import { lastPartOf, msOf, type SectionRange, STAMP_DIGITS, type StoredJob } from "./layout.js";
 import { RoundWrites } from "./round_writes.js";
 import { claimsIn, firstIn, leasesAndTimersIn } from "./sections.js";
 import type { JobState } from "./types.js";
@@ -35,6 +36,14 @@ export function isGrouped({ bytes, delayMs, key }: NewJob, { operation }: CallSc
   return key === undefined && delayMs === 0 && Object.keys(operation).length === 0 && bytes.length <= GROUPED_BYTES_MAX;
 }
 
+/** The id and the keys of a new job begin with the timestamp of its add. */
+function isKeyOfAny(ids: string | readonly string[], key: Uint8Array): boolean {
+  const stamp = lastPartOf(key).slice(0, STAMP_DIGITS);
+  return [ids].flat().some((id) => id.slice(0, STAMP_DIGITS) === stamp);
+}
+
+const ADD = { call: "add() of a queue", keys: () => [], hasChosen: isKeyOfAny };
+
 export class JobChanges {
   readonly #jobs: Jobs;
   readonly #groups: AddGroups;
@@ -51,7 +60,8 @@ export class JobChanges {
     const isStampable = (atMs ?? priority) === undefined;
     const add = (txn: Transaction): Promise<string> => this.#enqueue(txn, job, scope);
     if (given !== undefined && key === undefined) return add(given);
-    if (isGrouped(job, scope)) return this.#groups.run(add, { id: "", attempts: 0, priority, bytes }, isStampable);
+    if (isGrouped(job, scope))
+      return this.#noted(this.#groups.run(add, { id: "", attempts: 0, priority, bytes }, isStampable));
     if (key === undefined) {
       const addAtStart = (txn: Transaction): Promise<string> => {
         innerOf(txn).followOnlyStart();
@@ -59,7 +69,7 @@ export class JobChanges {
       };
       const stampable = { values: [bytes], delayMs: job.delayMs };
       const transact = (): Promise<string> => this.#jobs.transact(addAtStart, operation);
-      return this.#groups.alone(transact, operation, isStampable ? stampable : undefined);
+      return this.#noted(this.#groups.alone(transact, operation, isStampable ? stampable : undefined));
     }
     return this.addMany([job], scope).then(([id]) => id as string);
   }
@@ -93,7 +103,13 @@ export class JobChanges {
     };
     const latched = (): Promise<string[]> => jobs.latched(pointers, scope, addAll);
     if (given !== undefined) return pointers.length > 0 ? latched() : addAll(given);
-    return this.#groups.many(pointers.length > 0 ? latched : () => jobs.transact(addAll, operation), operation);
+    if (pointers.length > 0) return this.#groups.many(latched, operation);
+    return this.#noted(this.#groups.many(() => jobs.transact(addAll, operation), operation));
+  }
+
+  /** For adds without a key, whose commit may be that of a group, or of no transaction. */
+  #noted<T extends string | string[]>(adding: Promise<T>): Promise<T> {
+    return OutsideWrites.note<T>(this.#jobs.context, adding, ADD);
   }
 
   /** Deletes a job that waits, and returns whether there was one. */

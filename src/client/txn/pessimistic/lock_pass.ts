@@ -39,6 +39,8 @@ export interface LockRequest extends LockKind {
    * again. If it has locks from an earlier call, it cannot do that, and the call throws LockTimeout.
    */
   readonly leaseMs?: number | undefined;
+  /** Whether the lease counts from the first lock, however many holders follow each other, and never grows. */
+  readonly isLeaseFixed?: boolean | undefined;
   readonly onExpiry?: OnExpiry | undefined;
 }
 
@@ -89,6 +91,8 @@ export class LockPass {
   #liveTxns: readonly bigint[] = [];
   /** When it first met one of them, measured by `elapsedMs`. */
   #metMs = 0;
+  /** When it got its first lock. */
+  #lockedMs: number | undefined;
 
   constructor(owner: LockOwner, call: LockCall, leaseMs: number) {
     this.#owner = owner;
@@ -134,7 +138,10 @@ export class LockPass {
       if (request.returnValues) takeValues(locked, response, values);
       const early = locked.slice(left.length - aheadCount);
       for (const key of early) owner.ahead.set(mapKey(key), { key, value: values.get(mapKey(key)) });
-      if (count > 0) this.leavePlace();
+      if (count > 0) {
+        this.leavePlace();
+        this.#lockedMs ??= this.#elapsedMs;
+      }
       owner.onResponse(count > 0 ? primary : undefined);
       if (await this.#hasExpired(response)) {
         // A value has expired meanwhile. Discard the values that were read ahead; their own calls read them again.
@@ -237,7 +244,8 @@ export class LockPass {
     this.#liveTxns = holders;
     if (!holders.some((ts) => metBefore.includes(ts))) this.#metMs = this.#elapsedMs;
     if (this.#leftMs <= 0) throw this.timeoutAt(key);
-    if (this.#elapsedMs - this.#metMs >= this.#presentLeaseMs) this.stoppedAt = key;
+    const usedMs = this.#call.request.isLeaseFixed ? 0 : this.#elapsedMs - this.#metMs;
+    if (usedMs >= this.#presentLeaseMs) this.stoppedAt = key;
   }
 
   get #elapsedMs(): number {
@@ -253,7 +261,9 @@ export class LockPass {
 
   /** Nobody waits for a transaction that holds no lock, so it needs no lease. */
   get #presentLeaseMs(): number {
-    return this.#owner.hasLocks() ? this.#leaseMs : Infinity;
+    if (!this.#owner.hasLocks()) return Infinity;
+    if (!this.#call.request.isLeaseFixed || this.#lockedMs === undefined) return this.#leaseMs;
+    return Math.max(0, this.#leaseMs - (this.#elapsedMs - this.#lockedMs));
   }
 }
 

@@ -176,7 +176,8 @@ export class PessimisticLocks {
    * The holder of a later key may be waiting for an earlier one, where no detector sees it. So if one holder blocks the
    * call for `request.leaseMs`, the call releases its locks and waits for that key alone. It then takes the other keys
    * only if they are free, because a wait out of key order could deadlock. Otherwise it begins again with twice the
-   * lease. It keeps its start_ts, and so its position in every queue. Returns the pass that has taken all locks.
+   * lease, unless that is fixed. It keeps its start_ts, and so its position in every queue. Returns the pass that has
+   * taken all locks.
    */
   async #lockWithLease(call: LockCall): Promise<LockPass> {
     const { op, request } = call;
@@ -188,7 +189,7 @@ export class PessimisticLocks {
       await this.#unlockForNow(request.keys, op);
       return pass;
     };
-    for (let leaseMs = request.leaseMs ?? Infinity; ; leaseMs *= 2) {
+    for (let leaseMs = request.leaseMs ?? Infinity; ; leaseMs *= request.isLeaseFixed ? 1 : 2) {
       let pass = await lock(request.keys, leaseMs);
       if (pass.stoppedAt !== undefined) {
         await lock([pass.stoppedAt], Infinity);

@@ -32,6 +32,8 @@ export interface WantedLocks {
   readonly waitMs: number;
   /** How long it keeps its first locks while one holder blocks a later key. The default is no limit. */
   readonly leaseMs?: number;
+  /** As in LockRequest. */
+  readonly isLeaseFixed?: boolean;
   /** How long the locks must live without a heartbeat, if that is longer than usual. At most managedTtlMs counts. */
   readonly ttlMinMs?: number;
   /** Whether the attempt first queues in the client, behind other retries with the same primary key. */
@@ -80,7 +82,7 @@ function explained(error: ClientError, first: Uint8Array, count: number, { parts
 }
 
 async function attempt(
-  { isPessimistic, keys, leaseMs, queuesHere, reads: likelyReads, ttlMinMs = 0, waitMs }: WantedLocks,
+  { isLeaseFixed, isPessimistic, keys, leaseMs, queuesHere, reads: likelyReads, ttlMinMs = 0, waitMs }: WantedLocks,
   context: TxnClientContext,
   resolver: LockResolver,
   op: Backoffer,
@@ -95,7 +97,7 @@ async function attempt(
     const reads = readsOnSameStore(keys.at(-1) as Uint8Array, likelyReads, context);
     // Other retries make up the queue, so it must fail only a program that has chosen to wait less than the default.
     const isPerHolder = isPessimistic && waitMs >= TXN_CLIENT_DEFAULTS.lockWaitMs;
-    const read = await locks.lockBeforeReading({ keys, leaseMs, waitMs, isPerHolder }, reads, op);
+    const read = await locks.lockBeforeReading({ keys, leaseMs, isLeaseFixed, waitMs, isPerHolder }, reads, op);
     return { locks, known: read && knownValues(reads, read) };
   } catch (error) {
     await locks.release();

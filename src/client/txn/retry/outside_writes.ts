@@ -23,6 +23,8 @@ interface OutsideWrite {
   readonly keys: readonly Uint8Array[];
   /** False once the call has ended without a change. */
   mayHaveWritten: boolean;
+  /** Set once a call with `hasChosen` has succeeded. */
+  hasChosen?: (userKey: Uint8Array) => boolean;
 }
 
 /** An attempt that has failed. */
@@ -42,6 +44,8 @@ export interface WritingCall<T> {
   readonly keys: () => readonly Uint8Array[];
   /** The default is true. */
   readonly hasWritten?: ((result: T) => boolean) | undefined;
+  /** For a call that chooses new keys itself: whether a key is one of them. */
+  readonly hasChosen?: (result: T, userKey: Uint8Array) => boolean;
 }
 
 export class OutsideWrites {
@@ -60,7 +64,7 @@ export class OutsideWrites {
   static note<T>(
     context: TxnClientContext,
     writing: Promise<T>,
-    { call, hasWritten, keys }: WritingCall<T>,
+    { call, hasChosen, hasWritten, keys }: WritingCall<T>,
   ): Promise<T> {
     let write: OutsideWrite | undefined;
     for (let within = RUNNING.getStore(); within !== undefined; within = within.#outer) {
@@ -73,32 +77,37 @@ export class OutsideWrites {
     if (noted === undefined) return writing;
     // Assertions: the caller gets the error through `writing`.
     writing.then(
-      (result) => Object.assign(noted, { mayHaveWritten: hasWritten?.(result) ?? true }),
+      (result) => {
+        noted.mayHaveWritten = hasWritten?.(result) ?? true;
+        if (hasChosen) noted.hasChosen = (userKey) => hasChosen(result, userKey);
+      },
       (error: unknown) => Object.assign(noted, { mayHaveWritten: error instanceof CommitUndeterminedError }),
     );
     return writing;
   }
 
-  /** Runs the function of an attempt. */
-  async during<T>(work: () => Promise<T>): Promise<T> {
+  /** Runs the function of an attempt. A call that it does not await may write until the attempt ends. */
+  during<T>(work: () => Promise<T>): Promise<T> {
     this.#outer = RUNNING.getStore();
     this.#isRunning = true;
-    try {
-      return await RUNNING.run(this, work);
-    } finally {
-      // A timer that the function has started keeps its context, which must not keep a chain of others.
-      this.#outer = undefined;
-      this.#isRunning = false;
-    }
+    return RUNNING.run(this, work);
   }
 
-  /** Throws WriteConflict if one of the writes has made the attempt fail. Its own error names only one of the keys. */
-  checkNoneOf(attempt: Loser): void {
-    for (const { call, keys } of this.#writes.filter(({ mayHaveWritten }) => mayHaveWritten)) {
-      const key = keys.find((it) => attempt.conflictsOn(it));
-      if (key === undefined) continue;
+  /** Call it when the attempt has ended. */
+  end(): void {
+    // A timer that the function has started keeps its context, which must not keep a chain of others.
+    this.#outer = undefined;
+    this.#isRunning = false;
+  }
+
+  /** Throws WriteConflict if one of the writes has made the attempt fail. Its own error names only `lostKey`. */
+  checkNoneOf(attempt: Loser, lostKey: Uint8Array | undefined): void {
+    for (const { call, hasChosen, keys } of this.#writes.filter(({ mayHaveWritten }) => mayHaveWritten)) {
+      const known = keys.find((it) => attempt.conflictsOn(it));
+      const key = known ? this.#context.parts.mode.fromWire(known) : lostKey;
+      if (key === undefined || !(known || hasChosen?.(key))) continue;
       const reason = `the transaction's own function has written it with ${call}, so it is not run again`;
-      const error = new WriteConflictError(this.#context.parts.mode.fromWire(key), 0n, 0n, reason);
+      const error = new WriteConflictError(key, 0n, 0n, reason);
       replaceRemedy(error, OWN_CALL_REMEDY);
       OWN_CONFLICTS.add(error);
       throw error;

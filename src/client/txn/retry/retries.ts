@@ -101,6 +101,7 @@ export class Retries {
    * takes none. Throws the error for the program if no attempt follows, and on the timeout or signal of the options.
    */
   async next(last: OpenTransaction, thrown: unknown): Promise<LockedStart | undefined> {
+    this.#outside?.end();
     if (isOwnConflict(thrown)) throw thrown;
     const error = last.deferredConflict ?? thrown;
     explainOwnLock(error, last.lockTs);
@@ -121,6 +122,7 @@ export class Retries {
   }
 
   end(isCommitted: boolean): void {
+    this.#outside?.end();
     const key = this.#choice?.conflictKeys[0];
     if (key === undefined || (this.runs === 1 && this.waitedMs === 0)) return;
     const totalMs = this.#nowMs() - this.#beganMs;
@@ -137,7 +139,7 @@ export class Retries {
   #checkMayRetry(last: OpenTransaction, failed: FailedAttempt, error: unknown, choice: KeyChoice): void {
     const { mode } = this.#context.parts;
     const key = error instanceof WriteConflictError || error instanceof DeadlockError ? error.key : undefined;
-    this.#outside?.checkNoneOf(last);
+    this.#outside?.checkNoneOf(last, key);
     const lost = last.lostRead(error, failed.used);
     if (key !== undefined) choice.onConflict(mode.toWire(key), lost);
     const futile = this.#futile;
@@ -170,6 +172,7 @@ export class Retries {
     const wanted = {
       keys: chosen.keys,
       leaseMs: this.#leaseMs,
+      isLeaseFixed: chosen.locksReads,
       reads,
       isPessimistic,
       waitMs: isPessimistic ? (options.lockWaitMs ?? context.options.lockWaitMs) : Infinity,

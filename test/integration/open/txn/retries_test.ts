@@ -3,9 +3,11 @@
  * @variants PLACE=directory,librocksdb,server,cluster
  */
 import { mock } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RegionSender } from "../../../../src/client/region/request.js";
+import { innerOf } from "../../../../src/client/txn/transaction.js";
 import { kvrpcpb } from "../../../../src/format/pb/index.js";
 import {
   type Client,
@@ -511,6 +513,59 @@ each("a transaction that loses on its own function's write is not run again, and
     assert.equal([error.code, runs], ["KV:Storage:WriteConflict", 1], `case ${i}`);
     assert.ok(error.message.includes(call) && error.message.includes("{ txn }"), error.message);
   }
+});
+
+each("nor is one that loses on a job that it has added, or on a write that it has not awaited", async () => {
+  const accounts = await db.collection("unawaited", { key: "id" });
+  await accounts.put({ id: 1, cents: 1000 });
+  const jobs = db.queue("unkeyed");
+  const chargeLater = async (txn: Txn): Promise<void> => {
+    await accounts.get(1, { txn });
+    const charged = accounts.update(1, (old) => ({ ...old, cents: Number(old.cents) - 10 }));
+    await txn.put("unawaited", 1);
+    // It holds the commit back until the charge is made.
+    void innerOf(txn as never).change(() => charged);
+  };
+  const cases: [string, (txn: Txn) => Promise<unknown>][] = [
+    ["add() of a queue", async (txn) => jobs.cancel(await jobs.add(1), { txn })],
+    ["add() of a queue", async (txn) => jobs.cancel(await jobs.add(1, { delayMs: 60_000 }), { txn })],
+    ["add() of a queue", async (txn) => jobs.cancel(`${await jobs.addMany([{ value: 1, priority: 1 }])}`, { txn })],
+    ['update() of the collection "unawaited"', chargeLater],
+  ];
+  for (const [call, work] of cases) {
+    const counted = mock.fn(work);
+    assert.match((await failure(db.transaction(counted))).message, call);
+    assert.is(counted.mock.callCount(), 1);
+  }
+});
+
+each("a retry gives up a key that it only reads while it queues behind many holders of another", async () => {
+  await batchOf(db, "queue/price", "queue/stock");
+  const holders: Promise<unknown>[] = [];
+  let isWritten = false;
+  const hold = () =>
+    other.transaction(
+      async (txn) => {
+        await txn.lockKeys(["queue/stock"]);
+        if (!isWritten) await sleep(400);
+      },
+      { pessimistic: true },
+    );
+  let runs = 0;
+  const reader = db.transaction(async (txn) => {
+    await txn.put("queue/stock", await txn.get("queue/price"));
+    if (++runs > 2) return;
+    await other.put("queue/price", runs);
+    if (runs === 1) return;
+    // They are older than the third attempt, so all 22 come before it. Together they outlast the wait below.
+    for (let i = 0; i < 22; i++) holders.push(hold());
+    await other.timestamp();
+  });
+  await eventually("the second attempt has ended", () => holders.length > 0);
+  await sleep(300);
+  await other.transaction((txn) => txn.put("queue/price", 9), { pessimistic: true, lockWaitMs: 5000 });
+  isWritten = true;
+  await Promise.all([reader, ...holders]);
 });
 
 each("a function's own call that changes none of the transaction's keys does not prevent a retry", async () => {
