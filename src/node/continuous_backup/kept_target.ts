@@ -111,7 +111,7 @@ function refusalFor(home: string, pdDir: string, file: string): string | undefin
   const [was, is] = [partsOf(home), partsOf(homeOf(pdDir))];
   // A new container has another host name, but the same inode. The original on another host cannot be looked at.
   const isHidden = (was.host !== is.host && was.inode !== is.inode) || isClosed(was.path);
-  if (!isHidden && !(existsSync(was.path) && homeOf(was.path) === home)) return undefined;
+  if (!isHidden && (!existsSync(was.path) || realpathSync(was.path) === is.path)) return undefined;
   const what = `the directory is a copy of ${was.path}${isHidden ? ` on ${was.host}` : ""}, so it continues no backup`;
   const when = "If it replaces the stopped original, or another host of this copied cluster has begun the backup,";
   return `${what}; set backup.continuous to "" or to a new, empty target. ${when} delete ${file} and restart`;

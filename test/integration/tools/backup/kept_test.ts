@@ -274,6 +274,15 @@ async function checkCopyOf(shop: Shop, prepare: (copy: string) => Promise<unknow
   assert.equal(await restored(shop.target), ["a=original"]);
 }
 
+test("a copy leaves the backup alone after its original has moved behind a link", async () => {
+  const shop = new Shop();
+  await put(shop.dir, "1", { "backup.continuous": shop.target });
+  await checkCopyOf(shop, async () => {
+    renameSync(shop.dir, join(shop.folder, "moved"));
+    symlinkSync(join(shop.folder, "moved"), shop.dir);
+  });
+});
+
 test("a copy of a former copy leaves its original's backup alone", async () => {
   const shop = new Shop();
   const old = join(shop.folder, "old");
