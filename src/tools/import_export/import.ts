@@ -2,7 +2,7 @@
 
 import { createReadStream } from "node:fs";
 import { rm, stat } from "node:fs/promises";
-import { type ErrorCode, errorMessage, rethrowAssertion, TikvError } from "../../base/index.js";
+import { type ErrorCode, errorMessage, rethrowAssertion, TikvError, ToolError } from "../../base/index.js";
 import { replaceFile } from "../../base/os/index.js";
 import type { BulkWrites } from "../../client/internal.js";
 import { type InputFile, isOrdinary, readJsonObject } from "../../engine/external_storage/index.js";
@@ -54,10 +54,11 @@ export interface ImportPlan {
   readonly note: (text: string) => void;
 }
 
-/** Beside the file: how many pairs of it are written. */
+/** Beside the file: how many pairs of it are written, and whether its jobs have been begun. */
 class Journal {
   private savedMs = Date.now();
   private isBroken = false;
+  private hasJobs = false;
 
   private constructor(
     /** Undefined: the import cannot be resumed. */
@@ -76,17 +77,27 @@ class Journal {
     // A count holds only for one order of the pairs. Up to 0.8.0, some jobs could come earlier.
     const own = `${identity} ${size} ${mtimeMs} all jobs last`;
     const file = `${path}.import.json`;
-    const found = (await readJsonObject(file)) as { identity?: string; written?: number };
+    const found = (await readJsonObject(file)) as { identity?: string; written?: number; hasJobs?: boolean };
+    if (found?.identity === own && found.hasJobs === true) {
+      // Nothing tells which of them have run, and the pairs that they have changed could be written over.
+      const fix = `stop the workers of its queues, delete ${file}, and import it again`;
+      throw new ToolError(`an earlier import of ${path} ended among its jobs, and some may have run; ${fix}`);
+    }
     const written = found?.identity === own ? (found.written ?? 0) : 0;
     if (written > 0) note(`resuming after ${written} pairs`);
     return new Journal(file, own, plan, written);
+  }
+
+  beginJobs(written: number): Promise<void> {
+    this.hasJobs = true;
+    return this.save(written, true);
   }
 
   async save(written: number, isLast = false): Promise<void> {
     if (this.path === undefined || this.isBroken) return;
     if (!isLast && Date.now() - this.savedMs < this.plan.saveMs) return;
     try {
-      await replaceFile(this.path, JSON.stringify({ identity: this.identity, written }), {
+      await replaceFile(this.path, JSON.stringify({ identity: this.identity, written, hasJobs: this.hasJobs }), {
         takesAnyFolder: true,
       });
     } catch (error) {
@@ -171,11 +182,8 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
   let isTxn: boolean | undefined;
   let knownLeft = journal.written;
   const put = async (into: ImportQueue, pairs: readonly DataPair[]): Promise<void> => {
-    // This includes the pairs of an interrupted run, whose pauses this run takes over and ends.
-    for (const pair of pairs) if (pair.isTxn === true) pauses?.add(pair);
-    await pauses?.begin();
     // Records may have waited in memory, or their collection may have been dropped since. So they are written again,
-    // and so is all that follows, such as the jobs whose work that undoes.
+    // and so is all that follows.
     const counted = pairs.slice(0, knownLeft);
     const first = counted.findIndex((pair) => pair.isTxn === true && collections?.bulk.covers(pair));
     const known = first < 0 ? counted.length : first;
@@ -208,7 +216,12 @@ export async function importPairs(plan: ImportPlan): Promise<Totals> {
     if (queue !== undefined) {
       await queue.end();
       const unfit = (await collections?.finish()) ?? [];
-      for (const batch of jobs.batches()) await put(queue, batch);
+      if (jobs.count > 0) await journal.beginJobs(queue.written);
+      for (const batch of jobs.batches()) {
+        for (const job of batch) pauses?.add(job);
+        await pauses?.begin();
+        await put(queue, batch);
+      }
       await queue.end();
       if (unfit.length > 0 && jobs.count > 0) note(JOBS_WRITTEN);
     }

@@ -843,7 +843,7 @@ onDirectory(
   },
 );
 
-onDirectory("a resumed import that resets records also writes their jobs again", async ({ ctl, db }) => {
+onDirectory("a resumed import writes records again, and is refused once it has begun its jobs", async ({ ctl, db }) => {
   const [all, queue] = [await customersOf(db), db.json.queue("pay")];
   await Promise.all([all.put(customer(1)), queue.add(1)]);
   const path = join(tmpDirInMemory(), "pairs.jsonl");
@@ -865,6 +865,15 @@ onDirectory("a resumed import that resets records also writes their jobs again",
   await run();
   assert.match(`${notes.mock.calls[0]?.arguments}`, `resuming after ${pairs} pairs`);
   assert.equal(written.slice(pairs), written.slice(0, pairs));
+  const pauses = { add: () => {}, begin: () => Promise.reject(new Error("killed")) } as never;
+  const killed = importPairs({ ...plan, writer, collections, pauses, prepare: (it) => it });
+  assert.is(await killed.catch((error) => error.message), "killed");
+  const count = written.length;
+  assert.match(
+    await run().catch((error) => error.message),
+    /ended among its jobs.*stop the workers.*delete \S+import.json/,
+  );
+  assert.is(written.length, count);
 });
 
 test("a restore copies a wrong index, and a forced one ends if records do not fit their indexes", async () => {

@@ -1,7 +1,7 @@
 /** Workers obey the pause under which an undo, an import or a restore writes jobs. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -100,6 +100,10 @@ for (const tool of ["undo", "import", "restore"]) {
           child?.kill("SIGKILL");
           await holder.rollback();
           await ended;
+        }
+        if (isKilled && tool === "import") {
+          assert.match(await refused(...command), `stop the workers of its queues, delete ${file}.import.json`);
+          rmSync(`${file}.import.json`);
         }
         if (isKilled) await done(...command);
         assert.equal([await leasesOf(db, "m"), await leasesOf(db, "z")], [0, 0]);

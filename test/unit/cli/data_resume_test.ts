@@ -200,7 +200,8 @@ test("an import holds back schedules and jobs until the end, also more than fit 
     line: 3,
   });
   using jobs = new JobsLast();
-  const record = pairOf("z");
+  // A record may have the shape of a schedule.
+  const record = pairOf("z", "#record", "job-schedule", "s");
   const held = Array.from({ length: 40 }, (_, i) => pairOf("a", "job-schedule", "s".repeat(i)));
   for (const job of held) deepStrictEqual(jobs.pass([job, record]), [record]);
   deepStrictEqual(jobs.batches().toArray().flat(), held);
