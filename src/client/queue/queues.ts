@@ -6,6 +6,7 @@ import { isArrayKey, toKeyBytes, toWireKey } from "../arguments.js";
 import { type ClientError, closedError, invalidArgument } from "../errors.js";
 import { NAMELESS } from "../records/presence.js";
 import { KeyLatches } from "../txn/order/latches.js";
+import { checkPlainWrite } from "../txn/plain_writes.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
 import { Watches } from "../watch/watches.js";
@@ -51,7 +52,10 @@ export class Queues {
       throw invalidArgument(`${what} has more than ${NAME_BYTES_MAX} bytes`);
     }
     const parts = decodeArrayKey(toKeyBytes(what, isArrayKey(name) ? name : [name as KeyPart]));
-    return new Jobs(new QueueLayout(parts as KeyPart[]), this.#common);
+    const layout = new QueueLayout(parts as KeyPart[]);
+    // Its keys would pass for a collection's, which transactions refuse, and for which tools pause no queue.
+    checkPlainWrite(mode, mode.toWire(layout.key("waiting")));
+    return new Jobs(layout, this.#common);
   }
 
   /** Throws ReadOnly. */

@@ -20,6 +20,7 @@ import {
   customersOf,
   failure,
   idsOf,
+  inMemory,
   TXN_MODES,
 } from "./support.js";
 
@@ -411,6 +412,14 @@ test("a client with internalKeys writes the keys of a collection", async () => {
   assert.equal(await all.get(1), customer(1));
   await db.deleteRange({ prefix: ["customer", "#record"] });
   assert.is(await all.count(), 0);
+});
+
+test("a queue cannot have the keys of a collection, unless its client may write those", async () => {
+  await inMemory(async (db) => {
+    assert.throws(() => db.queue(["chat", "#migration"]), /reserved for the collection "chat"/);
+    await db.json.queue(["chat", "#general"]).add(1);
+  });
+  await inMemory(async (db) => void (await db.json.queue(["chat", "#migration"]).add(1)), { internalKeys: true });
 });
 
 test.run();

@@ -75,14 +75,14 @@ export class OutsideWrites {
     }
     const noted = write;
     if (noted === undefined) return writing;
+    const onResult = (result: T): void => {
+      noted.mayHaveWritten = hasWritten?.(result) ?? true;
+      if (hasChosen) noted.hasChosen = (userKey) => hasChosen(result, userKey);
+    };
     // Assertions: the caller gets the error through `writing`.
-    writing.then(
-      (result) => {
-        noted.mayHaveWritten = hasWritten?.(result) ?? true;
-        if (hasChosen) noted.hasChosen = (userKey) => hasChosen(result, userKey);
-      },
-      (error: unknown) => Object.assign(noted, { mayHaveWritten: error instanceof CommitUndeterminedError }),
-    );
+    writing.then(onResult, (error: unknown) => {
+      noted.mayHaveWritten = error instanceof CommitUndeterminedError;
+    });
     return writing;
   }
 

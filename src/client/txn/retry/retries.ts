@@ -24,7 +24,7 @@ const SLOW_MS = 1000;
 /**
  * The lease lasts `attempts` times as long as the first attempt, and at least `leastMs`. It doubles at each expiry.
  * After `expiriesMax` expiries, the transaction takes no locks in advance. An attempt that locks a key which it only
- * reads has the least lease.
+ * reads has the least lease, also while it collects its other locks. If that keeps failing, its timeout ends it.
  */
 const LEASE = { leastMs: 1000, attempts: 4, expiriesMax: 3 };
 /** Only a function that takes less than this locks keys that it only reads. */
