@@ -5,20 +5,15 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** fdb-tuple checks one length with Node's `assert`, which takes longer to load than the package. */
-const ASSERT = "module.exports = (holds, message) => { if (!holds) throw new Error(message); };";
-
 /** Returns the plugin for esbuild that leaves all packages outside, except for these and `others`. */
 export function joinedPackages(...others) {
-  const joined = new RegExp(`^(${["#pb", "denque", "fdb-tuple", "long", "protobufjs", ...others].join("|")})(/|$)`);
+  const joined = new RegExp(`^(${["#pb", "denque", "long", "protobufjs", ...others].join("|")})(/|$)`);
   return {
     name: "joined",
-    setup({ onLoad, onResolve }) {
-      onResolve({ filter: /^[^.]/ }, ({ importer, kind, path }) => {
-        if (path === "assert" && importer.includes("fdb-tuple")) return { path, namespace: "assert" };
-        return kind === "entry-point" || joined.test(path) ? undefined : { path, external: true };
-      });
-      onLoad({ filter: /^/, namespace: "assert" }, () => ({ contents: ASSERT }));
+    setup({ onResolve }) {
+      onResolve({ filter: /^[^.]/ }, ({ kind, path }) =>
+        kind === "entry-point" || joined.test(path) ? undefined : { path, external: true },
+      );
     },
   };
 }

@@ -17,8 +17,9 @@ export {
   rangeModeOf,
   ttlEnabled,
 } from "./api_version.js";
-export * from "./array_key.js";
-export * from "./array_key_text.js";
+export * from "./array_keys/array_key.js";
+export * from "./array_keys/array_key_text.js";
+export * from "./array_keys/index_entry.js";
 export * from "./boundary.js";
 export * from "./cbor.js";
 export * from "./counter.js";

@@ -2,7 +2,7 @@
  * The shapes of the keys of queues and locks (src/client/queue/README.md), told from their bytes. The prefix of a
  * keyspace makes no difference. A program's key may have such a shape too. Hot path: each key of a scan or sum passes.
  */
-import { arrayPrefixRange } from "./array_key.js";
+import { arrayPrefixRange } from "./array_keys/array_key.js";
 import { LOCK_PREFIX } from "./lock_keys.js";
 
 export type QueueSection = "waiting" | "active" | "failed" | "lease" | "timer" | "job-key" | "job-schedule" | "bell";

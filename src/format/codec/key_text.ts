@@ -1,7 +1,7 @@
 /** Keys as people write and read them, in every tool: text, hex after 0x, or an array in brackets. */
 import { concatBytes, escapeControls, parseBytes, toHex, utf8Decode } from "../../base/index.js";
-import { encodeArrayKey, isPlainText } from "./array_key.js";
-import { arrayKeyText, parseArrayKey } from "./array_key_text.js";
+import { encodeArrayKey, isPlainText } from "./array_keys/array_key.js";
+import { arrayKeyText, parseArrayKey } from "./array_keys/array_key_text.js";
 import { inKeyspace } from "./boundary.js";
 
 /** Returns the key that a text spells. Throws RangeError if no hex follows 0x. */

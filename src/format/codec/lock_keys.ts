@@ -1,6 +1,6 @@
 /** Where the keys of a client's named locks lie. The client writes them, and access rules cover them. */
 import type { KeyRange } from "../../base/index.js";
-import { arrayPrefixRange, encodeArrayKey, type KeyPart } from "./array_key.js";
+import { arrayPrefixRange, encodeArrayKey, type KeyPart } from "./array_keys/array_key.js";
 
 /** PERSISTED: the bytes of a lock's name follow as one part. */
 export const LOCK_PREFIX: readonly KeyPart[] = ["rutile", "lock"];

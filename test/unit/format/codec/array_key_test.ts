@@ -1,5 +1,6 @@
 /** Array keys: their bytes, their order, how they are told from other keys, and their text. */
 import * as fc from "fast-check";
+import { pack } from "fdb-tuple";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, fromHex, keyInRange, prefixNext, toHex, utf8 } from "../../../../src/base/index.js";
@@ -8,12 +9,14 @@ import {
   arrayPrefixRange,
   decodeArrayKey,
   encodeArrayKey,
+  extendArrayKey,
   isAmongArrays,
   isAmongTexts,
   isPlainText,
   KEY_BIGINT_BOUND,
   type KeyPart,
   parseArrayKey,
+  recordKeyOf,
 } from "../../../../src/format/codec/index.js";
 import { compareArrays } from "../../../support/open/order.js";
 
@@ -65,6 +68,39 @@ test("an array comes back from its bytes and from its text, each part in its typ
     assert.equal(parseArrayKey(arrayKeyText(key) as string), parts);
   });
   await fc.assert(law, RUNS);
+});
+
+test("parts have the bytes that FoundationDB's library gives them, however long they are", async () => {
+  const itemOf = (part: KeyPart) =>
+    typeof part === "number"
+      ? ({ type: "double", value: part } as const)
+      : typeof part === "object"
+        ? Buffer.from(part)
+        : part;
+  const check = (parts: KeyPart[]): void => {
+    const key = encodeArrayKey(["a", ...parts]);
+    assert.is(toHex(key), pack(["a", ...parts].map(itemOf)).toString("hex"));
+    assert.equal(decodeArrayKey(key), ["a", ...parts]);
+  };
+  await fc.assert(fc.property(ARRAY, check), RUNS);
+  for (let bits = 56n; bits <= 72n; bits += 8n)
+    check([-1n, 0n, 1n].flatMap((it) => [2n ** bits + it, it - 2n ** bits]));
+  check(["\0".repeat(20_000), "€".repeat(20_000), new Uint8Array(20_000)]);
+});
+
+test("an entry of an index leads to its record's key, and other bytes to none outside the records", async () => {
+  const [index, recordPrefix] = [encodeArrayKey(["a", "#index", "i"]), encodeArrayKey(["a", "#record"])];
+  const law = fc.property(ARRAY, ARRAY, (fields, own) => {
+    const shape = { recordPrefix, after: { bytes: index.length, parts: fields.length } };
+    const entry = extendArrayKey(index, [...fields, ...own]);
+    assert.equal(recordKeyOf(shape, entry, utf8("")), extendArrayKey(recordPrefix, own));
+    assert.is(recordKeyOf(shape, extendArrayKey(index, fields), utf8("")), undefined);
+  });
+  await fc.assert(law, RUNS);
+  const ofValue = (text: string) => recordKeyOf({ recordPrefix }, index, utf8(text));
+  assert.equal(ofValue('["é",-0,true]'), extendArrayKey(recordPrefix, ["é", 0, true]));
+  for (const text of ["", "1", "[null]", "[[1]]", '{"a":1}']) assert.is(ofValue(text), undefined, text);
+  assert.is(recordKeyOf({ recordPrefix, after: { bytes: 2 ** 32 - 1, parts: 2 ** 32 - 1 } }, index, index), undefined);
 });
 
 test("bytes sort as their parts do, and a prefix holds the arrays that begin with its parts", async () => {

@@ -1,6 +1,5 @@
 /**
- * Keys that are arrays, in FoundationDB's tuple encoding: their bytes sort as their parts do. Source:
- * FoundationDB's design document on tuple type codes.
+ * Keys that are arrays, in FoundationDB's tuple encoding (tuple.ts): their bytes sort as their parts do.
  *
  * A number is always the encoding's double and a bigint its integer, as in Deno KV. If whole numbers
  * were integers, 10 would sort before 1.5, and 10n would come back as 10.
@@ -9,11 +8,10 @@
  * than tabs and line ends. The few tuples that would, such as (true) and the text "'", get a null as
  * their last element. A null sorts before all else and is no part, so the order stays as it is.
  */
-import { pack, type TupleItem, unpack } from "fdb-tuple";
-import { concatBytes, equalBytes, type KeyRange, prefixNext, rethrowAssertion } from "../../base/index.js";
+import { concatBytes, equalBytes, type KeyRange, latin1, prefixNext, rethrowAssertion } from "../../../base/index.js";
+import { endOfPart, type KeyPart, packTuple, partIn, TUPLE_CODE } from "./tuple.js";
 
-/** Parts of different types sort in this order: bytes, texts, bigints, numbers, booleans. */
-export type KeyPart = Uint8Array | string | bigint | number | boolean;
+export type { KeyPart };
 
 /** The encoding has one byte for the length of an integer. */
 export const KEY_BIGINT_BOUND = 1n << (255n * 8n);
@@ -23,12 +21,9 @@ const NULL = Uint8Array.of(0x00);
 /** Above the first byte of every part. After a text or bytes it would continue them with a zero. */
 const ABOVE_PARTS = Uint8Array.of(0xff);
 /** The first bytes of the parts that there are, from that of bytes to that of true. */
-const FIRST_CODE = 0x01;
-const LAST_CODE = 0x27;
+const FIRST_CODE = TUPLE_CODE.bytes;
+const LAST_CODE = TUPLE_CODE.true;
 const SPACE = 0x20;
-const TEXT_CODE = 0x02;
-const FIRST_BIGINT_CODE = 0x0b;
-const LAST_BIGINT_CODE = 0x1d;
 /** The lengths of the parts whose code is a printable character: numbers and booleans. */
 const PRINTABLE_PART_BYTES: Readonly<Record<number, number>> = { 33: 9, 38: 1, 39: 1 };
 
@@ -55,37 +50,23 @@ export function isPlainText(bytes: Uint8Array, isStart = false): boolean {
   }
 }
 
-function bufferOver({ buffer, byteLength, byteOffset }: Uint8Array): Buffer {
-  return Buffer.from(buffer, byteOffset, byteLength);
-}
-
-function itemOf(part: KeyPart): TupleItem {
-  // Adding 0 makes one key of -0 and 0.
-  if (typeof part === "number") return { type: "double", value: part + 0 };
-  return typeof part === "object" ? bufferOver(part) : part;
-}
-
-function tupleOf(parts: readonly KeyPart[]): Uint8Array {
-  return new Uint8Array(pack(parts.map(itemOf)));
-}
-
 /**
  * Returns the bytes of an array; none for the empty one. Texts must be well-formed, numbers not NaN,
  * and bigints between -KEY_BIGINT_BOUND and KEY_BIGINT_BOUND.
  */
 export function encodeArrayKey(parts: readonly KeyPart[]): Uint8Array {
-  const tuple = tupleOf(parts);
+  const tuple = packTuple(parts);
   return tuple.length > 0 && isPlainText(tuple) ? concatBytes(tuple, NULL) : tuple;
 }
 
 /** Like encodeArrayKey(), for parts that follow the encoded `prefix`. That must have a text, so it is no plain text. */
 export function extendArrayKey(prefix: Uint8Array, parts: readonly KeyPart[]): Uint8Array {
-  return concatBytes(prefix, pack(parts.map(itemOf)));
+  return packTuple(parts, prefix);
 }
 
 /** Returns the range of an array that is not empty, and of all arrays that begin with its parts. See isAmongTexts(). */
 export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
-  const start = tupleOf(parts);
+  const start = packTuple(parts);
   // No letter or digit is the code of a part, so this end leaves out most texts.
   return { start, end: concatBytes(start, isAmongTexts(parts) ? ARRAY_KEYS.end : ABOVE_PARTS) };
 }
@@ -96,7 +77,7 @@ export function arrayPrefixRange(parts: readonly KeyPart[]): KeyRange {
  */
 export function isAmongTexts(parts: readonly KeyPart[]): boolean {
   // The code of a text is a control character, which saves the usual prefix from being encoded twice.
-  return parts.length > 0 && typeof parts[0] !== "string" && isPlainText(tupleOf(parts), true);
+  return parts.length > 0 && typeof parts[0] !== "string" && isPlainText(packTuple(parts), true);
 }
 
 /**
@@ -107,7 +88,8 @@ export function isAmongArrays(key: Uint8Array): boolean {
   if (!beginsWithCode(key) || isPlainText(key)) return false;
   const code = key[0] as number;
   const length = PRINTABLE_PART_BYTES[code];
-  if (length === undefined) return code <= TEXT_CODE || (code >= FIRST_BIGINT_CODE && code <= LAST_BIGINT_CODE);
+  if (length === undefined)
+    return code <= TUPLE_CODE.text || (code >= TUPLE_CODE.longNegative && code <= TUPLE_CODE.longPositive);
   // The two ends that arrayPrefixRange() gives the first part.
   return key.length >= length && (!isPlainText(key.subarray(0, length), true) || (key[length] ?? 0) <= LAST_CODE);
 }
@@ -123,7 +105,7 @@ const START_OF_ARRAY = /^(?=.)(?:[&']|!.{8}|\r.{7})*(?:!.{0,7}|\r.{0,6})?$/s;
 /** Like omittedBy(), for a prefix that is a text: arrays that begin with its bytes do not belong to it. */
 export function omittedByText(text: Uint8Array): ((key: Uint8Array) => boolean) | undefined {
   if (!beginsWithCode(text)) return undefined;
-  const mayHoldArrays = !isPlainText(text) || START_OF_ARRAY.test(bufferOver(text).toString("latin1"));
+  const mayHoldArrays = !isPlainText(text) || START_OF_ARRAY.test(latin1(text));
   return mayHoldArrays ? (key) => decodeArrayKey(key) !== undefined : undefined;
 }
 
@@ -135,31 +117,16 @@ function beginsWithCode(key: Uint8Array): boolean {
 /** Returns the range of the arrays that begin with `parts`, and go on with a text or bytes that begin with `stem`. */
 export function arrayStemRange(parts: readonly KeyPart[], stem: string | Uint8Array): KeyRange {
   // Without the zero that ends the part. A zero inside of it is followed by ABOVE_PARTS, as no ended part is.
-  const start = tupleOf([...parts, stem]).slice(0, -1);
+  const start = packTuple([...parts, stem]).slice(0, -1);
   return { start, end: prefixNext(start) };
-}
-
-function partOf(item: TupleItem): KeyPart | undefined {
-  if (typeof item === "string" || typeof item === "boolean") return item;
-  if (typeof item === "number" || typeof item === "bigint") return BigInt(item);
-  if (item instanceof Uint8Array) return new Uint8Array(item);
-  if (item === null || !("type" in item) || item.type !== "double") return undefined;
-  return Number.isNaN(item.value) ? undefined : item.value;
 }
 
 /** Returns the array whose bytes these are; undefined if there is none. Takes any bytes. */
 export function decodeArrayKey(key: Uint8Array): KeyPart[] | undefined {
-  // The library would throw for a text such as "#1", which is slow.
-  if (!beginsWithCode(key) || ((key[0] as number) >= SPACE && isPlainText(key))) return undefined;
-  try {
-    const items = unpack(bufferOver(key), true);
-    if (items.at(-1) === null) items.pop();
-    const parts = items.map(partOf);
-    if (!parts.every((part) => part !== undefined)) return undefined;
-    // The library also reads what is cut off or padded. Such an array would name another key.
-    return equalBytes(encodeArrayKey(parts), key) ? parts : undefined;
-  } catch (error) {
-    rethrowAssertion(error);
-    return undefined;
-  }
+  if (!beginsWithCode(key)) return undefined;
+  const parts: KeyPart[] = [];
+  for (let at = 0, end = endOfPart(key, 0); end !== undefined; at = end, end = endOfPart(key, at))
+    parts.push(partIn(key, at, end));
+  // This refuses what is cut off or padded, a plain text, and a part that has another encoding.
+  return !parts.includes(Number.NaN) && equalBytes(encodeArrayKey(parts), key) ? parts : undefined;
 }

@@ -2,7 +2,7 @@
  * Array keys as people read and write them: `["user",10,7n,true,0x00ff]`. It is JSON as long as the
  * array has no bigints, bytes or infinite numbers.
  */
-import { fromHex, rethrowAssertion, toHex } from "../../base/index.js";
+import { fromHex, rethrowAssertion, toHex } from "../../../base/index.js";
 import { decodeArrayKey, KEY_BIGINT_BOUND, type KeyPart } from "./array_key.js";
 
 /** What JSON leaves as it is, but a terminal would obey or hide. */
