@@ -3,12 +3,15 @@
  * a Map or a promise into {}, NaN into null, bytes into an object of numbers.
  */
 import { types } from "node:util";
-import { describeGiven, errorMessage, invalidValueText } from "../base/index.js";
+import { describeGiven, errorMessage, invalidValueText, rethrowAssertion } from "../base/index.js";
 import { ClientError, invalidArgument } from "./errors.js";
 import { jsonInteger } from "./json_integers.js";
 
 const CARRIED = "a value that JSON can represent";
 const IDENTIFIER = /^[A-Za-z_$][\w$]*$/;
+
+/** It also ends the walk of a cycle. */
+const PLAIN_DEPTH_MAX = 16;
 
 type Holder = Readonly<Record<string, unknown>>;
 
@@ -24,6 +27,34 @@ interface Step {
  * with its digits if it is read back as a bigint. Throws InvalidArgument, which names the place within `given`.
  */
 export function jsonText(what: string, given: unknown): string {
+  try {
+    return isPlain(given, PLAIN_DEPTH_MAX) ? JSON.stringify(given) : checkedText(what, given);
+  } catch (cause) {
+    rethrowAssertion(cause);
+    if (cause instanceof ClientError) throw cause;
+    throw invalidArgument(`${what} cannot be represented in JSON: ${errorMessage(cause)}`);
+  }
+}
+
+/** Returns whether a value surely needs no check. The replacer that checks makes JSON.stringify five times slower. */
+function isPlain(value: unknown, depth: number): boolean {
+  if (typeof value !== "object")
+    return typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
+  if (value === null) return true;
+  if (depth === 0 || "toJSON" in value) return false;
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) if (!isPlain(value[i], depth - 1)) return false;
+    return true;
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype || Symbol.iterator in value) return false;
+  for (const name in value) {
+    const field = (value as Holder)[name];
+    if (field !== undefined && !isPlain(field, depth - 1)) return false;
+  }
+  return true;
+}
+
+function checkedText(what: string, given: unknown): string {
   const path: Step[] = [];
   function check(this: Holder, name: string, value: unknown): unknown {
     while (path.length > 0 && path.at(-1)?.value !== this) path.pop();
@@ -33,12 +64,7 @@ export function jsonText(what: string, given: unknown): string {
     if (typeof value === "object" && value !== null) path.push({ value, name });
     return typeof value === "bigint" ? JSON.rawJSON(`${value}`) : value;
   }
-  try {
-    return JSON.stringify(given, check);
-  } catch (cause) {
-    if (cause instanceof ClientError) throw cause;
-    throw invalidArgument(`${what} cannot be represented in JSON: ${errorMessage(cause)}`);
-  }
+  return JSON.stringify(given, check);
 }
 
 type Problem = (place: string) => string;
