@@ -51,13 +51,16 @@ export function compareParts(
   return longer === 0 ? 0 : longer < 0 ? -common - 1 : common + 1;
 }
 
-/** A loop copies so many bytes in less time than it takes to make a view of them. */
-const LOOP_BYTES_MAX = 64;
+/** A loop copies so many bytes in less time than a call takes. */
+const LOOP_BYTES_MAX = 32;
+/** V8 keeps an array of up to this length in its heap, and would have to move it for a call. */
+const HEAP_ARRAY_BYTES_MAX = 64;
 
 /** Copies `length` bytes from `source` at `from` to another array. */
 export function copyPart(source: Uint8Array, from: number, length: number, target: Uint8Array, to: number): void {
-  if (length > LOOP_BYTES_MAX) target.set(source.subarray(from, from + length), to);
-  else for (let i = 0; i < length; i++) target[to + i] = source[from + i] as number;
+  if (length > LOOP_BYTES_MAX && source.length > HEAP_ARRAY_BYTES_MAX && target.length > HEAP_ARRAY_BYTES_MAX) {
+    Buffer.prototype.copy.call(source, target, to, from, from + length);
+  } else for (let i = 0; i < length; i++) target[to + i] = source[from + i] as number;
 }
 
 /** Returns what two ranges share; its start is not below its end if that is nothing. Both ends must be keys. */

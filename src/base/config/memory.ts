@@ -1,5 +1,5 @@
 /** The sizes that follow the memory which this process may use. */
-import { GIB, LIMITS, MIB } from "../index.js";
+import { LIMITS, MIB } from "../index.js";
 import { usableCores, usableMemoryBytes } from "./machine/index.js";
 
 /** Returns `wantedBytes`, or this share of the memory if that is less. */
@@ -18,16 +18,16 @@ export function blockCacheBytes(
   memoryBytes = usableMemoryBytes(),
 ): number {
   const given = config["storage.block-cache.capacity"];
-  return given > 0 ? given : Math.min(GIB, Math.floor(memoryBytes / 8));
+  return given > 0 ? given : Math.min(256 * MIB, Math.floor(memoryBytes / 16));
 }
 
 /**
  * The greatest share of the memory for each default that is too large for a small container. RocksDB
- * keeps up to four memtables. With 4 GiB or more, no default changes.
+ * keeps up to four memtables. With 8 GiB or more, no default changes.
  */
 const MEMORY_SHARES = {
   "rocksdb.defaultcf.write-buffer-size": 1 / 32,
-  "in-memory-engine.capacity": 1 / 16,
+  "in-memory-engine.capacity": 1 / 8,
   "storage.memory-quota": 1 / 8,
   "storage.scheduler-pending-write-threshold": 1 / 16,
   "pessimistic-txn.in-memory-instance-size-limit": 1 / 16,

@@ -130,17 +130,17 @@ export const TIKV_FIELDS = {
     "0B",
     "0B",
     "1PiB",
-    "RocksDB's block cache; 0B = an eighth of the memory (or of a cgroup's limit), at most 1GiB.",
+    "RocksDB's block cache; 0B = a sixteenth of the memory (or of a cgroup's limit), at most 256MiB.",
   ),
   "in-memory-engine.enable": bool(
     true,
     "Whether to cache the key ranges that are read in memory, in front of RocksDB. TiKV's default is false.",
   ),
   "in-memory-engine.capacity": size(
-    "256MiB",
+    "1GiB",
     "1MiB",
     "64GiB",
-    "Maximum memory for the cached key ranges. If not set, at most 1/16 of the memory.",
+    "Maximum memory for the cached key ranges. If not set, at most 1/8 of the memory.",
   ),
   "rocksdb.defaultcf.write-buffer-size": size(
     "128MiB",

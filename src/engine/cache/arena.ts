@@ -3,6 +3,7 @@
  * answer go to the engine in one call; its answers and the cache's are then laid out in the order of
  * the keys, as the engine alone would have laid them out. Hot path.
  */
+import { copyPart } from "../../base/index.js";
 import { ARENA_NOT_FOUND, ARENA_ROW_BYTES, arenaView, checkArenaGet } from "../arena_get.js";
 import { ARENA_ENTRY_BYTES, checkArenaSeek, setEntryRow } from "../arena_take.js";
 import type { ArenaGet, ArenaGetResult, ArenaSeek, ArenaTakeResult } from "../types.js";
@@ -105,7 +106,7 @@ export function getTable(request: ArenaGet, finder: Finder, ask: (misses: ArenaG
     const valueAt = places[3 * item + 1] as number;
     const length = (places[3 * item + 2] as number) - valueAt;
     if (end + length > outEnd) return { done: item, outUsedEnd: end };
-    if (source !== undefined) memory.set(source.subarray(valueAt, valueAt + length), end);
+    if (source !== undefined) copyPart(source, valueAt, length, memory, end);
     view.setUint32(row, end, true);
     view.setUint32(row + 4, source === undefined ? ARENA_NOT_FOUND : length, true);
     end += length;
@@ -143,7 +144,7 @@ export function seekTable(
     const length = keysOnly ? keyLength : (places[3 * item + 2] as number) - keyAt;
     if (end + length > outEnd) return { items: item, outUsedEnd: end };
     const source = sources[item];
-    if (source !== undefined) memory.set(source.subarray(keyAt, keyAt + length), end);
+    if (source !== undefined) copyPart(source, keyAt, length, memory, end);
     end = setEntryRow(view, row, end, keyLength, length - keyLength);
   }
   return { items: known, outUsedEnd: end };

@@ -145,7 +145,8 @@ export class CachedIter implements Iter {
       runEnd = valueEnd;
       end = setEntryRow(view, row, end, valueAt - keyAt, valueEnd - valueAt);
       // If the walk's slot is out of date, `step` seeks by the key, and this has no effect.
-      if (hidesOlder?.(bytes, valueAt, valueEnd) === true) this.walk.passVersions();
+      if (hidesOlder !== undefined && this.walk.mayHaveOlder && hidesOlder(bytes, valueAt, valueEnd))
+        this.walk.passVersions();
       this.step(reverse);
     }
     if (runEnd > runAt) memory.set(run.subarray(runAt, runEnd), end - (runEnd - runAt));

@@ -7,7 +7,7 @@ import { beforeVersions, isVersion } from "../versions.js";
 import { CachePage, NEVER_KNOWN, NO_PINS } from "./page.js";
 
 /** A page has at most one entry for this many of its usual bytes. */
-const ENTRY_BYTES_MIN = 64;
+export const ENTRY_BYTES_MIN = 64;
 /** The share of a page that lies behind the reader. */
 const BEHIND_SHARE = 1 / 4;
 /** Most deleted entries that a load passes outside the reader's bounds, where the binding can tell. */
@@ -93,26 +93,42 @@ export function needsOf(request: LoadRequest, gap: KeyRange, pageBytes: number):
 export function pageOf(need: Need, found: Found, since: number, valueBytesMax: number): CachePage {
   const { bytes, places } = found;
   const count = places.length / PLACES;
-  const place = (slot: number, which: number): number =>
-    places[PLACES * (need.kind === "reverse" ? count - 1 - slot : slot) + which] as number;
-  const valueBytes = (slot: number): number => place(slot, 3) - place(slot, 2);
   const isPoint = need.kind === "point";
-  const keyBytes = (slot: number): number => (isPoint ? need.key.length : place(slot, 1) - place(slot, 0));
-  let size = 0;
-  for (let slot = 0; slot < count; slot++)
-    size += keyBytes(slot) + (valueBytes(slot) > valueBytesMax ? 1 : valueBytes(slot));
+  let size = isPoint ? count * need.key.length : 0;
+  for (let at = 0; at < places.length; at += PLACES) {
+    const valueBytes = (places[at + 3] as number) - (places[at + 2] as number);
+    size += (places[at + 1] as number) - (places[at] as number) + (valueBytes > valueBytesMax ? 1 : valueBytes);
+  }
   const { start, end } = rangeOf(need, found);
   // A view would keep the answers of the whole job in memory.
   const page = new CachePage(start.buffer === bytes.buffer ? start.slice() : start, end, since, count, size);
   for (let slot = 0; slot < count; slot++) {
-    const isKept = valueBytes(slot) <= valueBytesMax;
-    page.appendSlot(0, keyBytes(slot), isKept ? valueBytes(slot) : 1, isKept ? since : NEVER_KNOWN);
-    if (isPoint) page.appendBytes(need.key, 0, need.key.length);
-    else page.appendBytes(bytes, place(slot, 0), place(slot, 1));
-    page.appendBytes(bytes, place(slot, 2), isKept ? place(slot, 3) : place(slot, 2) + 1);
+    const at = PLACES * (need.kind === "reverse" ? count - 1 - slot : slot);
+    const keyAt = isPoint ? 0 : (places[at] as number);
+    const keyEnd = isPoint ? need.key.length : (places[at + 1] as number);
+    const valueAt = places[at + 2] as number;
+    const isKept = (places[at + 3] as number) - valueAt <= valueBytesMax;
+    const valueEnd = isKept ? (places[at + 3] as number) : valueAt + 1;
+    page.appendSlot(0, keyEnd - keyAt, valueEnd - valueAt, isKept ? since : NEVER_KNOWN);
+    page.appendBytes(isPoint ? need.key : bytes, keyAt, keyEnd);
+    page.appendBytes(bytes, valueAt, valueEnd);
     if (found.isThin && page.timestamp(slot) >= (page.horizon ?? 0n)) page.horizon = page.timestamp(slot);
   }
   return page;
+}
+
+/** Like `pageOf`, for a forward need. Cuts the answer into pages of `pageBytes`, unless it is thin. */
+export function pagesOf(need: Need, found: Found, since: number, pageBytes: number): CachePage[] {
+  const { bytes, places } = found;
+  const pages: CachePage[] = [];
+  let [key, first] = [need.key, 0];
+  for (let at = PLACES; at < places.length && !found.isThin; at += PLACES) {
+    if ((places[at] as number) - (places[first] as number) < pageBytes) continue;
+    const page = pageOf({ ...need, key }, { bytes, places: places.slice(first, at), isWhole: false }, since, pageBytes);
+    pages.push(page);
+    [key, first] = [page.end, at];
+  }
+  return [...pages, pageOf({ ...need, key }, { ...found, places: places.slice(first) }, since, pageBytes)];
 }
 
 /** Returns the page of a load with pins: `newest` and the versions that `older` add, as far as all of them reach. */

@@ -13,7 +13,7 @@ import { answersOf } from "../cold/job.js";
 import { encodeNeeds, type Found, type Frames, type Need } from "../cold/need.js";
 import type { LoadCredit } from "./credit.js";
 import { type RangeCacheLimits, scaleAmong, scaleMax } from "./limits.js";
-import { type LoadRequest, needsOf, pageOf, pinned } from "./load.js";
+import { ENTRY_BYTES_MIN, type LoadRequest, loadRequest, needsOf, pageOf, pagesOf, pinned } from "./load.js";
 import type { CachePage } from "./page.js";
 import type { Pages } from "./pages.js";
 import { mayPin } from "./pins.js";
@@ -47,8 +47,8 @@ export interface LoaderHost {
   readonly isStopped: boolean;
   /** Whether a page can be loaded without credit. */
   readonly hasRoom: boolean;
-  /** Adds a page unless another is in its place, and enters `writes` into it: the last ones that have started. */
-  add(page: CachePage, writes: readonly BatchRecords[]): void;
+  /** Adds neighbours unless a page is in their place, and enters `writes` into them: the last that have started. */
+  add(pages: readonly CachePage[], writes: readonly BatchRecords[]): void;
   /** Replaces a page by a thinner one for readers from `ts` and `state` on, if that pays. Returns either. */
   thin(page: CachePage, ts: bigint, state?: number): CachePage;
 }
@@ -57,6 +57,8 @@ export interface LoaderHost {
 export const REQUESTS_MAX = 16;
 /** The event loop builds the pages of a job in one turn. */
 const JOB_LOADS_MAX = 8;
+/** Readers that miss in so many gaps at once read widely. */
+const FILLING_LOADS_MIN = 4;
 /** A job behind more bytes of writes is given up, because each of its pages has to go through their records. */
 const LATER_BYTES_MAX = 1 << 20;
 /** One request loads at most this share of the capacity, so that one scan cannot fill the cache. */
@@ -66,6 +68,7 @@ interface Load {
   readonly request: LoadRequest;
   readonly gap: KeyRange;
   readonly needs: readonly Need[];
+  readonly isFill?: boolean;
 }
 
 /** The writes that had not ended when the job began. */
@@ -151,7 +154,23 @@ export class PageLoader {
         loads.push({ request, gap, needs: needsOf(request, gap, scale * limits.pageBytes) });
       }
     }
-    return loads;
+    // The first load stays at its miss, so that hot keys are reached however far from them the fills are.
+    return loads.length < FILLING_LOADS_MIN ? loads : loads.map((load, i) => (i > 0 && this.fillFor(load)) || load);
+  }
+
+  /**
+   * For readers that read widely, a cache with room extends the page before a gap by many pages, in place of the load
+   * for a miss in it. That costs a fraction for each page, and does not divide the gap.
+   */
+  private fillFor({ gap, request: { cfPrefix, entries, isPaid, pins } }: Load): Load | undefined {
+    const { limits, pages } = this.host;
+    const bytes = scaleMax(limits) * limits.pageBytes;
+    const hasRoom = pages.sizeBytes + 2 * JOB_LOADS_MAX * bytes <= limits.capacityBytes;
+    const isPlainMiss =
+      !isPaid && pins.length === 0 && entries * ENTRY_BYTES_MIN <= bytes && cfPrefix !== CF_PREFIX.raft;
+    if (!hasRoom || !isPlainMiss || pages.below(gap.start) === undefined) return undefined;
+    const request = loadRequest(gap.start, false, undefined);
+    return { request, gap, needs: needsOf(request, gap, bytes), isFill: true };
   }
 
   /**
@@ -199,7 +218,7 @@ export class PageLoader {
   }
 
   private finish(
-    { needs, request }: Load,
+    { isFill, needs, request }: Load,
     answers: readonly (Found | Error)[],
     state: number,
     writes: readonly BatchRecords[],
@@ -207,12 +226,18 @@ export class PageLoader {
     const { host } = this;
     const { capacityBytes, pageBytes } = host.limits;
     const { pins, reverse } = request;
-    const [ahead, ...others] = answers.map((found, i) =>
-      // A version may be missing because a later write hides it, so a thin page serves no state before that write.
-      found instanceof Error
-        ? undefined
-        : pageOf(needs[i] as Need, found, found.isThin ? host.started : state, pageBytes),
-    );
+    const made = <T>(make: (...given: Parameters<typeof pageOf>) => T): (T | undefined)[] =>
+      answers.map((found, i) =>
+        // A version may be missing because a later write hides it, so a thin page serves no state before that write.
+        found instanceof Error
+          ? undefined
+          : make(needs[i] as Need, found, found.isThin ? host.started : state, pageBytes),
+      );
+    if (isFill) {
+      for (const pages of made(pagesOf)) if (pages !== undefined) host.add(pages, writes);
+      return;
+    }
+    const [ahead, ...others] = made(pageOf);
     if (ahead === undefined) {
       // A load reads more than the reader needs. If the error concerns the reader, it has met it itself.
       if (!request.isNarrow) this.queue.push({ ...request, isNarrow: true, isPaid: true });
@@ -223,7 +248,7 @@ export class PageLoader {
       pins.length > 0
         ? pinned(ahead, others, pins)
         : ((behind && (reverse ? joined(ahead, behind) : joined(behind, ahead))) ?? ahead);
-    host.add(page, writes);
+    host.add([page], writes);
     request.isPaid = this.condense(request, reverse ? page.end : page.start);
     if (!request.isPaid) request.pages += scaleAmong(host.limits, request.key);
     request.key = reverse ? page.start : page.end;

@@ -29,6 +29,8 @@ export class CachePage {
   readonly bytes: Uint8Array;
   private readonly slots: Uint32Array;
   private readonly stamps: Float64Array;
+  /** How many bytes all keys of its range have in common. */
+  private readonly shared: number;
   private used = 0;
   /** Where the last search has ended. A key is mostly written where it was just sought. */
   private sought = 0;
@@ -63,6 +65,7 @@ export class CachePage {
     slotsMax: number,
     bytesMax: number,
   ) {
+    this.shared = Math.abs(compareParts(start, 0, start.length, end, 0, end.length, 0) || 1) - 1;
     const buffer = new ArrayBuffer(slotsMax * SLOT_BYTES + bytesMax);
     this.stamps = new Float64Array(buffer, 0, slotsMax);
     this.slots = new Uint32Array(buffer, slotsMax * STAMP_BYTES, slotsMax * SLOT_WORDS);
@@ -190,9 +193,12 @@ export class CachePage {
   find(source: Uint8Array, at: number, end: number, guess = -1): number {
     let low = 0;
     let high = this.count;
+    const { shared } = this;
+    const outside = compareParts(this.start, 0, shared, source, at, Math.min(end, at + shared), 0);
+    if (outside !== 0) return outside < 0 ? ~high : ~0;
     // All keys between two keys share the prefix that both of them share with the target.
-    let sameBelow = 0;
-    let sameAbove = 0;
+    let sameBelow = shared;
+    let sameAbove = shared;
     while (low < high) {
       const middle = low <= guess && guess <= high ? Math.min(guess, high - 1) : (low + high) >>> 1;
       const order = this.compare(middle, source, at, end, Math.min(sameBelow, sameAbove));
@@ -225,6 +231,11 @@ export class CachePage {
     const count = word >>> 1 || this.countVersions(slot);
     this.slots[at] = (count << 1) | (word & HOLE_FOLLOWS);
     return Math.min(slot + count, limit) - 1;
+  }
+
+  /** Returns whether `lastVersion` has found no version after a slot. */
+  isSoleVersion(slot: number): boolean {
+    return (this.slots[slot * SLOT_WORDS + 3] as number) >>> 1 === 1;
   }
 
   private countVersions(slot: number): number {
@@ -349,5 +360,5 @@ export class CachePage {
 
 /** Returns a capacity for `used` units and one more item, so that copying is rare enough. */
 function withRoom(used: number, item: number): number {
-  return used + Math.max(item, used >>> 1, Math.min(32 * item, 4096));
+  return used + Math.max(item, used >>> 3, Math.min(32 * item, 4096));
 }

@@ -146,26 +146,29 @@ export class RangeCache implements LoaderHost, ReaderHost {
   }
 
   /**
-   * Admits a page that was loaded without a snapshot. `writes` are all that had not ended when the load began, in
-   * order. The page may show any of them or none.
+   * Admits neighbours that were loaded without a snapshot. `writes` are all that had not ended when the load began, in
+   * order. The pages may show any of them or none.
    */
-  add(page: CachePage, writes: readonly BatchRecords[]): void {
-    const room = this.limits.capacityBytes - page.sizeBytes;
+  add(pages: readonly CachePage[], writes: readonly BatchRecords[]): void {
+    const room = pages.reduce((left, page) => left - page.sizeBytes, this.limits.capacityBytes);
+    const range = { start: (pages[0] as CachePage).start, end: (pages.at(-1) as CachePage).end };
     // The range had no page when the load began, but a range delete may have put an empty one there since.
-    if (room < 0 || this.isStopped || this.pages.overlapping(page.start, page.end).length > 0) return;
+    if (room < 0 || this.isStopped || this.pages.overlapping(range.start, range.end).length > 0) return;
     this.pages.shrinkTo(room, this.onEvicted);
-    // Its miss counts as a read. Otherwise the next load could evict it before any reader has come.
-    page.heat = 1;
-    page.loadedAt = page.lastReader = this.lastReader;
-    this.pages.replace([], [page]);
-    this.loads++;
     const state = this.started - writes.length;
     assert(state <= this.ended, "a new page gets the write that is running");
-    assert(state <= page.since, "a new page serves no state from before its load");
+    for (const page of pages) {
+      assert(state <= page.since, "a new page serves no state from before its load");
+      // Its miss counts as a read. Otherwise the next load could evict it before any reader has come.
+      page.heat = 1;
+      page.loadedAt = page.lastReader = this.lastReader;
+    }
+    this.pages.replace([], pages);
+    this.loads += pages.length;
     // These writes found no page here. If the load read a key before one of them changed it, the page would keep the
     // old value; if after, it would show the new value to older readers. The replay corrects both value and stamp, and
     // is synchronous, so no reader sees the page before it.
-    for (const [i, write] of writes.entries()) this.update(write, state + 1 + i, page);
+    for (const [i, write] of writes.entries()) this.update(write, state + 1 + i, range);
   }
 
   thin(page: CachePage, ts: bigint, state = Math.max(this.ended, page.since)): CachePage {

@@ -4,8 +4,8 @@
  */
 import { compareParts, copyPart } from "../../base/index.js";
 
-/** A row has the length of the key's head, and then that head. */
-const ROW_BYTES = 32;
+/** A row has the length of the key's head, and then that head. The keys of an index share some 30 bytes. */
+const ROW_BYTES = 64;
 const HEAD_BYTES = ROW_BYTES - 1;
 
 export class SortedBounds {

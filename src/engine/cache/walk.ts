@@ -100,6 +100,11 @@ export class Walk {
     }
   }
 
+  /** False if `passVersions` is known to pass nothing, as for most keys. */
+  get mayHaveOlder(): boolean {
+    return !(this.page as CachePage).isSoleVersion(this.slot);
+  }
+
   /** Lets `next` pass over the further versions of the current key in its page. */
   passVersions(): void {
     this.slot = (this.page as CachePage).lastVersion(this.slot, this.limit);

@@ -15,6 +15,12 @@ const THREAD_NEEDS_MIN = 8;
 const RUN_NEEDS_MIN = 8;
 /** In entries. A seek takes two trips to the pool. */
 const SEEK_COST = 64;
+/** So many seeks for one entry share an iterator, which costs as much as the rest of a seek. */
+const SHARING_NEEDS = 8;
+/** A seek that takes longer has waited for the disk, or has passed many deleted entries. */
+const QUICK_SEEK_MS = 0.25;
+/** A job that has blocked the worker for so much longer than quick seeks would leaves the rest to the pool. */
+const BLOCKED_MS_MAX = 2;
 
 /** The answer to one need, while it is read. */
 class NeedReading {
@@ -43,6 +49,12 @@ class NeedReading {
     this.bytes += key.length + value.length;
   }
 
+  /** Adds the entry that an iterator without a bound has found. A marker follows all keys, so there is one. */
+  addSought(error: Error | undefined, [value, key]: Part[]): void {
+    if (error !== undefined || key === undefined) this.error = error ?? unreadableBlock();
+    else if (this.reaches(withBytes([key])[0])) this.add(key, value as Part);
+  }
+
   /** Adds a native chunk. A forward one must lie within the bound. */
   addChunk(parts: Part[], finished: boolean): void {
     if (this.need.kind === "forward") {
@@ -63,6 +75,8 @@ export class FetchJobs {
   private pointCalls = 0;
   /** The calls beyond those; the needs of the running jobs bound their number. */
   private readonly waiting: (() => void)[] = [];
+  /** Whether the last seeks for one entry were quick. */
+  private areSeeksQuick = false;
 
   constructor(
     private readonly db: NativeDb,
@@ -86,10 +100,12 @@ export class FetchJobs {
       else if (points.has(snapshot)) points.get(snapshot)?.push(reading);
       else points.set(snapshot, [reading]);
     }
+    const apartFromRuns: NeedReading[] = [];
     for (const run of ascendingRuns(seeks)) {
       if (run.length >= RUN_NEEDS_MIN) running.push(this.readRun(run));
-      else for (const reading of run) running.push(this.readEntries(reading));
+      else apartFromRuns.push(...run);
     }
+    running.push(this.readAll(apartFromRuns));
     for (const [pin, ofPin] of points) {
       const threads = pin === PIN_NONE ? Math.max(1, READ_THREADS - this.pointCalls) : 1;
       const size = Math.max(THREAD_NEEDS_MIN, Math.ceil(ofPin.length / threads));
@@ -170,7 +186,52 @@ export class FetchJobs {
       rest = rest.slice(empty);
       if (empty < RUN_NEEDS_MIN) break;
     }
-    await Promise.all(rest.map((reading) => this.readEntries(reading)));
+    await this.readAll(rest);
+  }
+
+  private async readAll(readings: readonly NeedReading[]): Promise<void> {
+    const { long = [], short = [] } = Object.groupBy(readings, ({ need: { items, kind, snapshot } }) =>
+      items === 1 && kind === "forward" && snapshot === PIN_NONE ? "short" : "long",
+    );
+    await Promise.all([this.readShort(short), ...long.map((reading) => this.readEntries(reading))]);
+  }
+
+  /**
+   * An iterator that is used again seeks on the worker, where a wait for the disk would hold up all reads and writes.
+   * So iterators are shared only while seeks are quick. They are created now, and so read the newest state.
+   */
+  private async readShort(readings: NeedReading[]): Promise<void> {
+    const [startedMs, count] = [performance.now(), readings.length];
+    if (count === 0) return;
+    let blockedMs = 0;
+    const share = (): Promise<void> =>
+      new Promise((resolve) => {
+        const iterator = this.db.seeker();
+        const readNext = (): void => {
+          const reading = blockedMs > BLOCKED_MS_MAX ? undefined : readings.pop();
+          if (reading === undefined) {
+            end();
+            return;
+          }
+          const soughtMs = performance.now();
+          iterator.seek(reading.need.key);
+          blockedMs += performance.now() - soughtMs - QUICK_SEEK_MS;
+          iterator.nextParts((error, parts) => {
+            reading.addSought(error, parts);
+            // RocksDB aborts the process when a failed iterator is moved.
+            if (reading.error === undefined) readNext();
+            else end();
+          });
+        };
+        const end = (): void => {
+          iterator.drop();
+          resolve();
+        };
+        readNext();
+      });
+    if (this.areSeeksQuick) await Promise.all(Array.from({ length: Math.floor(count / SHARING_NEEDS) }, share));
+    await Promise.all(readings.map((reading) => this.readNewest(reading)));
+    if (count >= SHARING_NEEDS) this.areSeeksQuick = performance.now() - startedMs < count * QUICK_SEEK_MS;
   }
 
   private readEntries(reading: NeedReading): Promise<void> {

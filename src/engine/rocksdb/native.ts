@@ -254,6 +254,13 @@ export class NativeDb {
     return new NativeIterator(native.iterator_init(this.handle, options));
   }
 
+  /** Returns an iterator over the newest state for many short seeks. Each `next` brings one entry. */
+  seeker(): NativeIterator {
+    const { keyAsBuffer } = this.common;
+    const options = { highWaterMark: 0, keyAsBuffer, valueAsBuffer: keyAsBuffer, fillCache: CACHED_SEEK_ITEMS_MAX > 0 };
+    return new NativeIterator(native.iterator_init(this.handle, options));
+  }
+
   /**
    * Returns an iterator over the newest state whose first `next` seeks, in the thread pool. In reverse
    * it does not end at the bound.

@@ -32,17 +32,17 @@ import { CachedEngine, coldEngine } from "../../support/engine/cached_engine.js"
 import { EngineFaults, FaultEngine } from "../../support/engine/fault.js";
 import { runThinModel } from "../../support/engine/thin_model.js";
 import { VisibleScan } from "../../support/engine/version_shape.js";
-import { IS_REPLAY, seedsFrom } from "../../support/seeds.js";
+import { IS_REPLAY, seedsFrom, testPrng } from "../../support/seeds.js";
 
 const SEEDS = 60;
 const name = (i: number): string => `k${String(i).padStart(6, "0")}`;
 
 /** Returns an engine with `count` entries of about 100 bytes, and the switch for the reads below. */
-async function filled(count: number, capacityBytes = 8 * MIB) {
+async function filled(count: number, capacityBytes = 8 * MIB, pageBytes = 32 * 1024) {
   const faults = new EngineFaults();
   const ignore = (): void => {};
   const inner = new FaultEngine(openMemoryEngine(ignore), faults, ignore);
-  const engine = new CachedEngine(inner, rangeCacheLimits(capacityBytes));
+  const engine = new CachedEngine(inner, { ...rangeCacheLimits(capacityBytes), pageBytes });
   await putMany(engine, 0, count);
   return { engine, faults, stats: () => engine.cache.stats() as RangeCacheStats };
 }
@@ -86,6 +86,41 @@ test("a range that was read answers scans, absent keys and later writes by itsel
   assert.is(scan(engine), 2499);
   assert.is(getText(engine, "write", name(7)), undefined);
   assert.is(getText(engine, "write", "absent"), undefined);
+});
+
+test("readers that miss widely fill a cache in few jobs, with pages that have the writes meanwhile", async () => {
+  const count = 20_000;
+  const { engine, faults, stats } = await filled(count, 64 * MIB, 2048);
+  const { pageSource } = engine;
+  const jobs: (() => void)[] = [];
+  engine.pageSource = (needs, done) => pageSource(needs, (found) => jobs.push(() => done(found)));
+  const prng = testPrng(1);
+  const changed = new Set<string>();
+  for (let round = 0; round < 25; round++) {
+    const snapshot = engine.snapshot();
+    for (let i = 0; i < 16; i++) getText(snapshot, "write", name(prng.below(count)));
+    snapshot.close();
+    const keys = Array.from({ length: 50 }, () => name(prng.below(count)));
+    await apply(
+      engine,
+      keys.map((key) => ["put", "write", key, "new"]),
+    );
+    for (const key of keys) changed.add(key);
+    jobs.shift()?.();
+  }
+  assert.ok(stats().sizeBytes / stats().pages < 8192, JSON.stringify(stats()));
+  faults.failReads(ASKED);
+  let cached = 0;
+  for (let i = 0; i < count; i++) {
+    try {
+      assert.is(getText(engine, "write", name(i)) === "new", changed.has(name(i)));
+      cached++;
+    } catch (error) {
+      if (!/was asked/.test(`${error}`)) throw error;
+    }
+  }
+  // Loads alone bring 200 pages of 20 keys.
+  assert.ok(cached > 8000, `${cached}`);
 });
 
 test("while a write runs, only the keys that it changes go to the engine", async () => {

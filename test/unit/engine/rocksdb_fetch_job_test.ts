@@ -1,16 +1,22 @@
 /** The work of the bundled engine's fetches, on a model of the binding. */
+import { mock } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Prng, utf8, utf8Decode } from "../../../src/base/index.js";
+import { Prng, type TikvError, utf8, utf8Decode } from "../../../src/base/index.js";
 import { decodeAnswers, encodeNeeds, type Found, type Need, pointNeed } from "../../../src/engine/cold/need.js";
 import { FetchJobs } from "../../../src/engine/rocksdb/fetch_job.js";
 import type { NativeDb, OnChunk } from "../../../src/engine/rocksdb/native.js";
 import { Pins } from "../../../src/engine/rocksdb/pins.js";
 import { PIN_NONE, READ_THREADS } from "../../../src/engine/rocksdb/protocol.js";
 import { seedsFrom } from "../../support/seeds.js";
+import { setUp } from "../../support/set_up.js";
 
 const PIN = 1;
+let nowMs = 0;
+setUp(test, async () => void mock.method(performance, "now", () => nowMs));
+test.after(() => mock.restoreAll());
+
 const nameOf = (n: number) => `${n}`.padStart(4, "0");
 const seekOf = (from: number, to: number): Need => ({
   ...pointNeed(utf8(nameOf(from))),
@@ -22,9 +28,10 @@ const seekOf = (from: number, to: number): Need => ({
 
 /** `states`: the ascending keys of the newest state, and of the pin. */
 function jobsOver(...states: [number[], number[]]) {
-  const work = { seeks: 0, gets: 0, mostGets: 0 };
+  const work = { seeks: 0, gets: 0, mostGets: 0, sharedSeeks: 0, seekMs: 0, failsAt: "" };
   const seek = (keys: number[], target: Uint8Array): string => {
     work.seeks++;
+    nowMs += work.seekMs;
     return nameOf(keys.find((key) => key >= Number(utf8Decode(target))) ?? 9999);
   };
   const db = {
@@ -41,6 +48,19 @@ function jobsOver(...states: [number[], number[]]) {
       },
       drop() {},
     }),
+    seeker() {
+      let [found, hasFailed] = ["", false];
+      return {
+        seek(target: Uint8Array) {
+          assert.not.ok(hasFailed, "a failed iterator is not moved");
+          work.sharedSeeks++;
+          hasFailed = utf8Decode(target) === work.failsAt;
+          found = seek(states[0], target);
+        },
+        nextParts: (done: OnChunk) => queueMicrotask(() => done(undefined, hasFailed ? [] : [found, found], false)),
+        drop() {},
+      };
+    },
     iterator() {
       let found = "";
       return {
@@ -53,14 +73,12 @@ function jobsOver(...states: [number[], number[]]) {
   } as unknown as NativeDb;
   const pins = new Pins(db, () => true);
   pins.pin(PIN, utf8("marker"));
-  const jobs = new FetchJobs(db, pins, (error) => {
-    throw error;
-  });
+  const jobs = new FetchJobs(db, pins, (error) => error as TikvError);
   const read = async (job: { need: Need; pin: number }[]) => {
     const { found } = decodeAnswers(await jobs.answer(encodeNeeds(job, ({ pin }) => pin)));
-    return (found as Found[]).map(({ bytes, isWhole, places }) =>
-      places.length === 0 && isWhole ? undefined : Number(utf8Decode(bytes.subarray(places[2], places[3]))),
-    );
+    const keyIn = ({ bytes, isWhole, places }: Found) =>
+      places.length === 0 && isWhole ? undefined : Number(utf8Decode(bytes.subarray(places[2], places[3])));
+    return found.map((it) => (it instanceof Error ? (it as TikvError).code : keyIn(it)));
   };
   return { read, work };
 }
@@ -106,6 +124,26 @@ test("each seek of a job finds the first key of its own range and state", async 
       job.map(({ first }) => first),
     );
   }
+});
+
+test("seeks share iterators while they are quick, and a damaged block fails only its own", async () => {
+  const numbers = Array.from({ length: 64 }, (_, i) => 200 - i);
+  const { read, work } = jobsOver(numbers.filter((n) => n % 3 === 0).reverse(), []);
+  const sharedSeeks = async (): Promise<number> => {
+    work.sharedSeeks = 0;
+    assert.equal(
+      await read(numbers.map((n) => ({ need: seekOf(n, n + 1), pin: PIN_NONE }))),
+      numbers.map((n) => (nameOf(n) === work.failsAt ? "RUTILE:Engine:Corruption" : n % 3 === 0 ? n : undefined)),
+    );
+    return work.sharedSeeks;
+  };
+  assert.equal([await sharedSeeks(), await sharedSeeks()], [0, 64]);
+  work.failsAt = nameOf(150);
+  assert.is(await sharedSeeks(), 64);
+  Object.assign(work, { failsAt: "", seekMs: 10 });
+  assert.equal([await sharedSeeks(), await sharedSeeks()], [1, 0]);
+  work.seekMs = 0;
+  assert.equal([await sharedSeeks(), await sharedSeeks()], [0, 64]);
 });
 
 test("the gets of one job use all reading threads, and those of many leave one for writes", async () => {

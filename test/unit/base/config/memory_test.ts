@@ -118,13 +118,14 @@ for (const [what, groups, mounts, files, cores] of CPU_CASES) {
 test("defaults shrink with little memory; given values and large machines keep theirs", () => {
   const defaults = defaultsOf(TIKV_FIELDS);
   const memtable = "rocksdb.defaultcf.write-buffer-size";
-  assert.equal(followMemory(defaults, new Set(), 4 * GIB), defaults);
+  assert.equal(followMemory(defaults, new Set(), 8 * GIB), defaults);
   const small = followMemory(defaults, new Set(), 512 * MIB);
   assert.equal([small[memtable], small["storage.memory-quota"]], [16 * MIB, 64 * MIB]);
   assert.is(followMemory(defaults, new Set(), 64 * MIB)[memtable], 8 * MIB);
   assert.is(followMemory(defaults, new Set([memtable]), 512 * MIB)[memtable], 128 * MIB);
-  assert.is(blockCacheBytes(defaults, 512 * MIB), 64 * MIB);
-  assert.is(blockCacheBytes(defaults, 64 * GIB), GIB);
+  assert.is(blockCacheBytes(defaults, 512 * MIB), 32 * MIB);
+  assert.is(small["in-memory-engine.capacity"], 64 * MIB);
+  assert.is(blockCacheBytes(defaults, 64 * GIB), 256 * MIB);
   assert.is(blockCacheBytes({ "storage.block-cache.capacity": GIB }, 512 * MIB), GIB);
 });
 
