@@ -4,7 +4,7 @@
  */
 
 import { status } from "@grpc/grpc-js";
-import { concatBytes, errorMessage, type KeyRange, rethrowAssertion } from "../../base/index.js";
+import { concatBytes, errorMessage, type KeyRange, prefixNext, rethrowAssertion } from "../../base/index.js";
 import { kvrpcpb } from "../../format/pb/index.js";
 import {
   addingWriteOf,
@@ -16,10 +16,12 @@ import {
   framesOf,
   LINK_MESSAGE,
   type LinkFrame,
+  type Lookups,
   lockReadOf,
   packAddingWrite,
   packCheckedWrite,
   packLockRead,
+  packPage,
   packPrewritePart,
   packWrite,
   pageRequestOf,
@@ -40,6 +42,8 @@ type Judge = (request: Uint8Array) => {
   readonly need: Need;
   readonly also?: Need;
   readonly body?: Uint8Array;
+  /** A client that lacks this right is served the request `without` what needs it. */
+  readonly optional?: { readonly need: Need; readonly without: () => Uint8Array } | undefined;
 };
 
 /** Above the first byte of every array. */
@@ -65,9 +69,19 @@ function judgeWrite(request: Uint8Array): { readonly need: Need; readonly body: 
   return { need, body: packWrite(write.startTs, { ...write, prewrite }) };
 }
 
+/** The entries decide which records are read, so it takes the right to read them all. */
+function needOfLookups({ key, records }: Lookups): Need {
+  const all = records ? [between(records.recordPrefix, prefixNext(records.recordPrefix))] : [];
+  return { right: "read", keys: [single(key), ...all] };
+}
+
 const JUDGES: Readonly<Record<keyof typeof DIRECT, Judge>> = {
   read: (request) => ({ need: like("KvBatchGet", readOf(request)) }),
-  scan: (request) => ({ need: like("KvScan", pageRequestOf(request)) }),
+  scan: (request) => {
+    const { lookups, ...page } = pageRequestOf(request);
+    const optional = lookups && { need: needOfLookups(lookups), without: () => packPage(page) };
+    return { need: like("KvScan", page), optional };
+  },
   write: judgeWrite,
   checkedWrite: (request) => {
     const { reads, write } = checkedWriteOf(request);
@@ -128,7 +142,8 @@ export function checkLink(
     try {
       const judged = BY_PATH.get(frame.label)?.(frame.body);
       const details = refusalOf(judged?.need ?? onEverything("admin")) ?? (judged?.also && refusalOf(judged.also));
-      if (details === undefined) rest.push({ ...frame, body: judged?.body ?? frame.body });
+      const lesser = judged?.optional && refusalOf(judged.optional.need) ? judged.optional.without() : undefined;
+      if (details === undefined) rest.push({ ...frame, body: lesser ?? judged?.body ?? frame.body });
       else answers.push(responseFrame(frame.id, { code: status.PERMISSION_DENIED, details }));
     } catch (error) {
       rethrowAssertion(error);

@@ -7,6 +7,7 @@
  */
 
 import { assert, EMPTY_BYTES, MIB } from "../../base/index.js";
+import type { EntryShape } from "../../format/codec/index.js";
 import { flagOf, numberOf, type Part, packParts, partOf, partsOf, required } from "./parts.js";
 import { leadingU64, u64Bytes } from "./timestamps.js";
 
@@ -81,7 +82,17 @@ export interface ReadResponse {
   readonly expiries: readonly bigint[];
 }
 
-/** The fields are those of kvrpcpb.ScanRequest. */
+/** The most records that a scan looks up. With one more key, a store reads them in one turn and within their bytes. */
+export const LOOKUPS_MAX = 255;
+
+/** What a scan reads beside its page, at the same timestamp. Stores of 0.8.0 ignore it. */
+export interface Lookups {
+  readonly key: Uint8Array;
+  /** For the entries of an index: the records of the first `count` of them. */
+  readonly records?: (EntryShape & { readonly count: number }) | undefined;
+}
+
+/** The fields but the last are those of kvrpcpb.ScanRequest. */
 export interface PageRequest {
   readonly context: Uint8Array;
   readonly startKey: Uint8Array;
@@ -91,6 +102,7 @@ export interface PageRequest {
   readonly reverse: boolean;
   readonly needSum: boolean;
   readonly bytesMax?: number | undefined;
+  readonly lookups?: Lookups | undefined;
 }
 
 /** The response to DIRECT.scan. Its timestamp is unique to this call. */
@@ -98,6 +110,8 @@ export interface FirstPageResponse {
   readonly ts: bigint;
   /** The encoded page. The read may be declined although the timestamp is valid, for example because of a lock. */
   readonly read: Uint8Array;
+  /** The response of a Read of the lookups: their key, and then the records. It may be declined by itself. */
+  readonly found?: Part;
 }
 
 export interface WriteRequest {
@@ -210,25 +224,28 @@ export function readResponseOf(bytes: Uint8Array, count: number): ReadResponse |
   return values && { values, expiries: values.splice(count).map((part) => numberOf(part) ?? 0n) };
 }
 
-export function packPage(request: PageRequest): Uint8Array {
-  const { bytesMax, context, endKey, keyOnly, limit, needSum, reverse, startKey } = request;
-  const count = u64Bytes(BigInt(limit));
-  return packParts([
-    context,
-    startKey,
-    endKey,
-    count,
-    flagOf(keyOnly),
-    flagOf(reverse),
-    flagOf(needSum),
-    ...(bytesMax === undefined ? [] : [u64Bytes(BigInt(bytesMax))]),
-  ]);
-}
-
+const u32Part = (number: number | undefined): Part => (number === undefined ? undefined : u64Bytes(BigInt(number)));
 const u32Of = (part: Part): number => Number(BigInt.asUintN(32, required(numberOf(part))));
 
+export function packPage(request: PageRequest): Uint8Array {
+  const { bytesMax, context, endKey, keyOnly, limit, lookups, needSum, reverse, startKey } = request;
+  const parts = [context, startKey, endKey, u32Part(limit), flagOf(keyOnly), flagOf(reverse), flagOf(needSum)];
+  const records = lookups?.records;
+  if (bytesMax !== undefined || lookups) parts.push(u32Part(bytesMax));
+  if (lookups) parts.push(lookups.key);
+  if (records) parts.push(records.recordPrefix, u32Part(records.count));
+  if (records?.after) parts.push(u32Part(records.after.bytes), u32Part(records.after.parts));
+  return packParts(parts);
+}
+
+function lookupsOf([key, recordPrefix, count, bytes, parts]: readonly Part[]): Lookups | undefined {
+  const after = bytes && { bytes: u32Of(bytes), parts: u32Of(parts) };
+  return key && { key, records: recordPrefix && { recordPrefix, count: u32Of(count), after } };
+}
+
 export function pageRequestOf(bytes: Uint8Array): PageRequest {
-  const [context, startKey, endKey, limit, keyOnly, reverse, needSum, bytesMax] = required(partsOf(bytes));
+  const [context, startKey, endKey, limit, keyOnly, reverse, needSum, bytesMax, ...rest] = required(partsOf(bytes));
+  const lookups = lookupsOf(rest);
   return {
     context: required(context),
     startKey: required(startKey),
@@ -238,17 +255,18 @@ export function pageRequestOf(bytes: Uint8Array): PageRequest {
     reverse: reverse !== undefined,
     needSum: needSum !== undefined,
     ...(bytesMax && { bytesMax: u32Of(bytesMax) }),
+    ...(lookups && { lookups }),
   };
 }
 
-export function packFirstPageResponse({ read, ts }: FirstPageResponse): Uint8Array {
-  return packParts([u64Bytes(ts), read]);
+export function packFirstPageResponse({ found, read, ts }: FirstPageResponse): Uint8Array {
+  return packParts(found ? [u64Bytes(ts), read, found] : [u64Bytes(ts), read]);
 }
 
 /** Returns undefined if the call was declined. */
 export function firstPageResponseOf(bytes: Uint8Array): FirstPageResponse | undefined {
   const parts = partsOf(bytes);
-  return parts && { ts: required(numberOf(parts[0])), read: required(parts[1]) };
+  return parts && { ts: required(numberOf(parts[0])), read: required(parts[1]), ...(parts[2] && { found: parts[2] }) };
 }
 
 export function packWrite(startTs: bigint | undefined, request: WriteRequest): Uint8Array {

@@ -19,6 +19,7 @@ export { GET_SCRATCH_BYTES, TS_BYTES } from "./kernel/point_keys.js";
 export { PointList } from "./kernel/point_list.js";
 export { KernelPoints } from "./kernel/points.js";
 export { openKernelScan } from "./kernel/scan.js";
+export { shortLivedCopy } from "./kernel/short_lived.js";
 export {
   checkTsConflict,
   type GcTooEarly,

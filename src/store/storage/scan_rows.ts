@@ -1,23 +1,14 @@
 /**
  * Takes the first rows of a KvScan where they lie in linear memory, a block at a time: as encoded pairs, or as their
- * checksum. The results are plain data, so a thread can compute them. Hot path.
+ * count or checksum. The results are plain data, so a thread can compute them. Hot path.
  */
-import {
-  type Kernels,
-  MVCC_ROW_BYTES,
-  MVCC_ROW_KEY_LENGTH,
-  MVCC_ROW_KEY_PTR,
-  MVCC_ROW_VALUE_LENGTH,
-  MVCC_ROW_VALUE_PTR,
-  memcomparableDecodeInto,
-  memcomparableScan,
-  pairsEncode,
-} from "../../base/kernel/index.js";
+import { type Kernels, PAIR_TAG_KEY, pairsEncode } from "../../base/kernel/index.js";
 import { pairHash } from "../../base/os/index.js";
 import { mayBeInternalKey } from "../../format/codec/index.js";
+import { WireReader } from "../../format/pb/index.js";
 import type { RowsEncoder } from "../mvcc/index.js";
 
-export type RowsForm = "encoded" | "summed";
+export type RowsForm = "encoded" | "counted" | "hashed";
 
 export abstract class ScanRows<Part = unknown> implements RowsEncoder {
   abstract readonly form: RowsForm;
@@ -55,45 +46,47 @@ export class EncodedRows extends ScanRows<Uint8Array> {
 export interface RowsSum {
   readonly count: number;
   readonly bytes: number;
+  /** 0n for a count. */
   readonly checksum: bigint;
+  readonly firstKey: Uint8Array;
   readonly lastKey: Uint8Array;
-  /** Whether a key may belong to a queue or a lock. */
-  readonly hasInternalKey: boolean;
 }
 
+/** It takes no block with a key that may belong to a queue or a lock: the client decides whether that counts. */
 export class SummedRows extends ScanRows<RowsSum> {
-  readonly form = "summed";
+  constructor(readonly form: "counted" | "hashed") {
+    super();
+  }
 
   protected partOf(kernels: Kernels, rows: number, count: number): RowsSum | undefined {
-    const { scratch } = kernels.arena;
-    const mark = scratch.next;
-    const sum = sumRows(kernels, rows, count);
-    scratch.trim(mark);
-    return sum;
+    const pairs = pairsEncode(kernels, rows, count);
+    return pairs && sumOfPairs(pairs, count, this.form === "hashed");
   }
 }
 
-function sumRows(kernels: Kernels, rows: number, count: number): RowsSum | undefined {
-  const { scratch, u8, u32 } = kernels.arena;
-  let [keyAt, keyEnd, bytes, checksum, hasInternalKey] = [0, 0, 0, 0n, false];
-  for (let i = 0; i < count; i++) {
-    const row = rows + i * MVCC_ROW_BYTES;
-    const encodedAt = u32[(row + MVCC_ROW_KEY_PTR) >>> 2] as number;
-    const length = u32[(row + MVCC_ROW_KEY_LENGTH) >>> 2] as number;
-    keyAt = scratch.reserve(length, 1);
-    if (keyAt === 0 || memcomparableScan(u8, encodedAt, encodedAt + length, 0) !== length) return undefined;
-    keyEnd = memcomparableDecodeInto(u8, keyAt, u8, encodedAt, length, 0);
-    hasInternalKey ||= mayBeInternalKey(u8, keyAt, keyEnd);
-    const valueAt = u32[(row + MVCC_ROW_VALUE_PTR) >>> 2] as number;
-    const valueEnd = valueAt + (u32[(row + MVCC_ROW_VALUE_LENGTH) >>> 2] as number);
-    bytes += keyEnd - keyAt + valueEnd - valueAt;
-    checksum ^= pairHash(u8.subarray(keyAt, keyEnd), u8.subarray(valueAt, valueEnd));
+/** `pairs` is the field of a ScanResponse, in which the kernel has decoded the keys. */
+function sumOfPairs(pairs: Uint8Array, count: number, isHashed: boolean): RowsSum | undefined {
+  const reader = new WireReader(pairs);
+  let firstKey: Uint8Array | undefined;
+  let [keyAt, keyEnd, bytes, checksum] = [0, 0, 0, 0n];
+  while (reader.more) {
+    reader.at++;
+    const end = reader.inner();
+    // A sum cannot name the empty key as its last.
+    if (reader.at === end || pairs[reader.at++] !== PAIR_TAG_KEY) return undefined;
+    keyEnd = reader.inner();
+    keyAt = reader.at;
+    if (mayBeInternalKey(pairs, keyAt, keyEnd)) return undefined;
+    firstKey ??= pairs.slice(keyAt, keyEnd);
+    reader.at = Math.min(end, keyEnd + 1);
+    if (reader.at < end) reader.inner();
+    bytes += keyEnd - keyAt + end - reader.at;
+    if (isHashed) checksum ^= pairHash(pairs.subarray(keyAt, keyEnd), pairs.subarray(reader.at, end));
+    reader.at = end;
   }
-  // A sum cannot name the empty key as its last.
-  if (keyEnd === keyAt) return undefined;
-  return { count, bytes, checksum, hasInternalKey, lastKey: u8.slice(keyAt, keyEnd) };
+  return firstKey && { count, bytes, checksum, firstKey, lastKey: pairs.slice(keyAt, keyEnd) };
 }
 
 export function newScanRows(form: RowsForm): ScanRows {
-  return form === "encoded" ? new EncodedRows() : new SummedRows();
+  return form === "encoded" ? new EncodedRows() : new SummedRows(form);
 }

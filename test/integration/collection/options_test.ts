@@ -477,7 +477,7 @@ withDb("a scan reads little more than it is asked for, and a covering index fetc
   await txn.rollback();
 });
 
-withDb("a page of a covering index takes one round trip, unless its definition is older than its scan", async (db) => {
+withDb("a page of a covering index takes one round trip, and sees a drop just before it", async (db) => {
   const all = await ticketsOf(db);
   await all.put(ticket(1));
   const page = async (from = {}) => idsOf((await all.index("queue").page({ equal: ["a"], ...from })).records);
@@ -500,7 +500,7 @@ withDb("a page of a covering index takes one round trip, unless its definition i
   for (const from of [{}, { snapshot }, { txn }]) {
     events.length = 0;
     assert.equal(await page(from), [1]);
-    assert.is(events.join(" "), "request request reply reply");
+    assert.is(events.join(" "), Object.keys(from).length === 0 ? "request reply" : "request request reply reply");
   }
   await txn.rollback();
   beforeNext = () => all.dropIndex("queue");

@@ -1,7 +1,7 @@
 /** Turns the options of a read into ranges of keys. Pure. */
 import { isDate } from "node:util/types";
 import { compareBytes, invalidValueText, isJsonObject, type KeyRange, optionsProblem } from "../../../base/index.js";
-import { arrayPrefixRange, decodeArrayKey, type KeyPart } from "../../../format/codec/index.js";
+import { arrayPrefixRange, decodeArrayKey, type EntryShape, type KeyPart } from "../../../format/codec/index.js";
 import { mapKey, readList } from "../../arguments.js";
 import { invalidArgument } from "../../errors.js";
 import type { WireRange } from "../../key_mode.js";
@@ -96,6 +96,8 @@ export class RecordOrder {
   /** The bytes with which all keys of the order begin. */
   readonly prefix: Uint8Array;
   readonly types: FieldTypes;
+  /** How a store gets from an entry to its record; undefined if it cannot, or need not. */
+  readonly entries: EntryShape | undefined;
   readonly #section: readonly KeyPart[];
   readonly #whole: WireRange;
 
@@ -108,6 +110,9 @@ export class RecordOrder {
     this.#whole = index ? layout.entriesOf(index.name) : layout.records;
     this.fields = index?.on ?? layout.shape.key.map((field) => ({ field }));
     this.prefix = layout.keyOf(section);
+    const after = index?.unique ? undefined : { bytes: this.prefix.length, parts: this.fields.length };
+    const leadsOn = !this.holdsRecords && (after !== undefined || layout.shape.view === "json");
+    this.entries = leadsOn ? { recordPrefix: layout.records.start, after } : undefined;
     this.types = new FieldTypes(layout.mode, this.fields, this.#whole, (key) => this.valuesIn(key));
   }
 

@@ -1,11 +1,12 @@
 /**
- * Reads the records of a selection. A read of an index takes two round trips: one for entries, and one for the records
- * and the definition. A read by key or of a covering index takes one, which the scan and the definition share.
+ * Reads the records of a selection. The store sends the definition and the records with the first page of entries, so a
+ * short read takes one round trip. If it declines that, and for further pages, the records take another.
  */
 import { reportedElsewhere } from "../../../base/index.js";
+import { LOOKUPS_MAX } from "../../../rpc/link/index.js";
 import { invalidArgument } from "../../errors.js";
 import type { PagePair } from "../../region/scan.js";
-import type { CollectionLayout } from "../layout.js";
+import { type CollectionLayout, unlessInvalid } from "../layout.js";
 import type { CollectionStore } from "../store.js";
 import { type Entry, type EntryRead, entryPages, type PageSizes } from "./entries.js";
 import { type Source, type SourceOptions, sourceOf } from "./sources.js";
@@ -24,7 +25,7 @@ export class Hit implements PagePair {
   readonly #key: Uint8Array | undefined;
   #record: unknown;
 
-  /** A covering entry gives no key, because finding it takes as long as decoding the record. */
+  /** Without `key`, it is found on demand, which takes as long as decoding the record. */
   constructor(
     layout: CollectionLayout,
     readonly entry: Entry,
@@ -36,12 +37,14 @@ export class Hit implements PagePair {
   }
 
   get key(): Uint8Array {
-    return this.#key ?? this.#layout.recordKey(this.#layout.ownerOf(this.entry.key, this.value));
+    return this.#key ?? this.#layout.recordKey(this.#layout.ownerOf(this.entry.key, this.entry.value));
   }
 
   /** Throws Undecodable. */
   get record(): unknown {
-    this.#record ??= this.#layout.decode(this.#key ?? this.entry.key, this.value);
+    // Only an error needs the key.
+    this.#record ??= unlessInvalid(() => this.#layout.decode(this.entry.key, this.value));
+    this.#record ??= this.#layout.decode(this.key, this.value);
     return this.#record;
   }
 }
@@ -76,14 +79,17 @@ class HitReader {
     const { context, layout } = this.#store;
     const { index } = this.#read.order;
     if (this.#read.order.holdsRecords) {
-      await this.values([], page[0]);
+      await this.values([], page[0]?.key);
       return page.splice(0).map((entry) => new Hit(layout, entry, entry.value, index ? undefined : entry.key));
     }
-    const entries = page.splice(0, context.parts.sizes.fit(page.length));
-    const keys = entries.map(({ key, value }) => layout.recordKey(layout.ownerOf(key, value)));
-    const values = await this.values(keys, entries[0]);
+    const lookedUp = this.#source.lookedUp();
+    const known = lookedUp?.entries[0] === page[0] ? lookedUp?.records : undefined;
+    const entries = page.splice(0, known?.length || context.parts.sizes.fit(page.length));
+    const keys = known?.length ? [] : entries.map(({ key, value }) => layout.recordKey(layout.ownerOf(key, value)));
+    const read = await this.values(keys, entries[0]?.key);
+    const values = known?.length ? known : read;
     // Only a write that has bypassed the collection leaves an entry without its record.
-    const hits = keys.map((key, i) => values[i] && new Hit(layout, entries[i] as Entry, values[i], key));
+    const hits = entries.map((entry, i) => values[i] && new Hit(layout, entry, values[i], keys[i]));
     return hits.filter((hit) => hit !== undefined);
   }
 
@@ -92,16 +98,19 @@ class HitReader {
    * index, and the selection has the types of its fields. A read that finds nothing must call it too: what has been
    * dropped has no keys.
    */
-  async values(keys: readonly Uint8Array[], found?: Entry): Promise<(Uint8Array | undefined)[]> {
+  async values(keys: readonly Uint8Array[], found?: Uint8Array): Promise<(Uint8Array | undefined)[]> {
     if (this.#isChecked) return keys.length === 0 ? [] : this.#source.values(keys);
     this.#isChecked = true;
     const [store, { order, selection }] = [this.#store, this.#read];
     const source = this.#source;
     // A call that has found nothing must peek at a key, which shares this round trip.
-    const typesChecked = order.types.check(selection.tests, source.peek, found?.key);
+    const typesChecked = order.types.check(selection.tests, source.peek, found);
     typesChecked.catch(reportedElsewhere);
+    const lookedUp = source.lookedUp();
     const [definition, ...values] =
-      keys.length === 0 ? [await source.definition()] : await source.values([store.layout.definitionKey, ...keys]);
+      keys.length > 0
+        ? await source.values([store.layout.definitionKey, ...keys])
+        : [lookedUp ? lookedUp.value : await source.definition()];
     await store.confirmRead(definition, this.#read, order.index);
     await typesChecked;
     return values;
@@ -131,7 +140,9 @@ export async function* recordPages(
 ): AsyncGenerator<readonly Hit[], void> {
   const { filter, limit } = read;
   const beyond = onMore ? 1 : 0;
-  using source = sourceOf(store, { ...read, readsDefinitionEarly: read.order.holdsRecords });
+  const sizes = sizesOf(read, limit + beyond);
+  const recordsCount = Math.min(filter ? Infinity : limit, sizes.pageSize, LOOKUPS_MAX);
+  using source = sourceOf(store, { readsDefinitionEarly: read.order.holdsRecords, recordsCount, ...read });
   const reader = new HitReader(store, read, source);
   let left = limit;
   let last: Entry | undefined;
@@ -143,7 +154,7 @@ export async function* recordPages(
     if (left < 0 && last !== undefined) onMore?.(last);
     return taken;
   };
-  for await (const entries of entryPages(source, read, sizesOf(read, limit + beyond))) {
+  for await (const entries of entryPages(source, read, sizes)) {
     // Without a filter, the entry beyond the limit shows that there is more, and its record is not needed.
     const page = filter ? [...entries] : within(entries, (entry) => entry);
     while (page.length > 0) {
@@ -164,11 +175,15 @@ export async function countRecords(store: CollectionStore, read: RangeRead): Pro
   }
   using source = sourceOf(store, read);
   const reader = new HitReader(store, read, source);
+  let found: Uint8Array | undefined;
   if (selection.mayRepeat)
     for await (const page of entryPages(source, read, sizesOf(read, limit))) count += page.length;
-  else
-    for (const part of await Promise.all(selection.branches.map(({ range }) => source.count(range, limit))))
-      count += part;
-  await reader.values([]);
+  else {
+    for (const part of await Promise.all(selection.branches.map(({ range }) => source.count(range, limit)))) {
+      count += part.count;
+      found ??= part.someKey;
+    }
+  }
+  await reader.values([], found);
   return Math.min(count, limit);
 }

@@ -1,12 +1,13 @@
 /** The states from which a call reads a collection: the present one, that of a snapshot, or that of a transaction. */
-import { equalBytes, nextKey, reportedElsewhere } from "../../../base/index.js";
+import { reportedElsewhere } from "../../../base/index.js";
+import type { Lookups } from "../../../rpc/link/index.js";
 import { ADMISSION } from "../../admission.js";
 import { mapKey } from "../../arguments.js";
 import { BYTES, type BytesForm, type Coding } from "../../coding.js";
 import type { WireRange } from "../../key_mode.js";
 import { RESPONSE_BYTES } from "../../options/client.js";
-import { type PagePair, pairsOf, type ReadPage, type ScanPlan, scanPages } from "../../region/scan.js";
-import { pagedSnapshot } from "../../txn/direct/first_page.js";
+import { type PagePair, type ReadPage, type ScanPlan, scanPages } from "../../region/scan.js";
+import { type LookedUp, pagedSnapshot } from "../../txn/direct/first_page.js";
 import { withJobs } from "../../txn/internal_keys.js";
 import type { OpenTransaction } from "../../txn/open_transaction.js";
 import { NOTHING_WRITTEN, type ReadView, readMany, readRange } from "../../txn/own_reads.js";
@@ -19,10 +20,18 @@ import { PAST_WRITES, type PastWrites } from "../writer.js";
 import type { PeekKey } from "./field_types.js";
 import type { KeySelection, RecordOrder } from "./ranges.js";
 
+export interface Counted {
+  readonly count: number;
+  /** One of the keys, if that has come at no cost. */
+  readonly someKey?: Uint8Array | undefined;
+}
+
 /** One state of a collection. A call reads some ranges of it, which it begins together, and then any records. */
 export interface Source extends Disposable {
   pages(plan: ScanPlan, reverse: boolean): AsyncIterable<readonly PagePair[]>;
-  count(range: WireRange, limit: number): Promise<number>;
+  count(range: WireRange, limit: number): Promise<Counted>;
+  /** The definition and the records that have come with the first page. */
+  lookedUp(): LookedUp | undefined;
   values(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
   definition(): Promise<Uint8Array | undefined>;
   /** No commit checks this read. */
@@ -40,6 +49,8 @@ export interface SourceOptions {
   readonly options: OperationOptions;
   /** Whether the definition is requested together with the first page, because no records will be. */
   readonly readsDefinitionEarly?: boolean;
+  /** How many entries of the first page will need their records. */
+  readonly recordsCount?: number;
 }
 
 /** Groups pairs into pages of the sizes that a scan with this plan has. */
@@ -85,73 +96,39 @@ function ledByFirst(reader: Reader): Scans {
   };
 }
 
-/** Returns a reader that calls `onRequest` right after it has requested a page. */
-function followedBy(scans: Scans, onRequest: () => void): Scans {
-  return {
-    ready: (op) => scans.ready(op),
-    scanDeps(...given) {
-      const deps = scans.scanDeps(...given);
-      const readPage: ReadPage = (...request) => {
-        const page = deps.readPage(...request);
-        onRequest();
-        return page;
-      };
-      return { ...deps, readPage };
-    },
-  };
-}
-
 /** Returns a read that a call may never await, because it may fail before. */
 function ahead<T>(read: Promise<T>): Promise<T> {
   read.catch(reportedElsewhere);
   return read;
 }
 
-/** The bytes that a definition had from before a call began until a timestamp. */
-interface Unchanged {
-  readonly bytes: Uint8Array;
-  readonly untilTs: bigint;
-}
-
-/**
- * Reads the definition at a timestamp of its own, since that of the scan comes only with its first page. Every change
- * counts the revision up, so bytes that the client has seen before have been there all the time in between.
- */
-async function unchangedDefinition(
-  { context, host, layout }: CollectionStore,
-  last: CollectionStore["last"],
-  newOp: ReadView["newOp"],
-): Promise<Unchanged | undefined> {
-  const { release, snapshot } = pagedSnapshot(context, host.transactions.machinery.resolver);
-  using _held = { [Symbol.dispose]: release };
-  const range = { start: layout.definitionKey, end: nextKey(layout.definitionKey) };
-  const plan = { range, limit: 1, pageSize: 1, keyOnly: false };
-  for await (const { value } of pairsOf(scanPages(plan, snapshot.scanDeps(false, false, newOp), false)))
-    if (last && equalBytes(value, last.guard.value))
-      return { bytes: value, untilTs: (await snapshot.ready(newOp())).ts };
-  return undefined;
+/** Several ranges are merged, so it is unknown which of their entries will need records. */
+function lookupsOf(
+  { context, layout }: CollectionStore,
+  { order, recordsCount = 0, selection }: SourceOptions,
+): Lookups {
+  const count = selection.branches.length === 1 && recordsCount > 0 ? context.parts.sizes.fit(recordsCount) : 0;
+  return { key: layout.definitionKey, records: order.entries && count > 0 ? { count, ...order.entries } : undefined };
 }
 
 /** Returns the present state, whose timestamp comes with its first page, or the state of the option `snapshot`. */
 function committedState(store: CollectionStore, read: SourceOptions): Source {
-  const { context, host, last, layout } = store;
+  const { context, host, layout } = store;
   const { length } = read.selection.branches;
   const leave = ADMISSION.enter("range", length);
-  const { release, snapshot: present } = pagedSnapshot(context, host.transactions.machinery.resolver);
+  const { release, snapshot: present } = pagedSnapshot(
+    context,
+    host.transactions.machinery.resolver,
+    lookupsOf(store, read),
+  );
   const past = read.snapshot;
-  const scans: Scans = past
+  const snapshot: Scans = past
     ? { ready: async () => past, scanDeps: past.scanDeps.bind(past) }
     : length > 1
       ? ledByFirst(present)
       : present;
   let definition: Promise<Uint8Array | undefined> | undefined;
-  let unchanged: Promise<Unchanged | undefined> | undefined;
   const readDefinition = () => (definition ??= ahead(readMany(view, [layout.definitionKey]).then(([it]) => it)));
-  const readEarly = (): void => {
-    if (past) readDefinition();
-    else unchanged ??= ahead(unchangedDefinition(store, last, newOp));
-  };
-  const snapshot = read.readsDefinitionEarly ? followedBy(scans, readEarly) : scans;
   // If no page has been read, concurrent reads must still get one timestamp.
   let reader: Promise<SnapshotReader> | undefined;
   const newOp = () => context.newOp(read.options);
@@ -166,19 +143,20 @@ function committedState(store: CollectionStore, read: SourceOptions): Source {
     scanPages(plan, snapshot.scanDeps(plan.keyOnly, reverse, newOp), reverse);
   return {
     async *pages(plan, reverse) {
+      if (past && read.readsDefinitionEarly) readDefinition();
       for await (const page of pages(plan, reverse)) {
         // The program may never finish its scan.
         leave();
         yield page;
       }
     },
-    count: async (range, limit) => Number((await sumRange(snapshot, "count", range, limit, newOp())).totalKvs),
-    values: (keys) => readMany(view, keys),
-    async definition() {
-      const [known, { ts }] = await Promise.all([unchanged, view.reader(newOp())]);
-      // With an earlier timestamp, it could have missed a drop that has already deleted keys of the page.
-      return known !== undefined && known.untilTs >= ts ? known.bytes : readDefinition();
+    async count(range, limit) {
+      const { someKey, totalKvs } = await sumRange(snapshot, "count", range, limit, newOp());
+      return { count: Number(totalKvs), someKey };
     },
+    lookedUp: () => present.lookedUp,
+    values: (keys) => readMany(view, keys),
+    definition: readDefinition,
     peek: (range, reverse) => view.reader(newOp()).then(() => peekBy(pages)(range, reverse)),
     [Symbol.dispose]() {
       leave();
@@ -237,7 +215,8 @@ function transactionState(
   return {
     pages: pagesOf(view),
     peek: peekBy(pagesOf({ ...view, reads: undefined })),
-    count: (range, limit) => countKeys(view, range, limit, withJobs({})),
+    count: async (range, limit) => ({ count: await countKeys(view, range, limit, withJobs({})) }),
+    lookedUp: () => undefined,
     definition: readDefinition,
     async values(keys) {
       const own = keys.map((key) => (past.has(mapKey(key)) ? past.get(mapKey(key)) : open.own.get(key)));

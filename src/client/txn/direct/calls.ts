@@ -58,15 +58,11 @@ export interface DirectWrite {
 /** If the response was lost, `lostTs` is the start_ts of the write, and `seen` is missing. */
 export type SettledOutcome = KnownOutcome & { readonly lostTs?: bigint };
 
-/** Returns what a read of `keys` has found; undefined if it was declined. */
-function valuesIn(
-  { parts }: TxnClientContext,
-  keys: readonly Uint8Array[],
-  read: Uint8Array,
-): ReadResponse | undefined {
-  const answer = readResponseOf(read, keys.length);
-  if (answer && keys.length > 1) parts.sizes.note(keys.length, read.length);
-  else if (!answer && equalBytes(read, TOO_LARGE)) parts.sizes.note(keys.length, 2 * READ_BYTES_MAX);
+/** Returns what a read of `count` keys has found; undefined if it was declined. */
+export function valuesIn({ parts }: TxnClientContext, count: number, read: Uint8Array): ReadResponse | undefined {
+  const answer = readResponseOf(read, count);
+  if (answer && count > 1) parts.sizes.note(count, read.length);
+  else if (!answer && equalBytes(read, TOO_LARGE)) parts.sizes.note(count, 2 * READ_BYTES_MAX);
   return answer;
 }
 
@@ -114,7 +110,7 @@ function readFrom(
   const request = packRead({ context: route.context, ts, keys });
   return context.parts.sender
     .sendDirect(route, DIRECT.read, request, keys[0] as Uint8Array, op)
-    .then((reply) => (reply.ok ? valuesIn(context, keys, reply.value) : noteFailure(op, route, reply.error)));
+    .then((reply) => (reply.ok ? valuesIn(context, keys.length, reply.value) : noteFailure(op, route, reply.error)));
 }
 
 /** Records why a direct call failed, so that the error names that cause if the full path fails too. */

@@ -7,14 +7,22 @@
 
 import { assert } from "../../../base/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
-import { DIRECT, firstPageResponseOf, packPage } from "../../../rpc/link/index.js";
+import { DIRECT, firstPageResponseOf, type Lookups, type Part, packPage } from "../../../rpc/link/index.js";
 import { RESPONSE_BYTES } from "../../options/client.js";
 import type { Backoffer } from "../../region/backoff.js";
-import { lastOfFull, type Page, type ReadPage, type ScanDeps, scanBounds, summedPage } from "../../region/scan.js";
+import {
+  lastOfFull,
+  type Page,
+  type PagePair,
+  type ReadPage,
+  type ScanDeps,
+  scanBounds,
+  summedPage,
+} from "../../region/scan.js";
 import type { TxnClientContext } from "../context.js";
 import type { LockResolver } from "../lock/resolver.js";
 import { type ScanNeeds, SnapshotReader } from "../snapshot_reader.js";
-import { noteFailure } from "./calls.js";
+import { noteFailure, valuesIn } from "./calls.js";
 import { mayCallDirect } from "./routes.js";
 
 /** Returns a reader at `ts`, and holds GC back until `release`. */
@@ -27,13 +35,23 @@ export function heldReader(
   return { reader, release: context.gcHold.add(reader, ts) };
 }
 
+/** What the store has found for the Lookups of a first page. */
+export interface LookedUp {
+  /** The value of their key. */
+  readonly value: Part;
+  /** The pairs of the page, and the records of the first of them. */
+  readonly entries: readonly PagePair[];
+  readonly records: readonly Part[];
+}
+
 /** Returns a snapshot that gets its timestamp with its first page, and holds GC back until `release`. */
 export function pagedSnapshot(
   context: TxnClientContext,
   resolver: LockResolver,
+  lookups?: Lookups,
 ): { snapshot: FirstPage; release: () => void } {
   let release = (): void => {};
-  const snapshot = new FirstPage(context, (ts) => {
+  const snapshot = new FirstPage(context, lookups, (ts) => {
     const held = heldReader(ts, context, resolver);
     release = held.release;
     return held.reader;
@@ -42,13 +60,17 @@ export function pagedSnapshot(
 }
 
 class FirstPage {
+  /** Set with the first page, unless the store has declined its lookups. */
+  lookedUp: LookedUp | undefined;
   readonly #context: TxnClientContext;
+  readonly #lookups: Lookups | undefined;
   readonly #begin: (ts: bigint) => SnapshotReader;
   #reader: SnapshotReader | undefined;
 
   /** `begin` is called once, with the timestamp. */
-  constructor(context: TxnClientContext, begin: (ts: bigint) => SnapshotReader) {
+  constructor(context: TxnClientContext, lookups: Lookups | undefined, begin: (ts: bigint) => SnapshotReader) {
     this.#context = context;
+    this.#lookups = lookups;
     this.#begin = begin;
   }
 
@@ -82,6 +104,7 @@ class FirstPage {
           reverse,
           needSum,
           bytesMax: RESPONSE_BYTES,
+          lookups: this.#lookups,
         });
         const reply = await sender.sendDirect(route, DIRECT.scan, request, range.start, op);
         const page = reply.ok ? this.#onAnswer(reply.value, limit) : noteFailure(op, route, reply.error);
@@ -98,7 +121,15 @@ class FirstPage {
     if (answer === undefined) return undefined;
     this.#context.onTimestamp(answer.ts);
     this.#beginAt(answer.ts);
-    return pageIn(answer.read, limit);
+    const page = pageIn(answer.read, limit);
+    if (page && answer.found) this.#onFound(answer.found, page.pairs);
+    return page;
+  }
+
+  #onFound(found: Uint8Array, entries: readonly PagePair[]): void {
+    const count = Math.min(entries.length, this.#lookups?.records?.count ?? 0);
+    const values = valuesIn(this.#context, 1 + count, found)?.values;
+    if (values) this.lookedUp = { value: values[0], entries, records: values.slice(1) };
   }
 
   #beginAt(ts: bigint): SnapshotReader {

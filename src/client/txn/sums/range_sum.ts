@@ -18,6 +18,8 @@ const PAGE_KEYS = 8192;
 
 export interface RangeSum extends RawChecksum {
   readonly isEstimate: boolean;
+  /** One of the keys, if a store has named any. */
+  readonly someKey: Uint8Array | undefined;
 }
 
 /** Sums the first `limit` pairs. A count reads no values, and an estimate only a sample of each Region. */
@@ -39,6 +41,7 @@ export async function sumRange(
   const depsOf = (only: boolean, asked = {}) => reader.scanDeps(only, false, () => op.fork(), asked);
   const deps = withoutHidden(depsOf, keyOnly, isHidden, depsOf(keyOnly, needs));
   const total = { checksum: 0n, totalKvs: 0n, totalBytes: 0n, isEstimate: false };
+  let someKey: Uint8Array | undefined;
   let sampleKeys = FIRST_PAGE_KEYS;
   const readPage: ReadPage = async (region, part, most, pageOp) => {
     const page = await deps.readPage(region, part, needs.needEstimate ? Math.min(most, sampleKeys) : most, pageOp);
@@ -50,12 +53,13 @@ export async function sumRange(
     total.totalKvs += toBigInt(page.sum.totalKvs);
     total.totalBytes += toBigInt(page.sum.totalBytes);
     total.isEstimate ||= page.sum.isEstimate;
+    if (page.sum.firstKey.length > 0) someKey ??= page.sum.firstKey;
     return page;
   };
-  const plan = { range, limit, keyOnly, pageSize: FIRST_PAGE_KEYS, pageSizeMax: PAGE_KEYS };
+  const plan = { range, limit, keyOnly, pageSize: keyOnly ? PAGE_KEYS : FIRST_PAGE_KEYS, pageSizeMax: PAGE_KEYS };
   for await (const pairs of scanPages(plan, { ...deps, readPage }, false)) {
     if (keyOnly) total.totalKvs += BigInt(pairs.length);
     else addPairs(total, pairs, pairHash);
   }
-  return total;
+  return { ...total, someKey };
 }

@@ -33,6 +33,7 @@ import { KernelCall, type PointSink } from "./call.js";
 import { KeptEntries } from "./kept_entries.js";
 import { GET_SCRATCH_BYTES, LOCK_CF, type PointItem, SCOPE_ITEMS_MAX, TS_BYTES, WRITE_CF } from "./point_keys.js";
 import { PointList } from "./point_list.js";
+import { shortLivedCopy } from "./short_lived.js";
 
 /** How all items are read; isolation rcCheckTs is for single reads. */
 export type PointsReader = Omit<ReadPoint, "ts" | "isolation"> & {
@@ -273,7 +274,7 @@ function listOf(items: readonly PointItem[]): PointList {
   return list;
 }
 
-/** Collects pairs with copied values; the keys are those of the items. */
+/** Collects pairs with short-lived copies of their values; the keys are those of the items. */
 class PointPairSink implements PointSink {
   readonly pairs: (ReadPair | undefined)[];
 
@@ -285,7 +286,7 @@ class PointPairSink implements PointSink {
   }
 
   value(item: number, { u8, view }: Arena, at: number, length: number, commitAt: number): void {
-    const value = length === 0 ? EMPTY_BYTES : u8.slice(at, at + length);
+    const value = length === 0 ? EMPTY_BYTES : shortLivedCopy(u8.subarray(at, at + length));
     const commitTs = view.getBigUint64(commitAt, true);
     const { key } = this.items[item] as PointItem;
     this.pairs[item] = { key, value, commitTs };

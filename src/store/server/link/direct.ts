@@ -45,9 +45,10 @@ import {
 } from "../../../rpc/link/index.js";
 import { newExecDetails } from "../../storage/index.js";
 import { unavailable } from "../grpc_status.js";
-import { type Answer, answered, isStatus, type RpcContext } from "../rpc.js";
+import { type Answer, answered, isStatus, type RpcContext, type Served } from "../rpc.js";
 import { type DirectCommits, decoded, type PrewriteTerms } from "./commits.js";
 import { lockInOrder, lockWithinBudget } from "./locks.js";
+import { lookUp } from "./lookups.js";
 import { BATCH_GET, GET, readPairs, SCAN, type ThrottleRead, valuesOf } from "./reads.js";
 
 const { Op } = kvrpcpb;
@@ -78,8 +79,9 @@ export class DirectCalls {
   }
 
   scan(bytes: Uint8Array, admit: ThrottleRead, caller: LinkCaller): Answer<LinkResponse> {
-    const { bytesMax = 0, context: encoded, endKey, keyOnly, limit, needSum, reverse, startKey } = pageRequestOf(bytes);
-    const { message: context } = this.commits.contextOf(encoded);
+    const page = pageRequestOf(bytes);
+    const { bytesMax = 0, endKey, keyOnly, limit, lookups, needSum, reverse, startKey } = page;
+    const { ctx, message: context } = this.commits.contextOf(page.context);
     return this.atPresent(1, (ts) => {
       const version = fromBigInt(ts);
       const request = {
@@ -97,9 +99,13 @@ export class DirectCalls {
         needEncoded: false,
         needChecksum: false,
       };
+      const answerWith = (read: Uint8Array): Answer<Uint8Array> =>
+        answered(lookups && lookUp(this.context.storage.txn, ctx, lookups, read, ts), (found) =>
+          packFirstPageResponse({ ts, read, found }),
+        );
       return admit(SCAN, () =>
-        answered(SCAN.run(this.context, request, caller), (read) =>
-          isStatus(read) ? read : packFirstPageResponse({ ts, read }),
+        answered<Served, LinkResponse>(SCAN.run(this.context, request, caller), (read) =>
+          isStatus(read) ? read : answerWith(read),
         ),
       );
     });

@@ -16,7 +16,7 @@ import { keyErrorToProto, lockInfoToProto } from "./key_error.js";
 import { mvccInfoToProto } from "./mvcc_info.js";
 import { encodedBound, encodedKeys } from "./requests.js";
 import { failed, failedText, type TxnCall } from "./rpc.js";
-import { checksumOf, NEEDS_PAIRS, sumOf } from "./scan_sum.js";
+import { estimateOf, totalOf } from "./scan_sum.js";
 
 /** `not_found` distinguishes a missing key from an empty value. */
 export function kvGet(call: TxnCall, request: kvrpcpb.GetRequest): Answer<kvrpcpb.IGetResponse> {
@@ -112,18 +112,13 @@ function pageBound(askedBytes: number, isPass: boolean): FetchBound | undefined 
 }
 
 /** In a reverse scan, start_key is the exclusive upper bound. Empty bounds are open. */
-export function kvScan(call: TxnCall, request: kvrpcpb.ScanRequest): Promise<kvrpcpb.IScanResponse | EncodedResponse> {
-  const { keyOnly, needChecksum, needEstimate, needSum } = request;
-  // A client of 0.8.0 asks for a CRC by need_sum alone, and computes it from the pairs.
-  return scanPage(call, request, needChecksum || (needSum && (keyOnly || needEstimate)));
-}
-
-async function scanPage(
+export async function kvScan(
   call: TxnCall,
   request: kvrpcpb.ScanRequest,
-  needSum: boolean,
 ): Promise<kvrpcpb.IScanResponse | EncodedResponse> {
   const { context, keyOnly, needEstimate, needExpiry, reverse, sampleStep } = request;
+  // A client of 0.8.0 asks for a CRC by need_sum alone, and computes it from the pairs.
+  const needSum = request.needChecksum || (request.needSum && (keyOnly || needEstimate));
   const isChecksum = needSum && !keyOnly && !needEstimate;
   const isPass = request.bytesMax > 0 && (isChecksum || request.boundedLimit > 0);
   const bound = pageBound(request.bytesMax, isPass);
@@ -141,7 +136,7 @@ async function scanPage(
   };
   const { caller, details, storage } = call;
   const first = new EncodedRows();
-  const summed = isChecksum ? new SummedRows() : undefined;
+  const summed = needSum && !needEstimate ? new SummedRows(isChecksum ? "hashed" : "counted") : undefined;
   const encoder = needSum ? summed : first;
   const given = txnContext(context, caller);
   // A checksum or an estimate passes over its values once. They must not displace what is read often.
@@ -154,9 +149,14 @@ async function scanPage(
     const scanKeys = (most: number) =>
       storage.scan(ctx, { ...range, limit: most, keyOnly: true, bound: undefined }, details);
     const sum = await (summed === undefined
-      ? sumOf(storage, { pairs: reply.value, isCut }, { start: range.startKey, end: range.endKey }, request, scanKeys)
-      : checksumOf(storage, summed, { pairs: reply.value, isCut }, limit));
-    if (sum === NEEDS_PAIRS) return scanPage(call, request, false);
+      ? estimateOf(
+          storage,
+          { pairs: reply.value, isCut },
+          { start: range.startKey, end: range.endKey },
+          request,
+          scanKeys,
+        )
+      : totalOf(storage, summed, { pairs: reply.value, isCut }, limit));
     if (sum !== undefined) return { sum };
   }
   const cut = isCut ? [IS_CUT] : [];

@@ -24,75 +24,70 @@ const SAMPLE_KEYS = 16_384;
  */
 const ESTIMATE_BYTES_MIN = 4 * MIB;
 
-/** The page may have a key of a queue or lock. The client decides whether a checksum covers that. */
-export const NEEDS_PAIRS = Symbol("needs pairs");
-
 const isFound = (pair: TxnPair): pair is FoundPair => "value" in pair;
 
+/** Returns undefined if a pair has an error, or may belong to a queue or a lock. */
+function sumOfPairs(pairs: readonly TxnPair[], isHashed: boolean): RowsSum | undefined {
+  if (!pairs.every(isFound)) return undefined;
+  const raw = pairs.map(({ key, value }) => ({ key: keyToRaw(key), value }));
+  const [first, last] = [raw[0], raw.at(-1)];
+  if (!first || !last || raw.some(({ key }) => mayBeInternalKey(key))) return undefined;
+  const bytes = raw.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  const checksum = isHashed ? raw.reduce((sum, { key, value }) => sum ^ pairHash(key, value), 0n) : 0n;
+  return { count: raw.length, bytes, checksum, firstKey: first.key, lastKey: last.key };
+}
+
 /**
- * Returns the checksum of `rows` and of the `pairs` after them. If a pair has an error, it covers only the rows, and
- * the next page has that pair. Without rows it is undefined then.
+ * Returns the count or checksum of `rows` and of the `pairs` after them. If the client must look at one of the pairs,
+ * it covers only the rows, and the next page has that pair. Without rows it is undefined then.
  */
-export async function checksumOf(
+export async function totalOf(
   storage: TxnStorage,
   rows: SummedRows,
   { isCut, pairs }: ScanPage,
   limit: number,
-): Promise<kvrpcpb.IScanSum | typeof NEEDS_PAIRS | undefined> {
-  const hasAll = pairs.every(isFound);
+): Promise<kvrpcpb.IScanSum | undefined> {
+  const sumOfPart = (part: readonly TxnPair[]) => sumOfPairs(part, rows.form === "hashed");
+  const rest = pairs.length === 0 ? [] : await inSlices(storage.jobs, pairs, sumOfPart);
+  const hasAll = rest.every((part) => part !== undefined);
   if (!hasAll && rows.length === 0) return undefined;
-  const parts: RowsSum[] = [...rows.parts];
-  await inSlices(storage.jobs, hasAll ? pairs : [], (part) => {
-    const raw = part.map(({ key, value }) => ({ key: keyToRaw(key), value }));
-    const bytes = raw.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-    const lastKey = raw.at(-1)?.key;
-    const hasInternalKey = raw.some(({ key }) => mayBeInternalKey(key));
-    const checksum = raw.reduce((sum, { key, value }) => sum ^ pairHash(key, value), 0n);
-    if (lastKey) parts.push({ count: raw.length, bytes, hasInternalKey, checksum, lastKey });
-  });
-  if (parts.some(({ hasInternalKey }) => hasInternalKey)) return NEEDS_PAIRS;
+  const parts = hasAll ? [...rows.parts, ...rest] : rows.parts;
   let [totalKvs, totalBytes, checksum] = [0, 0, 0n];
   for (const part of parts) {
     totalKvs += part.count;
     totalBytes += part.bytes;
     checksum ^= part.checksum;
   }
-  const sum = { totalKvs, totalBytes, checksum: fromBigInt(checksum) };
+  const sum = { totalKvs, totalBytes, checksum: fromBigInt(checksum), firstKey: parts[0]?.firstKey ?? null };
   const last = !hasAll || isCut || totalKvs >= limit ? parts.at(-1) : undefined;
   if (last === undefined) return sum;
   // The empty key would mean the end of the range. It is not among the rows, so the pairs are the whole page.
   return last.lastKey.length === 0 && rows.length === 0 ? undefined : { lastKey: last.lastKey, ...sum };
 }
 
-/**
- * Returns a count or an estimate. `range` is that of the request, in encoded keys. Returns undefined if a pair
- * has an error, or if a count meets what may be a key of a queue or lock: the client decides whether that counts.
- */
-export async function sumOf(
+/** `range` is that of the request, in encoded keys. Returns undefined if a pair has an error. */
+export async function estimateOf(
   storage: TxnStorage,
   { isCut, pairs }: ScanPage,
   range: KeyRange,
-  { limit, needEstimate, reverse }: kvrpcpb.ScanRequest,
+  { limit, reverse }: kvrpcpb.ScanRequest,
   scanKeys: (limit: number) => ReturnType<TxnStorage["scan"]>,
 ): Promise<kvrpcpb.IScanSum | undefined> {
   if (!pairs.every(isFound)) return undefined;
-  let [bytes, longBytes, hasInternalKey] = [0, 0, false];
+  let [bytes, longBytes] = [0, 0];
   await inSlices(storage.jobs, pairs, (part) => {
     for (const { key, value } of part) {
-      const raw = keyToRaw(key);
-      hasInternalKey ||= mayBeInternalKey(raw);
-      bytes += raw.length + value.length;
+      bytes += keyToRaw(key).length + value.length;
       if (value.length > SHORT_VALUE_MAX_BYTES) longBytes += value.length;
     }
   });
-  if (hasInternalKey && !needEstimate) return undefined;
   const sum = { totalKvs: pairs.length, totalBytes: bytes };
   const last = isCut ? pairs.at(-1) : pairs[limit - 1];
   if (last === undefined) return sum;
   const partial = { ...sum, lastKey: keyToRaw(last.key) };
   // The empty key would mean the end of the range.
   if (partial.lastKey.length === 0) return undefined;
-  if (!needEstimate || reverse) return partial;
+  if (reverse) return partial;
 
   const measure = async (cf: "write" | "default", { key } = last) => {
     const sampled = { start: range.start, end: prefixNext(key) };

@@ -23,7 +23,7 @@ import {
   txnPack,
 } from "../../../base/kernel/index.js";
 import { WRITE_TYPE } from "../../../format/codec/index.js";
-import { shortLivedCopy } from "./short_lived.js";
+import { shortLivedCopy } from "../../mvcc/index.js";
 
 /** A request with more keys is decoded in slices, so that other requests are served in between. */
 const KEYS_MAX = 1 << 16;

@@ -7,7 +7,7 @@ import type { Kernels } from "../../../base/kernel/index.js";
 import { TXN_DECLINED, TXN_MIN_COMMIT_TS, TXN_SOURCE, txnCommit, txnPrewrite } from "../../../base/kernel/index.js";
 import { attempt, Miss } from "../../../engine/index.js";
 import { keyFromRaw, type Lock } from "../../../format/codec/index.js";
-import { belowSafePoint, type MvccCursor } from "../../mvcc/index.js";
+import { belowSafePoint, type MvccCursor, shortLivedCopy } from "../../mvcc/index.js";
 import { lockOf } from "../actions/prewrite.js";
 import { isPessimistic, newPrewriteKey } from "../actions/prewrite_state.js";
 import { minCommitTsAbove } from "../actions/prewrite_txn.js";
@@ -18,7 +18,6 @@ import type { CommitRequest, CommitResult, Mutation, PrewriteRequest, PrewriteRe
 import type { TxnBlock } from "./block.js";
 import { BlockReader, NO_TABLE } from "./reader.js";
 import { KernelRecords, type Release } from "./records.js";
-import { shortLivedCopy } from "./short_lived.js";
 
 const NOTHING: readonly never[] = [];
 

@@ -94,6 +94,20 @@ test("a scan without an end, or in reverse, needs the whole range that it reads"
   );
 });
 
+test("a scan loses its lookups unless the client may read their key and all records", () => {
+  const keeps = (key: string, recordPrefix?: string): boolean => {
+    const records = recordPrefix === undefined ? undefined : { recordPrefix: utf8(recordPrefix), count: 1 };
+    const page = { context: utf8(""), startKey: utf8("app/a"), endKey: utf8("app/b"), limit: 1 };
+    const lookups = { key: utf8(key), records };
+    const request = link.packPage({ ...page, keyOnly: false, needSum: false, reverse: false, lookups });
+    const { rest } = checked(V1, "read", link.batchOf([frameOf(link.DIRECT.scan, request)]));
+    return link.pageRequestOf(link.framesOf(rest as Buffer)?.[0]?.body as Uint8Array).lookups !== undefined;
+  };
+  assert.equal([keeps("app/d"), keeps("app/d", "app/"), keeps("app/d", "app/r")], [true, true, true]);
+  for (const other of ["", "app", "app0", "other/"])
+    assert.equal([keeps(other), keeps(other, "app/"), keeps("app/d", other)], [false, false, false], other);
+});
+
 /** May write "app/", and read "shared/". */
 const MIXED = new AccessRules(
   [

@@ -72,6 +72,19 @@ test("first reads, pages, blind writes and stamped pairs", () => {
     direct.packPage,
     direct.pageRequestOf,
   );
+  both(
+    { ts: 5n, read: V, found: K },
+    `00 ${u64(5)} 02bb 02aa`,
+    direct.packFirstPageResponse,
+    direct.firstPageResponseOf,
+  );
+  const lookups = { key: K, records: { recordPrefix: V, count: 8, after: { bytes: 7, parts: 2 } } };
+  both(
+    { context: C, startKey: K, endKey: V, limit: 9, keyOnly: false, needSum: false, reverse: false, lookups },
+    `00 02cc 02aa 02bb ${u64(9)} 00 00 00 00 02aa 02bb ${u64(8)} ${u64(7)} ${u64(2)}`,
+    direct.packPage,
+    direct.pageRequestOf,
+  );
   const ofOlderClient = Buffer.from(`00 02cc 02aa 02bb ${u64(9)} 00 01`.replaceAll(" ", ""), "hex");
   assert.is(direct.pageRequestOf(ofOlderClient).needSum, false);
   both(
