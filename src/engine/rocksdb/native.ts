@@ -67,6 +67,7 @@ interface Native {
   iterator_seek(iterator: NativeHandle, target: Bytes): void;
   iterator_next(
     iterator: NativeHandle,
+    /** With an error, the binding passes nothing else. */
     done: (error: Error | null, reversedPairs: Part[], finished: boolean) => void,
   ): void;
   iterator_end(iterator: NativeHandle, done: Done): void;
@@ -137,7 +138,7 @@ export class NativeIterator {
   /** Like `next`, without a promise. */
   nextParts(done: OnChunk): void {
     native.iterator_next(this.handle, (error, reversedPairs, finished) =>
-      done(error ? readable(error) : undefined, reversedPairs, finished),
+      error ? done(readable(error), [], true) : done(undefined, reversedPairs, finished),
     );
   }
 

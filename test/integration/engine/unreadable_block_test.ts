@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { compareBytes, TikvError, utf8 } from "../../../src/base/index.js";
-import { type Engine, openEngine, type Snapshot } from "../../../src/engine/index.js";
+import { type Engine, openEngine, readThrough, type Snapshot } from "../../../src/engine/index.js";
 import { NO_BOUNDS } from "../../conformance/engine_case.js";
 import { bindingOfEnvironment, bindingPresent } from "../../support/engine/harness.js";
 import { testPrng } from "../../support/seeds.js";
@@ -173,7 +173,39 @@ async function checkDamaged(i: number, bytes: number): Promise<void> {
   await engine.close();
 }
 
+/** Seeks many keys in one fetch. They descend, so that the bundled engine may share its iterators among them. */
+async function checkFetched(): Promise<void> {
+  const fixture = await openFixture();
+  const { engine, values } = fixture;
+  const seekAll = async (from: number): Promise<string> => {
+    const snapshot = engine.snapshot();
+    const numbers = Array.from({ length: 100 }, (_, i) => from - i);
+    const read = () => {
+      const iter = snapshot.iterate("write", NO_BOUNDS);
+      using _open = { [Symbol.dispose]: () => iter.close() };
+      return numbers.map((i) => iter.seek(key(i)) && iter.value());
+    };
+    try {
+      assert.equal(
+        await readThrough(snapshot, read, 1),
+        numbers.map((i) => values[i]),
+      );
+      return "whole";
+    } catch (error) {
+      if (!(error instanceof TikvError)) throw error;
+      return error.code;
+    } finally {
+      snapshot.close();
+    }
+  };
+  damage(fixture, 450, 1);
+  for (let round = 0; round < 20; round++)
+    assert.equal([await seekAll(200), await seekAll(500)], ["whole", "RUTILE:Engine:Corruption"]);
+  await engine.close();
+}
+
 function rotTests(): void {
+  test("a fetch of many seeks says so too", checkFetched);
   test("one byte rots: every way to read it says so", () => checkDamaged(KEYS >> 1, 1));
   test("some blocks rot in the middle", () => checkDamaged(KEYS >> 1, BLOCKS_BYTES));
   test("the first blocks rot", () => checkDamaged(0, BLOCKS_BYTES));
