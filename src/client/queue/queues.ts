@@ -4,9 +4,10 @@ import { offAbort, onAbort } from "../../base/timers/index.js";
 import { decodeArrayKey, type KeyPart } from "../../format/codec/index.js";
 import { isArrayKey, toKeyBytes, toWireKey } from "../arguments.js";
 import { type ClientError, closedError, invalidArgument } from "../errors.js";
+import { sectionOf } from "../records/collection_keys.js";
 import { NAMELESS } from "../records/presence.js";
 import { KeyLatches } from "../txn/order/latches.js";
-import { checkPlainWrite } from "../txn/plain_writes.js";
+import { reservedError } from "../txn/plain_writes.js";
 import type { Transactions } from "../txn/transactions.js";
 import type { KeyLike } from "../types.js";
 import { Watches } from "../watch/watches.js";
@@ -20,6 +21,15 @@ import { OpenWorker } from "./worker/worker.js";
 /** Leaves room in a key for the parts that follow the name. */
 const NAME_BYTES_MAX = 1024;
 const BOOKMARKS_MAX = 256;
+
+/**
+ * Throws InvalidArgument if a queue's keys would pass for a collection's. Transactions refuse those, and tools write
+ * them without the pause by which workers learn of jobs. With `internalKeys`, such a queue can be read and emptied.
+ */
+function checkOwnKeys(layout: QueueLayout): void {
+  const collection = sectionOf(layout.key("waiting"))?.name;
+  if (collection !== undefined) throw reservedError("the queue's name", collection, "Choose another name.");
+}
 
 export class Queues {
   readonly #transactions: Transactions;
@@ -53,8 +63,7 @@ export class Queues {
     }
     const parts = decodeArrayKey(toKeyBytes(what, isArrayKey(name) ? name : [name as KeyPart]));
     const layout = new QueueLayout(parts as KeyPart[]);
-    // Its keys would pass for a collection's, which transactions refuse, and for which tools pause no queue.
-    checkPlainWrite(mode, mode.toWire(layout.key("waiting")));
+    if (mode.hidesInternalKeys === true) checkOwnKeys(layout);
     return new Jobs(layout, this.#common);
   }
 
@@ -67,6 +76,7 @@ export class Queues {
   startWorker(setup: WorkerSetup, signal: AbortSignal | undefined): QueueWorker {
     if (this.#isClosed) throw closedError();
     this.checkWritable();
+    checkOwnKeys(setup.jobs.layout);
     this.#watches ??= new Watches(this.#transactions);
     const worker = new OpenWorker(setup, this.#watches);
     const beginClose = (): void => worker.close();

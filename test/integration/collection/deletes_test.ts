@@ -414,12 +414,17 @@ test("a client with internalKeys writes the keys of a collection", async () => {
   assert.is(await all.count(), 0);
 });
 
-test("a queue cannot have the keys of a collection, unless its client may write those", async () => {
+test("a queue cannot have the keys of a collection, and no client can work one that has", async () => {
   await inMemory(async (db) => {
     assert.throws(() => db.queue(["chat", "#migration"]), /reserved for the collection "chat"/);
     await db.json.queue(["chat", "#general"]).add(1);
   });
-  await inMemory(async (db) => void (await db.json.queue(["chat", "#migration"]).add(1)), { internalKeys: true });
+  const reach = async (db: Client): Promise<void> => {
+    const queue = db.json.queue(["chat", "#migration"]);
+    assert.ok(await queue.cancel(await queue.add(1)));
+    assert.throws(() => queue.work(() => {}), /Choose another name/);
+  };
+  await inMemory(reach, { internalKeys: true });
 });
 
 test.run();
