@@ -181,8 +181,9 @@ export async function collectionKeys(
   if (txn === false) throw new InvalidArgumentError("a collection has no raw keys; omit --no-txn");
   return context.useClient(async (client) => {
     const stored = (await storedCollection(collectionsOf(client), name))?.definition;
-    const all = arrayPrefixRange([name]);
-    const range = equal.length > 0 ? arrayPrefixRange([name, SECTION.record, ...partsOf(stored, equal)]) : all;
-    return { range, definition: rangeOfKey(all.start), stored };
+    const { start } = arrayPrefixRange([name]);
+    const records = arrayPrefixRange([name, SECTION.record, ...partsOf(stored, equal)]);
+    // The records are the last of its keys. Those of a queue with the same name follow.
+    return { range: equal.length > 0 ? records : { start, end: records.end }, definition: rangeOfKey(start), stored };
   });
 }

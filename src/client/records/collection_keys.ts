@@ -2,10 +2,8 @@
 import { isJsonObject } from "../../base/index.js";
 import { decodeArrayKey } from "../../format/codec/index.js";
 import { markedValue } from "../values/read.js";
+import { SECTION, sectionIn } from "./collection_sections.js";
 import { type Fields, parsed } from "./recognize.js";
-
-/** PERSISTED: the second part of a key. */
-export const SECTION = { index: "#index", migration: "#migration", record: "#record" } as const;
 
 /** PERSISTED: the member that marks a definition, and holds the version of its format. */
 export const DEFINITION_MARK = "rutileCollection";
@@ -19,12 +17,10 @@ export function nameOfDefinition(key: Uint8Array): string | undefined {
   return parts?.length === 1 && typeof parts[0] === "string" ? parts[0] : undefined;
 }
 
-/** Returns the collection and section to which a key would belong. Hot path of imports and plain writes. */
-export function sectionOf(key: Uint8Array): { readonly name: string; readonly section: string } | undefined {
+/** Like sectionIn(), for the bytes of a key. Hot path of imports and plain writes. */
+export function sectionOf(key: Uint8Array): ReturnType<typeof sectionIn> {
   if (key[key.indexOf(0) + 2] !== SECTION.record.charCodeAt(0)) return undefined;
-  const [name, part] = decodeArrayKey(key) ?? [];
-  const section = Object.values(SECTION).find((it) => it === part);
-  return typeof name === "string" && section !== undefined ? { name, section } : undefined;
+  return sectionIn(decodeArrayKey(key) ?? []);
 }
 
 function markedFields(bytes: Uint8Array | undefined, mark: string): Fields | undefined {

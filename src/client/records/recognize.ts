@@ -14,6 +14,7 @@ import {
 } from "../../format/codec/index.js";
 import { parseJson } from "../json_integers.js";
 import { jsonText } from "../json_text.js";
+import { sectionIn } from "./collection_sections.js";
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -92,6 +93,7 @@ export function pathOf(section: Section | "bell"): readonly string[] {
 
 /** Returns the queue and section to which an array key would belong, judging only by its shape. */
 export function queuePlaceOf(parts: readonly KeyPart[]): QueuePlace | undefined {
+  if (sectionIn(parts) !== undefined) return undefined;
   for (const section of SECTION_NAMES) {
     const { rest: shape } = SECTIONS[section];
     const path = pathOf(section);

@@ -404,6 +404,25 @@ onDirectory("undo and export take one tenant of a collection", async ({ ctl, db,
     assert.is((await runCtl(...flags, "undo", "--at", "1s", ...wrong)).code, 2, wrong.join(" "));
 });
 
+onDirectory("undo and import take no record for a queue's, and no queue for a collection's", async ({ ctl, db }) => {
+  const all = await db.json.collection("mail", { key: ["kind", "id"] });
+  const record = { untilMs: 5, firstClaim: 1, kind: "lease", id: "0123456789abcdef" };
+  const queue = db.json.queue("mail");
+  await all.put(record);
+  const old = await queue.add("old");
+  const path = join(tmpDirInMemory(), "mail.jsonl");
+  await ctl("export", path, "--collection", "mail");
+  const undo = ["undo", "--collection", "mail", "--at", `${await db.timestamp()}`, "--yes"];
+  await queue.cancel(old);
+  const id = await queue.add("new");
+  for (const command of [undo, ["import", path]]) {
+    await all.delete([record.kind, record.id]);
+    await ctl(...command);
+    assert.equal(await all.scan().toArray(), [record]);
+    assert.equal([(await queue.counts()).waiting, (await queue.get(id))?.value], [1, "new"]);
+  }
+});
+
 onDirectory("no write passes a unique index that an undo, import or restore rebuilds", async ({ db }) => {
   const all = await customersOf(db);
   const older = await db.json.collection<Customer>("customer", { key: "id" });
