@@ -53,7 +53,6 @@ export { withFreedKeys, withoutTakenKeys } from "./queue/restored_keys.js";
 export { choicesEndMs } from "./queue/worker/job_selector.js";
 export { unlessRawRefused } from "./raw/ranges.js";
 export { isDropped, nameOfDefinition, sectionOf } from "./records/collection_keys.js";
-export { SECTION } from "./records/collection_sections.js";
 export { BY_NAME, type Presence, processName } from "./records/presence.js";
 export { isLockKey, parsed, queueRecordOf } from "./records/recognize.js";
 export { recordText } from "./records/text.js";

@@ -6,11 +6,10 @@ import {
   collectionsOf,
   type FieldShape,
   fieldOf,
-  SECTION,
   type StoredCollection,
   storedCollection,
 } from "../../client/internal.js";
-import { arrayPrefixRange, parseArrayKey } from "../../format/codec/index.js";
+import { arrayPrefixRange, parseArrayKey, SECTION } from "../../format/codec/index.js";
 import { rangeOfKey } from "../ctl/arguments.js";
 import type { CtlContext } from "../ctl/context.js";
 import { listOption } from "../repeats.js";

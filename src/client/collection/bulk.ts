@@ -17,12 +17,11 @@
  */
 
 import { MIB, rethrowAssertion } from "../../base/index.js";
-import { encodeArrayKey, quoteKey } from "../../format/codec/index.js";
+import { encodeArrayKey, quoteKey, SECTION } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { UndecodableError } from "../coding.js";
 import { ClientError, replaceRemedy } from "../errors.js";
 import { holdsName, isDropped, nameOfDefinition, sectionOf } from "../records/collection_keys.js";
-import { SECTION } from "../records/collection_sections.js";
 import { TxnTooLargeError } from "../txn/errors.js";
 import { type Expiry, expiryAfter, expiryAt } from "../txn/expiry.js";
 import { reservedError } from "../txn/plain_writes.js";

@@ -1,10 +1,9 @@
 /** How an import, an undo or a restore reads and stores the definitions of collections. bulk.ts has the rules. */
 import { nextKey } from "../../base/index.js";
-import { arrayPrefixRange, encodeArrayKey, quoteKey } from "../../format/codec/index.js";
+import { arrayPrefixRange, encodeArrayKey, quoteKey, SECTION } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import { BYTES } from "../coding.js";
 import { holdsName, isDropped, nameOfDefinition } from "../records/collection_keys.js";
-import { SECTION } from "../records/collection_sections.js";
 import { WriteConflictError } from "../txn/errors.js";
 import { reservedError } from "../txn/plain_writes.js";
 import { adoptWrite, innerOf, type Transaction } from "../txn/transaction.js";

@@ -13,12 +13,12 @@ import {
   extendArrayKey,
   KEY_BIGINT_BOUND,
   type KeyPart,
+  SECTION,
 } from "../../format/codec/index.js";
 import { mapKey } from "../arguments.js";
 import type { Coding, JsonForm, ValuesForm } from "../coding.js";
 import { invalidArgument } from "../errors.js";
 import type { KeyMode, WireRange } from "../key_mode.js";
-import { SECTION } from "../records/collection_sections.js";
 import type { Entry, Expiry } from "../txn/expiry.js";
 import { CODINGS, type FieldShape, type IndexShape, type RecordShape } from "./definition.js";
 import { InvalidRecordError, partsText } from "./errors.js";

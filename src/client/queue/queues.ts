@@ -4,7 +4,7 @@ import { offAbort, onAbort } from "../../base/timers/index.js";
 import { decodeArrayKey, type KeyPart } from "../../format/codec/index.js";
 import { isArrayKey, toKeyBytes, toWireKey } from "../arguments.js";
 import { type ClientError, closedError, invalidArgument } from "../errors.js";
-import { sectionOf } from "../records/collection_keys.js";
+import { sectionIn } from "../records/collection_sections.js";
 import { NAMELESS } from "../records/presence.js";
 import { KeyLatches } from "../txn/order/latches.js";
 import { reservedError } from "../txn/plain_writes.js";
@@ -21,15 +21,6 @@ import { OpenWorker } from "./worker/worker.js";
 /** Leaves room in a key for the parts that follow the name. */
 const NAME_BYTES_MAX = 1024;
 const BOOKMARKS_MAX = 256;
-
-/**
- * Throws InvalidArgument if a queue's keys would pass for a collection's. Transactions refuse those, and tools write
- * them without the pause by which workers learn of jobs. With `internalKeys`, such a queue can be read and emptied.
- */
-function checkOwnKeys(layout: QueueLayout): void {
-  const collection = sectionOf(layout.key("waiting"))?.name;
-  if (collection !== undefined) throw reservedError("the queue's name", collection, "Choose another name.");
-}
 
 export class Queues {
   readonly #transactions: Transactions;
@@ -62,9 +53,9 @@ export class Queues {
       throw invalidArgument(`${what} has more than ${NAME_BYTES_MAX} bytes`);
     }
     const parts = decodeArrayKey(toKeyBytes(what, isArrayKey(name) ? name : [name as KeyPart]));
-    const layout = new QueueLayout(parts as KeyPart[]);
-    if (mode.hidesInternalKeys === true) checkOwnKeys(layout);
-    return new Jobs(layout, this.#common);
+    const collection = sectionIn(parts as KeyPart[])?.name;
+    if (collection !== undefined) throw reservedError(what, collection, "Choose another name.");
+    return new Jobs(new QueueLayout(parts as KeyPart[]), this.#common);
   }
 
   /** Throws ReadOnly. */
@@ -76,7 +67,6 @@ export class Queues {
   startWorker(setup: WorkerSetup, signal: AbortSignal | undefined): QueueWorker {
     if (this.#isClosed) throw closedError();
     this.checkWritable();
-    checkOwnKeys(setup.jobs.layout);
     this.#watches ??= new Watches(this.#transactions);
     const worker = new OpenWorker(setup, this.#watches);
     const beginClose = (): void => worker.close();

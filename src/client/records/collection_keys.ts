@@ -1,8 +1,8 @@
 /** Recognizes the pairs of collections among a program's own. Keys are in the user's form. Pure. */
 import { isJsonObject } from "../../base/index.js";
-import { decodeArrayKey } from "../../format/codec/index.js";
+import { decodeArrayKey, SECTION } from "../../format/codec/index.js";
 import { markedValue } from "../values/read.js";
-import { SECTION, sectionIn } from "./collection_sections.js";
+import { sectionIn } from "./collection_sections.js";
 import { type Fields, parsed } from "./recognize.js";
 
 /** PERSISTED: the member that marks a definition, and holds the version of its format. */

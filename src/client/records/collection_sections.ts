@@ -1,8 +1,5 @@
 /** The sections of a collection's keys. A key in one of them is never a queue's, whatever else it looks like. Pure. */
-import type { KeyPart } from "../../format/codec/index.js";
-
-/** PERSISTED: the second part of a key. */
-export const SECTION = { index: "#index", migration: "#migration", record: "#record" } as const;
+import { type KeyPart, SECTION } from "../../format/codec/index.js";
 
 /** Returns the collection and section to which an array key would belong. */
 export function sectionIn([name, part]: readonly KeyPart[]):

@@ -14,7 +14,7 @@ export type ApiVersion = (typeof API_VERSION)[keyof typeof API_VERSION];
 export type KeyMode = "raw" | "txn" | "tidb" | "unknown";
 
 const RAW_PREFIX = 0x72; // "r"
-const TXN_PREFIX = 0x78; // "x"
+export const TXN_PREFIX = 0x78; // "x"
 const TIDB_META_PREFIX = 0x6d; // "m"
 const TIDB_TABLE_PREFIX = 0x74; // "t"
 

@@ -1,11 +1,17 @@
 /**
  * The shapes of the keys of queues and locks (src/client/queue/README.md), told from their bytes. The prefix of a
- * keyspace makes no difference. A program's key may have such a shape too. Hot path: each key of a scan or sum passes.
+ * keyspace makes no difference. A program's key may have such a shape too, but a collection's never counts as one.
+ * Hot path: each key of a scan or sum passes.
  */
+import { TXN_PREFIX } from "./api_version.js";
 import { arrayPrefixRange } from "./array_keys/array_key.js";
+import { endOfPart } from "./array_keys/tuple.js";
 import { LOCK_PREFIX } from "./lock_keys.js";
 
 export type QueueSection = "waiting" | "active" | "failed" | "lease" | "timer" | "job-key" | "job-schedule" | "bell";
+
+/** PERSISTED: the second part of a collection's keys. The first is its name. */
+export const SECTION = { index: "#index", migration: "#migration", record: "#record" } as const;
 
 /** PERSISTED: the parts that name the section "timer". It begins where the leases end, so one scan reads both. */
 export const TIMER_PARTS = ["lease", "a"] as const;
@@ -21,6 +27,7 @@ const partOf = (section: QueueSection): Uint8Array => arrayPrefixRange([section]
 const [WAITING, ACTIVE, FAILED, LEASE] = [partOf("waiting"), partOf("active"), partOf("failed"), partOf("lease")];
 const [POINTER, SCHEDULE, BELL] = [partOf("job-key"), partOf("job-schedule"), partOf("bell")];
 const TIMER = arrayPrefixRange(TIMER_PARTS).start;
+const OF_COLLECTION = Object.values(SECTION).map((section) => arrayPrefixRange([section]).start);
 
 function endsAt(key: Uint8Array, end: number, part: Uint8Array): boolean {
   for (let i = 1; i <= part.length; i++) if (key[end - i] !== part[part.length - i]) return false;
@@ -60,8 +67,22 @@ function sectionOfNamed(key: Uint8Array, start: number, end: number): QueueSecti
   return undefined;
 }
 
+/** No array begins with the letter of a keyspace. */
+function isOfCollection(key: Uint8Array, start: number, end: number): boolean {
+  const nameAt = key[start] === TXN_PREFIX ? start + KEYSPACE_BYTES : start;
+  const at = (key[nameAt] === TEXT_CODE && endOfPart(key, nameAt)) || end;
+  return OF_COLLECTION.some(
+    (part) => at + part.length <= end && endsAt(key, at + part.length, part) && key[at + part.length] !== 0xff,
+  );
+}
+
 /** Returns the section of a queue whose shape `key[start..end]` has. */
 export function queueSectionOf(key: Uint8Array, start = 0, end = key.length): QueueSection | undefined {
+  const section = sectionByShape(key, start, end);
+  return section !== undefined && isOfCollection(key, start, end) ? undefined : section;
+}
+
+function sectionByShape(key: Uint8Array, start: number, end: number): QueueSection | undefined {
   const claimAt = end - NUMBER_BYTES;
   const workerAt = claimAt - STAMP_BYTES;
   if (workerAt > start && key[claimAt] === NUMBER_CODE && isStampAt(key, workerAt) && endsAt(key, workerAt, ACTIVE))

@@ -1,4 +1,5 @@
 /** What the key browser gets of the pairs of collections: the fields of a record, and the way to the records. */
+
 import { inspect } from "node:util";
 import { escapeControls, isJsonObject, KIB } from "../../base/index.js";
 import {
@@ -6,10 +7,10 @@ import {
   markedValue,
   nameOfDefinition,
   parsed,
-  SECTION,
   sectionOf,
   unlessInvalid,
 } from "../../client/internal.js";
+import { SECTION } from "../../format/codec/index.js";
 import type { PairJson } from "./web/types.js";
 
 /** PD's event loop decodes, so a larger record is shown as any other value. */

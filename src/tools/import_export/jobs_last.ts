@@ -4,7 +4,6 @@
  */
 import { deserialize, serialize } from "node:v8";
 import { MIB } from "../../base/index.js";
-import { sectionOf } from "../../client/internal.js";
 import { queueSectionOf } from "../../format/codec/index.js";
 import type { DataPair } from "./format/index.js";
 import { PAGE_BYTES, SpillingList, SpillingPages } from "./spilling.js";
@@ -14,9 +13,9 @@ const BATCH_BYTES = MIB;
 /** A schedule that has become due since the export adds a job at once. */
 const HELD: ReadonlySet<string | undefined> = new Set(["waiting", "active", "job-schedule"]);
 
-/** Returns whether a transactional key has the shape of one on which a worker acts, and is not of a collection. */
+/** Returns whether a transactional key has the shape of one on which a worker acts. */
 export function startsWork(key: Uint8Array): boolean {
-  return HELD.has(queueSectionOf(key)) && sectionOf(key) === undefined;
+  return HELD.has(queueSectionOf(key));
 }
 
 export class JobsLast implements Disposable {

@@ -20,7 +20,6 @@ import {
   customersOf,
   failure,
   idsOf,
-  inMemory,
   TXN_MODES,
 } from "./support.js";
 
@@ -414,17 +413,26 @@ test("a client with internalKeys writes the keys of a collection", async () => {
   assert.is(await all.count(), 0);
 });
 
-test("a queue cannot have the keys of a collection, and no client can work one that has", async () => {
-  await inMemory(async (db) => {
-    assert.throws(() => db.queue(["chat", "#migration"]), /reserved for the collection "chat"/);
-    await db.json.queue(["chat", "#general"]).add(1);
+for (const apiVersion of ["V1", "V2"] as const) {
+  test(`${apiVersion}: no queue has the keys of a collection, and no record is taken for a queue's pair`, async () => {
+    for (const internalKeys of [false, true]) {
+      await using db = await open(":memory:", { apiVersion, internalKeys });
+      assert.throws(() => db.queue(["chat", "#migration"]), /reserved for the collection "chat".*another name/);
+      for (const part of ["#general", "#record\0"]) {
+        const queue = db.json.queue(["chat", part]);
+        assert.is((await queue.get(await queue.add(1)))?.value, 1);
+      }
+      const indexes = { "job-key": { on: "job", unique: true, covering: true } } as const;
+      const declare = () => db.json.collection("shaped", { key: ["place", "job"], indexes });
+      const all = await declare();
+      const record = { job: "0123456789abcdef01234567", dueMs: 5, place: "job-key" };
+      await all.put(record);
+      assert.equal([await all.scan().toArray(), await all.index("job-key").scan().toArray()], [[record], [record]]);
+      assert.is(await db.count({ prefix: ["shaped"] }), 3);
+      await db.deleteRange({ prefix: ["shaped"] });
+      assert.is(await (await declare()).count(), 0);
+    }
   });
-  const reach = async (db: Client): Promise<void> => {
-    const queue = db.json.queue(["chat", "#migration"]);
-    assert.ok(await queue.cancel(await queue.add(1)));
-    assert.throws(() => queue.work(() => {}), /Choose another name/);
-  };
-  await inMemory(reach, { internalKeys: true });
-});
+}
 
 test.run();

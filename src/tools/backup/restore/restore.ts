@@ -2,9 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { ToolError } from "../../../base/index.js";
-import { SECTION } from "../../../client/internal.js";
 import { SAVE_MS } from "../../../engine/external_storage/index.js";
-import { arrayPrefixRange, printKey } from "../../../format/codec/index.js";
+import { arrayPrefixRange, printKey, SECTION } from "../../../format/codec/index.js";
 import { isOfFamily } from "../../../format/region/index.js";
 import type { PdClient } from "../../../pd_client/index.js";
 import {

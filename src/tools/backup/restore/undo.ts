@@ -16,11 +16,11 @@ import {
   connectTool,
   finishRemoval,
   logFeedOf,
-  SECTION,
   scanWithExpiry,
   sectionOf,
   withTimers,
 } from "../../../client/internal.js";
+import { SECTION } from "../../../format/codec/index.js";
 import { BACKUP_SERVICE_ID, isOfFamily } from "../../../format/region/index.js";
 import type { GcBarrier } from "../../../pd_client/index.js";
 import {
