@@ -113,7 +113,8 @@ test("a store sizes its caches by the memory that it may use; its JSON log has I
   try {
     const { status } = await rutile.ready();
     const config = JSON.parse((await askHttp(status as string, "/config", {}, undefined)).text);
-    assert.is(config.storage["block-cache"].capacity, "64MiB");
+    assert.is(config.storage["block-cache"].capacity, "32MiB");
+    assert.is(config["in-memory-engine"].capacity, "64MiB");
     assert.is(config.rocksdb.defaultcf["write-buffer-size"], "16MiB");
     const { time } = JSON.parse(rutile.stderrLines[0] as string);
     assert.is(new Date(time).toISOString(), time);
