@@ -521,6 +521,20 @@ withDb("a covering index follows a change of any field, also within a transactio
   await failure(all.index("queue").page(), "CollectionMismatch", "dropped");
 });
 
+withDb("options after the range are refused, because they would be ignored", async (db) => {
+  const all = await ticketsOf(db);
+  await all.put(ticket(1));
+  const txn = await db.begin();
+  for (const order of [all, all.index("queue")]) {
+    for (const call of ["scan", "page", "count", "deleteRange"] as const) {
+      const result = Reflect.apply(order[call], order, [{ equal: ["a"] }, { txn }]);
+      await failure(call === "scan" ? result.toArray() : result, "InvalidArgument", "one object");
+    }
+  }
+  await txn.rollback();
+  assert.is(await all.count(), 1);
+});
+
 withDb("wrong options do not compile, and are refused in programs without types", async (db) => {
   const [json, all] = [db.json, await ticketsOf(db)];
   const declare = (on: unknown) => () => json.collection("a", { key: "id", indexes: { a: { on: on as "a" } } });

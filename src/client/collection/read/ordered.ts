@@ -1,5 +1,6 @@
 /** The calls that read records in the order of their keys or of an index. types.ts describes them. */
 
+import { isJsonObject } from "../../../base/index.js";
 import { limitOf } from "../../arguments.js";
 import { invalidArgument } from "../../errors.js";
 import { isGiven } from "../../options/rules.js";
@@ -48,6 +49,11 @@ export function snapshotOf(
   return reader;
 }
 
+/** The calls on plain keys take a range and then options. The same here would silently leave `txn` out. */
+function checkNoSecond(second: unknown): void {
+  if (isJsonObject(second)) throw invalidArgument("this call takes one object, with both the range and the options");
+}
+
 export class OrderedRecords {
   readonly #store: CollectionStore;
   readonly #order: RecordOrder;
@@ -57,10 +63,11 @@ export class OrderedRecords {
     this.#order = order;
   }
 
-  scan(options: GivenScan = {}): RecordScan<unknown> {
+  scan(options: GivenScan = {}, second?: unknown): RecordScan<unknown> {
     let read: RangeRead | undefined;
     let failure: unknown;
     try {
+      checkNoSecond(second);
       read = this.#readOf("scan", options);
     } catch (error) {
       // Assertions: as in the scans of a client, the reader of the first record gets the error.
@@ -79,12 +86,14 @@ export class OrderedRecords {
     return records;
   }
 
-  async page(options: GivenScan = {}): Promise<RecordPage<unknown>> {
+  async page(options: GivenScan = {}, second?: unknown): Promise<RecordPage<unknown>> {
+    checkNoSecond(second);
     const read = { ...this.#readOf("page", options), limit: options.limit ?? PAGE_DEFAULT };
     return this.#page(read, options.reverse === true);
   }
 
-  async deleteRange(options: GivenScan = {}): Promise<number> {
+  async deleteRange(options: GivenScan = {}, second?: unknown): Promise<number> {
+    checkNoSecond(second);
     limitsOf("deleteRange", options);
     checkDeletedRange(options);
     return deleteRecords(this.#store, this.#readOf("scan", options));
@@ -114,7 +123,8 @@ export class OrderedRecords {
       : { records, cursor: onward, previous: behind };
   }
 
-  async count(options: GivenScan = {}): Promise<number> {
+  async count(options: GivenScan = {}, second?: unknown): Promise<number> {
+    checkNoSecond(second);
     return countRecords(this.#store, this.#readOf("count", options));
   }
 
