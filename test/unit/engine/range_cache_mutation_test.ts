@@ -27,7 +27,7 @@ function bug(what: string, file: string, find: string, replace: string): Bug {
 
 const BUGS: readonly Bug[] = [
   bug("a write counts as ended at its start", "update", "length, this.stamp)", "length, this.stamp - 1)"),
-  bug("a load ignores later writes", "range_cache", "this.update(write, state + 1 + i, page)", "{}"),
+  bug("a load ignores later writes", "range_cache", "this.update(write, state + 1 + i, range)", "{}"),
   bug("a deletion goes without its older versions", "thin", "dropsDead && isWhole", "dropsDead"),
   bug("a page serves snapshots before it", "reader", "page.since > this.state", "false"),
   bug("a copy forgets when keys were deleted", "page", "Math.max(since, this.stamp(slot))", "since"),
