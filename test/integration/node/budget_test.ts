@@ -154,7 +154,7 @@ onLinux("a host that sends a new replica, and the store that takes it", async ()
   try {
     const { pd, status } = (await members[0]?.ready()) ?? {};
     const { backup, storage } = JSON.parse(await (await fetch(`http://${status}/config`)).text());
-    assert.equal([storage["block-cache"].capacity, backup["num-threads"]], ["64MiB", 1]);
+    assert.equal([storage["block-cache"].capacity, backup["num-threads"]], ["32MiB", 1]);
     const db = await open(`rutile://${pd}`);
     for (let batch = 0; batch < BATCHES; batch++) {
       const pairOf = (_: unknown, i: number) => ({
