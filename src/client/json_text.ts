@@ -36,7 +36,7 @@ export function jsonText(what: string, given: unknown): string {
   }
 }
 
-/** Returns whether a value surely needs no check. The replacer that checks makes JSON.stringify five times slower. */
+/** Returns whether a value surely needs no check. The replacer that checks slows JSON.stringify down. */
 function isPlain(value: unknown, depth: number): boolean {
   if (typeof value !== "object")
     return typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
