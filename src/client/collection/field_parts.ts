@@ -9,6 +9,7 @@ import {
   decodeArrayKey,
   encodeArrayKey,
   type KeyPart,
+  TUPLE_CODE,
 } from "../../format/codec/index.js";
 import type { FieldShape } from "./definition.js";
 import { foldCase } from "./fold.js";
@@ -21,11 +22,11 @@ const NULL_PART = new Uint8Array(0);
 
 /** The first bytes that the encoding of array keys gives to the parts of each type, as a range. */
 const TYPE_CODES = {
-  bytes: [0x01, 0x02],
-  string: [0x02, 0x03],
-  bigint: [0x0b, 0x1e],
-  number: [0x21, 0x22],
-  boolean: [0x26, 0x28],
+  bytes: [TUPLE_CODE.bytes, TUPLE_CODE.bytes + 1],
+  string: [TUPLE_CODE.text, TUPLE_CODE.text + 1],
+  bigint: [TUPLE_CODE.longNegative, TUPLE_CODE.longPositive + 1],
+  number: [TUPLE_CODE.number, TUPLE_CODE.number + 1],
+  boolean: [TUPLE_CODE.false, TUPLE_CODE.true + 1],
 } as const;
 
 export type PartType = keyof typeof TYPE_CODES;

@@ -6,6 +6,7 @@ import {
   encodeArrayKey,
   type KeyPart,
   queueSectionOf,
+  TUPLE_CODE,
   tsPhysical,
 } from "../../format/codec/index.js";
 import { MARK_LENGTH_MAX } from "../records/presence.js";
@@ -87,7 +88,7 @@ export const STAMP_DIGITS = 16;
 /** The time in the notification for a pause. */
 const PAUSE_DUE_MS = Number.MAX_SAFE_INTEGER;
 /** In an encoded array key: the size of a number part, and the first byte of a string part. */
-const [NUMBER_BYTES, TEXT_CODE] = [9, 0x02];
+const NUMBER_BYTES = 9;
 
 export const PRIORITY_MAX = 100;
 /** The 53 bits of a rank: 7 for the priority, and 46 for the time, as in a timestamp. */
@@ -240,7 +241,9 @@ export interface SectionRange extends KeyRange {
 /** Returns whether a key of a section's range has the section's shape, and no further parts. Hot path. */
 export function isOwnKey({ lastPartAt }: SectionRange, key: Uint8Array): boolean {
   return (
-    key[lastPartAt] === TEXT_CODE && key.indexOf(0, lastPartAt) === key.length - 1 && queueSectionOf(key) !== undefined
+    key[lastPartAt] === TUPLE_CODE.text &&
+    key.indexOf(0, lastPartAt) === key.length - 1 &&
+    queueSectionOf(key) !== undefined
   );
 }
 

@@ -20,6 +20,7 @@ export {
 export * from "./array_keys/array_key.js";
 export * from "./array_keys/array_key_text.js";
 export * from "./array_keys/index_entry.js";
+export { TUPLE_CODE } from "./array_keys/tuple.js";
 export * from "./boundary.js";
 export * from "./cbor.js";
 export * from "./counter.js";

@@ -5,7 +5,7 @@
  */
 import { TXN_PREFIX } from "./api_version.js";
 import { arrayPrefixRange } from "./array_keys/array_key.js";
-import { endOfPart } from "./array_keys/tuple.js";
+import { endOfPart, TUPLE_CODE } from "./array_keys/tuple.js";
 import { LOCK_PREFIX } from "./lock_keys.js";
 
 export type QueueSection = "waiting" | "active" | "failed" | "lease" | "timer" | "job-key" | "job-schedule" | "bell";
@@ -16,7 +16,8 @@ export const SECTION = { index: "#index", migration: "#migration", record: "#rec
 /** PERSISTED: the parts that name the section "timer". It begins where the leases end, so one scan reads both. */
 export const TIMER_PARTS = ["lease", "a"] as const;
 
-const [TEXT_CODE, NUMBER_CODE, NUMBER_BYTES] = [0x02, 0x21, 9];
+const { number: NUMBER_CODE, text: TEXT_CODE } = TUPLE_CODE;
+const NUMBER_BYTES = 9;
 /** A stamp, and an id or place, as parts of a key. */
 const [STAMP_BYTES, ID_BYTES] = [18, 26];
 const STAMP_DIGITS = 16;

@@ -5,13 +5,11 @@ import {
   decodeArrayKey,
   inKeyspace,
   printWireKey,
+  TUPLE_CODE,
   textOrHex,
   wireKeyOf,
 } from "../../format/codec/index.js";
 import type { KeyNames } from "./web/types.js";
-
-/** The first byte of an array that begins with a text. */
-const TEXT_CODE = 0x02;
 
 /** Returns a sampled key without the prefix of its keyspace. */
 export function userKeyOf(hex: string): Uint8Array {
@@ -29,7 +27,7 @@ export function rowPrinter(sampled: readonly string[]): (key: Uint8Array) => str
   for (const hex of new Set(sampled)) {
     const key = userKeyOf(hex);
     if (isArray.has(key[0])) continue;
-    const array = key[0] === TEXT_CODE ? cutArrayText(key) : decodeArrayKey(key);
+    const array = key[0] === TUPLE_CODE.text ? cutArrayText(key) : decodeArrayKey(key);
     isArray.set(key[0], array !== undefined);
   }
   return (key) => (isArray.get(key[0]) ? cutArrayText(key) : undefined) ?? textOrHex(key);

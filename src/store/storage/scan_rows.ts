@@ -60,12 +60,12 @@ export class SummedRows extends ScanRows<RowsSum> {
 
   protected partOf(kernels: Kernels, rows: number, count: number): RowsSum | undefined {
     const pairs = pairsEncode(kernels, rows, count);
-    return pairs && sumOfPairs(pairs, count, this.form === "hashed");
+    return pairs && sumOfEncoded(pairs, count, this.form === "hashed");
   }
 }
 
 /** `pairs` is the field of a ScanResponse, in which the kernel has decoded the keys. */
-function sumOfPairs(pairs: Uint8Array, count: number, isHashed: boolean): RowsSum | undefined {
+function sumOfEncoded(pairs: Uint8Array, count: number, isHashed: boolean): RowsSum | undefined {
   const reader = new WireReader(pairs);
   let firstKey: Uint8Array | undefined;
   let [keyAt, keyEnd, bytes, checksum] = [0, 0, 0, 0n];
