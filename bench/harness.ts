@@ -31,6 +31,8 @@ export const FLAGS = {
   connections: { type: "string" },
   threads: { type: "string" },
   records: { type: "string" },
+  bytes: { type: "string" },
+  calls: { type: "string" },
   rounds: { type: "string" },
   seconds: { type: "string" },
   clients: { type: "string" },
