@@ -37,19 +37,14 @@ export class FrameWriter {
     return this;
   }
 
-  /** Appends u32 length and the bytes. A string has one character for each byte. */
+  /** Appends u32 length and the bytes. */
   sized(bytes: Uint8Array | string): this {
-    if (typeof bytes === "string") return this.sizedText(bytes);
-    this.reserve(4 + bytes.length);
-    this.view.setUint32(this.end, bytes.length, true);
-    this.buffer.set(bytes, this.end + 4);
-    this.end += 4 + bytes.length;
-    return this;
+    return this.u32(bytes.length).raw(bytes);
   }
 
-  /** As `sized`, for bytes that the caller writes into `memory`. Returns their offset. */
+  /** As `raw`, for bytes that the caller writes into `memory`. Returns their offset. */
   room(length: number): number {
-    this.u32(length).reserve(length);
+    this.reserve(length);
     this.end += length;
     return this.end - length;
   }
@@ -64,7 +59,9 @@ export class FrameWriter {
     return this;
   }
 
-  raw(bytes: Uint8Array): this {
+  /** A string has one character for each byte. */
+  raw(bytes: Uint8Array | string): this {
+    if (typeof bytes === "string") return this.text(bytes);
     this.reserve(bytes.length);
     this.buffer.set(bytes, this.end);
     this.end += bytes.length;
@@ -86,9 +83,9 @@ export class FrameWriter {
     if (this.buffer.length > FRAME_KEPT_BYTES) this.start().resize(64 * 1024);
   }
 
-  private sizedText(text: string): this {
+  private text(text: string): this {
     const { length } = text;
-    this.u32(length).reserve(length);
+    this.reserve(length);
     const { buffer, end } = this;
     if (length > LOOP_BYTES_MAX) this.asBuffer.write(text, end, length, "latin1");
     else for (let i = 0; i < length; i++) buffer[end + i] = text.charCodeAt(i);

@@ -1,5 +1,5 @@
 /** What the load of a page reads, and the pages that its answers make. Pure. */
-import { compareBytes, EMPTY_BYTES, equalBytes, type KeyRange, overlap } from "../../base/index.js";
+import { compareBytes, concatBytes, EMPTY_BYTES, equalBytes, type KeyRange, overlap } from "../../base/index.js";
 import { TS_MAX } from "../../format/codec/index.js";
 import { CF_PREFIX } from "../cf.js";
 import { ALL_KEYS, type Found, type Need, PLACES, pointNeed, rangeOf } from "../cold/need.js";
@@ -91,10 +91,9 @@ export function needsOf(request: LoadRequest, gap: KeyRange, pageBytes: number):
 
 /** Returns the page of an answer, for readers from state `since` on. It keeps one byte of a larger value. */
 export function pageOf(need: Need, found: Found, since: number, valueBytesMax: number): CachePage {
-  const { bytes, places } = found;
+  const { bytes, places } = need.kind === "point" ? withKey(need.key, found) : found;
   const count = places.length / PLACES;
-  const isPoint = need.kind === "point";
-  let size = isPoint ? count * need.key.length : 0;
+  let size = 0;
   for (let at = 0; at < places.length; at += PLACES) {
     const valueBytes = (places[at + 3] as number) - (places[at + 2] as number);
     size += (places[at + 1] as number) - (places[at] as number) + (valueBytes > valueBytesMax ? 1 : valueBytes);
@@ -102,19 +101,32 @@ export function pageOf(need: Need, found: Found, since: number, valueBytesMax: n
   const { start, end } = rangeOf(need, found);
   // A view would keep the answers of the whole job in memory.
   const page = new CachePage(start.buffer === bytes.buffer ? start.slice() : start, end, since, count, size);
+  // An answer has the layout of a page, so a forward one without large values is copied in one piece.
+  let runAt = 0;
+  let runEnd = 0;
   for (let slot = 0; slot < count; slot++) {
     const at = PLACES * (need.kind === "reverse" ? count - 1 - slot : slot);
-    const keyAt = isPoint ? 0 : (places[at] as number);
-    const keyEnd = isPoint ? need.key.length : (places[at + 1] as number);
+    const keyAt = places[at] as number;
     const valueAt = places[at + 2] as number;
+    if (keyAt !== runEnd) {
+      page.appendBytes(bytes, runAt, runEnd);
+      runAt = keyAt;
+    }
     const isKept = (places[at + 3] as number) - valueAt <= valueBytesMax;
-    const valueEnd = isKept ? (places[at + 3] as number) : valueAt + 1;
-    page.appendSlot(0, keyEnd - keyAt, valueEnd - valueAt, isKept ? since : NEVER_KNOWN);
-    page.appendBytes(isPoint ? need.key : bytes, keyAt, keyEnd);
-    page.appendBytes(bytes, valueAt, valueEnd);
-    if (found.isThin && page.timestamp(slot) >= (page.horizon ?? 0n)) page.horizon = page.timestamp(slot);
+    runEnd = isKept ? (places[at + 3] as number) : valueAt + 1;
+    page.appendSlot(bytes, runAt, keyAt, valueAt - keyAt, runEnd - valueAt, isKept ? since : NEVER_KNOWN);
   }
+  page.appendBytes(bytes, runAt, runEnd);
+  for (let slot = 0; found.isThin && slot < count; slot++)
+    if (page.timestamp(slot) >= (page.horizon ?? 0n)) page.horizon = page.timestamp(slot);
   return page;
+}
+
+/** Returns the answer for a point as an entry. */
+function withKey(key: Uint8Array, found: Found): Found {
+  if (found.places.length === 0) return found;
+  const bytes = concatBytes(key, found.bytes.subarray(found.places[2], found.places[3]));
+  return { bytes, places: [0, key.length, key.length, bytes.length], isWhole: true };
 }
 
 /** Like `pageOf`, for a forward need. Cuts the answer into pages of `pageBytes`, unless it is thin. */

@@ -2,7 +2,7 @@
  * A page of the range cache: all keys of one range, sorted. README.md states what a page promises.
  *
  *   one ArrayBuffer
- *   ┌ stamps: f64 per slot ┬ slots: u32 offset, key length, value length, versions ┬ key value key value … ┐
+ *   ┌ stamps: f64 per slot ┬ slots: u32 offset, key length, value length, versions, head ┬ key value key value … ┐
  *
  * Keys carry the CF prefix byte and each value follows its key, as in the blocks that the kernels
  * read, so consecutive entries reach linear memory in one copy. Invariant: the bytes of an entry
@@ -16,8 +16,14 @@ export const DELETED = 0xffff_ffff;
 /** The stamp of a key whose value is too large to keep: it is newer than every reader. */
 export const NEVER_KNOWN = Number.POSITIVE_INFINITY;
 
-const SLOT_WORDS = 4;
-/** The lowest bit of a slot's last word. The others hold the number of `lastVersion`. */
+const SLOT_WORDS = 5;
+/**
+ * The word with the first bits of the key after the prefix that all keys of the page share. A search that had to read
+ * each key would spend most of its time waiting for memory.
+ */
+const HEAD = 4;
+const HEAD_BYTES = 4;
+/** The lowest bit of a slot's fourth word. The others hold the number of `lastVersion`. */
 const HOLE_FOLLOWS = 1;
 const STAMP_BYTES = 8;
 export const SLOT_BYTES = STAMP_BYTES + 4 * SLOT_WORDS;
@@ -34,6 +40,8 @@ export class CachePage {
   private used = 0;
   /** Where the last search has ended. A key is mostly written where it was just sought. */
   private sought = 0;
+  /** No slot has a higher stamp. */
+  private newestStamp = 0;
   count = 0;
   /** Reads raise it, and the search for a page to evict lowers it. */
   heat = 0;
@@ -112,6 +120,11 @@ export class CachePage {
   /** Returns the number of the last write that changed the key, or of an earlier state. */
   stamp(slot: number): number {
     return this.stamps[slot] as number;
+  }
+
+  /** Returns whether a reader of `state` must not trust a slot. */
+  isNewer(slot: number, state: number): boolean {
+    return this.newestStamp > state && this.stamp(slot) > state;
   }
 
   /** Returns the bytes that the key and the value of a slot need. */
@@ -199,8 +212,15 @@ export class CachePage {
     // All keys between two keys share the prefix that both of them share with the target.
     let sameBelow = shared;
     let sameAbove = shared;
+    const head = this.headOf(source, at, end);
     while (low < high) {
       const middle = low <= guess && guess <= high ? Math.min(guess, high - 1) : (low + high) >>> 1;
+      const other = this.slots[middle * SLOT_WORDS + HEAD] as number;
+      if (other !== head) {
+        if (other < head) low = middle + 1;
+        else high = middle;
+        continue;
+      }
       const order = this.compare(middle, source, at, end, Math.min(sameBelow, sameAbove));
       if (order === 0) return middle;
       if (order < 0) {
@@ -273,6 +293,7 @@ export class CachePage {
       }
       this.count++;
       slots[slot * SLOT_WORDS + 3] = 0;
+      slots[slot * SLOT_WORDS + HEAD] = this.headOf(source, keyAt, keyEnd);
     }
     this.fillSlot(slot, this.used, keyEnd - keyAt, valueLength, stamp);
     this.appendBytes(source, keyAt, keyEnd);
@@ -280,10 +301,18 @@ export class CachePage {
     return true;
   }
 
-  /** Adds a slot after all others, for an entry whose bytes are appended `ahead` bytes from now. */
-  appendSlot(ahead: number, keyLength: number, valueLength: number, stamp: number): void {
+  /** Adds a slot after all others, for the entry at `source[at]`. The next `appendBytes` must begin at `runAt`. */
+  appendSlot(
+    source: Uint8Array,
+    runAt: number,
+    at: number,
+    keyLength: number,
+    valueLength: number,
+    stamp: number,
+  ): void {
     assert(this.count < this.stamps.length, "a page is built with room for its slots");
-    this.fillSlot(this.count++, this.used + ahead, keyLength, valueLength, stamp);
+    this.slots[this.count * SLOT_WORDS + HEAD] = this.headOf(source, at, at + keyLength);
+    this.fillSlot(this.count++, this.used + at - runAt, keyLength, valueLength, stamp);
   }
 
   appendBytes(source: Uint8Array, at: number, end: number): void {
@@ -329,7 +358,14 @@ export class CachePage {
         this.appendBytes(source.bytes, runAt, runEnd);
         runAt = runEnd = source.keyAt(slot);
       }
-      this.appendSlot(runEnd - runAt, source.keyLength(slot), source.valueLength(slot), source.stamp(slot));
+      this.appendSlot(
+        source.bytes,
+        runAt,
+        runEnd,
+        source.keyLength(slot),
+        source.valueLength(slot),
+        source.stamp(slot),
+      );
       if (source.isBeforeHole(slot)) this.markHoleAfter(this.count - 1);
       runEnd += source.entryBytes(slot);
     }
@@ -345,6 +381,14 @@ export class CachePage {
     return bytes;
   }
 
+  /** Of two keys with the shared prefix, the one with the lower head is lower. It fits a small integer of V8. */
+  private headOf(source: Uint8Array, keyAt: number, keyEnd: number): number {
+    let head = 0;
+    for (let at = keyAt + this.shared, i = 0; i < HEAD_BYTES; i++, at++)
+      head = (head << 8) | (at < keyEnd ? (source[at] as number) : 0);
+    return head >>> 1;
+  }
+
   private compare(slot: number, source: Uint8Array, at: number, end: number, same: number): number {
     const keyAt = this.keyAt(slot);
     return compareParts(this.bytes, keyAt, keyAt + this.keyLength(slot), source, at, end, same);
@@ -355,6 +399,7 @@ export class CachePage {
     this.slots[slot * SLOT_WORDS + 1] = keyLength;
     this.slots[slot * SLOT_WORDS + 2] = valueLength;
     this.stamps[slot] = stamp;
+    if (stamp > this.newestStamp) this.newestStamp = stamp;
   }
 }
 

@@ -27,8 +27,8 @@ export class Pages {
     const prefix = source[at] ?? 0;
     let index = last[prefix] as number;
     // A scan asks for the end of its page, and neighbours mostly share the array of that bound.
-    const following = index + 1 < sorted.length ? sorted[index + 1] : undefined;
-    if (following?.start === source && end - at === source.length) {
+    const following = end - at === source.length && index + 1 < sorted.length ? sorted[index + 1] : undefined;
+    if (following?.start === source) {
       last[prefix] = index + 1;
       return following;
     }

@@ -65,7 +65,7 @@ export class CachedPoints implements PointReads, Finder {
       // The long values of a scan mostly follow each other.
       const slot = page.find(bytes, at, end, page === this.page && this.slot >= 0 ? this.slot + 1 : -1);
       const hasSlot = slot >= 0;
-      if (hasSlot ? page.stamp(slot) <= reader.state : page.isCompleteAt(~slot, bytes, at, end)) {
+      if (hasSlot ? !page.isNewer(slot, reader.state) : page.isCompleteAt(~slot, bytes, at, end)) {
         reader.host.hits++;
         this.page = page;
         this.slot = slot;

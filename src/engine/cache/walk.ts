@@ -85,7 +85,7 @@ export class Walk {
     for (;;) {
       const page = this.page as CachePage;
       for (let slot = this.slot + 1; slot < this.limit; slot++) {
-        if (page.stamp(slot) > reader.state) {
+        if (page.isNewer(slot, reader.state)) {
           if (this.isIgnored(page, slot)) continue;
           reader.onLaterWrite(page.stamp(slot));
           return this.unknown(page.key(slot));
@@ -116,7 +116,7 @@ export class Walk {
     for (;;) {
       const page = this.page as CachePage;
       for (let slot = this.slot - 1; slot > this.limit; slot--) {
-        if (page.stamp(slot) > reader.state) {
+        if (page.isNewer(slot, reader.state)) {
           if (this.isIgnored(page, slot)) continue;
           reader.onLaterWrite(page.stamp(slot));
           return this.unknown(nextKey(page.key(slot)));
@@ -168,10 +168,9 @@ export class Walk {
     const page = this.use(this.reader.host.pages.holding(bytes, at, end));
     if (page === undefined) return false;
     const slot = page.start === bytes ? 0 : page.search(bytes, at, end);
-    const upper = this.bounds.end;
     this.page = page;
     this.slot = slot - 1;
-    this.limit = compareBytes(page.end, upper) <= 0 ? page.count : page.searchBound(upper);
+    this.limit = page.searchBound(this.bounds.end);
     this.isCut = false;
     if (this.hasAllThatMatters(page)) return true;
     // The page still has the newest versions of a key without a gap, which is what gets and commands ask for.

@@ -51,7 +51,7 @@ export const PLACES = 4;
 /** Entries in the order in which they were read. A point has at most one, without a key. */
 export interface Found {
   readonly bytes: Uint8Array;
-  /** For each entry: where its key begins and ends, and where its value does. */
+  /** For each entry: where its key begins and ends, and where its value does, which follows the key directly. */
   readonly places: readonly number[];
   /** Whether no further entry lies within the bound. If one does, there is at least one here. */
   readonly isWhole: boolean;
@@ -76,6 +76,7 @@ const WHOLE = 1;
 const FAILED = 2;
 /** A value that crosses in a buffer of its own. */
 const APART = 3;
+const ANSWER_HEAD_BYTES = 12;
 
 /** What a job does after it has read a range. */
 const FOLLOW_UP = { none: 0, value: 1, visible: 2 } as const;
@@ -164,41 +165,46 @@ export function decodeNeeds(bytes: Uint8Array): NeedAt[] {
   return needs;
 }
 
-/** Writes the answers to a list of needs. Use it without a pause, from its creation to `finish`. */
+/**
+ * Writes the answers to a list of needs. Use it without a pause, from its creation to `finish`. Each answer is:
+ *
+ *     u32 status, count of parts, bytes of parts │ key value key value … │ u32 length of each part
+ */
 export class AnswerWriter {
-  /** Where the answer that is being written begins, and its entries so far. */
+  /** Where the answer that is being written begins, and the lengths of its keys and values so far. */
   private at = 0;
-  private count = 0;
+  private readonly lengths: number[] = [];
 
   constructor() {
     frame.start().u32(0);
     this.begin();
   }
 
-  /** The buffer for the offsets of `keyRoom` and `valueRoom`. Each write may replace it. */
+  /** The buffer for the offsets of `room`. Each write may replace it. */
   get memory(): Uint8Array {
     return frame.memory;
   }
 
-  /** With `valueRoom` after it, adds an entry whose bytes the caller writes. Both return their offset. */
-  keyRoom(length: number): number {
-    return frame.room(length);
-  }
-
-  valueRoom(length: number): number {
-    this.count++;
-    return frame.room(length);
+  /** Adds an entry whose bytes the caller writes, and returns its offset. */
+  room(keyLength: number, valueLength: number): number {
+    this.lengths.push(keyLength, valueLength);
+    return frame.room(keyLength + valueLength);
   }
 
   entry(key: Uint8Array | string, value: Uint8Array | string): void {
-    frame.sized(key).sized(value);
-    this.count++;
+    frame.raw(key).raw(value);
+    this.lengths.push(key.length, value.length);
+  }
+
+  /** Adds entries whose keys and values, of these lengths, follow each other in `pieces`. */
+  entries(pieces: readonly (Uint8Array | string)[], lengths: readonly number[]): void {
+    for (const piece of pieces) frame.raw(piece);
+    for (const length of lengths) this.lengths.push(length);
   }
 
   /** Ends an answer of entries. */
   end(isWhole: boolean): void {
-    frame.patch(this.at, isWhole ? WHOLE : PART).patch(this.at + 4, this.count);
-    this.begin();
+    this.close(isWhole ? WHOLE : PART);
   }
 
   /** Answers a point. */
@@ -209,18 +215,17 @@ export class AnswerWriter {
 
   /** Answers a point whose value is the next of the frames. */
   valueApart(): void {
-    frame.patch(this.at, APART);
-    this.begin();
+    this.close(APART);
   }
 
   /** Ends an answer with an error. After entries it is left out: the reader may not come that far. */
   fail({ code, message }: { readonly code: string; readonly message: string }): void {
-    if (this.count > 0) {
+    if (this.lengths.length > 0) {
       this.end(false);
       return;
     }
-    frame.patch(this.at, FAILED).sized(utf8(code)).sized(utf8(message));
-    this.begin();
+    this.entry(utf8(code), utf8(message));
+    this.close(FAILED);
   }
 
   finish(tookMs: number): Uint8Array<ArrayBuffer> {
@@ -232,10 +237,17 @@ export class AnswerWriter {
     return bytes;
   }
 
+  private close(status: number): void {
+    const { at, lengths } = this;
+    frame.patch(at, status).patch(at + 4, lengths.length);
+    frame.patch(at + 8, frame.length - at - ANSWER_HEAD_BYTES);
+    for (const length of lengths.splice(0)) frame.u32(length);
+    this.begin();
+  }
+
   private begin(): void {
     this.at = frame.length;
-    this.count = 0;
-    frame.u32(PART).u32(0);
+    frame.room(ANSWER_HEAD_BYTES);
   }
 }
 
@@ -245,17 +257,18 @@ export function decodeAnswers(frames: Frames): JobAnswers {
   const reader = new FrameReader(bytes);
   const tookMs = reader.u32() / 1000;
   const found: (Found | Error)[] = [];
-  const text = (): string => utf8Decode(reader.viewOf(reader.u32()));
   while (reader.skip(0) < bytes.length) {
     const status = reader.u32();
     const places: number[] = [];
-    for (let parts = 2 * reader.u32(); parts > 0; parts--) {
-      const length = reader.u32();
-      const at = reader.skip(length);
-      places.push(at, at + length);
+    for (let parts = reader.u32(), at = reader.skip(reader.u32()); parts > 0; parts--) {
+      const end = at + reader.u32();
+      places.push(at, end);
+      at = end;
     }
-    if (status === FAILED) found.push(new TikvError(knownCode(text()), text()));
-    else if (status === APART) {
+    if (status === FAILED) {
+      const text = (at: number): string => utf8Decode(bytes.subarray(places[at], places[at + 1]));
+      found.push(new TikvError(knownCode(text(0)), text(2)));
+    } else if (status === APART) {
       const value = frames.shift() as Uint8Array;
       found.push({ bytes: value, places: [0, 0, 0, value.length], isWhole: true });
     } else found.push({ bytes, places, isWhole: status === WHOLE });

@@ -133,10 +133,9 @@ class NeedsReader {
 
   private copyEntry(key: number, keyLength: number, value: number, valueLength: number): void {
     const { answers, database } = this;
-    const keyAt = answers.keyRoom(keyLength);
-    const valueAt = answers.valueRoom(valueLength);
+    const keyAt = answers.room(keyLength, valueLength);
     const { address } = database.placeMemory(answers.memory);
     if (keyLength > 0) database.api.memcpy(address + keyAt, key, keyLength);
-    if (valueLength > 0) database.api.memcpy(address + valueAt, value, valueLength);
+    if (valueLength > 0) database.api.memcpy(address + keyAt + keyLength, value, valueLength);
   }
 }

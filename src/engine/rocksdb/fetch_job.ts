@@ -21,11 +21,15 @@ const SHARING_NEEDS = 8;
 const QUICK_SEEK_MS = 0.25;
 /** A job that has blocked the worker for so much longer than quick seeks would leaves the rest to the pool. */
 const BLOCKED_MS_MAX = 2;
+/** Fewer keys and values in a chunk are few or long, and not worth another copy. */
+const JOINED_PARTS_MIN = 32;
 
 /** The answer to one need, while it is read. */
 class NeedReading {
-  /** Each key, followed by its value. */
-  readonly pairs: Part[] = [];
+  /** Each key, followed by its value. A piece may have many of them. */
+  readonly pieces: Part[] = [];
+  /** Of each key and value. */
+  readonly lengths: number[] = [];
   value: Part | undefined;
   isWhole = false;
   error: unknown;
@@ -33,8 +37,16 @@ class NeedReading {
 
   constructor(readonly need: NeedAt) {}
 
+  get count(): number {
+    return this.lengths.length / 2;
+  }
+
+  get firstKey(): Uint8Array | undefined {
+    return withBytes(this.pieces.slice(0, 1))[0]?.subarray(0, this.lengths[0]);
+  }
+
   get wantsMore(): boolean {
-    return !this.isWhole && this.pairs.length < 2 * this.need.items && this.bytes < this.need.bytes;
+    return !this.isWhole && this.count < this.need.items && this.bytes < this.need.bytes;
   }
 
   /** Returns whether `key` lies within the bound; if not, the answer is whole. */
@@ -45,7 +57,8 @@ class NeedReading {
   }
 
   add(key: Part, value: Part): void {
-    this.pairs.push(key, value);
+    this.pieces.push(key, value);
+    this.lengths.push(key.length, value.length);
     this.bytes += key.length + value.length;
   }
 
@@ -58,15 +71,24 @@ class NeedReading {
   /** Adds a native chunk. A forward one must lie within the bound. */
   addChunk(parts: Part[], finished: boolean): void {
     if (this.need.kind === "forward") {
+      const first = this.pieces.length;
       while (parts.length > 0) this.add(parts.pop() as Part, parts.pop() as Part);
-    } else if (parts.length + this.pairs.length === 0) {
+      this.joinFrom(first);
+    } else if (parts.length + this.count === 0) {
       // The marker lies below all keys. The binding loses the error of a reverse seek.
       this.error = unreadableBlock();
     } else {
       const pairs = withBytes(parts);
       while (pairs.length > 0 && this.reaches(pairs.at(-1))) this.add(pairs.pop() as Part, pairs.pop() as Part);
     }
-    if (finished && this.pairs.length < 2 * this.need.items) this.isWhole = true;
+    if (finished && this.count < this.need.items) this.isWhole = true;
+  }
+
+  /** One string reaches the frame in one call, and the collector need not move thousands until the job ends. */
+  private joinFrom(first: number): void {
+    const { pieces } = this;
+    if (pieces.length - first < JOINED_PARTS_MIN) return;
+    if (pieces.findLastIndex((piece) => typeof piece !== "string") < first) pieces.push(pieces.splice(first).join(""));
   }
 }
 
@@ -115,8 +137,8 @@ export class FetchJobs {
     await Promise.all(running);
     const answers = new AnswerWriter();
     const apart: Uint8Array[] = [];
-    for (const { error, isWhole, need, pairs, value } of readings) {
-      for (let i = 0; i < pairs.length; i += 2) answers.entry(pairs[i] as Part, pairs[i + 1] as Part);
+    for (const { error, isWhole, lengths, need, pieces, value } of readings) {
+      answers.entries(pieces, lengths);
       if (error !== undefined) answers.fail(this.described(error));
       else if (
         typeof value === "object" &&
@@ -180,7 +202,7 @@ export class FetchJobs {
       const probe = new NeedReading({ ...(rest[0] as NeedReading).need, bound, items: 1 });
       await this.readEntries(probe);
       if (probe.error !== undefined) break;
-      const [gapEnd = bound] = withBytes(probe.pairs.slice(0, 1));
+      const gapEnd = probe.firstKey ?? bound;
       const empty = lowerBound(rest, ({ need }) => compareBytes(need.bound, gapEnd) <= 0);
       for (const reading of rest.slice(0, empty)) reading.isWhole = true;
       rest = rest.slice(empty);
@@ -289,7 +311,7 @@ async function readPinned(cursor: Cursor, reading: NeedReading): Promise<void> {
   await cursor.seek(reading.need.key, !cursor.reverse);
   const { bound, items } = reading.need;
   const fits = (count: number, lastKey: Uint8Array): boolean =>
-    reading.pairs.length / 2 + count <= items && compareBytes(lastKey, bound) < 0;
+    reading.count + count <= items && compareBytes(lastKey, bound) < 0;
   while (!cursor.reverse && reading.wantsMore) {
     const chunk = await cursor.takeChunk(fits);
     if (chunk === undefined) break;

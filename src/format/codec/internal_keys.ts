@@ -68,19 +68,26 @@ function sectionOfNamed(key: Uint8Array, start: number, end: number): QueueSecti
   return undefined;
 }
 
-/** No array begins with the letter of a keyspace. */
-function isOfCollection(key: Uint8Array, start: number, end: number): boolean {
+/** Returns where a collection's name and section end; -1 for any other key. No array begins with the letter of a keyspace. */
+function endOfSection(key: Uint8Array, start: number, end: number): number {
   const nameAt = key[start] === TXN_PREFIX ? start + KEYSPACE_BYTES : start;
   const at = (key[nameAt] === TEXT_CODE && endOfPart(key, nameAt)) || end;
-  return OF_COLLECTION.some(
+  const section = OF_COLLECTION.find(
     (part) => at + part.length <= end && endsAt(key, at + part.length, part) && key[at + part.length] !== 0xff,
   );
+  return section === undefined ? -1 : at + section.length;
+}
+
+/** Returns whether two keys lie in one section of one collection, and with them all keys in between. */
+export function areOfOneSection(a: Uint8Array, b: Uint8Array): boolean {
+  const end = endOfSection(a, 0, a.length);
+  return end >= 0 && end === endOfSection(b, 0, b.length) && endsAt(b, end, a.subarray(0, end));
 }
 
 /** Returns the section of a queue whose shape `key[start..end]` has. */
 export function queueSectionOf(key: Uint8Array, start = 0, end = key.length): QueueSection | undefined {
   const section = sectionByShape(key, start, end);
-  return section !== undefined && isOfCollection(key, start, end) ? undefined : section;
+  return section !== undefined && endOfSection(key, start, end) >= 0 ? undefined : section;
 }
 
 function sectionByShape(key: Uint8Array, start: number, end: number): QueueSection | undefined {

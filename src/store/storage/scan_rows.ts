@@ -2,9 +2,16 @@
  * Takes the first rows of a KvScan where they lie in linear memory, a block at a time: as encoded pairs, or as their
  * count or checksum. The results are plain data, so a thread can compute them. Hot path.
  */
-import { type Kernels, PAIR_TAG_KEY, pairsEncode } from "../../base/kernel/index.js";
+import {
+  type Kernels,
+  MVCC_ROW_BYTES,
+  MVCC_ROW_KEY_LENGTH,
+  MVCC_ROW_KEY_PTR,
+  PAIR_TAG_KEY,
+  pairsEncode,
+} from "../../base/kernel/index.js";
 import { pairHash } from "../../base/os/index.js";
-import { mayBeInternalKey } from "../../format/codec/index.js";
+import { areOfOneSection, keyToRaw, mayBeInternalKey } from "../../format/codec/index.js";
 import { WireReader } from "../../format/pb/index.js";
 import type { RowsEncoder } from "../mvcc/index.js";
 
@@ -60,31 +67,42 @@ export class SummedRows extends ScanRows<RowsSum> {
 
   protected partOf(kernels: Kernels, rows: number, count: number): RowsSum | undefined {
     const pairs = pairsEncode(kernels, rows, count);
-    return pairs && sumOfEncoded(pairs, count, this.form === "hashed");
+    if (pairs === undefined || count === 0) return undefined;
+    const [firstKey, lastKey] = [keyOfRow(kernels, rows), keyOfRow(kernels, rows + (count - 1) * MVCC_ROW_BYTES)];
+    const sum = sumOfEncoded(pairs, this.form === "hashed", !areOfOneSection(firstKey, lastKey));
+    return sum && { count, firstKey, lastKey, ...sum };
   }
 }
 
+function keyOfRow({ arena: { u8, view } }: Kernels, row: number): Uint8Array {
+  const at = view.getUint32(row + MVCC_ROW_KEY_PTR, true);
+  return keyToRaw(u8.subarray(at, at + view.getUint32(row + MVCC_ROW_KEY_LENGTH, true)));
+}
+
 /** `pairs` is the field of a ScanResponse, in which the kernel has decoded the keys. */
-function sumOfEncoded(pairs: Uint8Array, count: number, isHashed: boolean): RowsSum | undefined {
+function sumOfEncoded(
+  pairs: Uint8Array,
+  isHashed: boolean,
+  mayBeInternal: boolean,
+): Pick<RowsSum, "bytes" | "checksum"> | undefined {
   const reader = new WireReader(pairs);
-  let firstKey: Uint8Array | undefined;
-  let [keyAt, keyEnd, bytes, checksum] = [0, 0, 0, 0n];
+  let bytes = 0;
+  let checksum = 0n;
   while (reader.more) {
     reader.at++;
     const end = reader.inner();
     // A sum cannot name the empty key as its last.
     if (reader.at === end || pairs[reader.at++] !== PAIR_TAG_KEY) return undefined;
-    keyEnd = reader.inner();
-    keyAt = reader.at;
-    if (mayBeInternalKey(pairs, keyAt, keyEnd)) return undefined;
-    firstKey ??= pairs.slice(keyAt, keyEnd);
+    const keyEnd = reader.inner();
+    const keyAt = reader.at;
+    if (mayBeInternal && mayBeInternalKey(pairs, keyAt, keyEnd)) return undefined;
     reader.at = Math.min(end, keyEnd + 1);
     if (reader.at < end) reader.inner();
     bytes += keyEnd - keyAt + end - reader.at;
     if (isHashed) checksum ^= pairHash(pairs.subarray(keyAt, keyEnd), pairs.subarray(reader.at, end));
     reader.at = end;
   }
-  return firstKey && { count, bytes, checksum, firstKey, lastKey: pairs.slice(keyAt, keyEnd) };
+  return { bytes, checksum };
 }
 
 export function newScanRows(form: RowsForm): ScanRows {

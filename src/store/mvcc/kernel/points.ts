@@ -269,7 +269,7 @@ export class KernelPoints {
 }
 
 function listOf(items: readonly PointItem[]): PointList {
-  const list = new PointList(items.length);
+  const list = new PointList(items.length, items.at(-1)?.key.length);
   for (const { key, ts } of items) list.add(key, ts);
   return list;
 }

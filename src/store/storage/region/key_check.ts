@@ -58,7 +58,7 @@ export function rangesFailure(
 
 /** Checks that `[start, end)` lies in a region; an empty end is the end of all keys. */
 export function rangeFailure(start: Uint8Array, end: Uint8Array, region: Region): Failure | undefined {
-  const beyond = region.endKey.length > 0 && (end.length === 0 || Buffer.compare(end, region.endKey) > 0);
+  const beyond = region.endKey.length > 0 && (end.length === 0 || compareBytes(end, region.endKey) > 0);
   const outside = checkKeysInRegion([start], region) ?? (beyond ? keyNotInRegion(end, region) : undefined);
   return outside === undefined ? undefined : regionFailure(outside);
 }

@@ -3,7 +3,7 @@
  * out. Not here: how reads are confirmed and writes replicated (raft_kv.ts).
  */
 
-import { assert } from "../../../base/index.js";
+import { assert, compareBytes } from "../../../base/index.js";
 import {
   type ArenaGet,
   type ArenaGetResult,
@@ -274,9 +274,9 @@ function clip(
   upper: Uint8Array,
   { startKey, endKey }: KeySpan,
 ): { lower: Uint8Array; upper: Uint8Array } {
-  const low = dataKey(Buffer.compare(lower, startKey) < 0 ? startKey : lower);
+  const low = dataKey(compareBytes(lower, startKey) < 0 ? startKey : lower);
   const open = upper.length === 0;
-  const beyond = endKey.length > 0 && (open || Buffer.compare(upper, endKey) > 0);
+  const beyond = endKey.length > 0 && (open || compareBytes(upper, endKey) > 0);
   const high = dataEndKey(beyond ? endKey : upper);
-  return { lower: low, upper: Buffer.compare(low, high) > 0 ? low : high };
+  return { lower: low, upper: compareBytes(low, high) > 0 ? low : high };
 }
