@@ -7,6 +7,7 @@
 import { EMPTY_BYTES, MIB, utf8 } from "../../base/index.js";
 import { MicrotaskBatcher } from "./microtask_batcher.js";
 import type { LinkResponse } from "./routes.js";
+import { hastenScavenge } from "./scavenge.js";
 
 export const FRAME = {
   /** To the server: a request, labelled with the path of its method. */
@@ -67,6 +68,7 @@ export function batchOf(frames: readonly LinkFrame[]): Buffer {
     batch.set(body, at);
     at += body.length;
   }
+  hastenScavenge(batch.length);
   return batch;
 }
 
