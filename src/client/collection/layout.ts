@@ -5,9 +5,10 @@
  * else. So all processes and tools agree on them, whatever schema they have.
  */
 import { isDate, isMap, isSet, isUint8Array } from "node:util/types";
-import { describeGiven, equalBytes, isJsonObject, KIB, nextKey, rethrowAssertion } from "../../base/index.js";
+import { describeGiven, equalBytes, isJsonObject, nextKey, rethrowAssertion } from "../../base/index.js";
 import {
   arrayPrefixRange,
+  COLLECTION_KEY_BYTES_MAX,
   decodeArrayKey,
   encodeArrayKey,
   extendArrayKey,
@@ -26,8 +27,6 @@ import { storedPart } from "./field_parts.js";
 
 export { SECTION };
 
-/** Below the stores' default limit, so that a long value fails the call that writes it and not the commit. */
-const KEY_BYTES_MAX = 4 * KIB;
 export const FIELD_EXPECTED = "a string, a number, a bigint, a boolean, bytes or a Date";
 const DATE_MS_MAX = 8_640_000_000_000_000n;
 
@@ -191,7 +190,7 @@ export class CollectionLayout {
     const place: Place = () => [what, "the key"];
     const parts = this.shape.key.map((field) => this.#partAt(field, fieldOf(record, field), place, long));
     const key = this.recordKey(parts);
-    if (key.length > KEY_BYTES_MAX) throw this.#tooLong(key, this.shape.key, parts, place);
+    if (key.length > COLLECTION_KEY_BYTES_MAX) throw this.#tooLong(key, this.shape.key, parts, place);
     return { key, parts, bytes, record, expiry };
   }
 
@@ -284,7 +283,7 @@ export class CollectionLayout {
     // As in SQL, any number of records may lack a unique value.
     if (!index.unique || row.includes(null)) parts.push(...version.parts);
     const key = extendArrayKey(this.buildKey(index.name), parts);
-    if (key.length <= KEY_BYTES_MAX) return key;
+    if (key.length <= COLLECTION_KEY_BYTES_MAX) return key;
     const fields = [...index.on.map(({ field }) => field), ...this.shape.key];
     throw this.#tooLong(key, fields, parts, placeIn(index, version));
   }
@@ -315,7 +314,7 @@ export class CollectionLayout {
     return this.#unfit(
       field,
       place,
-      (user) => `${user} would take ${key.length} bytes, but the limit is ${KEY_BYTES_MAX}`,
+      (user) => `${user} would take ${key.length} bytes, but the limit is ${COLLECTION_KEY_BYTES_MAX}`,
     );
   }
 

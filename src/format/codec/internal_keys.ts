@@ -3,6 +3,7 @@
  * keyspace makes no difference. A program's key may have such a shape too, but a collection's never counts as one.
  * Hot path: each key of a scan or sum passes.
  */
+import { KIB } from "../../base/index.js";
 import { TXN_PREFIX } from "./api_version.js";
 import { arrayPrefixRange } from "./array_keys/array_key.js";
 import { endOfPart, TUPLE_CODE } from "./array_keys/tuple.js";
@@ -12,6 +13,9 @@ export type QueueSection = "waiting" | "active" | "failed" | "lease" | "timer" |
 
 /** PERSISTED: the second part of a collection's keys. The first is its name. */
 export const SECTION = { index: "#index", migration: "#migration", record: "#record" } as const;
+
+/** Below the stores' default limit, so that a long value fails the call that writes it and not the commit. */
+export const COLLECTION_KEY_BYTES_MAX = 4 * KIB;
 
 /** PERSISTED: the parts that name the section "timer". It begins where the leases end, so one scan reads both. */
 export const TIMER_PARTS = ["lease", "a"] as const;

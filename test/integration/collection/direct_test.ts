@@ -124,6 +124,36 @@ test("concurrent gets of two collections and of plain keys share one request", a
   assert.equal(kept, { id: 1, mail: "a" });
 });
 
+test("three records, a job and an add commit in three round trips, or five if each call is awaited", async () => {
+  const { db, rows } = await fresh();
+  const others = await Promise.all(["comment", "event"].map((name) => db.json.collection(name, MAIL)));
+  const jobs = db.json.queue("mails");
+  let [inFlight, trips] = [0, 0];
+  for (const name of ["send", "sendDirectNow"] as const) {
+    const send = RegionSender.prototype[name];
+    mock.method(RegionSender.prototype, name, function (this: RegionSender, ...given: unknown[]) {
+      if (inFlight++ === 0) trips++;
+      return Reflect.apply(send, this, given).finally(() => inFlight--);
+    });
+  }
+  async function tripsOf(id: number, isEachAwaited: boolean) {
+    // The timestamp comes from PD.
+    trips = 1;
+    await db.transaction(async (txn) => {
+      const calls = [
+        ...[rows, ...others].map((all) => () => all.insert({ id, mail: `${id}` }, { txn })),
+        () => jobs.add(id, { txn }),
+        () => txn.add("tickets", 1),
+      ];
+      if (isEachAwaited) for (const call of calls) await call();
+      else await Promise.all(calls.map((call) => call()));
+    });
+    return trips;
+  }
+  await tripsOf(2, true);
+  assert.equal([await tripsOf(3, false), await tripsOf(4, true), await db.json.get("tickets")], [3, 5, 3]);
+});
+
 test("a get does not see an insert that is called after it", async () => {
   const { rows } = await fresh();
   for (let id = 2; id < 50; id++) assert.is((await Promise.all([rows.get(id), rows.insert({ id })]))[0], undefined);

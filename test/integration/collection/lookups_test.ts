@@ -73,6 +73,28 @@ for (const view of ["json", "values"] as const) {
   });
 }
 
+test("a count leaves out the jobs of a queue that lie between two collections, or two sections", async () => {
+  await using db = await open(":memory:", { apiVersion });
+  for (const name of ["a", "c"]) {
+    const rows = await db.json.collection(name, { key: "id", indexes: { n: { on: "id" } } });
+    await rows.batchPut(IDS.map((id) => ({ id })));
+  }
+  const countFrom = (start: string[]) => db.count({ start, end: ["c", "#record", 299] });
+  const starts = [
+    ["a", "#record"],
+    ["c", "#index"],
+  ];
+  const before = await Promise.all(starts.map(countFrom));
+  for (const name of [["b"], ["c", "#jobs"]]) await db.json.queue(name).add(1);
+  assert.equal(
+    [before, await Promise.all(starts.map(countFrom))],
+    [
+      [900, 599],
+      [900, 599],
+    ],
+  );
+});
+
 test("a store that ignores the lookups, as 0.8.0 does, gives the same results", async () => {
   await using db = await open(":memory:", { apiVersion });
   const rows = await rowsOf(db);

@@ -33,6 +33,8 @@ const BUGS: readonly Bug[] = [
   bug("a copy forgets when keys were deleted", "page", "Math.max(since, this.stamp(slot))", "since"),
   bug("a range delete shows early", "update", "(start, end, stamp, 0, 0)", "(start, end, stamp - 1, 0, 0)"),
   bug("an iterator keeps its slot across a write", "iter", "this.started === this.reader.host.started", "true"),
+  bug("a page forgets its newest stamp", "page", "stamp > this.newestStamp", "this.count < 2"),
+  bug("a short key's head includes its value", "page", "at < keyEnd ?", "true ?"),
   bug("a scan passes over the next key", "../versions", "let i = length - 1;", "let i = length - 2;"),
   bug(
     "a scan ignores every key that is being written",

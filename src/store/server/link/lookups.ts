@@ -1,14 +1,10 @@
 /** The keys that a direct scan reads beside its page, at the same timestamp. Hot path. */
-import { KIB } from "../../../base/index.js";
-import { keyFromRaw, recordKeyOf } from "../../../format/codec/index.js";
+import { COLLECTION_KEY_BYTES_MAX, keyFromRaw, recordKeyOf } from "../../../format/codec/index.js";
 import { kvrpcpb } from "../../../format/pb/index.js";
 import { DECLINED, LOOKUPS_MAX, type Lookups, READ_BYTES_MAX } from "../../../rpc/link/index.js";
 import type { TxnContext, TxnStorage } from "../../storage/index.js";
 import { type Answer, answered } from "../rpc.js";
 import { readPairs, valuesOf } from "./reads.js";
-
-/** Each key repeats it. No key of a collection is longer. */
-const PREFIX_BYTES_MAX = 4 * KIB;
 
 /**
  * Returns the response of a Read of the keys to which the encoded ScanResponse `page` leads. It is declined as a whole,
@@ -23,7 +19,8 @@ export function lookUp(
 ): Answer<Uint8Array> {
   const keys = [keyFromRaw(first)];
   if (records !== undefined) {
-    if (records.count > LOOKUPS_MAX || records.recordPrefix.length > PREFIX_BYTES_MAX) return DECLINED;
+    // Each key repeats the prefix.
+    if (records.count > LOOKUPS_MAX || records.recordPrefix.length > COLLECTION_KEY_BYTES_MAX) return DECLINED;
     for (const { error, key, value } of kvrpcpb.ScanResponse.decode(page).pairs.slice(0, records.count)) {
       const recordKey = error === null ? recordKeyOf(records, key, value) : undefined;
       if (recordKey === undefined) return DECLINED;
