@@ -16,6 +16,7 @@ import { EMPTY_BYTES, KIB, MIB, Prng, utf8, utf8Decode } from "../../src/base/in
 import { attempt, type Engine, Miss, openEngine, readThrough, type Snapshot } from "../../src/engine/index.js";
 import { workOf } from "../support/cliffs/work.js";
 import { coldEngine } from "../support/engine/cached_engine.js";
+import { fetchesOf } from "../support/engine/fetches.js";
 import { bindingOfEnvironment, bindingPresent } from "../support/engine/harness.js";
 import { seedOf } from "../support/seeds.js";
 import { tmpDir } from "../support/tmp.js";
@@ -26,9 +27,14 @@ const SEED = seedOf(1);
 const KEYS = 600;
 const keyOf = (n: number): string => `k${100_000 + n}`;
 
-async function open(cacheBytes: number, cutsShort = false, blockCacheBytes = cacheBytes + 1): Promise<Engine> {
+async function open(
+  cacheBytes: number,
+  cutsShort = false,
+  blockCacheBytes = cacheBytes + 1,
+  hitPercent = 50,
+): Promise<Engine> {
   const rangeCache = { capacityBytes: cacheBytes, pageBytes: 1024, missesPerLoad: 4 };
-  if (binding === "memory") return coldEngine({ delay: nextTurn, cutsShort }, rangeCache);
+  if (binding === "memory") return coldEngine({ delay: nextTurn, cutsShort, hitPercent }, rangeCache);
   const sizes = { blockCacheBytes, writeBufferBytes: 8 * MIB, rangeCache };
   return openEngine({
     path: tmpDir("cold"),
@@ -38,8 +44,11 @@ async function open(cacheBytes: number, cutsShort = false, blockCacheBytes = cac
   });
 }
 
-async function filled(keys: number, valueBytes: number): Promise<Engine> {
-  const engine = await open(0);
+/** In memory, gets hit at random. A test that counts fetches passes this as `hitPercent`. */
+const NO_HITS = 0;
+
+async function filled(keys: number, valueBytes: number, hitPercent?: number): Promise<Engine> {
+  const engine = await open(0, false, 1, hitPercent);
   const batch = engine.newWriteBatch();
   for (let n = 0; n < keys; n++) batch.put("default", utf8(keyOf(n)), new Uint8Array(valueBytes));
   await engine.write(batch, { sync: false });
@@ -227,6 +236,61 @@ check("a bounded fetch brings at least one value, so a read that needs more stil
     snapshot.close();
     assert.equal(sizes, [...Array(20).fill(1000), undefined], `a bound of ${bytes}`);
   }
+  await engine.close();
+});
+
+/** Reads values in order until they have `bytes`, as a page does. Returns their sizes, and the cost. */
+async function boundedRead(engine: Engine, numbers: readonly number[], bytes: number) {
+  const snapshot = engine.snapshot();
+  snapshot.cold?.boundFetches({ bytes, atOnce: 8 });
+  const read = (): (number | undefined)[] => {
+    let room = bytes;
+    return numbers.flatMap((n) => {
+      if (room <= 0) return [];
+      const size = snapshot.get("default", utf8(keyOf(n)))?.length;
+      room -= size ?? 0;
+      return [size];
+    });
+  };
+  const { result: sizes, ...cost } = await fetchesOf(async () => readThrough(snapshot, read));
+  snapshot.close();
+  return { sizes, ...cost };
+}
+
+const everyNth = (gap: number, count: number): number[] => Array.from({ length: count }, (_, i) => i * gap);
+
+check("a bounded fetch reads ascending values by range, also past a few others, and stops at its bytes", async () => {
+  const engine = await filled(2000, 400, NO_HITS);
+  for (const gap of [1, 4]) {
+    const { sizes, trips } = await boundedRead(engine, [...everyNth(gap, 500), 2000], MIB);
+    assert.equal([sizes, trips], [[...Array(500).fill(400), undefined], 1], `a gap of ${gap}`);
+  }
+  const { bytes, sizes } = await boundedRead(engine, everyNth(1, 2000), 40_000);
+  assert.is(sizes.length, 100);
+  assert.ok(bytes < 2 * 40_000, `${bytes} bytes`);
+  await engine.close();
+});
+
+check("a bounded fetch wastes one range on values that lie far apart, and none on descending ones", async () => {
+  const engine = await filled(400, 10_000, NO_HITS);
+  const apart = await boundedRead(engine, everyNth(10, 40), 400_000);
+  assert.equal(apart.sizes, Array(40).fill(10_000));
+  assert.ok(apart.bytes < 2.2 * 400_000, `${apart.bytes} bytes`);
+  const descending = await boundedRead(engine, everyNth(1, 81).reverse(), MIB);
+  assert.equal([descending.sizes, descending.trips], [Array(81).fill(10_000), 1 + 80 / 8]);
+  await engine.close();
+});
+
+check("a table that has grown since its range was fetched does not turn later tables into gets", async () => {
+  const engine = await filled(KEYS, 10, NO_HITS);
+  const snapshot = engine.snapshot();
+  const read = async (from: number, count: number) => {
+    const keys = everyNth(1, count).map((n) => keyOf(from + n));
+    return readThrough(snapshot, () => getTable(snapshot, keys, true));
+  };
+  for (const count of [30, 40]) await read(0, count);
+  assert.is((await fetchesOf(() => read(300, 40))).needs, 1);
+  snapshot.close();
   await engine.close();
 });
 

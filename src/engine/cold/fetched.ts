@@ -54,6 +54,15 @@ export class FetchedSpan implements KeyRange {
     return this.found.bytes.subarray(this.place(entry, 2), this.place(entry, 3));
   }
 
+  /** Returns the answer that a get of `key`, which must lie in the span, would have brought. */
+  pointOf(key: Uint8Array): Found {
+    const entry = this.search(key);
+    const { bytes } = this.found;
+    if (entry >= this.limit || this.compare(entry, key) !== 0) return { bytes, places: [], isWhole: true };
+    const at = this.place(entry, 2);
+    return { bytes, places: [at, at, at, this.place(entry, 3)], isWhole: true };
+  }
+
   /** Copies the entries from one number to another, in either order, in one piece. */
   copyOf(one: number, other: number): PartCopier {
     const base = Math.min(this.place(one, 0), this.place(other, 0));

@@ -26,11 +26,11 @@ import type {
   Snapshot,
 } from "../types.js";
 import { type ColdReads, type FetchBound, Miss } from "./attempt.js";
+import { BoundedFetches, unmeasuredOf } from "./bounded.js";
 import { type FetchedSpan, finderOf } from "./fetched.js";
 import type { DiskSnapshot, Fetcher, Order } from "./fetcher.js";
 import { ColdIter, type SpanSource, type Wanted } from "./iter.js";
 import { Misses } from "./misses.js";
-import type { Need } from "./need.js";
 
 /** A seek for one entry also reads the next, because taking an entry moves past it. */
 const AHEAD_DEFAULT = 2;
@@ -69,8 +69,7 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
   private attempts = 0;
   private ahead = AHEAD_DEFAULT;
   private bound: FetchBound | undefined;
-  /** The average size of the values that were last fetched under `bound`. */
-  private valueBytes = Number.POSITIVE_INFINITY;
+  private bounded: BoundedFetches<S> | undefined;
   private iterators = 0;
   private closed = false;
 
@@ -236,9 +235,10 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     if (span?.need.kind === "forward") {
       this.use(span);
       const find = finderOf(span.found, memory, span.search(first));
-      return arenaGetByPlace(request, (at, end) => find(at, end) ?? this.lookUpStray(memory.subarray(at, end)));
+      return arenaGetByPlace(request, (at, end) => find(at, end) ?? this.lookUpStray(memory.subarray(at, end), span));
     }
-    if (count <= Math.min(this.fetcher.port.getsMax ?? 0, this.unmeasured)) return this.getListed(request, first);
+    if (count <= Math.min(this.fetcher.port.getsMax ?? 0, unmeasuredOf(this.bound)))
+      return this.getListed(request, first);
     if (count < NEIGHBOURS_MIN || span !== undefined) return undefined;
     if (this._misses?.fetched.named.has(latin1(first)) === true) return undefined;
     if (this.fetcher.hintsToIgnore > 0) {
@@ -265,11 +265,6 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     return finderOf(span.found, key, span.search(key))(0, key.length);
   }
 
-  /** The most values that a fetch may read before it knows any size. */
-  private get unmeasured(): number {
-    return this.bound === undefined ? Number.POSITIVE_INFINITY : (this.bound.unmeasured ?? 1);
-  }
-
   /** Fetches the keys as one need, and by themselves those that its answer lacks. Undefined: it has failed. */
   private getListed(request: ArenaGet, first: Uint8Array): ArenaGetResult | undefined {
     const { count, memory } = request;
@@ -290,8 +285,9 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     return result;
   }
 
-  private lookUpStray(key: Uint8Array): Uint8Array | undefined {
-    this.fetcher.hintsToIgnore = HINTS_IGNORED;
+  /** A whole span says nothing against the hint: the run that asked for it had seen only a part of the table's keys. */
+  private lookUpStray(key: Uint8Array, span: FetchedSpan): Uint8Array | undefined {
+    if (!span.found.isWhole) this.fetcher.hintsToIgnore = HINTS_IGNORED;
     return this.lookUp(key);
   }
 
@@ -323,29 +319,9 @@ export class ColdSnapshot<S extends DiskSnapshot> implements Snapshot, ColdReads
     assert(!this.closed, "the snapshot is open");
     this.order ??= this.fetcher.orderFor(this.source, this.state, this.misses.fetched);
     const needs = this.misses.take();
-    const { bound, order } = this;
-    return bound === undefined ? this.fetcher.fetch(order, needs) : this.fetchWithin(bound, order, needs);
-  }
-
-  /**
-   * Asks for as many values at a time as would fill the bound if they were like the last ones. Spans have their own
-   * bounds, and none is left out: Misses takes a span that is missed twice for one that was freed too early.
-   */
-  private async fetchWithin(bound: FetchBound, order: Order<S>, needs: Map<string, Need>): Promise<void> {
-    const points = [...needs].filter(([, { kind }]) => kind === "point");
-    const isMeasured = Number.isFinite(this.valueBytes);
-    if (points.length === 0 || (!isMeasured && points.length > 1 && points.length <= this.unmeasured))
-      return this.fetcher.fetch(order, needs);
-    for (const [name] of points) needs.delete(name);
-    if (needs.size > 0) await this.fetcher.fetch(order, needs);
-    const { fetched } = order;
-    // At least one value comes, whatever the bound, so each run gets further than the one before.
-    for (let room = Math.max(1, bound.bytes); room > 0 && points.length > 0 && !this.closed;) {
-      const count = Math.max(1, Math.min(bound.atOnce, Math.ceil(room / this.valueBytes)));
-      const [part, bytesBefore] = [new Map(points.splice(0, count)), fetched.bytes];
-      await this.fetcher.fetch(order, part);
-      room -= fetched.bytes - bytesBefore;
-      this.valueBytes = (fetched.bytes - bytesBefore) / part.size;
-    }
+    const { bound, fetcher, order } = this;
+    if (bound === undefined) return fetcher.fetch(order, needs);
+    this.bounded ??= new BoundedFetches(fetcher, order);
+    return this.bounded.fetch(bound, needs);
   }
 }

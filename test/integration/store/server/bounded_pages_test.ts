@@ -12,11 +12,12 @@ import { connect, type KvPair } from "../../../../src/client/index.js";
 import { pagesWithExpiry } from "../../../../src/client/internal.js";
 import { type Engine, rangeCacheLimits } from "../../../../src/engine/index.js";
 import { keyAppendTs, keyFromRaw } from "../../../../src/format/codec/index.js";
-import { type kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
+import { kvrpcpb, toBigInt } from "../../../../src/format/pb/index.js";
 import { open } from "../../../../src/open/index.js";
 import { spareThreads } from "../../../../src/store/storage/index.js";
 import { Cluster } from "../../../../src/testing/index.js";
 import { coldEngine } from "../../../support/engine/cached_engine.js";
+import { fetchesOf } from "../../../support/engine/fetches.js";
 import { bindingPresent, openDiskEngine } from "../../../support/engine/harness.js";
 import { eventually } from "../../../support/eventually.js";
 import { MetricValues } from "../../../support/metrics/values.js";
@@ -175,6 +176,40 @@ test("pages in both directions, and samples of an estimate, are bounded; those o
     });
   }
 });
+
+/** How often the records are written, and whether they expire. */
+const SHAPES = { fresh: [1, false], rewritten: [3, false], expiring: [1, true] } as const;
+
+for (const [shape, [versions, expires]] of Object.entries(SHAPES)) {
+  test(`a pass reads ${shape} long values by range`, async () => {
+    const engine = coldEngine({ hitPercent: 0, cutsShort: false }, rangeCacheLimits(0));
+    const served = await startServed({ engine });
+    try {
+      const [client, { context }, pairs] = [served.connect(), served, pairsOf("k", 6000, 400)];
+      const [keys, primaryLock] = [pairs.map(({ key }) => key), utf8("k1000")];
+      const mutations = pairs.map((pair) =>
+        expires ? { ...pair, op: kvrpcpb.Op.PutExpiring, expiresTs: 1000 } : pair,
+      );
+      for (let startVersion = 1; startVersion < 2 * versions; startVersion += 2) {
+        await unary(client, "KvPrewrite", { context, mutations, primaryLock, startVersion });
+        await unary(client, "KvCommit", { context, keys, startVersion, commitVersion: startVersion + 1 });
+      }
+      const found: KvPair[] = [];
+      const request = { context, version: 9, limit: 1, boundedLimit: 10_000, bytesMax: MIB, needExpiry: true };
+      const { trips } = await fetchesOf(() =>
+        paged(async (startKey) => {
+          const page = await unary(client, "KvScan", { ...request, startKey });
+          found.push(...page.pairs);
+          return page.isCut ? page.pairs.at(-1)?.key : undefined;
+        }),
+      );
+      assert.ok(digestOf(found) === digestOf(pairs), "the pages have all pairs");
+      assert.ok(trips < pairs.length / 50, `${trips} trips`);
+    } finally {
+      await served.stop();
+    }
+  });
+}
 
 test("a lost value is an error, a sum stops before a lock, and no page ends at the empty key", async () => {
   await withFilled(coldEngine(), async ({ lock, rawDelete, rawPut, rawScan, scan }) => {
