@@ -68,7 +68,9 @@ function encoderOf({ format, isTxn = false }: ExportPlan): Encoder {
 
 /** Writes to the file at the plan's path, or to what `open` makes of that path. */
 export async function exportPairs(plan: ExportPlan, open = openOutput): Promise<Exported> {
-  const output = await open<ExportState>(plan.path, plan.identity, plan.saveMs);
+  // The head says how to read the rest, so a file that another version began with another head cannot be continued.
+  const identity = plan.identity + toHex(encoderOf(plan).head);
+  const output = await open<ExportState>(plan.path, identity, plan.saveMs);
   try {
     if (output.isTerminal && plan.format === "binary") {
       throw new ToolError("a terminal cannot show the binary format; specify a file, or use a pipe");

@@ -90,6 +90,19 @@ test("a finished file that was damaged meanwhile is written again", async () => 
   assert.equal(sums(await verifiedBackup(folder)), sums(whole));
 });
 
+test("a backup that 0.8.0 has begun starts over, as 0.8.0 does with one of this version", async () => {
+  const folder = tmpDir("older");
+  await backUpSome(folder, 3);
+  const journal = join(folder, "backup.part.json");
+  const saved = JSON.parse(readFileSync(journal, "utf8"));
+  const [mode, parts] = JSON.parse(saved.layout);
+  writeFileSync(journal, JSON.stringify({ ...saved, layout: JSON.stringify([mode, parts]) }));
+  const notes: string[] = [];
+  await backUpSome(folder, Infinity, notes);
+  assert.match(notes.join(), /^starting over: .* or the format, differ/);
+  assert.equal(sums(await verifiedBackup(folder)), sums(whole));
+});
+
 test("the unfinished backup of another cluster stays as it is", async () => {
   const folder = tmpDir("other");
   await backUpSome(folder, 3);

@@ -222,7 +222,7 @@ test("API V2: the keys of TiDB come back, and an archived keyspace is named", ()
     },
   ));
 
-for (const format of [1, 2, 3, 4]) {
+for (const format of [1, 2, 3, 4, 5]) {
   test(`a stored backup of format ${format} is restored`, async () => {
     const folder = join(ROOT, `test/fixtures/backup_${format}`);
     assert.is((await verifiedBackup(folder)).format, format);
@@ -238,7 +238,7 @@ for (const format of [1, 2, 3, 4]) {
       assert.is((await ctl(pd, "get", "--txn", "k")).out, "txn");
       assert.is(((await http(pd, "GET", "v1/schedulers")) as string[]).length, 4);
       if (format === 2) assert.equal(await tidbKeys(pd), ["schema", "row"]);
-      if (format === 4) {
+      if (format >= 4) {
         await http(pd, "PUT", "v2/keyspaces/shop/state", { state: "ENABLED" });
         assert.is((await ctl(pd, "--keyspace", "shop", "get", "k")).out, "shop");
       }

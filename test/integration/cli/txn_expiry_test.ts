@@ -111,7 +111,7 @@ for (const mode of ["V1", "V2"] as const) {
       await fill(site);
       await site.ctl("backup", folder);
     });
-    assert.is((await verifiedBackup(folder)).format, 4);
+    assert.is((await verifiedBackup(folder)).format, 5);
     await withSite(mode, async ({ client, clock, ctl, ttls }) => {
       await passSeconds(clock, client, 2002);
       await ctl("restore", folder);

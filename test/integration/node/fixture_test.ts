@@ -1,7 +1,7 @@
 /**
  * What version 0.2.0 stored stays readable: the directory of `rutile start` with API V2, whose Regions were
  * split and merged, so that it has marks of ids and capabilities; and the exports of its pairs. So does
- * a directory of version 0.3.0 whose transactional values expire.
+ * a directory of version 0.3.0 whose transactional values expire, and both.2.bin, an export in binary format 2.
  * @variants ENGINE=rocksdb,librocksdb
  */
 import { createReadStream } from "node:fs";
@@ -49,7 +49,7 @@ test("exports of both kinds give their pairs and their kind", async () => {
 });
 
 test("an export of both kinds names the kind of each pair", async () => {
-  for (const ending of ["jsonl", "csv", "bin"]) {
+  for (const ending of ["jsonl", "csv", "bin", "2.bin"]) {
     const path = join(FIXTURES, "exports", `both.${ending}`);
     const read: string[] = [];
     for await (const pairs of FORMATS[formatOf(path) as FormatName].decoder(0)(createReadStream(path))) {

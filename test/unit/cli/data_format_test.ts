@@ -1,5 +1,6 @@
 /** The formats of `ctl export`: any bytes come back, and files as people save them. */
-import { crc32 } from "node:zlib";
+import { randomBytes } from "node:crypto";
+import { constants, crc32, deflateRawSync, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
@@ -209,7 +210,7 @@ test("binary: every damaged byte and every cut is noticed", async () => {
   assert.match(await refusal("binary", Buffer.concat([bytes, bytes])), /^unexpected data after/);
 });
 
-test("binary: a pair above 126 MiB comes back, but a small block cannot claim so much", async () => {
+test("binary: a pair above 128 MiB comes back, but a small block cannot claim so much", async () => {
   const value = Buffer.alloc(129 << 20, "large");
   const [small, large] = await read("binary", await write("binary", [pair("a", "1"), pair("b", value)]), 1 << 24);
   assert.ok(small?.value.length === 1 && value.equals(large?.value ?? Buffer.of()));
@@ -218,6 +219,43 @@ test("binary: a pair above 126 MiB comes back, but a small block cannot claim so
   block.writeUInt32LE(value.length, 4);
   block.writeUInt32LE(crc32(block.subarray(16), crc32(block.subarray(0, 12))), 12);
   assert.match(await refusal("binary", bytes), /^the block at byte 8 is damaged/);
+});
+
+test("binary: a block is a Zstandard frame, unless that is no shorter than its content", async () => {
+  const blockWith = async (value: Uint8Array): Promise<Buffer> => {
+    const bytes = await write("binary", [pair("a", value)]);
+    assert.is(bytes.toString("latin1", 0, 8), "RUTILE\n\x02");
+    assert.equal(shown(await read("binary", bytes)), shown([pair("a", value)]));
+    return bytes.subarray(24, 24 + bytes.readUInt32LE(8));
+  };
+  const [text, noise] = [Buffer.alloc(5 << 20, "text"), randomBytes(100_000)];
+  assert.ok(text.equals(zstdDecompressSync(await blockWith(text)).subarray(17)));
+  assert.ok(noise.equals((await blockWith(noise)).subarray(17)));
+});
+
+/** Returns the start of a file whose first block has a valid checksum, and claims one pair in `length` bytes. */
+function fileWith(format: number, stored: Buffer, length: number): Buffer {
+  const head = Buffer.alloc(16);
+  for (const [i, field] of [stored.length, length, 1].entries()) head.writeUInt32LE(field, 4 * i);
+  head.writeUInt32LE(crc32(stored, crc32(head.subarray(0, 12))), 12);
+  return Buffer.concat([utf8("RUTILE\n"), Uint8Array.of(format), head, stored]);
+}
+
+test("binary: a block unpacks to exactly the length that it claims, in a small window", async () => {
+  const zeros = Buffer.alloc(1 << 20);
+  const frame = zstdCompressSync(zeros);
+  const wide = zstdCompressSync(Buffer.alloc(9 << 20), { params: { [constants.ZSTD_c_windowLog]: 24 } });
+  assert.match(await refusal("binary", fileWith(2, frame, zeros.length)), /^the file ends at/);
+  for (const [what, file] of Object.entries({
+    longer: fileWith(2, frame, 1000),
+    shorter: fileWith(2, frame, zeros.length + 1),
+    cut: fileWith(2, frame.subarray(0, -4), zeros.length),
+    "a wide window": fileWith(2, wide, 9 << 20),
+    "deflate in format 2": fileWith(2, deflateRawSync(zeros), zeros.length),
+    "longer in format 1": fileWith(1, deflateRawSync(zeros), 1000),
+  }))
+    assert.match(await refusal("binary", file), /^the block at byte 8 is damaged/, what);
+  assert.match(await refusal("binary", fileWith(3, frame, zeros.length)), /^the file has format 3, .* up to 2; use a/);
 });
 
 test("a line without end is refused after 64 MiB, not read to the end of the file", async () => {

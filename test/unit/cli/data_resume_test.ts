@@ -118,6 +118,15 @@ test("an export resumes from the stored files, and adds to their hash", async ()
   assert.equal(readFileSync(cut), readFileSync(whole));
 });
 
+test("a binary export that 0.8.0 has begun starts over, so no file mixes two compressions", async () => {
+  const folder = tmpDir("export");
+  const [whole, cut] = [join(folder, "whole"), join(folder, "cut")];
+  for (const end of ["part", "part.json"])
+    cpSync(join(ROOT, `test/fixtures/exports/killed.bin.${end}`), `${cut}.${end}`);
+  for (const path of [whole, cut]) await exportPairs(planOf(path, readerOf(COUNT), { format: "binary" }));
+  assert.ok(readFileSync(cut).equals(readFileSync(whole)));
+});
+
 test("an export leaves out the pair with the empty key, and says so", async () => {
   const path = join(tmpDir("export"), "a.jsonl");
   const read = async function* () {

@@ -7,6 +7,7 @@ import { patiently, RegionShare, snapshotAt, timeOf, withClient } from "../../im
 import { type Copying, copyPart, notBegun } from "./copy.js";
 import { BackupJournal, type PartProgress, removeLeftovers } from "./journal.js";
 import {
+  BACKUP_FORMAT,
   type BackupFile,
   lostFiles,
   MANIFEST_NAME,
@@ -71,7 +72,8 @@ export async function backUp(
   const leftOutOfPd: string[] = [];
   const state = await readPdState(pd, (what) => void leftOutOfPd.push(what));
   const parts = partsOf(access, state.keyspaces);
-  const layout = JSON.stringify([access.mode, parts]);
+  // With the format, no version finishes a backup whose files it cannot read, and then labels it as its own.
+  const layout = JSON.stringify([access.mode, parts, BACKUP_FORMAT]);
   return BackupJournal.in(place, { clusterId, layout }, folders.length > 0, async (journal) => {
     const run: Run = {
       ...{ place, access, journal, progress, signal, note, parts, leftOutOfPd },
@@ -126,7 +128,7 @@ async function resumeOrBegin(run: Run, began: bigint): Promise<Manifest> {
       note("starting over: GC has passed the timestamp of the unfinished backup, or a restore happened after it");
     }
   } else if (journal.isBegun) {
-    note("starting over: the cluster's keyspaces or kinds of keys differ from the unfinished backup's");
+    note("starting over: the cluster's keyspaces or kinds of keys, or the format, differ from the unfinished backup's");
   }
   const ts = access.hasTransactions ? await patiently(() => access.pd.getTimestamps(1)) : began;
   await journal.begin(ts);

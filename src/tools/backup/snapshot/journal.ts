@@ -35,7 +35,7 @@ export interface PartProgress {
 /** What must be the same for a backup to resume. */
 export interface BackupPlan {
   readonly clusterId: string;
-  /** The mode and the parts of the cluster, as a text. */
+  /** The mode and the parts of the cluster, and the backup's format, as a string. */
   readonly layout: string;
 }
 
@@ -84,7 +84,7 @@ export class BackupJournal {
     return this.saved !== undefined;
   }
 
-  /** The timestamp of the unfinished backup, if the cluster still has the same parts. */
+  /** The timestamp of the unfinished backup, if it has the same layout. */
   get resumesAt(): bigint | undefined {
     return this.saved?.layout === this.plan.layout ? BigInt(this.saved.timestamp) : undefined;
   }

@@ -15,8 +15,8 @@ import type { PdState } from "./pd_state.js";
 export const MANIFEST_NAME = "manifest.json";
 const BR_META_NAME = "backupmeta";
 /** Each earlier format is a subset of this one, so one reader serves them all. */
-const FORMAT = 4;
-const READABLE_FORMATS = [1, 2, 3, FORMAT];
+export const BACKUP_FORMAT = 5;
+const READABLE_FORMATS = [1, 2, 3, 4, BACKUP_FORMAT];
 const FILES_ASKED_MAX = 32;
 
 /** Where the pairs of a file belong. */
@@ -97,7 +97,7 @@ export function filesByPart(files: readonly BackupFile[]): readonly (readonly Ba
 }
 
 export async function writeManifest(place: BackupLocation, content: ManifestContent): Promise<Manifest> {
-  const manifest = { format: FORMAT, ...content };
+  const manifest = { format: BACKUP_FORMAT, ...content };
   const whole = { ...manifest, sha256: checksumOf(manifest) };
   await place.replace(MANIFEST_NAME, utf8(`${JSON.stringify(whole, null, 2)}\n`));
   return manifest;

@@ -4,7 +4,7 @@
  */
 
 import { promisify } from "node:util";
-import { crc32, deflateRaw, inflateRaw, type ZlibOptions } from "node:zlib";
+import { constants, crc32, inflateRaw, type ZstdOptions, zstdCompress, zstdDecompress } from "node:zlib";
 import { concatBytes, GIB, KIB, MIB, rethrowAssertion, utf8 } from "../../../base/index.js";
 import { type ExportBlock, EXPORT_PAIR_HEAD_BYTES as PAIR_HEAD_BYTES } from "../../../base/kernel/index.js";
 import { ExactReader } from "../../../engine/external_storage/index.js";
@@ -19,7 +19,7 @@ import {
 } from "./pair.js";
 
 const MAGIC = utf8("RUTILE\n");
-const FORMAT_NUMBER = 1;
+const FORMAT_NUMBER = 2;
 const HEAD = concatBytes(MAGIC, Uint8Array.of(FORMAT_NUMBER));
 /** Stored length, length when unpacked, pairs, checksum: u32 each, little-endian. */
 const BLOCK_HEAD_BYTES = 16;
@@ -29,28 +29,45 @@ const TOTALS_BYTES = 24;
 const TXN_MARK = 1;
 /** A larger block is stored without compression: so a small file cannot claim much memory. */
 const PACKED_BYTES_MAX = 2 * RECORD_BYTES_MAX;
-/** Leaves room for the small pairs before a large one, and for bytes that grow when packed. */
-const PACKED_PAIR_BYTES_MAX = PACKED_BYTES_MAX - 2 * MIB;
-/** The same room above the largest write that a store can be set to take. */
+/** The largest write that a store can be set to take, and room for the small pairs before it. */
 const BLOCK_BYTES_MAX = GIB + 2 * MIB;
 /** Each chunk of zlib's output waits for a turn of the event loop. */
 const chunkSizeFor = (bytes: number): number => Math.min(bytes + KIB, 4 * MIB);
 /** Pairs of a block that are handed on together: a block can claim millions. */
 const BATCH_PAIRS = 4096;
 
-const pack = promisify<Uint8Array, ZlibOptions, Buffer>(deflateRaw);
-const unpack = promisify<Uint8Array, ZlibOptions, Buffer>(inflateRaw);
+const PACKING = { [constants.ZSTD_c_compressionLevel]: 1 };
+/** A frame names the memory that its decoder must reserve. RFC 8878 recommends this limit, 8 MiB. */
+const UNPACKING = { [constants.ZSTD_d_windowLogMax]: 23 };
 
-/** Such a pair is too large for a packed block. */
-function isLargePair({ key, value }: DataPair): boolean {
-  return key.length + value.length > PACKED_PAIR_BYTES_MAX;
+const compress = promisify<Uint8Array, ZstdOptions, Buffer>(zstdCompress);
+const decompress = promisify<Uint8Array, ZstdOptions, Buffer>(zstdDecompress);
+const inflate = promisify(inflateRaw);
+
+/** Returns the content of a block. Rejects as soon as it exceeds `length`. */
+type Unpack = (stored: Buffer, length: number) => Promise<Buffer>;
+
+const limitsFor = (length: number) => ({ maxOutputLength: Math.max(length, 1), chunkSize: chunkSizeFor(length) });
+
+/** By the format's number. The formats differ in nothing else. */
+const UNPACKS: ReadonlyMap<number | undefined, Unpack> = new Map<number, Unpack>([
+  [1, (stored, length) => inflate(stored, limitsFor(length))],
+  [
+    FORMAT_NUMBER,
+    async (stored, length) =>
+      stored.length === length ? stored : decompress(stored, { ...limitsFor(length), params: UNPACKING }),
+  ],
+]);
+
+/** Returns a shorter Zstandard frame, or else `content` itself. So a reader can tell them apart by their length. */
+async function packed(content: Uint8Array): Promise<Uint8Array> {
+  if (content.length > PACKED_BYTES_MAX) return content;
+  const frame = await compress(content, { params: PACKING, chunkSize: chunkSizeFor(content.length) });
+  return frame.length < content.length ? frame : content;
 }
 
-async function blockOf(content: Uint8Array, pairs: number, isLarge = false): Promise<Uint8Array> {
-  const stored = await pack(content, {
-    level: isLarge ? 0 : 1,
-    chunkSize: chunkSizeFor(content.length),
-  });
+async function blockOf(content: Uint8Array, pairs: number): Promise<Uint8Array> {
+  const stored = await packed(content);
   const head = Buffer.alloc(BLOCK_HEAD_BYTES);
   head.writeUInt32LE(stored.length, 0);
   head.writeUInt32LE(content.length, 4);
@@ -94,7 +111,7 @@ function totalsContent({ bytes, checksum, pairs }: Totals): Uint8Array {
 export function binaryEncoder(isTxn: boolean): Encoder {
   return {
     head: HEAD,
-    encode: (pairs) => blockOf(contentOf(pairs, isTxn), pairs.length, pairs.some(isLargePair)),
+    encode: (pairs) => blockOf(contentOf(pairs, isTxn), pairs.length),
     end: (totals) => blockOf(totalsContent(totals), 0),
   };
 }
@@ -142,7 +159,7 @@ interface Block {
   readonly isTxn: boolean;
 }
 
-async function readBlock(reader: ExactReader): Promise<Block> {
+async function readBlock(reader: ExactReader, unpack: Unpack): Promise<Block> {
   const at = reader.offset;
   const head = await reader.take(BLOCK_HEAD_BYTES);
   const cut = `the file ends at byte ${at + head.length}, before its end block; ${DAMAGED}`;
@@ -150,7 +167,7 @@ async function readBlock(reader: ExactReader): Promise<Block> {
   const [storedLength, length] = [head.readUInt32LE(0), head.readUInt32LE(4)];
   const damaged = `the block at byte ${at} is damaged; ${DAMAGED}`;
   const isLarge = Math.max(storedLength, length) > PACKED_BYTES_MAX;
-  // Deflate adds a few bytes to each stretch that it stores as it is.
+  // In format 1, deflate adds a few bytes to each stretch that it stores as it is.
   const isStored = length <= storedLength && storedLength <= length + MIB;
   if (isLarge && (!isStored || storedLength > BLOCK_BYTES_MAX)) throw new DataError(damaged);
   const stored = await reader.take(storedLength);
@@ -158,10 +175,8 @@ async function readBlock(reader: ExactReader): Promise<Block> {
   const checksum = crc32(stored, crc32(head.subarray(0, CHECKED_HEAD_BYTES)));
   if (checksum !== head.readUInt32LE(12)) throw new DataError(damaged);
   try {
-    const content = await unpack(stored, {
-      maxOutputLength: Math.max(length, 1),
-      chunkSize: chunkSizeFor(length),
-    });
+    const content = await unpack(stored, length);
+    if (content.length !== length) throw new RangeError("a block is shorter than its head says");
     const count = head.readUInt32LE(8);
     return { content, count, isTxn: content[endOfPairs(content, count)] === TXN_MARK };
   } catch (error) {
@@ -181,13 +196,14 @@ export const BINARY_DECODER: Decoder = async function* decode(chunks) {
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
     throw new DataError("this is not a binary export; specify its format with --format");
   }
-  if (head[MAGIC.length] !== FORMAT_NUMBER) {
-    const known = `this version reads ${FORMAT_NUMBER}`;
+  const unpack = UNPACKS.get(head[MAGIC.length]);
+  if (unpack === undefined) {
+    const known = `this version reads up to ${FORMAT_NUMBER}`;
     throw new DataError(`the file has format ${head[MAGIC.length]}, ${known}; use a newer version of Rutile`);
   }
   let count = 0;
   for (;;) {
-    const block = await readBlock(reader);
+    const block = await readBlock(reader, unpack);
     if (block.count > 0) {
       yield* batchesOf(block, count);
       count += block.count;

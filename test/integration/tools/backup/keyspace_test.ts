@@ -58,7 +58,7 @@ test("an ordinary backup holds it, also in a bucket that refuses deletions", () 
       await setState(pd, "shop", "DISABLED");
       assert.not.match(await done("--pd", pd, "backup", url), /left out|^tidb/m);
     });
-    assert.is(JSON.parse(`${bucket.objects.get("a/manifest.json")}`).format, 4);
+    assert.is(JSON.parse(`${bucket.objects.get("a/manifest.json")}`).format, 5);
     await withCluster(async (pd) => {
       await done("--pd", pd, "restore", url);
       assert.equal(await keysOfDisabledShop(pd), ["a=raw", "a=txn"]);

@@ -1,4 +1,5 @@
 /** The log of a continuous backup against a map: segments, the state of a moment, and the rules of bases. */
+import { inflateRawSync } from "node:zlib";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { GIB, HOUR_MS, Prng, toHex } from "../../../../src/base/index.js";
@@ -79,6 +80,12 @@ test("the pairs of a moment are those of a map, however little memory there is",
       assert.equal(found, expected);
     }
   }
+});
+
+test("a segment has the format that a writer of 0.8.0 can continue", async () => {
+  const file = Buffer.from(await new SegmentBuilder().finish(headOf(7)));
+  assert.is(file.toString("latin1", 0, 12), "RUTILE-LOG\n\x01");
+  assert.is(JSON.parse(inflateRawSync(file.subarray(20)).toString()).id, "7");
 });
 
 const TIMING = { intervalMs: 5000, retentionMs: 168 * HOUR_MS };
