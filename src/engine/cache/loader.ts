@@ -7,6 +7,7 @@
  */
 import { assert, compareBytes, equalBytes, type KeyRange } from "../../base/index.js";
 import { raiseAssertion } from "../../base/timers/index.js";
+import { TS_MAX } from "../../format/codec/index.js";
 import { BatchRecords } from "../batch_records.js";
 import { CF_PREFIX } from "../cf.js";
 import { answersOf } from "../cold/job.js";
@@ -162,13 +163,15 @@ export class PageLoader {
    * For readers that read widely, a cache with room extends the page before a gap by many pages, in place of the load
    * for a miss in it. That costs a fraction for each page, and does not divide the gap.
    */
-  private fillFor({ gap, request: { cfPrefix, entries, isPaid, pins } }: Load): Load | undefined {
+  private fillFor({ gap, request: { bounds, cfPrefix, entries, isPaid, pins } }: Load): Load | undefined {
     const { limits, pages } = this.host;
     const bytes = scaleMax(limits) * limits.pageBytes;
     const hasRoom = pages.sizeBytes + 2 * JOB_LOADS_MAX * bytes <= limits.capacityBytes;
     const isPlainMiss =
       !isPaid && pins.length === 0 && entries * ENTRY_BYTES_MIN <= bytes && cfPrefix !== CF_PREFIX.raft;
-    if (!hasRoom || !isPlainMiss || pages.below(gap.start) === undefined) return undefined;
+    // The conflict checks of a bulk load miss widely too, but nobody may ever read what lies between their keys.
+    const isOfWrite = cfPrefix === CF_PREFIX.write && bounds !== undefined && (bounds.visibleAt ?? TS_MAX) === TS_MAX;
+    if (!hasRoom || !isPlainMiss || isOfWrite || pages.below(gap.start) === undefined) return undefined;
     const request = loadRequest(gap.start, false, undefined);
     return { request, gap, needs: needsOf(request, gap, bytes), isFill: true };
   }

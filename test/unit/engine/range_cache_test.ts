@@ -123,6 +123,23 @@ test("readers that miss widely fill a cache in few jobs, with pages that have th
   assert.ok(cached > 8000, `${cached}`);
 });
 
+test("the seeks of readers fill a cache, and those of conflict checks do not", async () => {
+  async function pagesAfterSeeks(options: { visibleAt?: bigint }) {
+    const { engine, stats } = await filled(20_000, 64 * MIB, 2048);
+    const prng = testPrng(1);
+    for (let round = 0; round < 5; round++) {
+      const snapshot = engine.snapshot();
+      const iter = snapshot.iterate("write", { ...bounds("", ""), isForGets: true, ...options });
+      for (let i = 0; i < 16; i++) iter.seek(utf8(name(prng.below(20_000))));
+      iter.close();
+      snapshot.close();
+    }
+    return stats().pages;
+  }
+  const [read, checked] = [await pagesAfterSeeks({ visibleAt: 5n }), await pagesAfterSeeks({})];
+  assert.ok(checked <= 5 * 16 && read > 3 * checked, `${read} and ${checked} pages`);
+});
+
 test("while a write runs, only the keys that it changes go to the engine", async () => {
   const { engine, faults } = await filled(100);
   scan(engine);
