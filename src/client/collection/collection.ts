@@ -22,7 +22,7 @@ import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
 import { dropIndex } from "./indexes.js";
 import type { RecordChange, RecordVersion } from "./layout.js";
 import { migrate } from "./passes.js";
-import { joined, OpenIndex, OrderedRecords, snapshotOf } from "./read/ordered.js";
+import { checkNoSecond, joined, OpenIndex, OrderedRecords, snapshotOf } from "./read/ordered.js";
 import { type GivenRange, RecordOrder } from "./read/ranges.js";
 import { watchRecords } from "./read/watching.js";
 import { lossOf } from "./schema_loss.js";
@@ -161,7 +161,8 @@ export class OpenCollection extends OrderedRecords {
     return ADMISSION.run("transaction", () => dropCollection(this.#store, limits));
   }
 
-  watch(options: GivenRange & RecordWatchOptions<unknown> = {}): Watch<unknown, unknown> {
+  watch(options: GivenRange & RecordWatchOptions<unknown> = {}, second?: unknown): Watch<unknown, unknown> {
+    checkNoSecond(second);
     return watchRecords(this.#store, this.#order, this.#hasArrayKey, options);
   }
 

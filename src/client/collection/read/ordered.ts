@@ -1,6 +1,5 @@
 /** The calls that read records in the order of their keys or of an index. types.ts describes them. */
 
-import { isJsonObject } from "../../../base/index.js";
 import { limitOf } from "../../arguments.js";
 import { invalidArgument } from "../../errors.js";
 import { isGiven } from "../../options/rules.js";
@@ -49,9 +48,9 @@ export function snapshotOf(
   return reader;
 }
 
-/** The calls on plain keys take a range and then options. The same here would silently leave `txn` out. */
-function checkNoSecond(second: unknown): void {
-  if (isJsonObject(second)) throw invalidArgument("this call takes one object, with both the range and the options");
+/** The calls on plain keys take a range and then options. The same here would silently leave them out. */
+export function checkNoSecond(second: unknown): void {
+  if (isGiven(second)) throw invalidArgument("this call takes one object, with both the range and the options");
 }
 
 export class OrderedRecords {

@@ -31,10 +31,10 @@ export class PointList implements Iterable<Uint8Array> {
   private oldestHigh = U32_MAX;
   private oldestLow = U32_MAX;
 
-  /** It grows beyond `capacity` points, or for longer keys, when it must. */
-  constructor(capacity = 64, keyBytes = 30) {
+  /** It grows beyond `capacity` points and `keysBytes` when it must. */
+  constructor(capacity = 64, keysBytes = 30 * capacity) {
     this.rows = new Uint32Array(ROW_WORDS * capacity);
-    this.bytes = new Uint8Array((MVCC_PREFIX_BYTES + keyBytes + TS_BYTES) * capacity);
+    this.bytes = new Uint8Array((MVCC_PREFIX_BYTES + TS_BYTES) * capacity + keysBytes);
   }
 
   get length(): number {

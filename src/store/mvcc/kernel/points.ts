@@ -269,7 +269,10 @@ export class KernelPoints {
 }
 
 function listOf(items: readonly PointItem[]): PointList {
-  const list = new PointList(items.length, items.at(-1)?.key.length);
+  const list = new PointList(
+    items.length,
+    items.reduce((bytes, { key }) => bytes + key.length, 0),
+  );
   for (const { key, ts } of items) list.add(key, ts);
   return list;
 }
