@@ -38,6 +38,8 @@ export interface FakeOptions {
   readonly kv?: Kv;
   /** Called once for each store. By default each has a host of its own. */
   readonly addressOf?: (storeId: number) => string;
+  /** As in a cluster of `rutile start`. */
+  readonly countsHosts?: () => boolean;
 }
 
 /** Returns a kv in memory. */
@@ -101,6 +103,7 @@ export class PdFakeCluster {
           prng: new Prng(options.seed ^ 0x5eedn),
           probe: async (_address, storeId) => (this.isAlive(storeId) ? "same" : "gone"),
           onFatal: throwIt,
+          countsHosts: options.countsHosts,
           sendOrder: (order) => this.takeOrder(order),
         },
       );

@@ -85,7 +85,7 @@ export class FakeRegion {
 
   /** Takes the range and the data of a region over that has prepared its merge. */
   takeOver(source: FakeRegion): void {
-    const isAfter = equalBytes(this.meta.endKey, source.meta.startKey);
+    const isAfter = source.meta.startKey.length > 0 && equalBytes(this.meta.endKey, source.meta.startKey);
     assert(isAfter || equalBytes(source.meta.endKey, this.meta.startKey), "neighbours merge");
     const [left, right] = isAfter ? [this, source] : [source, this];
     const version = Math.max(this.meta.version, source.meta.version) + 1;

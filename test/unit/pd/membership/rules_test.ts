@@ -14,6 +14,7 @@ import type { HostSetup, Inputs } from "../../../../src/pd/membership/rules/phas
 import {
   type HostRecord,
   type HostReport,
+  hasMachinePerHost,
   isBanned,
   NO_ROSTER,
   type Roster,
@@ -222,6 +223,19 @@ test("a joining host advises a recovery only if its cluster stays without a lead
     answers.map(([ms, leader]) => advisesAt(ms, leader)),
     [false, false, false, false, false, true],
   );
+});
+
+test("replicas count by host if each `rutile start` has a machine of its own", () => {
+  const counts = (...hosts: Partial<HostRecord>[]): boolean =>
+    hasMachinePerHost({ ...THREE, hosts: hosts.map((it) => ({ ...host(1), hasStore: true, ...it })) });
+  const [first, beside] = [{ address: "h1:2379" }, { address: "h1:2479" }];
+  assert.ok(counts(first));
+  assert.ok(counts(first, { address: "h2:2379" }));
+  assert.ok(counts(first, first), "a replacement at the same address");
+  assert.ok(counts(first, { ...beside, state: "removed" }));
+  assert.ok(counts(first, { ...beside, hasStore: false }));
+  assert.not.ok(counts(first, beside), "a trial on one machine");
+  assert.not.ok(counts({ hasStore: false }), "PD and stores run apart");
 });
 
 test.run();
