@@ -18,6 +18,8 @@ export class FakeRegion {
   leader: number | undefined;
   term = 6n;
   sizeMiB: bigint;
+  /** Keys per second that its leader serves. */
+  load = { read: 0, write: 0 };
   /** From the first step of a merge to its end; meanwhile the region takes no other order. */
   isMerging = false;
   /** Virtual time at which a peer has its data, by peer id; absent: it has. */

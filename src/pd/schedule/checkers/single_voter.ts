@@ -108,6 +108,7 @@ function addLearner(context: CheckContext, region: RegionInfo, needs: readonly N
     return stuck(context, region, NAME, "no-target-store", reason);
   }
   const peer = { storeId: choice.storeId, role: "learner" } as const;
-  const info = { desc: "make-up-learner", kind: "replica", isUrgent: true } as const;
+  // A region has one operator at a time. If this one waited for the copy, the second learner's could not begin.
+  const info = { desc: "make-up-learner", kind: "replica", isUrgent: true, endsBeforeCopy: true } as const;
   return reported(context, region, NAME, addPeerOperator(context, region, peer, info));
 }
