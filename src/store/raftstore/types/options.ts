@@ -46,7 +46,7 @@ export interface ReplicationOptions {
   readonly concurrentSendSnapLimit: number;
   readonly concurrentRecvSnapLimit: number;
   /**
-   * Bytes a second that snapshots may write, and bytes a second that they may send; 0 = automatic (../snapshot/pace.ts).
+   * Bytes a second that snapshots may write, and that they may send; 0 = automatic (../snapshot/pace.ts).
    */
   readonly snapIoMaxBytesPerSec: number;
   /** Bytes that all received snapshots together may take on disk; 0 = no limit. */

@@ -25,7 +25,7 @@ for (const [hosts, shape] of [
   });
 
   for (const shrinks of [false, true]) {
-    test(`stores on ${hosts}: a host that gives up a store keeps its replicas and votes; shrink: ${shrinks}`, async () => {
+    test(`stores on ${hosts}: a host that loses a store keeps its replicas and votes; shrink: ${shrinks}`, async () => {
       const cluster = await resting(hosts, shape);
       const { onChange } = cluster;
       cluster.onChange = (region, before) => {
@@ -38,7 +38,7 @@ for (const [hosts, shape] of [
   }
 }
 
-test("the last store of one of three hosts leaves only without a replacement, however many others there are", async () => {
+test("the last store of one of three hosts needs a shrink to leave, however many others there are", async () => {
   const cluster = await resting("aabbc", "ABC");
   const [last] = cluster.storesOn("c") as [number];
   assert.match((await cluster.pd.removeStore(last))?.message ?? "", /no extra up store.*a host holds one at most/);
