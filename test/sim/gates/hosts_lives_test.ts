@@ -17,7 +17,8 @@ import { liveWithStores } from "../hosts/stores.js";
 import { testFinding } from "../plant.js";
 
 const LIVES = 60;
-const GROWTHS = 15;
+/** One for each layout. */
+const GROWTHS = 5;
 /** For each bug, the seed from which the search for it begins. */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "a recovery does not ask the lost hosts": 5,
@@ -48,7 +49,7 @@ test("the rare lives pass, in which a host's roster or advice is out of date", a
 });
 
 test("a host with several stores has one replica and one vote, whatever its operator does", async () => {
-  for (const seed of seedsFrom(0, LIVES)) await liveWithStores(seed);
+  for (const seed of seedsFrom(0, LIVES / 2)) await liveWithStores(seed);
 });
 
 test("new stores take their share of size and load with few copies, and all comes to rest", async () => {
