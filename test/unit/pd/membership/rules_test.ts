@@ -3,7 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { hasStoreAt } from "../../../../src/cli/host/calls.js";
+import { runsStore } from "../../../../src/cli/host/calls.js";
 import { rutilepb } from "../../../../src/format/pb/index.js";
 import { readConflict, readHostFile, writeHostFile } from "../../../../src/pd/membership/host_file.js";
 import { admit, HOSTS_MAX } from "../../../../src/pd/membership/rules/admission.js";
@@ -75,7 +75,7 @@ test("a report neither undoes a removal nor forgets the store", () => {
 test("a store that has lost its address is not taken for that of a host without a store", () => {
   const hosts = [host(1), host(2, { hasStore: false, storeAddress: "" })];
   assert.equal(
-    ["h1:20160", "h2:20160", ""].map((address) => hasStoreAt(hosts, address)),
+    ["h1:20160", "h2:20160", ""].map((address) => runsStore(hosts, { address })),
     [true, false, false],
   );
 });
