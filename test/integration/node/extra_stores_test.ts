@@ -24,7 +24,11 @@ const secret = newSecret();
 writeFileSync(secretFile, secret, { mode: 0o600 });
 const tls = tlsOf(secretFile);
 const KEYS = ["a", "m", "x"];
-const env = { ...(process.platform === "linux" && containerEnv(3 * 2 ** 30, 2)), RUTILE_RAFTSTORE_PD_STORE_HEARTBEAT_TICK_INTERVAL: "500ms", RUTILE_BACKUP_CONTINUOUS: backup };
+const env = {
+  ...(process.platform === "linux" && containerEnv(3 * 2 ** 30, 2)),
+  RUTILE_RAFTSTORE_PD_STORE_HEARTBEAT_TICK_INTERVAL: "500ms",
+  RUTILE_BACKUP_CONTINUOUS: backup,
+};
 
 let host: Rutile;
 let ready: Ready;
