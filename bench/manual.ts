@@ -7,7 +7,7 @@ const LINES = [
   "network --rows server,hosts --rounds 5",
   "scale/contention --seconds 1.5 --clients 32 --rows postgres,split,directory,hosts-split",
   "scale/sums --seconds 1.5 --clients 32 --rows postgres,split,directory,hosts-split",
-  "collection --records 1000000 --seconds 0.4",
+  "collection --records 1000000 --seconds 0.4 --rounds 5 --calls page,get,count,insert,put,update",
   "scale/growth --seconds 8",
   "embedded --quick --binding npm",
   "open/fixed_costs --rows start,idle --binding npm",

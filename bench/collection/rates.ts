@@ -10,6 +10,9 @@ import { collectionSide, postgresSide, type Side, sqliteSide } from "./sides.js"
 
 const PLACES = ["directory", "server", "hosts"] as const;
 
+/** The first pages run for as long as so many rounds, in which the caches fill. */
+const FILLING_ROUNDS = 20;
+
 interface Plan {
   readonly calls: readonly string[];
   readonly rounds: number;
@@ -56,7 +59,7 @@ async function measure(place: string, players: readonly Player[], { calls, ms, r
   await row("load", 1, (player) => recordRateOf(() => player.load()));
   for (const { side } of players) await side.settle?.();
   if (calls.includes("page"))
-    await row("page, right after the load", 1, (player) => rateOf(() => player.page(), CALLERS, rounds * ms));
+    await row("page, right after the load", 1, (player) => rateOf(() => player.page(), CALLERS, FILLING_ROUNDS * ms));
   for (const call of CALLS.filter((name) => calls.includes(name))) {
     for (const callers of [CALLERS, 1]) {
       const rate = (player: Player): Promise<number> => rateOf(() => player[call](), callers, ms);

@@ -72,8 +72,9 @@ function sectionOfNamed(key: Uint8Array, start: number, end: number): QueueSecti
   return undefined;
 }
 
-/** Returns where a collection's name and section end; -1 for any other key. No array begins with the letter of a keyspace. */
+/** Returns where a collection's name and section end; -1 for any other key. */
 function endOfSection(key: Uint8Array, start: number, end: number): number {
+  // No array begins with the letter of a keyspace.
   const nameAt = key[start] === TXN_PREFIX ? start + KEYSPACE_BYTES : start;
   const at = (key[nameAt] === TEXT_CODE && endOfPart(key, nameAt)) || end;
   const section = OF_COLLECTION.find(
