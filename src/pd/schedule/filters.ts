@@ -33,7 +33,6 @@ export type Refusal =
   | "pause-leader-transfer"
   | "reject-leader"
   | "rule"
-  | "same-host"
   | "isolation";
 
 /** What filters need. */
