@@ -239,10 +239,10 @@ check("a bounded fetch brings at least one value, so a read that needs more stil
   await engine.close();
 });
 
-/** Reads values in order until they have `bytes`, as a page does. Returns their sizes, and the cost. */
+/** Reads values in order until they have `bytes`, as a page of a pass does. Returns their sizes, and the cost. */
 async function boundedRead(engine: Engine, numbers: readonly number[], bytes: number) {
   const snapshot = engine.snapshot();
-  snapshot.cold?.boundFetches({ bytes, atOnce: 8 });
+  snapshot.cold?.boundFetches({ bytes, atOnce: 8, byRange: true });
   const read = (): (number | undefined)[] => {
     let room = bytes;
     return numbers.flatMap((n) => {
@@ -278,6 +278,22 @@ check("a bounded fetch wastes one range on values that lie far apart, and none o
   assert.ok(apart.bytes < 2.2 * 400_000, `${apart.bytes} bytes`);
   const descending = await boundedRead(engine, everyNth(1, 81).reverse(), MIB);
   assert.equal([descending.sizes, descending.trips], [Array(81).fill(10_000), 1 + 80 / 8]);
+  await engine.close();
+});
+
+check("the ranges of one fetch share its bytes, and the values that they pass count too", async () => {
+  const engine = await filled(2000, 400, NO_HITS);
+  // The first range is short, because the later keys lie below it.
+  for (const numbers of [[...everyNth(1, 90).map((n) => 1000 + n), ...everyNth(1, 500)], everyNth(4, 500)]) {
+    const snapshot = engine.snapshot();
+    snapshot.cold?.boundFetches({ bytes: 40_000, atOnce: 8, byRange: true });
+    const miss = attempt(snapshot, () => numbers.map((n) => snapshot.get("default", utf8(keyOf(n)))));
+    assert.ok(miss instanceof Miss);
+    const { bytes } = await fetchesOf(miss.fetch);
+    snapshot.close();
+    const keyBytes = numbers.length * (1 + keyOf(0).length);
+    assert.ok(bytes <= 40_000 + 8 * 400 + keyBytes, `${bytes} bytes`);
+  }
   await engine.close();
 });
 

@@ -31,10 +31,15 @@ export interface ColdReads {
 export interface FetchBound {
   /** A fetch reads values in the order of their misses, and leaves the rest out when it has brought these bytes. */
   readonly bytes: number;
-  /** The most values that are read at a time. A fetch can exceed `bytes` by so many. */
+  /** The most gets that run at a time. A fetch can exceed `bytes` by so many values, and by the keys that were missed. */
   readonly atOnce: number;
   /** So many values or fewer come in one trip. Of more, one comes first and shows their size. Absent: 1. */
   readonly unmeasured?: number;
+  /**
+   * Whether ascending values may come as a range. That saves trips, but can spend all of `bytes` on old versions, which
+   * only a long read makes up for.
+   */
+  readonly byRange?: boolean;
 }
 
 /** A snapshot, or a view of one. */

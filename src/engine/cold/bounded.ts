@@ -1,6 +1,7 @@
 /**
  * The fetches of a snapshot whose read ends at a number of bytes. A get learns the size of its value too late, so only
- * a few gets may run at a time. A range stops at its bytes by itself, so it brings many values in one trip.
+ * a few gets may run at a time. A range stops at its bytes by itself, so it brings many values in one trip,
+ * but also all that lies between them.
  */
 import { compareBytes, KIB, nextKey } from "../../base/index.js";
 import { CF_PREFIX } from "../cf.js";
@@ -44,9 +45,9 @@ export class BoundedFetches<S extends DiskSnapshot> {
       return fetcher.fetch(order, needs);
     for (const name of points.keys()) needs.delete(name);
     if (needs.size > 0) await fetcher.fetch(order, needs);
-    // At least one value comes, whatever the bound, so each run gets further than the one before.
+    // At least one trip is made, whatever the bound, so each run gets further than the one before.
     for (let room = Math.max(1, bound.bytes); room > 0 && points.size > 0 && !order.isReleased;) {
-      const range = this.doRangesPay ? rangeOver(points, bound) : undefined;
+      const range = bound.byRange === true && this.doRangesPay ? rangeOver(points, room, bound.atOnce) : undefined;
       room -= await (range === undefined ? this.byGets(points, room, bound.atOnce) : this.byRange(points, range));
     }
   }
@@ -62,27 +63,28 @@ export class BoundedFetches<S extends DiskSnapshot> {
     return fetched.bytes - bytesBefore;
   }
 
-  /** Answers the points that the range reaches, and returns their bytes. If it fails, gets find the damaged keys. */
+  /** Answers the points that the range reaches, and returns all its bytes. If it fails, gets find the damaged keys. */
   private async byRange(points: Points, range: Need): Promise<number> {
     const { fetched } = this.order;
     const [countBefore, bytesBefore] = [points.size, fetched.bytes];
     await this.fetcher.fetch(this.order, new Map([[">", range]]));
-    let bytes = 0;
+    const bytes = fetched.bytes - bytesBefore;
+    let passedBytes = bytes;
     for (const [name, { key }] of points) {
       const found = fetched.spanAt(key, false)?.pointOf(key);
       if (found === undefined) continue;
       fetched.named.set(name, found);
       points.delete(name);
-      bytes += sizeOf(found);
+      passedBytes -= sizeOf(found);
     }
     const count = countBefore - points.size;
-    this.doRangesPay = count > 0 && fetched.bytes - bytesBefore - bytes <= count * PASSED_BYTES_MAX;
+    this.doRangesPay = count > 0 && passedBytes <= count * PASSED_BYTES_MAX;
     return bytes;
   }
 }
 
 /** Returns the range from the first missed value over those above it; undefined if one trip of gets brings as many. */
-function rangeOver(points: Points, bound: FetchBound): Need | undefined {
+function rangeOver(points: Points, room: number, atOnce: number): Need | undefined {
   const { key: first } = points.values().next().value as Need;
   if (first[0] !== CF_PREFIX.default) return undefined;
   let [last, count] = [first, 0];
@@ -91,7 +93,7 @@ function rangeOver(points: Points, bound: FetchBound): Need | undefined {
     if (compareBytes(key, last) > 0) last = key;
     count++;
   }
-  if (count <= bound.atOnce) return undefined;
-  const [items, bytes] = [RANGE_ITEMS_PER_VALUE * count, Math.ceil(bound.bytes) + count * first.length];
+  if (count <= atOnce) return undefined;
+  const [items, bytes] = [RANGE_ITEMS_PER_VALUE * count, Math.ceil(room) + count * first.length];
   return { kind: "forward", key: first, bound: nextKey(last), items, bytes, skipMax: 0, only: ALL_KEYS };
 }

@@ -107,7 +107,7 @@ function pageBound(askedBytes: number, isPass: boolean): FetchBound | undefined 
   const bytes = scanPageBytes(askedBytes);
   if (bytes === undefined) return undefined;
   const atOnce = valuesAtOnce();
-  if (isPass) return { bytes, atOnce: Math.min(atOnce, PASS_VALUES_AT_ONCE) };
+  if (isPass) return { bytes, atOnce: Math.min(atOnce, PASS_VALUES_AT_ONCE), byRange: true };
   return { bytes, atOnce, unmeasured: Math.min(atOnce, UNMEASURED_VALUES) };
 }
 
