@@ -16,7 +16,7 @@ import {
 } from "../../src/base/kernel/index.js";
 import { composeTs, TS_MAX } from "../../src/format/codec/index.js";
 import { fromBigInt, kvrpcpb } from "../../src/format/pb/index.js";
-import { encodeBlock, FORMATS } from "../../src/tools/import_export/format/index.js";
+import { FORMATS } from "../../src/tools/import_export/format/index.js";
 import { batchesOfPage, secondsOfTs } from "../../src/tools/import_export/sides.js";
 import { seedOf } from "../support/seeds.js";
 import { agree, assertUntouched, bytesArbitrary, forAll, placementArbitrary } from "./support.js";
@@ -80,7 +80,13 @@ async function checkBlocks(pairs: readonly Pair[], prefix: Uint8Array): Promise<
         firstKey: Uint8Array.from(batch.at(0)?.key ?? []),
         lastKey: Uint8Array.from(batch.at(-1)?.key ?? []),
       });
-      assert.is(Buffer.compare(await encodeBlock(block, true), await FORMATS.binary.txnEncoder.encode(batch)), 0);
+      assert.is(
+        Buffer.compare(
+          await FORMATS.binary.txnEncoder.encodeBlock(block),
+          await FORMATS.binary.txnEncoder.encode(batch),
+        ),
+        0,
+      );
     }
   }
 }

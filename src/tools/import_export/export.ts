@@ -14,7 +14,14 @@ import {
 import { GcTooEarlyError, type KeyRange } from "../../client/index.js";
 import { type Output, openOutput } from "../../engine/external_storage/index.js";
 import { type Batch, firstKeyOf, isBlock, lastKeyOf } from "./batch.js";
-import { type Encoder, encodeBlock, FORMATS, type FormatName, type Totals } from "./format/index.js";
+import {
+  binaryEncoder,
+  type Compression,
+  type Encoder,
+  FORMATS,
+  type FormatName,
+  type Totals,
+} from "./format/index.js";
 import type { ProgressLine } from "./progress.js";
 import { ahead, type Reader } from "./sides.js";
 import { loadedTotals, noTotals, type SavedTotals, savedTotals, withPairs } from "./totals.js";
@@ -32,6 +39,8 @@ export interface ExportState extends SavedTotals {
 export interface ExportPlan {
   readonly path: string;
   readonly format: FormatName;
+  /** Of the binary format. Absent: "zstd". */
+  readonly compression?: Compression;
   /** Whether the file says that its pairs are transactional. */
   readonly isTxn?: boolean;
   readonly range: KeyRange<Uint8Array>;
@@ -62,7 +71,8 @@ export interface Exported {
   readonly timestamp: bigint | undefined;
 }
 
-function encoderOf({ format, isTxn = false }: ExportPlan): Encoder {
+function encoderOf({ compression, format, isTxn = false }: ExportPlan): Encoder {
+  if (format === "binary") return binaryEncoder(isTxn, compression);
   return isTxn ? FORMATS[format].txnEncoder : FORMATS[format].encoder;
 }
 
@@ -108,7 +118,7 @@ async function* encodedBatches(
 function encode(plan: ExportPlan, batch: Batch): Promise<Uint8Array> {
   if (!isBlock(batch)) return Promise.resolve(encoderOf(plan).encode(batch));
   assert(plan.format === "binary", "only a binary file is read in blocks");
-  return encodeBlock(batch, plan.isTxn === true);
+  return binaryEncoder(plan.isTxn === true, plan.compression).encodeBlock(batch);
 }
 
 function openReader(plan: ExportPlan, saved: ExportState | undefined): Promise<Reader<Batch>> {

@@ -3,6 +3,7 @@ export { type Exported, type ExportPlan, exportPairs } from "./export.js";
 export {
   booleanOf,
   type ColumnChoice,
+  type Compression,
   DataError,
   type DataPair,
   DECIMAL_MARKS,

@@ -210,6 +210,7 @@ test("a new PD begins above the backup, though its clock is a day behind", async
   const tomorrow = composeTs(BigInt(Date.now() + 24 * 3600 * 1000), 0n);
   const pd = { keyspaces: [], config: {}, placementRules: [], regionLabels: [], barriers: [] };
   const content = {
+    format: 5,
     mode: "V1",
     clusterId: "77",
     timestamp: `${tomorrow}`,

@@ -7,6 +7,7 @@ import type { Source, Tail } from "../../../src/tools/backup/continuous/source.j
 import { recordText } from "../../../src/tools/backup/log/record.js";
 import { packChanges } from "../../../src/tools/backup/log/segment.js";
 import {
+  BACKUP_FORMATS,
   type BackupFile,
   MANIFEST_NAME,
   type Manifest,
@@ -112,6 +113,7 @@ async function writeBase(
   }
   const { clusterId } = store;
   return writeManifest(place, {
+    format: BACKUP_FORMATS.deflate,
     mode: "V1",
     clusterId,
     timestamp: `${ts}`,

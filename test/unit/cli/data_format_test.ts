@@ -5,6 +5,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { utf8 } from "../../../src/base/index.js";
 import {
+  binaryEncoder,
   DataError,
   type DataPair,
   FORMAT_NAMES,
@@ -26,8 +27,7 @@ async function read(name: FormatName, bytes: Uint8Array, size = 1 << 16): Promis
   return pairs;
 }
 
-async function write(name: FormatName, pairs: readonly DataPair[]): Promise<Buffer> {
-  const { encoder } = FORMATS[name];
+async function write(name: FormatName, pairs: readonly DataPair[], encoder = FORMATS[name].encoder): Promise<Buffer> {
   const end = await encoder.end({ ...TOTALS, pairs: pairs.length });
   return Buffer.concat([encoder.head, await encoder.encode(pairs), end]);
 }
@@ -212,8 +212,11 @@ test("binary: every damaged byte and every cut is noticed", async () => {
 
 test("binary: a pair above 128 MiB comes back, but a small block cannot claim so much", async () => {
   const value = Buffer.alloc(129 << 20, "large");
-  const [small, large] = await read("binary", await write("binary", [pair("a", "1"), pair("b", value)]), 1 << 24);
-  assert.ok(small?.value.length === 1 && value.equals(large?.value ?? Buffer.of()));
+  for (const compression of ["zstd", "deflate"] as const) {
+    const file = await write("binary", [pair("a", "1"), pair("b", value)], binaryEncoder(false, compression));
+    const [small, large] = await read("binary", file, 1 << 24);
+    assert.ok(small?.value.length === 1 && value.equals(large?.value ?? Buffer.of()), compression);
+  }
   const bytes = await write("binary", [pair("a", "1")]);
   const block = bytes.subarray(8, 24 + bytes.readUInt32LE(8));
   block.writeUInt32LE(value.length, 4);

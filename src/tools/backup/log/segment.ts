@@ -2,7 +2,7 @@
  * One file of the log: all changes of a time interval. PERSISTED: docs/reference/formats.md. A change that
  * an older program would misread needs a new number.
  *
- * Unlike a base, a segment uses deflate. In a rolling upgrade, the log can pass to a writer of 0.8.0. That writer takes
+ * A segment stays in deflate. In a rolling upgrade, the log can pass to a writer of 0.8.0. That writer takes
  * a last segment with another number for a lost one, and leaves a gap in the log that lasts until its next base.
  */
 import { promisify } from "node:util";

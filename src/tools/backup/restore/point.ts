@@ -10,7 +10,7 @@ import { aheadMax, fetchedAhead, numbersFrom } from "../log/ahead.js";
 import { type FoundGeneration, generationsIn, type Origin } from "../log/generations.js";
 import type { ChangeBlock, SegmentHead } from "../log/segment.js";
 import { type BaseList, type BaseMark, isDamage, type LogTarget, orDamage } from "../log/target.js";
-import { MANIFEST_NAME, type Manifest, verifiedBackup } from "../snapshot/manifest.js";
+import { MANIFEST_NAME, type Manifest, NewerBackupError, verifiedBackup } from "../snapshot/manifest.js";
 import { GAP_TEXT, notFollowing, reachOf } from "./spans.js";
 
 export interface RestorePoint {
@@ -96,7 +96,8 @@ async function pointInLog(
   for (const mark of marks.filter(givesUpTo(at)).reverse()) {
     const base = target.bases.below(mark.name);
     const manifest = await verifiedBackup(base).catch((error: unknown) => {
-      if (!isDamage(error)) throw error;
+      // The log of an older base may end before this one, whose writes another version can still restore.
+      if (!isDamage(error) || error instanceof NewerBackupError) throw error;
       passed.push(error.message.replace(/; take another copy.*/, ""));
     });
     if (manifest === undefined) continue;

@@ -7,12 +7,11 @@ import { patiently, RegionShare, snapshotAt, timeOf, withClient } from "../../im
 import { type Copying, copyPart, notBegun } from "./copy.js";
 import { BackupJournal, type PartProgress, removeLeftovers } from "./journal.js";
 import {
-  BACKUP_FORMAT,
+  BACKUP_FORMATS,
   type BackupFile,
   lostFiles,
   MANIFEST_NAME,
   type Manifest,
-  type ManifestContent,
   readManifest,
   writeManifest,
 } from "./manifest.js";
@@ -45,7 +44,7 @@ interface Run extends Copying {
   readonly note: (text: string) => void;
   readonly parts: readonly NamedPart[];
   /** What the manifest says besides the parts. */
-  readonly head: Pick<ManifestContent, "clusterId" | "pd">;
+  readonly head: Pick<Manifest, "clusterId" | "format" | "pd">;
   readonly leftOutOfPd: readonly string[];
 }
 
@@ -56,12 +55,13 @@ export async function backUp(
   options: BackupOptions = {},
 ): Promise<Manifest> {
   const { folders = [], key, note = () => {}, signal } = options;
+  const isBase = folders.length > 0;
   const fileBytesMax = async (): Promise<number> => {
     const { regions } = await RegionShare.of(pd, EMPTY_BYTES, EMPTY_BYTES);
     return regions * REGION_BYTES_MAX;
   };
   // A base is in a generation of its store, and each short run would wait for the lock of the one before.
-  const outer = backupLocation(where, { fileBytesMax, key, hasOneWriter: folders.length > 0 });
+  const outer = backupLocation(where, { fileBytesMax, key, hasOneWriter: isBase });
   const place = folders.reduce((within, name) => within.below(name), outer);
   // Taken first: if the cluster has no transactional keys after it, it had none at this timestamp.
   const began = await patiently(() => pd.getTimestamps(1));
@@ -72,13 +72,16 @@ export async function backUp(
   const leftOutOfPd: string[] = [];
   const state = await readPdState(pd, (what) => void leftOutOfPd.push(what));
   const parts = partsOf(access, state.keyspaces);
+  // 0.8.0 takes a base of a newer format for a damaged one, and restores an older state as if it were the newest.
+  const compression = isBase ? "deflate" : "zstd";
+  const format = BACKUP_FORMATS[compression];
   // With the format, no version finishes a backup whose files it cannot read, and then labels it as its own.
-  const layout = JSON.stringify([access.mode, parts, BACKUP_FORMAT]);
-  return BackupJournal.in(place, { clusterId, layout }, folders.length > 0, async (journal) => {
+  const layout = JSON.stringify([access.mode, parts, format]);
+  return BackupJournal.in(place, { clusterId, layout }, isBase, async (journal) => {
     const run: Run = {
-      ...{ place, access, journal, progress, signal, note, parts, leftOutOfPd },
+      ...{ place, access, compression, journal, progress, signal, note, parts, leftOutOfPd },
       ...savingOf(where, options),
-      head: { clusterId, pd: state },
+      head: { clusterId, format, pd: state },
     };
     const manifest = await resumeOrBegin(run, began);
     await removeLeftovers(place, manifest, note);
@@ -151,7 +154,7 @@ async function copyAt(run: Run, timestamp: bigint): Promise<Manifest> {
 
 const filesOf = (parts: readonly PartProgress[]): readonly BackupFile[] => parts.flatMap(({ files }) => files);
 
-async function contentAt(run: Run, timestamp: bigint): Promise<ManifestContent> {
+async function contentAt(run: Run, timestamp: bigint): Promise<Manifest> {
   const { access, head, journal, place } = run;
   let parts = await copyParts(run, timestamp);
   // Only here, and only by size: each short run would spend its time on the files of the earlier ones.
@@ -162,6 +165,7 @@ async function contentAt(run: Run, timestamp: bigint): Promise<ManifestContent> 
     await checkPresent(place, filesOf(parts));
   }
   return {
+    format: head.format,
     mode: access.mode,
     clusterId: head.clusterId,
     timestamp: `${timestamp}`,

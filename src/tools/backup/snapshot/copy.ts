@@ -4,6 +4,7 @@ import { fromHex, ToolError, toHex } from "../../../base/index.js";
 import type { BackupLocation, Output } from "../../../engine/external_storage/index.js";
 import {
   type Batch,
+  type Compression,
   type ExportPlan,
   exportPairs,
   type ProgressLine,
@@ -20,6 +21,7 @@ const NO_PAIRS: Reader = { timestamp: undefined, read: async function* () {} };
 export interface Copying {
   readonly place: BackupLocation;
   readonly access: Access;
+  readonly compression: Compression;
   readonly journal: BackupJournal;
   readonly progress: ProgressLine;
   readonly signal: AbortSignal | undefined;
@@ -71,7 +73,7 @@ type FileOptions = Pick<ExportPlan, "identity" | "saveMs" | "signal">;
 
 /** Writes the file that follows `before` in its part. */
 async function writeFile(
-  { place, progress }: Copying,
+  { compression, place, progress }: Copying,
   { name: first, ...part }: NamedPart,
   before: readonly BackupFile[],
   source: FileOptions & Pick<ExportPlan, "open">,
@@ -86,7 +88,7 @@ async function writeFile(
   const { totals } = await exportPairs(
     {
       ...source,
-      ...{ path: place.pathOf(name), format: "binary", isTxn, range: {} },
+      ...{ path: place.pathOf(name), format: "binary", compression, isTxn, range: {} },
       ...{ progress: { show }, shareBefore: () => undefined, onResume: () => {} },
     },
     (_path, ...resumption) => digest.output(...resumption),

@@ -1,7 +1,7 @@
 /**
  * manifest.json of a backup: what it holds, and size and SHA-256 of each file. It is written last, so a
  * directory with one is complete. PERSISTED: a change that an older program would misread needs a new
- * number; a field that it can ignore does not.
+ * number; a field that it can ignore does not. Every format keeps the checksum, by which a newer one differs from damage.
  */
 
 import { createHash } from "node:crypto";
@@ -9,14 +9,15 @@ import { rethrowAssertion, ToolError, utf8 } from "../../../base/index.js";
 import type { ApiVersionName } from "../../../client/index.js";
 import type { InputFile } from "../../../engine/external_storage/index.js";
 import { type BackupLocation, backupLocation, textIn } from "../../../engine/external_storage/index.js";
-import type { SavedTotals } from "../../import_export/index.js";
+import type { Compression, SavedTotals } from "../../import_export/index.js";
 import type { PdState } from "./pd_state.js";
 
 export const MANIFEST_NAME = "manifest.json";
 const BR_META_NAME = "backupmeta";
-/** Each earlier format is a subset of this one, so one reader serves them all. */
-export const BACKUP_FORMAT = 5;
-const READABLE_FORMATS = [1, 2, 3, 4, BACKUP_FORMAT];
+/** The format of a backup, by the compression of its files. */
+export const BACKUP_FORMATS: Readonly<Record<Compression, number>> = { deflate: 4, zstd: 5 };
+/** Each is a subset of the next, so one reader serves them all. */
+const READABLE_FORMATS = [1, 2, 3, ...Object.values(BACKUP_FORMATS)];
 const FILES_ASKED_MAX = 32;
 
 /** Where the pairs of a file belong. */
@@ -52,7 +53,8 @@ export interface Manifest {
   readonly leftOut?: readonly string[];
 }
 
-export type ManifestContent = Omit<Manifest, "format">;
+/** The backup is intact, but a newer version wrote it. */
+export class NewerBackupError extends ToolError {}
 
 export async function sha256Of(file: InputFile): Promise<string> {
   const hash = createHash("sha256");
@@ -96,8 +98,7 @@ export function filesByPart(files: readonly BackupFile[]): readonly (readonly Ba
   return [...parts.values()];
 }
 
-export async function writeManifest(place: BackupLocation, content: ManifestContent): Promise<Manifest> {
-  const manifest = { format: BACKUP_FORMAT, ...content };
+export async function writeManifest(place: BackupLocation, manifest: Manifest): Promise<Manifest> {
   const whole = { ...manifest, sha256: checksumOf(manifest) };
   await place.replace(MANIFEST_NAME, utf8(`${JSON.stringify(whole, null, 2)}\n`));
   return manifest;
@@ -135,7 +136,7 @@ export async function readManifest(place: BackupLocation): Promise<Manifest> {
   const manifest = parsed(text);
   if (manifest === undefined) throw new ToolError(`${path} is damaged; take another copy`);
   if (READABLE_FORMATS.includes(manifest.format)) return manifest;
-  throw new ToolError(`${path} has format ${manifest.format}; use the version of Rutile that wrote it`);
+  throw new NewerBackupError(`${path} has format ${manifest.format}; use the version of Rutile that wrote it`);
 }
 
 function parsed(text: string): Manifest | undefined {

@@ -4,7 +4,7 @@
  */
 
 import { promisify } from "node:util";
-import { constants, crc32, inflateRaw, type ZstdOptions, zstdCompress, zstdDecompress } from "node:zlib";
+import { constants, crc32, deflateRaw, inflateRaw, type ZstdOptions, zstdCompress, zstdDecompress } from "node:zlib";
 import { concatBytes, GIB, KIB, MIB, rethrowAssertion, utf8 } from "../../../base/index.js";
 import { type ExportBlock, EXPORT_PAIR_HEAD_BYTES as PAIR_HEAD_BYTES } from "../../../base/kernel/index.js";
 import { ExactReader } from "../../../engine/external_storage/index.js";
@@ -19,8 +19,6 @@ import {
 } from "./pair.js";
 
 const MAGIC = utf8("RUTILE\n");
-const FORMAT_NUMBER = 2;
-const HEAD = concatBytes(MAGIC, Uint8Array.of(FORMAT_NUMBER));
 /** Stored length, length when unpacked, pairs, checksum: u32 each, little-endian. */
 const BLOCK_HEAD_BYTES = 16;
 const CHECKED_HEAD_BYTES = 12;
@@ -29,6 +27,8 @@ const TOTALS_BYTES = 24;
 const TXN_MARK = 1;
 /** A larger block is stored without compression: so a small file cannot claim much memory. */
 const PACKED_BYTES_MAX = 2 * RECORD_BYTES_MAX;
+/** Leaves room for bytes that grow under deflate. */
+const DEFLATED_BYTES_MAX = PACKED_BYTES_MAX - 2 * MIB;
 /** The largest write that a store can be set to take, and room for the small pairs before it. */
 const BLOCK_BYTES_MAX = GIB + 2 * MIB;
 /** Each chunk of zlib's output waits for a turn of the event loop. */
@@ -42,32 +42,43 @@ const UNPACKING = { [constants.ZSTD_d_windowLogMax]: 23 };
 
 const compress = promisify<Uint8Array, ZstdOptions, Buffer>(zstdCompress);
 const decompress = promisify<Uint8Array, ZstdOptions, Buffer>(zstdDecompress);
+const deflate = promisify(deflateRaw);
 const inflate = promisify(inflateRaw);
 
-/** Returns the content of a block. Rejects as soon as it exceeds `length`. */
-type Unpack = (stored: Buffer, length: number) => Promise<Buffer>;
+/** The formats differ only in their compression. */
+interface Codec {
+  readonly formatNumber: number;
+  pack(content: Uint8Array): Promise<Uint8Array>;
+  /** Returns the content of a block. Rejects as soon as it exceeds `length`. */
+  unpack(stored: Buffer, length: number): Promise<Buffer>;
+}
+
+export type Compression = "deflate" | "zstd";
 
 const limitsFor = (length: number) => ({ maxOutputLength: Math.max(length, 1), chunkSize: chunkSizeFor(length) });
 
-/** By the format's number. The formats differ in nothing else. */
-const UNPACKS: ReadonlyMap<number | undefined, Unpack> = new Map<number, Unpack>([
-  [1, (stored, length) => inflate(stored, limitsFor(length))],
-  [
-    FORMAT_NUMBER,
-    async (stored, length) =>
+const CODECS: Readonly<Record<Compression, Codec>> = {
+  deflate: {
+    formatNumber: 1,
+    pack: (content) =>
+      deflate(content, { level: content.length > DEFLATED_BYTES_MAX ? 0 : 1, chunkSize: chunkSizeFor(content.length) }),
+    unpack: (stored, length) => inflate(stored, limitsFor(length)),
+  },
+  // A block is a shorter frame, or else its content itself. So a reader can tell them apart by their length.
+  zstd: {
+    formatNumber: 2,
+    async pack(content) {
+      if (content.length > PACKED_BYTES_MAX) return content;
+      const frame = await compress(content, { params: PACKING, chunkSize: chunkSizeFor(content.length) });
+      return frame.length < content.length ? frame : content;
+    },
+    unpack: async (stored, length) =>
       stored.length === length ? stored : decompress(stored, { ...limitsFor(length), params: UNPACKING }),
-  ],
-]);
+  },
+};
 
-/** Returns a shorter Zstandard frame, or else `content` itself. So a reader can tell them apart by their length. */
-async function packed(content: Uint8Array): Promise<Uint8Array> {
-  if (content.length > PACKED_BYTES_MAX) return content;
-  const frame = await compress(content, { params: PACKING, chunkSize: chunkSizeFor(content.length) });
-  return frame.length < content.length ? frame : content;
-}
-
-async function blockOf(content: Uint8Array, pairs: number): Promise<Uint8Array> {
-  const stored = await packed(content);
+async function blockOf(codec: Codec, content: Uint8Array, pairs: number): Promise<Uint8Array> {
+  const stored = await codec.pack(content);
   const head = Buffer.alloc(BLOCK_HEAD_BYTES);
   head.writeUInt32LE(stored.length, 0);
   head.writeUInt32LE(content.length, 4);
@@ -94,11 +105,6 @@ export function contentOf(pairs: readonly DataPair[], isTxn: boolean): Uint8Arra
   return content;
 }
 
-/** Returns what the binary encoder returns for the same pairs. */
-export function encodeBlock({ content, pairs }: ExportBlock, isTxn: boolean): Promise<Uint8Array> {
-  return blockOf(isTxn ? concatBytes(content, Uint8Array.of(TXN_MARK)) : content, pairs);
-}
-
 function totalsContent({ bytes, checksum, pairs }: Totals): Uint8Array {
   const content = Buffer.alloc(TOTALS_BYTES);
   content.writeBigUInt64LE(BigInt(pairs), 0);
@@ -107,12 +113,20 @@ function totalsContent({ bytes, checksum, pairs }: Totals): Uint8Array {
   return content;
 }
 
+interface BinaryEncoder extends Encoder {
+  /** Returns what `encode` returns for the same pairs. */
+  encodeBlock(block: ExportBlock): Promise<Uint8Array>;
+}
+
 /** `isTxn`: whether each block says that its pairs are transactional. */
-export function binaryEncoder(isTxn: boolean): Encoder {
+export function binaryEncoder(isTxn: boolean, compression: Compression = "zstd"): BinaryEncoder {
+  const codec = CODECS[compression];
   return {
-    head: HEAD,
-    encode: (pairs) => blockOf(contentOf(pairs, isTxn), pairs.length),
-    end: (totals) => blockOf(totalsContent(totals), 0),
+    head: concatBytes(MAGIC, Uint8Array.of(codec.formatNumber)),
+    encode: (pairs) => blockOf(codec, contentOf(pairs, isTxn), pairs.length),
+    encodeBlock: ({ content, pairs }) =>
+      blockOf(codec, isTxn ? concatBytes(content, Uint8Array.of(TXN_MARK)) : content, pairs),
+    end: (totals) => blockOf(codec, totalsContent(totals), 0),
   };
 }
 
@@ -159,7 +173,7 @@ interface Block {
   readonly isTxn: boolean;
 }
 
-async function readBlock(reader: ExactReader, unpack: Unpack): Promise<Block> {
+async function readBlock(reader: ExactReader, codec: Codec): Promise<Block> {
   const at = reader.offset;
   const head = await reader.take(BLOCK_HEAD_BYTES);
   const cut = `the file ends at byte ${at + head.length}, before its end block; ${DAMAGED}`;
@@ -175,7 +189,7 @@ async function readBlock(reader: ExactReader, unpack: Unpack): Promise<Block> {
   const checksum = crc32(stored, crc32(head.subarray(0, CHECKED_HEAD_BYTES)));
   if (checksum !== head.readUInt32LE(12)) throw new DataError(damaged);
   try {
-    const content = await unpack(stored, length);
+    const content = await codec.unpack(stored, length);
     if (content.length !== length) throw new RangeError("a block is shorter than its head says");
     const count = head.readUInt32LE(8);
     return { content, count, isTxn: content[endOfPairs(content, count)] === TXN_MARK };
@@ -192,18 +206,18 @@ export function isBinaryExport(head: Buffer): boolean {
 
 export const BINARY_DECODER: Decoder = async function* decode(chunks) {
   const reader = new ExactReader(chunks[Symbol.asyncIterator]());
-  const head = await reader.take(HEAD.length);
+  const head = await reader.take(MAGIC.length + 1);
   if (!head.subarray(0, MAGIC.length).equals(MAGIC)) {
     throw new DataError("this is not a binary export; specify its format with --format");
   }
-  const unpack = UNPACKS.get(head[MAGIC.length]);
-  if (unpack === undefined) {
-    const known = `this version reads up to ${FORMAT_NUMBER}`;
+  const codec = Object.values(CODECS).find(({ formatNumber }) => formatNumber === head[MAGIC.length]);
+  if (codec === undefined) {
+    const known = `this version reads up to ${CODECS.zstd.formatNumber}`;
     throw new DataError(`the file has format ${head[MAGIC.length]}, ${known}; use a newer version of Rutile`);
   }
   let count = 0;
   for (;;) {
-    const block = await readBlock(reader, unpack);
+    const block = await readBlock(reader, codec);
     if (block.count > 0) {
       yield* batchesOf(block, count);
       count += block.count;

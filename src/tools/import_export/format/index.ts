@@ -6,7 +6,7 @@ import { jsonlDecoder, jsonlEncoder } from "./jsonl.js";
 import { DataError, type Decoder, type Encoder } from "./pair.js";
 import { headText, peek } from "./text.js";
 
-export { encodeBlock } from "./binary.js";
+export { binaryEncoder, type Compression } from "./binary.js";
 export type { ColumnChoice } from "./columns.js";
 export { EPOCH_FIX, EPOCH_UNITS } from "./fields.js";
 export type { Notes } from "./notes.js";

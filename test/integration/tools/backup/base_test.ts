@@ -97,7 +97,7 @@ function assertRestores(...args: string[]): Promise<string> {
 
 test("in a folder, killed runs add up to the totals of one file, and an undo reads all pieces", async () => {
   const [where, whole] = [tmpDir("bases"), tmpDir("whole")];
-  assert.is((await inKilledRuns(where)).format, 5);
+  assert.is((await inKilledRuns(where)).format, 4);
   const base = join(where, "base");
   assert.not(readdirSync(base).some((name) => name.includes(".part")));
   writeFileSync(join(whole, ".DS_Store"), "");

@@ -1,0 +1,44 @@
+/** No version takes an intact base for a damaged one, and then restores an older state as the newest. */
+import { cpSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "uvu";
+import * as assert from "uvu/assert";
+import { backupLocation } from "../../../../src/engine/external_storage/index.js";
+import { baseNameAt, LogTarget } from "../../../../src/tools/backup/log/target.js";
+import { readManifest, writeManifest } from "../../../../src/tools/backup/snapshot/manifest.js";
+import { refused, restored } from "../../../support/backup/moments.js";
+import { Shop } from "../../../support/backup/shop.js";
+
+/** Returns a stopped store whose target has one base, with a pair in it. */
+async function backedUpShop() {
+  const shop = new Shop({ "backup.restore-if-empty": true });
+  await new Shop({ "backup.continuous": "" }).with((db) => db.put("a", "1"), shop.dir);
+  await shop.with((db) => shop.mark(db, "b", "2"));
+  const target = new LogTarget(backupLocation(shop.target));
+  const [mark] = (await target.listBases()).marks;
+  assert.ok(mark);
+  const base = target.bases.below(mark.name);
+  return { shop, target, mark, base, manifest: await readManifest(base) };
+}
+
+test("a base has the formats that 0.8.0 reads", async () => {
+  const { base, manifest, shop } = await backedUpShop();
+  assert.is(manifest.format, 4);
+  const heads = manifest.files.map(({ name }) => readFileSync(base.pathOf(name)).toString("latin1", 0, 8));
+  assert.equal([...new Set(heads)], ["RUTILE\n\x01"]);
+  assert.equal(await restored(shop.target), ["a=1", "b=2"]);
+});
+
+test("a restore refuses a base of a newer format, although an older base is there", async () => {
+  const { base, manifest, mark, shop, target } = await backedUpShop();
+  const firstTs = mark.firstTs + 1n;
+  const name = baseNameAt(firstTs);
+  cpSync(base.pathOf(), target.bases.pathOf(name), { recursive: true });
+  await writeManifest(target.bases.below(name), { ...manifest, format: 99 });
+  await target.addMark({ ...mark, name, firstTs });
+  const [copy, reason] = [join(shop.folder, "copy"), /has format 99; use the version of Rutile that wrote it/];
+  assert.match(await refused("--data-dir", copy, "restore", shop.target), reason);
+  assert.match(await shop.with(async () => "started", copy).catch((error: Error) => error.message), reason);
+});
+
+test.run();
