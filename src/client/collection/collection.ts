@@ -22,7 +22,7 @@ import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
 import { dropIndex } from "./indexes.js";
 import type { RecordChange, RecordVersion } from "./layout.js";
 import { migrate } from "./passes.js";
-import { checkNoSecond, joined, OpenIndex, OrderedRecords, snapshotOf } from "./read/ordered.js";
+import { joined, OpenIndex, OrderedRecords, snapshotOf } from "./read/ordered.js";
 import { type GivenRange, RecordOrder } from "./read/ranges.js";
 import { watchRecords } from "./read/watching.js";
 import { lossOf } from "./schema_loss.js";
@@ -162,8 +162,7 @@ export class OpenCollection extends OrderedRecords {
   }
 
   watch(options: GivenRange & RecordWatchOptions<unknown> = {}, second?: unknown): Watch<unknown, unknown> {
-    checkNoSecond(second);
-    return watchRecords(this.#store, this.#order, this.#hasArrayKey, options);
+    return watchRecords(this.#store, this.#order, this.#hasArrayKey, options, second);
   }
 
   index(name: string): OpenIndex {

@@ -532,11 +532,7 @@ withDb("options after the range are refused, because they would be ignored", asy
     }
   }
   await failure(Reflect.apply(all.page, all, [{ limit: 1 }, "a cursor"]), "InvalidArgument", "one object");
-  await failure(
-    Promise.try(() => Reflect.apply(all.watch, all, [{}, { initial: true }])),
-    "InvalidArgument",
-    "one object",
-  );
+  await failure(Reflect.apply(all.watch, all, [{}, { initial: true }]).next(), "InvalidArgument", "one object");
   await txn.rollback();
   assert.is(await all.count(), 1);
 });

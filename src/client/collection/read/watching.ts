@@ -8,6 +8,7 @@ import { beginWatch, type Watch } from "../../watch/watch.js";
 import { limitsOf, toParts } from "../arguments.js";
 import type { CollectionStore } from "../store.js";
 import type { RecordWatchOptions } from "../types.js";
+import { checkNoSecond } from "./ordered.js";
 import type { GivenRange, KeySelection, RecordOrder } from "./ranges.js";
 import { sourceOf } from "./sources.js";
 
@@ -51,6 +52,7 @@ export function watchRecords(
   order: RecordOrder,
   hasArrayKey: boolean,
   options: GivenRange & RecordWatchOptions<unknown>,
+  second: unknown,
 ): Watch<unknown, unknown> {
   const { host, layout } = store;
   const keyOf = (wire: Uint8Array): unknown => (hasArrayKey ? layout.partsOf(wire) : layout.partsOf(wire)[0]);
@@ -60,6 +62,7 @@ export function watchRecords(
     host.watches,
     { ...layout.coding, key: keyOf },
     () => {
+      checkNoSecond(second);
       const limits = limitsOf("watch", options);
       const { end, equal, key, start, startsWith, ...others } = options;
       if ("key" in options && isGiven(equal ?? start ?? end ?? startsWith))
