@@ -5,7 +5,7 @@ import { IN_TIDB_TEXT } from "../continuous/rules/base_state.js";
 import { fetchedAhead } from "../log/ahead.js";
 import type { SegmentHead } from "../log/segment.js";
 import { type BaseMark, type LogTarget, orDamage } from "../log/target.js";
-import { verifiedBackup } from "../snapshot/manifest.js";
+import { NewerBackupError, readManifest, verifiedBackup } from "../snapshot/manifest.js";
 
 /** Each point in time from the first to the last can be restored. */
 export interface RestorableSpan {
@@ -112,9 +112,13 @@ async function numbersFor(target: LogTarget, marks: readonly BaseMark[]): Promis
   return target.numbers(marks.length === 0 ? 0 : Math.min(...marks.map((it) => it.number)) - 1);
 }
 
-/** Without `readsAll`, it goes by the names of the files and by a few heads. */
+/** Without `readsAll`, it goes by the names of the files and by a few heads. Throws NewerBackupError. */
 export async function survey(target: LogTarget, readsAll: boolean): Promise<Survey> {
   const { marks, problems: ofMarks } = await target.listBases();
+  const newest = marks.at(-1);
+  // An older base would seem to cover the time of this one, which a restore refuses.
+  const manifest = newest && (await orDamage(readManifest(target.bases.below(newest.name))));
+  if (manifest instanceof NewerBackupError) throw manifest;
   const numbers = await (readsAll ? target.numbers() : numbersFor(target, marks));
   const faults = new Map([
     ...(readsAll ? await damagedSegments(target, numbers) : []),

@@ -113,7 +113,7 @@ function totalsContent({ bytes, checksum, pairs }: Totals): Uint8Array {
   return content;
 }
 
-interface BinaryEncoder extends Encoder {
+export interface BinaryEncoder extends Encoder {
   /** Returns what `encode` returns for the same pairs. */
   encodeBlock(block: ExportBlock): Promise<Uint8Array>;
 }

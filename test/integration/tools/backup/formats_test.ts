@@ -1,4 +1,7 @@
-/** No version takes an intact base for a damaged one, and then restores an older state as the newest. */
+/**
+ * No version takes an intact base for a damaged one, and then restores an older state as the newest.
+ * @full
+ */
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
@@ -29,7 +32,7 @@ test("a base has the formats that 0.8.0 reads", async () => {
   assert.equal(await restored(shop.target), ["a=1", "b=2"]);
 });
 
-test("a restore refuses a base of a newer format, although an older base is there", async () => {
+test("a restore and the status refuse a base of a newer format, although an older base is there", async () => {
   const { base, manifest, mark, shop, target } = await backedUpShop();
   const firstTs = mark.firstTs + 1n;
   const name = baseNameAt(firstTs);
@@ -38,6 +41,7 @@ test("a restore refuses a base of a newer format, although an older base is ther
   await target.addMark({ ...mark, name, firstTs });
   const [copy, reason] = [join(shop.folder, "copy"), /has format 99; use the version of Rutile that wrote it/];
   assert.match(await refused("--data-dir", copy, "restore", shop.target), reason);
+  assert.match(await refused("backup", "status", shop.target, "--max-age", "5m"), reason);
   assert.match(await shop.with(async () => "started", copy).catch((error: Error) => error.message), reason);
 });
 
