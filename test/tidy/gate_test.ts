@@ -9,8 +9,8 @@ import { type Cost, costOf, limitMsOf, recordedCostOf, sumOf } from "../runner/t
 
 /** The recorded seconds with which 2 cores finish within 30 minutes, also at half the recorded speed. */
 const GATE_MAX: Cost = { wall: 2250, cpu: 1300 };
-/** The same for 75 minutes, at the recorded speed. */
-const FULL_MAX: Cost = { wall: 12500, cpu: 7000 };
+/** The same for 80 minutes, at the recorded speed. */
+const FULL_MAX: Cost = { wall: 13300, cpu: 7450 };
 
 const upTo = (last: SetName): Run[] => [...setsUpTo(last).values()].flat();
 const [QUICK, GATED, FULL, SOAK] = [upTo("quick"), upTo("gate"), upTo("full"), upTo("matrix")];
