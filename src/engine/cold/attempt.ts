@@ -31,7 +31,9 @@ export interface ColdReads {
 export interface FetchBound {
   /** A fetch reads values in the order of their misses, and leaves the rest out when it has brought these bytes. */
   readonly bytes: number;
-  /** The most gets that run at a time. A fetch can exceed `bytes` by so many values, and by the keys that were missed. */
+  /**
+   * The most gets that run at a time. A fetch can exceed `bytes` by so many values, and by the keys that were missed.
+   */
   readonly atOnce: number;
   /** So many values or fewer come in one trip. Of more, one comes first and shows their size. Absent: 1. */
   readonly unmeasured?: number;

@@ -1,7 +1,8 @@
 /**
  * manifest.json of a backup: what it holds, and size and SHA-256 of each file. It is written last, so a
  * directory with one is complete. PERSISTED: a change that an older program would misread needs a new
- * number; a field that it can ignore does not. Every format keeps the checksum, by which a newer one differs from damage.
+ * number; a field that it can ignore does not. Every format keeps the checksum, by which a newer one differs from
+ * damage.
  */
 
 import { createHash } from "node:crypto";
