@@ -108,7 +108,7 @@ test("API V1: raw keys that look like versions stay, beside transactions and the
       assert.equal(values.map(text), ["raw", "raw", "raw"]);
       assert.is((await ctl(pd, "get", "--txn", "long")).out, `new${long}`);
       const { files, format } = await verifiedBackup(folder);
-      assert.equal([format, ...files.slice(0, 4).map(({ pairs }) => pairs)], [4, 3, 0, 0, 2]);
+      assert.equal([format, ...files.slice(0, 4).map(({ pairs }) => pairs)], [5, 3, 0, 0, 2]);
       assert.is(leftOut, "");
     },
   );
