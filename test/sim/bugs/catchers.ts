@@ -166,7 +166,9 @@ export const CATCHERS: ReadonlyMap<string, Catcher> = new Map([
   }),
   ...inFile("conformance/engine_cold", {
     made_up_absence: "reads show their snapshot, with caches of 0 bytes",
-    page_lacks_later_writes: "reads show their snapshot, with caches of 1048576 bytes",
+  }),
+  ...inFile("unit/engine/range_cache", {
+    page_lacks_later_writes: "every read equals the engine's",
   }),
   ...inFile("unit/store/storage/cold_reads", {
     max_ts_after_fetch: "a read that has waited shows the data",
