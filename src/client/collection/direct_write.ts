@@ -14,6 +14,7 @@ import { kvrpcpb } from "../../format/pb/index.js";
 import { WRITE_DECLINED } from "../../rpc/link/index.js";
 import { mapKey } from "../arguments.js";
 import { leaseTimeOf } from "../lease_time.js";
+import { beforeEnd } from "../region/backoff.js";
 import { ONE_PC_KEYS_MAX } from "../txn/commit/plan.js";
 import { checkedWrite, commitsInOneCall, directBytesMax, directWrite, writeOnce } from "../txn/direct/calls.js";
 import type { DirectMutation } from "../txn/direct/prewrite_bytes.js";
@@ -72,7 +73,7 @@ export async function writeDirectly<T>(
   latched: LatchedCall,
 ): Promise<Decision<T> | undefined> {
   const { context, host, layout } = store;
-  const op = context.newOp(latched.options);
+  const { op, options } = latched;
   // An old start_ts makes every recent write of its keys a conflict. Keys that are expected to be absent have none.
   const prefetchedTs = expectsNew ? context.prefetched.take(leaseTimeOf(context.parts.time)) : undefined;
   // This await also lets the client's earlier gets leave first.
@@ -81,7 +82,9 @@ export async function writeDirectly<T>(
   const known = new Map<string, Entry | undefined>();
   let olds: readonly (Entry | undefined)[] = [];
   if (!expectsNew) {
-    const [definition, ...found] = await host.pairs.getEntries(layout.definitionKey, keys, latched.options);
+    // The read may be shared with other calls, so it has a deadline of its own.
+    const read = host.pairs.getEntries(layout.definitionKey, keys, options);
+    const [definition, ...found] = await beforeEnd(op, context.parts.time, read);
     const examined = store.examine(definition?.value);
     if (examined instanceof Error) throw examined;
     olds = found;
@@ -109,6 +112,6 @@ export async function writeDirectly<T>(
     return undefined;
   };
   const bytes = mutations.reduce((sum, { value }) => sum + value.length, 0);
-  const isWritten = await host.pairs.tryWrite(call, { keys: written, bytes, tryDirect }, { ...latched, op });
+  const isWritten = await host.pairs.tryWrite(call, { keys: written, bytes, tryDirect }, latched);
   return isWritten ? decision : undefined;
 }

@@ -1,6 +1,7 @@
 /** The calls of a collection that need no transaction, and what happens between their read and their commit. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { mock } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { RegionSender } from "../../../src/client/region/request.js";
@@ -152,6 +153,14 @@ test("three records, a job and an add commit in three round trips, or five if ea
   }
   await tripsOf(2, true);
   assert.equal([await tripsOf(3, false), await tripsOf(4, true), await db.json.get("tickets")], [3, 5, 3]);
+});
+
+test("the wait for an earlier write of the record counts towards timeoutMs", async () => {
+  const { db, rows } = await fresh();
+  const validate = (value: unknown) => setTimeout(300, { value: value as Row });
+  const slow = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+  await Promise.all([slow.update(1, visited), failure(slow.update(1, visited, { timeoutMs: 550 }), "Timeout")]);
+  assert.is(Object(await rows.get(1)).visits, 1);
 });
 
 test("a get does not see an insert that is called after it", async () => {
