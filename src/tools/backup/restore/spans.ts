@@ -112,13 +112,9 @@ async function numbersFor(target: LogTarget, marks: readonly BaseMark[]): Promis
   return target.numbers(marks.length === 0 ? 0 : Math.min(...marks.map((it) => it.number)) - 1);
 }
 
-/** Without `readsAll`, it goes by the names of the files and by a few heads. Throws NewerBackupError. */
+/** Without `readsAll`, it goes by the names of the files and by a few heads. */
 export async function survey(target: LogTarget, readsAll: boolean): Promise<Survey> {
   const { marks, problems: ofMarks } = await target.listBases();
-  const newest = marks.at(-1);
-  // An older base would seem to cover the time of this one, which a restore refuses.
-  const manifest = newest && (await orDamage(readManifest(target.bases.below(newest.name))));
-  if (manifest instanceof NewerBackupError) throw manifest;
   const numbers = await (readsAll ? target.numbers() : numbersFor(target, marks));
   const faults = new Map([
     ...(readsAll ? await damagedSegments(target, numbers) : []),
@@ -128,9 +124,17 @@ export async function survey(target: LogTarget, readsAll: boolean): Promise<Surv
   const spans: RestorableSpan[] = [];
   const add = async (mark: BaseMark): Promise<void> => {
     const lack = await target.lackOf(mark);
-    if (lack !== undefined) throw new ToolError(lack);
-    if (readsAll) await verifiedBackup(target.bases.below(mark.name));
-    const last = spans.at(-1);
+    const [base, last] = [target.bases.below(mark.name), spans.at(-1)];
+    if (lack !== undefined) {
+      // A restore falls back from a damaged base to an older one, but not from one of a newer format.
+      const isNewer = (await orDamage(readManifest(base))) instanceof NewerBackupError;
+      if (isNewer && last !== undefined) {
+        const lastTs = last.lastTs < mark.firstTs ? last.lastTs : mark.firstTs - 1n;
+        spans[spans.length - 1] = { ...last, lastTs, end: lack };
+      }
+      throw new ToolError(lack);
+    }
+    if (readsAll) await verifiedBackup(base);
     if (last === undefined || last.lastTs < mark.firstTs)
       spans.push(await spanOf(target, mark, numbers.at(-1) ?? 0, faults));
     else spans[spans.length - 1] = { ...last, bases: last.bases + 1 };

@@ -8,6 +8,7 @@ import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { backupLocation } from "../../../../src/engine/external_storage/index.js";
 import { baseNameAt, LogTarget } from "../../../../src/tools/backup/log/target.js";
+import { survey } from "../../../../src/tools/backup/restore/spans.js";
 import { readManifest, writeManifest } from "../../../../src/tools/backup/snapshot/manifest.js";
 import { refused, restored } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
@@ -42,6 +43,11 @@ test("a restore and the status refuse a base of a newer format, although an olde
   const [copy, reason] = [join(shop.folder, "copy"), /has format 99; use the version of Rutile that wrote it/];
   assert.match(await refused("--data-dir", copy, "restore", shop.target), reason);
   assert.match(await refused("backup", "status", shop.target, "--max-age", "5m"), reason);
+  const { spans } = await survey(target, false);
+  assert.equal(
+    spans.map(({ firstTs, lastTs }) => [firstTs, lastTs]),
+    [[mark.firstTs, firstTs - 1n]],
+  );
   assert.match(await shop.with(async () => "started", copy).catch((error: Error) => error.message), reason);
 });
 
