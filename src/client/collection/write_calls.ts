@@ -60,12 +60,14 @@ export async function writeAlone<T>(
     return given(all, olds, op);
   };
   const transact = (presumes: boolean): Promise<T> => {
+    latched.op.check();
+    const left = { ...limits, timeoutMs: latched.op.leftMs() };
     const work = (writer: CollectionWriter): Promise<T> => {
       if (presumes) writer.presume(expectsNew);
       return loadAndWrite(writer, decide, changes);
     };
-    const run = (open: OpenTransaction) => open.change(() => CollectionWriter.run(store, open, limits, work));
-    return store.run({ isolation, ...limits }, run, method);
+    const run = (open: OpenTransaction) => open.change(() => CollectionWriter.run(store, open, left, work));
+    return store.run({ isolation, ...left }, run, method);
   };
   const write = { call: store.callName(method), changes, expectsNew, decide };
   if (mayWriteDirectly(store, write)) {

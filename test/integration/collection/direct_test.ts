@@ -155,13 +155,16 @@ test("three records, a job and an add commit in three round trips, or five if ea
   assert.equal([await tripsOf(3, false), await tripsOf(4, true), await db.json.get("tickets")], [3, 5, 3]);
 });
 
-test("the wait for an earlier write of the record counts towards timeoutMs", async () => {
-  const { db, rows } = await fresh();
-  const validate = (value: unknown) => setTimeout(300, { value: value as Row });
-  const slow = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
-  await Promise.all([slow.update(1, visited), failure(slow.update(1, visited, { timeoutMs: 550 }), "Timeout")]);
-  assert.is(Object(await rows.get(1)).visits, 1);
-});
+for (const onePc of [true, false])
+  test(`the wait for an earlier write of the record counts towards timeoutMs, with onePc ${onePc}`, async () => {
+    await using db = await open(":memory:", { onePc });
+    const rows = await rowsOf(db);
+    await rows.put({ id: 1 });
+    const validate = (value: unknown) => setTimeout(300, { value: value as Row });
+    const slow = await db.json.collection<Row>("row", { key: "id", schema: { "~standard": { validate } } });
+    await Promise.all([slow.update(1, visited), failure(slow.update(1, visited, { timeoutMs: 550 }), "Timeout")]);
+    assert.is(Object(await rows.get(1)).visits, 1);
+  });
 
 test("a get does not see an insert that is called after it", async () => {
   const { rows } = await fresh();
