@@ -13,8 +13,8 @@ const SAVED_LOADS_MAX = 4;
  */
 const READERS_TO_PAY = 16;
 const LOADS_EARNED = 2;
-/** The gets of long values that share a load in a cache with room, as a share of `missesPerLoad`. */
-const VALUE_MISSES_SHARE = 1 / 8;
+/** The rationed misses that share a load in a cache with room, as a share of `missesPerLoad`. */
+const RATION_SHARE = 1 / 8;
 /** The numbers of readers begin again here, so that they stay small integers. */
 export const READER_NUMBERS = 1 << 30;
 
@@ -23,7 +23,7 @@ const readersBetween = (first: number, last: number): number => (last - first) &
 export class LoadCredit {
   /** Misses that have not paid for a load yet, by the prefix byte of their CF. */
   private readonly misses = new Float64Array(256);
-  private valueMisses = 0;
+  private readonly rationed = new Uint32Array(256);
   private evictedIdle = READER_NUMBERS;
 
   constructor(private readonly missesPerLoad: number) {}
@@ -46,13 +46,14 @@ export class LoadCredit {
   }
 
   /**
-   * Counts a get that has missed a long value while the cache has room, and returns whether it may load a page. Nobody
-   * may ever read the neighbours of that value, so loads must cost less than the misses themselves.
+   * Counts a miss of a long value or of a conflict check while the cache has room, and returns whether it may load a
+   * page. Nobody may ever read the neighbours of that key, so loads, and the updates of their pages, must cost less
+   * than the misses themselves.
    */
-  isValuePageDue(): boolean {
-    const isDue = this.valueMisses === 0;
-    this.valueMisses = (this.valueMisses + 1) % Math.ceil(this.missesPerLoad * VALUE_MISSES_SHARE);
-    return isDue;
+  isRationDue(prefix: number): boolean {
+    const misses = this.rationed[prefix] as number;
+    this.rationed[prefix] = (misses + 1) % Math.ceil(this.missesPerLoad * RATION_SHARE);
+    return misses === 0;
   }
 
   canPay(prefix: number): boolean {

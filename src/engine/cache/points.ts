@@ -105,10 +105,8 @@ export class CachedPoints implements PointReads, Finder {
   }
 
   private request(key: Uint8Array): void {
-    const { credit, hasRoom } = this.reader.host;
-    // A full cache asks for credit instead.
-    const isRationed = hasRoom && key[0] === CF_PREFIX.default && isVersion(key, 0, key.length);
-    if (!isRationed || credit.isValuePageDue()) this.reader.request(key, false);
+    if (key[0] === CF_PREFIX.default && isVersion(key, 0, key.length)) this.reader.requestRationed(key);
+    else this.reader.request(key, false);
   }
 
   private value(): Uint8Array {

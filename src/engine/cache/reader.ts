@@ -80,6 +80,12 @@ export class CacheReader {
     if (this.mayLoad((bounds?.start ?? key)[0] as number)) this.note(key, reverse, bounds, entries);
   }
 
+  /** Like `request`, for one in many such misses; see `isRationDue`. A full cache asks for credit instead. */
+  requestRationed(key: Uint8Array, bounds?: Bounds): void {
+    const { credit, hasRoom } = this.host;
+    if (!hasRoom || credit.isRationDue(key[0] as number)) this.request(key, false, bounds);
+  }
+
   /**
    * Like `request`, but the first miss in a CF needs no credit yet: the scan earns that by the entries that follow, and
    * the loader checks it. A load that began where the credit sufficed would leave the head of the range out, and a

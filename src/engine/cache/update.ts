@@ -119,7 +119,8 @@ export class PageUpdate implements RecordVisitor {
   /** Returns the pages that replace a full one: none, a larger one, a thinner one, or its halves. */
   private successorsOf(page: CachePage, extraBytes: number): CachePage[] {
     const pageBytes = this.limits.pageBytes * scaleAmong(this.limits, page.start, page.end);
-    if (page.unreadBytes > UNREAD_PAGES_MAX * pageBytes) return [];
+    const unreadMax = UNREAD_PAGES_MAX * pageBytes;
+    if (page.unreadBytes > unreadMax) return [];
     // A copy omits the tombstones of earlier writes, and raises `since` to their stamps. Those of this write stay, or
     // the whole page would serve no reader until the write has ended.
     const part = (start: Uint8Array, end: Uint8Array, of = page): CachePage =>
@@ -133,7 +134,11 @@ export class PageUpdate implements RecordVisitor {
     // Split between user keys if possible: thinning drops a version only if the one that hides it is in its page.
     if (isVersion(middle, 0, middle.length) && !page.hasKeyOf(0, middle, 0, middle.length))
       middle = beforeVersions(middle);
-    return canCut(page, middle) ? [part(page.start, middle), part(middle, page.end)] : [];
+    if (!canCut(page, middle)) return [];
+    // The halves share what may still be written. If each had all of it, random writes would grow one unread page
+    // into hundreds, and pay for updating them.
+    page.unreadBytes = (page.unreadBytes + unreadMax) >>> 1;
+    return [part(page.start, middle), part(middle, page.end)];
   }
 
   private withoutOldVersions(page: CachePage): CachePage | undefined {

@@ -238,6 +238,34 @@ test("a range that is written and not read leaves the cache", async () => {
   assert.ok(stats().sizeBytes < MIB / 2, `${stats().sizeBytes} bytes`);
 });
 
+test("an unread page does not grow with writes that are spread over its range", async () => {
+  const { engine, stats } = await filled(100);
+  scan(engine);
+  const prng = testPrng(1);
+  for (let round = 0; round < 40; round++) {
+    const batch = engine.newWriteBatch();
+    for (let i = 0; i < 250; i++) batch.put("write", utf8(name(prng.below(1e6))), new Uint8Array(93));
+    await engine.write(batch, { sync: false });
+  }
+  assert.is(stats().pages, 0);
+});
+
+test("one in 32 conflict checks that miss loads a page", async () => {
+  const { engine, stats } = await filled(20_000, 64 * MIB, 2048);
+  for (let i = 0; i < 96; i++) {
+    const snapshot = engine.snapshot();
+    const iter = snapshot.iterate("write", NO_BOUNDS);
+    const sought = cfKey("write", utf8(name(200 * i)));
+    const memory = new Uint8Array(256);
+    new Uint32Array(memory.buffer).set([32, sought.length]);
+    memory.set(sought, 32);
+    iter.seekArena({ memory, count: 1, keyTable: 0, table: 8, out: 64, outEnd: 256, versionsOnly: true });
+    iter.close();
+    snapshot.close();
+  }
+  assert.equal([stats().misses, stats().loads], [96, 3]);
+});
+
 test("long scans do not displace a hot range", async () => {
   const { engine, faults, stats } = await filled(40_000, MIB);
   const hot = bounds(name(20_000), name(21_000));
