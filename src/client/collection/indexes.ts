@@ -4,13 +4,19 @@
  *     (none) → building → ready → dropping → (none)
  *                  └──── a bad record ────┘
  *
- * Each step is a transaction that reads the stored state and advances it. No step relies on an earlier one of its
- * process, so any number of processes may take steps, and any of them may die.
+ * Each step is a transaction that reads the stored state and advances it. So any number of processes may take steps,
+ * and any of them may die.
+ *
+ * Between two steps lies a round of pages (rounds.ts), which write or delete entries. A page is right by itself: it
+ * does nothing unless the index is in its state. Each stored position of a build has a random mark, and a round counts
+ * only if the mark that it began with is still there. Nothing leads back to "building" without deleting the position,
+ * so every page has then done its work, and no drop has undone it. Of several processes, the first to finish counts.
  */
-import { equalBytes } from "../../base/index.js";
+import { equalBytes, nextKey } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { UndecodableError } from "../coding.js";
 import { type ClientError, replaceRemedy } from "../errors.js";
+import type { WireRange } from "../key_mode.js";
 import type { KeyWrite } from "../txn/compound_writes.js";
 import { TxnTooLargeError } from "../txn/errors.js";
 import { isSameExpiry } from "../txn/expiry.js";
@@ -30,6 +36,7 @@ import {
   PASS_START,
   type PageEntry,
   PageSize,
+  type PassPosition,
   type PassStep,
   positionAfter,
   positionIn,
@@ -37,9 +44,10 @@ import {
   reporter,
   runStep,
 } from "./passes.js";
+import { Rounds } from "./rounds.js";
 import type { CollectionStore } from "./store.js";
 import type { PassOptions } from "./types.js";
-import { uniqueError } from "./write_plan.js";
+import { type PlannedWrite, uniqueError } from "./write_plan.js";
 import type { CollectionWriter } from "./writer.js";
 
 const PAGE = 1024;
@@ -68,13 +76,22 @@ export function checkUnchanged(collection: string, definition: Definition, wante
   );
 }
 
-/** Returns the entries that these records lack, and an error for each record that can have none. */
+interface MissingEntries {
+  readonly writes: PlannedWrite[];
+  /** One for each record that can have no entry. */
+  readonly errors: ClientError[];
+  /** Whether some of the entries are known to exist. */
+  readonly hasMet: boolean;
+}
+
+/** Returns the entries that these records lack. Without `reads` that is all of them, and unique ones are inserted. */
 async function missingEntries(
   writer: CollectionWriter,
   index: StoredIndex,
   records: readonly PageEntry[],
   long: LongIntegers,
-): Promise<{ readonly writes: KeyWrite[]; readonly errors: ClientError[] }> {
+  reads: boolean,
+): Promise<MissingEntries> {
   const { layout } = writer;
   const errors: ClientError[] = [];
   const wanted = records.flatMap((record) => {
@@ -87,33 +104,46 @@ async function missingEntries(
       return [];
     }
   });
-  await writer.load(wanted.map(({ key }) => key));
-  const writes = new Map<string, KeyWrite>();
+  if (reads) await writer.load(wanted.map(({ key }) => key));
+  const writes = new Map<string, PlannedWrite>();
+  const isInsert = index.unique && !reads;
   for (const { key, version } of wanted) {
-    const { expiry, value } = writes.get(mapKey(key)) ?? writer.get(key) ?? {};
+    const name = mapKey(key);
+    const { expiry, value } = writes.get(name) ?? (reads ? writer.get(key) : undefined) ?? {};
     const owner = value && unlessInvalid(() => layout.ownerOf(key, value));
     const isOwn = owner !== undefined && equalBytes(layout.recordKey(owner), version.key);
     const right = layout.entryValue(index, version);
     if (owner && !isOwn && index.unique) errors.push(uniqueError(layout, { index, key, version }, owner));
     else if (!value || !equalBytes(value, right) || !isSameExpiry(expiry, version.expiry))
-      writes.set(mapKey(key), { key, value: right, expiry: version.expiry });
+      writes.set(name, { key, value: right, expiry: version.expiry, isInsert });
   }
-  return { writes: [...writes.values()], errors };
+  return { writes: [...writes.values()], errors, hasMet: writes.size < wanted.length };
 }
 
-/** Completes the drop of an index, if one has begun. */
+/**
+ * Completes the drop of an index, if one has begun. Nobody writes its entries, so one pass at one revision finds them
+ * all. No answer depends on that, because a build looks for leftovers first.
+ */
 export async function finishDrop(store: CollectionStore, name: string, options: OperationOptions): Promise<void> {
-  const pages = new PageSize(PAGE);
-  const step = async ({ page, writer }: PassStep): Promise<boolean> => {
+  const all = store.layout.rangeOf([SECTION.index, name]);
+  const rounds = new Rounds(store, options, PAGE, true);
+  let done: { readonly revision: number; readonly left: WireRange | undefined } | undefined;
+  const step = async ({ writer }: PassStep): Promise<{ revision: number; left: WireRange } | undefined> => {
     const definition = await writer.load([]);
-    const index = indexIn(definition, name);
-    if (index?.state !== "dropping") return false;
-    const found = await page(writer.layout.rangeOf([SECTION.index, name]), undefined, pages.size);
-    if (found.length === 0) await setState(writer, definition, index);
-    else await writer.writeKeys(found.map(({ key }) => ({ key })));
-    return found.length > 0;
+    const [index, { revision }] = [indexIn(definition, name), definition];
+    if (index?.state !== "dropping") return undefined;
+    const left = done?.revision === revision ? done.left : all;
+    if (left === undefined) await setState(writer, definition, index);
+    return left && { revision, left };
   };
-  while (await pages.run(() => runStep(store, options, step)));
+  for (let next = await runStep(store, options, step); next; next = await runStep(store, options, step)) {
+    const { left, revision } = next;
+    const { after } = await rounds.next(left, async (writer, found) => {
+      if (indexIn(await writer.load([]), name)?.state === "dropping")
+        await writer.writeKeys(found.map(({ key }) => ({ key })));
+    });
+    done = { revision, left: after && { ...all, start: nextKey(after) } };
+  }
 }
 
 /** Returns whether the index existed. */
@@ -129,71 +159,123 @@ export async function dropIndex(store: CollectionStore, name: string, options: O
   return existed;
 }
 
-/** What a step of a build has come to. A number counts the records that are done. */
-type BuildOutcome = StoredIndex["state"] | number | ClientError;
-
-async function buildStep(
-  store: CollectionStore,
-  { advance, page, writer }: PassStep,
+/** Adds an index to the definition, and returns its state. */
+async function beginBuild(
+  { page, writer }: PassStep,
+  definition: Definition,
   wanted: IndexShape,
-  size = PAGE,
-): Promise<BuildOutcome> {
-  const { layout } = writer;
-  const key = layout.buildKey(wanted.name);
-  const definition = await writer.load([key]);
-  checkUnchanged(layout.name, definition, wanted);
-  const index = indexIn(definition, wanted.name);
-  if (index === undefined) {
-    // Keys that were copied here without a definition would pass for entries.
-    const leftovers = await page(layout.rangeOf([SECTION.index, wanted.name]), undefined, 1);
-    const state = leftovers.length === 0 ? "building" : "dropping";
-    await setState(writer, definition, wanted, state);
-    return state;
-  }
-  if (index.state !== "building") return index.state;
-  const position = positionIn(layout, key, writer.get(key)?.value);
-  // The index is in the definition by now, so records beyond the last one get their entries from their writers.
-  const [records, from] = await advance(layout.records, position, size);
-  const { errors, writes } = await missingEntries(writer, index, records, store.isRestorer ? "rounded" : "refused");
-  const next = positionAfter(from, records);
-  const write = () => writer.writeKeys([...writes, next.isDone ? { key } : positionWrite(layout, key, next)]);
-  const failure =
-    errors[0] ??
-    (await write().catch((error: unknown) => {
-      // The caller halves a page, but cannot halve a record.
-      const [only, other] = records;
-      if (!(error instanceof TxnTooLargeError) || only === undefined || other !== undefined) throw error;
-      const message = `its entries in the index ${JSON.stringify(index.name)} are too large for a transaction`;
-      const what = `the record ${partsText(layout.partsOf(only.key))}`;
-      return new InvalidRecordError(layout.name, what, [{ field: undefined, message }]);
-    }));
-  if (failure !== undefined) {
-    await setState(writer, definition, index, "dropping");
-    return failure;
-  }
-  if (!next.isDone) return next.records;
-  await setState(writer, definition, index, "ready");
-  return "ready";
+): Promise<"building" | "dropping"> {
+  // Keys that were copied here without a definition would pass for entries.
+  const leftovers = await page(writer.layout.rangeOf([SECTION.index, wanted.name]), 1, true);
+  const state = leftovers.length === 0 ? "building" : "dropping";
+  await setState(writer, definition, wanted, state);
+  return state;
 }
 
-/** Resolves when the index is ready. If a record does not fit it, the index is removed, and the call throws. */
+/** What the next round of a build begins with. */
+interface RoundStart {
+  readonly position: PassPosition;
+  readonly index: StoredIndex;
+  /** Undefined if only the last step is left. */
+  readonly left: WireRange | undefined;
+}
+
+/** Returns the stored position of an index's build, and the definition. */
+async function buildIn(writer: CollectionWriter, name: string): Promise<[PassPosition, Definition]> {
+  const key = writer.layout.buildKey(name);
+  const definition = await writer.load([key]);
+  return [positionIn(writer.layout, key, writer.get(key)?.value), definition];
+}
+
+/** Stores the position that the last round has `reached`, if that round counts. */
+async function buildStep(
+  { context }: CollectionStore,
+  pass: PassStep,
+  wanted: IndexShape,
+  reached: PassPosition | undefined,
+): Promise<StoredIndex["state"] | RoundStart> {
+  const { rest, writer } = pass;
+  const { layout } = writer;
+  const key = layout.buildKey(wanted.name);
+  const [stored, definition] = await buildIn(writer, wanted.name);
+  checkUnchanged(layout.name, definition, wanted);
+  const index = indexIn(definition, wanted.name);
+  if (index === undefined) return beginBuild(pass, definition, wanted);
+  if (index.state !== "building") return index.state;
+  const from = reached && reached.mark === stored.mark ? reached : stored;
+  // The index is in the definition by now, so records beyond the last one get their entries from their writers.
+  const [left, position] = await rest(layout.records, from);
+  if (left === undefined && from === stored) {
+    await writer.writeKeys([{ key }]);
+    await setState(writer, definition, index, "ready");
+    return "ready";
+  }
+  if (from === stored && stored.mark !== undefined) return { index, left, position };
+  const marked = { ...position, mark: context.parts.time.random() };
+  await writer.writeKeys([positionWrite(layout, key, marked)]);
+  return { index, left, position: marked };
+}
+
+/** Writes the entries of a page. If a record does not fit the index, it begins to drop that, and returns the error. */
+async function fillPage(
+  writer: CollectionWriter,
+  index: StoredIndex,
+  records: readonly PageEntry[],
+  long: LongIntegers,
+  reads: boolean,
+): Promise<{ readonly failure: ClientError | undefined; readonly hasMet: boolean }> {
+  const { layout } = writer;
+  const { errors, hasMet, writes } = await missingEntries(writer, index, records, long, reads);
+  const tooLarge = (error: unknown): ClientError => {
+    // The caller halves a page, but cannot halve a record. Inserts that fail may have written a part.
+    const [only, other] = records;
+    if (!(error instanceof TxnTooLargeError) || !reads || only === undefined || other !== undefined) throw error;
+    const message = `its entries in the index ${JSON.stringify(index.name)} are too large for a transaction`;
+    const what = `the record ${partsText(layout.partsOf(only.key))}`;
+    return new InvalidRecordError(layout.name, what, [{ field: undefined, message }]);
+  };
+  const failure = errors[0] ?? (await writer.writeKeys(writes).then(() => undefined, tooLarge));
+  if (failure !== undefined) await setState(writer, await writer.load([]), index, "dropping");
+  return { failure, hasMet };
+}
+
+/**
+ * Resolves when the index is ready. If a record does not fit it, the index is removed, and the call throws.
+ *
+ * A page reads its entries only if its first attempt has failed, or the last round has found some. It then leaves alone
+ * what the writers of hot records have written, so they cannot starve it.
+ */
 export async function buildIndex(store: CollectionStore, wanted: IndexShape, options: PassOptions): Promise<void> {
   store.host.transactions.checkWritable();
   const report = reporter(store, wanted.name, options);
-  const pages = new PageSize(PAGE);
+  const rounds = new Rounds(store, options, PAGE, false);
+  const long = store.isRestorer ? "rounded" : "refused";
+  let reached: PassPosition | undefined;
+  let expectsEntries = false;
   for (;;) {
-    const outcome = await pages.run(() =>
-      runStep(store, options, (pass) => buildStep(store, pass, wanted, pages.size)),
-    );
-    if (outcome === "ready") return;
-    if (typeof outcome === "number") await report(outcome);
-    else if (outcome === "dropping") await finishDrop(store, wanted.name, options);
-    else if (outcome !== "building") {
+    const next = await runStep(store, options, (pass) => buildStep(store, pass, wanted, reached));
+    if (next === "ready") return;
+    if (next === "dropping") await finishDrop(store, wanted.name, options);
+    if (typeof next === "string") continue;
+    const { index, left, position } = next;
+    if (position.records !== reached?.records) rounds.shorten();
+    if (reached !== undefined) await report(position.records);
+    reached = undefined;
+    if (left === undefined) continue;
+    const { after, count, results } = await rounds.next(left, async (writer, records, isRetry) => {
+      const [{ mark }, definition] = await buildIn(writer, index.name);
+      if (mark !== position.mark || indexIn(definition, index.name)?.state !== "building") return undefined;
+      return fillPage(writer, index, records, long, isRetry || expectsEntries);
+    });
+    const failure = results.find((it) => it?.failure)?.failure;
+    if (failure !== undefined) {
       await finishDrop(store, wanted.name, options);
-      const failure = `The index ${JSON.stringify(wanted.name)} was not created.`;
-      replaceRemedy(outcome, `${failure} Open the collection without it, correct the records, and try again.`);
-      throw outcome;
+      const outcome = `The index ${JSON.stringify(wanted.name)} was not created.`;
+      replaceRemedy(failure, `${outcome} Open the collection without it, correct the records, and try again.`);
+      throw failure;
     }
+    expectsEntries = results.some((it) => it?.hasMet);
+    reached = { ...position, after: after ?? position.last, records: position.records + count };
   }
 }
 
@@ -206,7 +288,7 @@ export async function beginRebuild(store: CollectionStore, wanted: IndexShape): 
     const { writer } = pass;
     const definition = await writer.load([]);
     const index = indexIn(definition, wanted.name);
-    if (index === undefined) await buildStep(store, pass, wanted);
+    if (index === undefined) await beginBuild(pass, definition, wanted);
     else if (index.state === "building" && index.unique && !index.rebuild) {
       const indexes = definition.indexes.map((it) => (it === index ? rebuilding(it) : it));
       const value = encodeDefinition({ ...definition, revision: definition.revision + 1, indexes });
@@ -269,7 +351,7 @@ export async function checkIndex(store: CollectionStore, index: StoredIndex, rep
         const { errors, writes } =
           kind === "stale"
             ? { writes: await staleEntries(writer, index, found), errors: [] }
-            : await missingEntries(writer, index, found, "rounded");
+            : await missingEntries(writer, index, found, "rounded", true);
         const problem = store.unready(await writer.load([]), index);
         if (problem !== undefined) throw problem;
         if (repairs) await writer.writeKeys(writes);

@@ -1,6 +1,6 @@
 /**
  * Work on all records of a collection, in one transaction for each page: migrations, and what they share with the
- * builds of indexes. A page commits together with the progress. So a pass resumes after a crash, and of several
+ * builds of indexes. A page of a migration commits together with the progress. So a pass resumes after a crash, and of several
  * processes that take the same page, only one commits it. It ends at the key that was the last when it began, because
  * it would never catch up with records that are added in ascending order.
  */
@@ -48,16 +48,17 @@ export class PageSize {
   }
 
   /** Runs the transaction of a page, and halves the page while it is too large. Throws TxnTooLarge at one record. */
-  async run<T>(transaction: () => Promise<T>): Promise<T> {
-    for (;;) {
+  async run<T>(transaction: (size: number) => Promise<T>): Promise<T> {
+    // Pages that run at once change the size too, so each counts down its own.
+    for (let { size } = this; ;) {
       try {
-        const result = await transaction();
+        const result = await transaction(size);
         // Doubling would fail at every other page.
         this.#size = Math.min(this.#most, Math.ceil(1.125 * this.#size));
         return result;
       } catch (error) {
-        if (!(error instanceof TxnTooLargeError) || this.#size === 1) throw error;
-        this.halve();
+        if (!(error instanceof TxnTooLargeError) || size === 1) throw error;
+        size = this.#size = Math.min(this.#size, Math.ceil(size / 2));
       }
     }
   }
@@ -71,8 +72,10 @@ export interface PageEntry extends Entry {
 export interface PassStep {
   readonly writer: CollectionWriter;
   /** Returns the next pairs of a range, at most `limit`. It returns none only at the end of the range. */
-  page(range: WireRange, after: Uint8Array | undefined, limit: number): Promise<PageEntry[]>;
-  /** Returns the next pairs of a pass over a range, and the position with the key at which the pass ends. */
+  page(range: WireRange, limit: number, keyOnly?: boolean): Promise<PageEntry[]>;
+  /** Returns the rest of a pass over a range, and the position with the key at which the pass ends. */
+  rest(range: WireRange, from: PassPosition): Promise<[WireRange | undefined, PassPosition]>;
+  /** Returns the next pairs of a pass over a range, and the position as `rest` does. */
   advance(range: WireRange, from: PassPosition, limit: number): Promise<[PageEntry[], PassPosition]>;
 }
 
@@ -80,11 +83,12 @@ async function firstPage(
   open: OpenTransaction,
   range: WireRange,
   limit: number,
+  keyOnly: boolean,
   reverse = false,
 ): Promise<PageEntry[]> {
   const { newOp, reader } = open.readView({});
-  const deps = (await reader(newOp())).scanDeps(false, reverse, newOp, { needExpiry: true });
-  for await (const page of scanPages({ range, limit, pageSize: limit, keyOnly: false }, deps, reverse)) {
+  const deps = (await reader(newOp())).scanDeps(keyOnly, reverse, newOp, { needExpiry: !keyOnly });
+  for await (const page of scanPages({ range, limit, pageSize: limit, keyOnly }, deps, reverse)) {
     if (page.length === 0) continue;
     return page.map(({ expiresTs, key, value }) => ({ key, value, expiry: expiryAt(toBigInt(expiresTs ?? 0)) }));
   }
@@ -98,14 +102,20 @@ export function runStep<T>(
   work: (step: PassStep) => Promise<T>,
 ): Promise<T> {
   return store.run({ signal, timeoutMs, retry: STEP_RETRIES }, (open) => {
-    const page: PassStep["page"] = (range, after, limit) =>
-      firstPage(open, after ? { ...range, start: nextKey(after) } : range, limit);
-    const advance: PassStep["advance"] = async (range, from, limit) => {
-      const last = from.last ?? (await firstPage(open, range, 1, true))[0]?.key;
-      if (last === undefined || (from.after && compareBytes(from.after, last) >= 0)) return [[], from];
-      return [await page({ ...range, end: nextKey(last) }, from.after, limit), { ...from, last }];
+    const page: PassStep["page"] = (range, limit, keyOnly = false) => firstPage(open, range, limit, keyOnly);
+    const rest: PassStep["rest"] = async (range, from) => {
+      const last = from.last ?? (await firstPage(open, range, 1, true, true))[0]?.key;
+      if (last === undefined || (from.after && compareBytes(from.after, last) >= 0)) return [undefined, from];
+      return [
+        { start: from.after ? nextKey(from.after) : range.start, end: nextKey(last) },
+        { ...from, last },
+      ];
     };
-    return CollectionWriter.run(store, open, {}, (writer) => work({ writer, page, advance }));
+    const advance: PassStep["advance"] = async (range, from, limit) => {
+      const [left, position] = await rest(range, from);
+      return [left ? await page(left, limit) : [], position];
+    };
+    return CollectionWriter.run(store, open, {}, (writer) => work({ writer, page, rest, advance }));
   });
 }
 
@@ -117,6 +127,8 @@ export interface PassPosition {
   readonly last?: Uint8Array | undefined;
   readonly records: number;
   readonly isDone: boolean;
+  /** Only of a build; see indexes.ts. A process of 0.8.0 stores none. */
+  readonly mark?: number | undefined;
 }
 
 export const PASS_START: PassPosition = { records: 0, isDone: false };
@@ -125,8 +137,14 @@ export function positionIn(layout: CollectionLayout, key: Uint8Array, bytes: Uin
   const stored = bytes && layout.decode(key, bytes);
   if (!isJsonObject(stored)) return PASS_START;
   const keyIn = (hex: unknown) => (typeof hex === "string" ? layout.mode.toWire(fromHex(hex)) : undefined);
-  const { after, done, last, records } = stored;
-  return { after: keyIn(after), last: keyIn(last), records: Number(records), isDone: done === true };
+  const { after, done, last, mark, records } = stored;
+  return {
+    after: keyIn(after),
+    last: keyIn(last),
+    records: Number(records),
+    isDone: done === true,
+    mark: typeof mark === "number" ? mark : undefined,
+  };
 }
 
 export function positionAfter({ last, records }: PassPosition, page: readonly PageEntry[]): PassPosition {
@@ -135,9 +153,15 @@ export function positionAfter({ last, records }: PassPosition, page: readonly Pa
 }
 
 export function positionWrite(layout: CollectionLayout, key: Uint8Array, position: PassPosition): KeyWrite {
-  const { after, isDone: done, last, records } = position;
+  const { after, isDone: done, last, mark, records } = position;
   const hexOf = (wire: Uint8Array): string => toHex(layout.mode.fromWire(wire));
-  const stored = { ...(after && { after: hexOf(after) }), ...(last && { last: hexOf(last) }), records, done };
+  const stored = {
+    ...(after && { after: hexOf(after) }),
+    ...(last && { last: hexOf(last) }),
+    records,
+    done,
+    ...(mark !== undefined && { mark }),
+  };
   return { key, value: layout.coding.bytes("the progress", stored) };
 }
 

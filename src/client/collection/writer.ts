@@ -17,7 +17,7 @@
 import { compareBytes } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { ClientError } from "../errors.js";
-import { type KeyWrite, type LatchedCall, writeAll } from "../txn/compound_writes.js";
+import { type LatchedCall, writeAll } from "../txn/compound_writes.js";
 import { KeyExistsError, TxnTooLargeError } from "../txn/errors.js";
 import type { Entry } from "../txn/expiry.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
@@ -35,7 +35,15 @@ import {
 } from "./layout.js";
 import { QueuedWrite, type ReadStage } from "./read_ahead.js";
 import type { CollectionStore } from "./store.js";
-import { type Clash, type EntryUse, type EntryUses, entryUses, isDoubtful, planWrites } from "./write_plan.js";
+import {
+  type Clash,
+  type EntryUse,
+  type EntryUses,
+  entryUses,
+  isDoubtful,
+  type PlannedWrite,
+  planWrites,
+} from "./write_plan.js";
 
 export const changeTo = (next: RecordVersion): RecordChange => ({ key: next.key, parts: next.parts, next });
 
@@ -178,18 +186,21 @@ export class CollectionWriter {
     for (const past of PAST_WRITES.get(this.#open) ?? []) {
       for (const { key } of changes) if (!past.has(mapKey(key))) past.set(mapKey(key), this.call.own.get(key));
     }
+    await this.writeKeys(writes);
+    return [];
+  }
+
+  /** Writes keys of the collection, provided that the definition is still the same at the commit. */
+  async writeKeys(writes: readonly PlannedWrite[]): Promise<void> {
     for (const { expiry, isInsert, key, value } of writes) {
       if (!isInsert || value === undefined) continue;
       this.call.checkSize(key, value.length);
       this.call.own.insert(key, value, false, expiry);
     }
-    await this.writeKeys(writes.filter(({ isInsert }) => !isInsert));
-    return [];
-  }
-
-  /** Writes keys of the collection, provided that the definition is still the same at the commit. */
-  async writeKeys(writes: readonly KeyWrite[]): Promise<void> {
-    await writeAll(this.call, writes);
+    await writeAll(
+      this.call,
+      writes.filter(({ isInsert }) => !isInsert),
+    );
     if (!this.#presumed) this.#open.checkAtCommit(this.layout.definitionKey);
   }
 }

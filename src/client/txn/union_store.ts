@@ -81,11 +81,11 @@ export class UnionStore {
   }
 
   put(key: Uint8Array, value: Uint8Array, expiry?: Expiry): void {
-    this.#set(key, "put", value, this.#flags(key), expiry);
+    this.#set(key, "put", value, undefined, expiry);
   }
 
   delete(key: Uint8Array): void {
-    this.#set(key, "delete", EMPTY_BYTES, this.#flags(key));
+    this.#set(key, "delete", EMPTY_BYTES);
   }
 
   /** Writes a key for the first time, and keeps the caller's bytes, which must not change. No value deletes it. */
@@ -168,20 +168,18 @@ export class UnionStore {
     return [...this.#writes.values()].sort((a, b) => compareBytes(a.key, b.key));
   }
 
-  #flags(key: Uint8Array): Pick<OwnWrite, "mustBeAbsent" | "wasAbsent"> {
-    return this.#writes.get(mapKey(key)) ?? UNKNOWN;
-  }
-
+  /** Without `flags`, the key keeps those that it has. */
   #set(
     key: Uint8Array,
     kind: WriteKind,
     value: Uint8Array,
-    { mustBeAbsent, wasAbsent }: Pick<OwnWrite, "mustBeAbsent" | "wasAbsent">,
+    flags?: Pick<OwnWrite, "mustBeAbsent" | "wasAbsent">,
     expiry?: Expiry,
     mustExist = false,
   ): void {
     const name = mapKey(key);
     const before = this.#writes.get(name);
+    const { mustBeAbsent, wasAbsent } = flags ?? before ?? UNKNOWN;
     const own = before?.key ?? new Uint8Array(key);
     const copy = value.length === 0 ? EMPTY_BYTES : new Uint8Array(value);
     const write = { key: own, kind, value: copy, mustBeAbsent, wasAbsent, mustExist };

@@ -2,9 +2,11 @@
  * Builds and drops of indexes, and migrations: beside the previous deploy, in forced interleavings, and after kills.
  * @full
  */
+import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
+import { Rounds } from "../../../src/client/collection/rounds.js";
 import { type Client, connect, open, type PassProgress, type UniqueIndexError } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { SMALL } from "../../support/open/owner.js";
@@ -51,7 +53,7 @@ test("an index is built over existing records, with progress, and the previous d
     });
     assert.equal(
       seen,
-      [1024, 2048, MANY].map((done) => ({ name: "email", done, total: MANY })),
+      [1024, MANY].map((done) => ({ name: "email", done, total: MANY })),
     );
     await old.put(customer(1, { email: "new@x" }));
     await failure(old.put(customer(2, { email: "new@x" })), "UniqueIndex");
@@ -94,6 +96,57 @@ test("a write and the page of a build that has read its record do not both commi
       await old.dropIndex("email");
     }
   }));
+
+test("a round does not count if the index was dropped and begun again before its next step", () =>
+  inMemory(async (db) => {
+    const old = await plainOf(db);
+    await old.batchPut(customers(MANY));
+    const { next } = Rounds.prototype;
+    const rounds = mock.method(Rounds.prototype, "next");
+    // After the second round, which has passed all records. The new build then stands where that round began.
+    rounds.mock.mockImplementationOnce(
+      async function (this: Rounds, ...given: Parameters<typeof next>) {
+        rounds.mock.restore();
+        const round = await next.apply(this, given);
+        await old.dropIndex("email");
+        await beginBuild(db);
+        return round;
+      } as typeof next,
+      1,
+    );
+    await db.json.collection("customer", { key: "id", indexes: { email: INDEXES.email } });
+    assert.equal([rounds.mock.callCount(), await audit(db)], [2, { email: "ready" }]);
+  }));
+
+test("builds in several processes end beside writers of hot records and of records all over the range", () =>
+  inMemory(async (db) => {
+    const old = await plainOf(db);
+    await old.batchPut(customers(4 * MANY));
+    let [isOver, n] = [false, 0];
+    const rewrite = async (idOf: () => number) => {
+      while (!isOver) await old.put(customer(idOf(), { email: `new${n++}@x`, since: `${n}` }));
+    };
+    const traffic = Promise.all([() => 5000, () => 5001, () => (n * 37) % 5000].map(rewrite));
+    await Promise.all([customersOf(db), customersOf(db)]).finally(() => (isOver = true));
+    await traffic;
+    assert.equal(await audit(db), ALL_READY);
+    await Promise.all([old.dropIndex("status"), old.dropIndex("status")]);
+    assert.equal(await audit(db), { email: "ready", city: "ready" });
+  }));
+
+test("pages that overlap and are halved leave no record out", () =>
+  inMemory(
+    async (db) => {
+      const old = await plainOf(db);
+      for (const some of Object.values(Object.groupBy(customers(3 * MANY), ({ id }) => Math.floor(id / 100))))
+        await old.batchPut(some ?? []);
+      await db.json.collection("customer", { key: "id", indexes: { whole: { on: "email", covering: true } } });
+      assert.equal(await audit(db), { whole: "ready" });
+      await old.dropIndex("whole");
+      assert.equal(await audit(db), {});
+    },
+    { txnBytesMax: 30_000 },
+  ));
 
 test("a duplicate that is corrected during a build leaves the entry of the other record", () =>
   inMemory(async (db) => {
