@@ -9,7 +9,6 @@ import type { IsolationName } from "../options/txn.js";
 import { type Backoffer, beforeEnd } from "../region/backoff.js";
 import { KeyExistsError } from "../txn/errors.js";
 import { type Expiry, expiryAfter } from "../txn/expiry.js";
-import { readMany } from "../txn/own_reads.js";
 import type { LatchedCall } from "../txn/single/writer.js";
 import { checkKeyCount } from "../txn/size_limits.js";
 import type { OperationOptions } from "../types.js";
@@ -22,6 +21,7 @@ import { InvalidRecordError, partsText, subjectOf } from "./errors.js";
 import { dropIndex } from "./indexes.js";
 import type { RecordChange, RecordVersion } from "./layout.js";
 import { migrate } from "./passes.js";
+import { getValues } from "./read/gets.js";
 import { joined, OpenIndex, OrderedRecords, snapshotOf } from "./read/ordered.js";
 import { type GivenRange, RecordOrder } from "./read/ranges.js";
 import { watchRecords } from "./read/watching.js";
@@ -200,19 +200,13 @@ export class OpenCollection extends OrderedRecords {
   }
 
   async #getAll(keys: readonly Uint8Array[], options: RecordReadOptions): Promise<unknown[]> {
-    const { context, host, layout } = this.#store;
+    const { layout } = this.#store;
     const [limits, open] = [limitsOf("get", options), joined(this.#store, options)];
-    const snapshot = snapshotOf(this.#store, options);
-    // The definition shows that the records are not those of a later collection with the same name.
-    const read = async (): Promise<(Uint8Array | undefined)[]> => {
-      if (open !== undefined) return readMany(open.readView(limits), [layout.definitionKey, ...keys]);
-      const entries = await (snapshot
-        ? snapshot.getEntries([layout.definitionKey, ...keys], context.newOp(limits))
-        : host.pairs.getEntries(layout.definitionKey, keys, limits));
-      return entries.map((entry) => entry?.value);
-    };
-    const [definition, ...values] = await ADMISSION.run(open ? "step" : "read", read, keys.length);
-    await this.#store.confirmRead(definition, { open, snapshot, options: limits });
+    const values = await getValues(this.#store, keys, {
+      options: limits,
+      open,
+      snapshot: snapshotOf(this.#store, options),
+    });
     return values.map((value, i) => value && layout.decode(keys[i] as Uint8Array, value));
   }
 

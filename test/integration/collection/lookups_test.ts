@@ -66,12 +66,43 @@ for (const view of ["json", "values"] as const) {
     const rows = await rowsOf(db, view);
     for (const [i, [read, result]] of READS.entries())
       assert.equal(await counted(() => read(rows)), [result, 1], `${i}`);
-    const byMail = async () => idsOf([await rows.index("mail").get("7@")]);
+    const byMail = async () =>
+      idsOf(
+        await rows
+          .index("mail")
+          .scan({ equal: ["7@"] })
+          .toArray(),
+      );
     assert.equal(await counted(byMail), [[7], view === "json" ? 1 : 2]);
     assert.equal(await counted(() => pageOf(rows, { limit: 256 })), [IDS.slice(44).reverse(), 2]);
     assert.equal(idsOf(await rows.index("rank").scan().toArray()), IDS.toReversed());
   });
 }
+
+test("gets by a unique index share two requests, and follow a value that moves between them", async () => {
+  await using db = await open(":memory:", { apiVersion });
+  const rows = await rowsOf(db);
+  const byMail = (id: number) => rows.index("mail").get(`${id}@`);
+  assert.equal(await counted(() => Promise.all([1, 2, 3].map(byMail)).then(idsOf)), [[1, 2, 3], 2]);
+  const row = (id: number, mail: string) => ({ id, part: "\0é", mail });
+  const changes: [() => Promise<unknown>, number | undefined][] = [
+    [() => rows.batchPut([row(7, "8@"), row(8, "7@")]), 8],
+    [() => rows.put(row(8, "other")), undefined],
+  ];
+  for (const [change, id] of changes) {
+    const { sendDirect } = RegionSender.prototype;
+    const sends = mock.method(RegionSender.prototype, "sendDirect");
+    sends.mock.mockImplementationOnce(
+      async function (this: RegionSender, ...given: Parameters<typeof sendDirect>) {
+        sends.mock.restore();
+        await change();
+        return sendDirect.apply(this, given);
+      } as typeof sendDirect,
+      1,
+    );
+    assert.is((await byMail(7))?.id, id);
+  }
+});
 
 test("a count leaves out the jobs of a queue that lie between two collections, or two sections", async () => {
   await using db = await open(":memory:", { apiVersion });

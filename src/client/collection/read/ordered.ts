@@ -15,7 +15,8 @@ import type { CollectionStore } from "../store.js";
 import type { RecordOptions, RecordPage, RecordReadOptions, RecordScan, RecordScanOptions } from "../types.js";
 import { CursorCodec, type RecordCursor } from "./cursors.js";
 import { type Entry, placeIn } from "./entries.js";
-import { type GivenRange, RecordOrder } from "./ranges.js";
+import { getByEntry } from "./gets.js";
+import { type Branch, type GivenRange, RecordOrder } from "./ranges.js";
 import { countRecords, type Hit, type RangeRead, recordPages } from "./reads.js";
 
 const PAGE_DEFAULT = 100;
@@ -53,6 +54,29 @@ export function checkNoSecond(second: unknown): void {
   if (isGiven(second)) throw invalidArgument("this call takes one object, with both the range and the options");
 }
 
+function rangeRead(
+  store: CollectionStore,
+  order: RecordOrder,
+  call: "scan" | "page" | "count",
+  given: GivenScan,
+): RangeRead {
+  const options = limitsOf(call, given);
+  const [open, selection, reverse] = [joined(store, given), order.select(given), given.reverse === true];
+  const from = given.cursor ? new CursorCodec(order, selection, reverse).decode(given.cursor) : undefined;
+  if (from?.isBack && call !== "page") throw invalidArgument("cursor: only page() can go to a previous page");
+  return {
+    order,
+    selection,
+    from,
+    filter: given.filter ?? undefined,
+    limit: limitOf({ limit: given.limit }),
+    reverse: reverse !== (from?.isBack ?? false),
+    open,
+    snapshot: snapshotOf(store, given),
+    options,
+  };
+}
+
 export class OrderedRecords {
   readonly #store: CollectionStore;
   readonly #order: RecordOrder;
@@ -67,7 +91,7 @@ export class OrderedRecords {
     let failure: unknown;
     try {
       checkNoSecond(second);
-      read = this.#readOf("scan", options);
+      read = rangeRead(this.#store, this.#order, "scan", options);
     } catch (error) {
       // Assertions: as in the scans of a client, the reader of the first record gets the error.
       failure = error;
@@ -87,7 +111,7 @@ export class OrderedRecords {
 
   async page(options: GivenScan = {}, second?: unknown): Promise<RecordPage<unknown>> {
     checkNoSecond(second);
-    const read = { ...this.#readOf("page", options), limit: options.limit ?? PAGE_DEFAULT };
+    const read = { ...rangeRead(this.#store, this.#order, "page", options), limit: options.limit ?? PAGE_DEFAULT };
     return this.#page(read, options.reverse === true);
   }
 
@@ -95,7 +119,7 @@ export class OrderedRecords {
     checkNoSecond(second);
     limitsOf("deleteRange", options);
     checkDeletedRange(options);
-    return deleteRecords(this.#store, this.#readOf("scan", options));
+    return deleteRecords(this.#store, rangeRead(this.#store, this.#order, "scan", options));
   }
 
   async #page(read: RangeRead, reverse: boolean): Promise<RecordPage<unknown>> {
@@ -124,33 +148,20 @@ export class OrderedRecords {
 
   async count(options: GivenScan = {}, second?: unknown): Promise<number> {
     checkNoSecond(second);
-    return countRecords(this.#store, this.#readOf("count", options));
-  }
-
-  #readOf(call: "scan" | "page" | "count", given: GivenScan): RangeRead {
-    const [options, order] = [limitsOf(call, given), this.#order];
-    const [open, selection, reverse] = [joined(this.#store, given), order.select(given), given.reverse === true];
-    const from = given.cursor ? new CursorCodec(order, selection, reverse).decode(given.cursor) : undefined;
-    if (from?.isBack && call !== "page") throw invalidArgument("cursor: only page() can go to a previous page");
-    return {
-      order,
-      selection,
-      from,
-      filter: given.filter ?? undefined,
-      limit: limitOf({ limit: given.limit }),
-      reverse: reverse !== (from?.isBack ?? false),
-      open,
-      snapshot: snapshotOf(this.#store, given),
-      options,
-    };
+    return countRecords(this.#store, rangeRead(this.#store, this.#order, "count", options));
   }
 }
 
 export class OpenIndex extends OrderedRecords {
+  readonly #store: CollectionStore;
+  readonly #order: RecordOrder;
   readonly #index: IndexShape;
 
   constructor(store: CollectionStore, index: IndexShape) {
-    super(store, new RecordOrder(store.layout, index));
+    const order = new RecordOrder(store.layout, index);
+    super(store, order);
+    this.#store = store;
+    this.#order = order;
     this.#index = index;
   }
 
@@ -166,6 +177,10 @@ export class OpenIndex extends OrderedRecords {
     );
     const equal = Array.isArray(value) ? value : [value];
     limitsOf("get", options);
-    return (await this.scan({ ...options, equal, limit: 1 }).toArray())[0];
+    const read = rangeRead(this.#store, this.#order, "scan", { ...options, equal, limit: 1 });
+    const [{ range }] = read.selection.branches as [Branch];
+    // A transaction's later calls would come between two gets. And only a scan tells a wrong type from a missing value.
+    const found = read.open ? undefined : await getByEntry(this.#store, this.#index, range.start, read);
+    return found ?? (await Array.fromAsync(recordPages(this.#store, read))).flat()[0]?.record;
   }
 }
