@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { backupLocation } from "../../../../src/engine/external_storage/index.js";
+import { continuousAt } from "../../../../src/tools/backup/index.js";
 import { baseNameAt, LogTarget } from "../../../../src/tools/backup/log/target.js";
 import { survey } from "../../../../src/tools/backup/restore/spans.js";
 import { readManifest, writeManifest } from "../../../../src/tools/backup/snapshot/manifest.js";
@@ -49,6 +50,18 @@ test("a restore and the status refuse a base of a newer format, although an olde
     [[mark.firstTs, firstTs - 1n]],
   );
   assert.match(await shop.with(async () => "started", copy).catch((error: Error) => error.message), reason);
+});
+
+test("the status refuses a target whose newest generation has only a base of a newer format", async () => {
+  const { shop } = await backedUpShop();
+  await shop.with((db) => shop.mark(db, "c", "3"), join(shop.folder, "second"));
+  const [, second] = await continuousAt(backupLocation(shop.target));
+  assert.ok(second);
+  for (const { name } of (await second.files.listBases()).marks) {
+    const base = second.files.bases.below(name);
+    await writeManifest(base, { ...(await readManifest(base)), format: 99 });
+  }
+  assert.match(await refused("backup", "status", shop.target, "--max-age", "5m"), /has format 99/);
 });
 
 test.run();
