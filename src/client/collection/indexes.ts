@@ -12,11 +12,12 @@
  * only if the mark that it began with is still there. Nothing leads back to "building" without deleting the position,
  * so every page has then done its work, and no drop has undone it. Of several processes, the first to finish counts.
  */
-import { equalBytes, nextKey } from "../../base/index.js";
+import { equalBytes, MIB, nextKey } from "../../base/index.js";
 import { mapKey } from "../arguments.js";
 import { UndecodableError } from "../coding.js";
 import { type ClientError, replaceRemedy } from "../errors.js";
 import type { WireRange } from "../key_mode.js";
+import { ONE_PC_KEYS_MAX } from "../txn/commit/plan.js";
 import type { KeyWrite } from "../txn/compound_writes.js";
 import { TxnTooLargeError } from "../txn/errors.js";
 import { isSameExpiry } from "../txn/expiry.js";
@@ -31,7 +32,7 @@ import {
   withState,
 } from "./definition.js";
 import { InvalidRecordError, mismatch, partsText } from "./errors.js";
-import { type LongIntegers, SECTION, unlessInvalid } from "./layout.js";
+import { type LongIntegers, type RecordVersion, SECTION, unlessInvalid } from "./layout.js";
 import {
   PASS_START,
   type PageEntry,
@@ -51,6 +52,10 @@ import { type PlannedWrite, uniqueError } from "./write_plan.js";
 import type { CollectionWriter } from "./writer.js";
 
 const PAGE = 1024;
+/** A record may have any number of entries, and several pages are in memory at once. A page with more is halved. */
+const PAGE_BYTES_MAX = 4 * MIB;
+/** What the objects of an entry count as. So a page also has few enough keys for one phase. */
+const ENTRY_BYTES = PAGE_BYTES_MAX / ONE_PC_KEYS_MAX;
 
 function setState(
   writer: CollectionWriter,
@@ -94,16 +99,21 @@ async function missingEntries(
 ): Promise<MissingEntries> {
   const { layout } = writer;
   const errors: ClientError[] = [];
-  const wanted = records.flatMap((record) => {
+  const wanted: { readonly key: Uint8Array; readonly version: RecordVersion }[] = [];
+  let bytes = 0;
+  for (const record of records) {
     try {
       const version = layout.stored(record.key, record);
-      return layout.entryKeys(index, version, long).map((key) => ({ key, version }));
+      for (const key of layout.entryKeys(index, version, long)) {
+        wanted.push({ key, version });
+        bytes += ENTRY_BYTES + key.length + (index.covering ? record.value.length : record.key.length);
+      }
     } catch (error) {
       if (!(error instanceof InvalidRecordError || error instanceof UndecodableError)) throw error;
       errors.push(error);
-      return [];
     }
-  });
+    if (bytes > PAGE_BYTES_MAX && records.length > 1) throw new TxnTooLargeError("a page", bytes, PAGE_BYTES_MAX);
+  }
   if (reads) await writer.load(wanted.map(({ key }) => key));
   const writes = new Map<string, PlannedWrite>();
   const isInsert = index.unique && !reads;

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { Rounds } from "../../../src/client/collection/rounds.js";
+import { CollectionWriter } from "../../../src/client/collection/writer.js";
 import { type Client, connect, open, type PassProgress, type UniqueIndexError } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
 import { SMALL } from "../../support/open/owner.js";
@@ -147,6 +148,19 @@ test("pages that overlap and are halved leave no record out", () =>
     },
     { txnBytesMax: 30_000 },
   ));
+
+test("a page of a build has a bounded number of entries, however many each record has", () =>
+  inMemory(async (db) => {
+    const tags = Array.from({ length: 100 }, (_, i) => i);
+    await (await db.json.collection("customer", { key: "id" })).batchPut(
+      customers(300).map(({ id }) => ({ id, tags })),
+    );
+    const writes = mock.method(CollectionWriter.prototype, "writeKeys");
+    await db.json.collection("customer", { key: "id", indexes: { tag: { on: { field: "tags", each: true } } } });
+    writes.mock.restore();
+    assert.ok(Math.max(...writes.mock.calls.map((it) => it.arguments[0].length)) <= 8192);
+    assert.equal(await audit(db), { tag: "ready" });
+  }));
 
 test("a duplicate that is corrected during a build leaves the entry of the other record", () =>
   inMemory(async (db) => {
