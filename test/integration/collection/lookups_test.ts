@@ -85,6 +85,9 @@ test("gets by a unique index share two requests, and follow a value that moves b
   const byMail = (id: number) => rows.index("mail").get(`${id}@`);
   assert.equal(await counted(() => Promise.all([1, 2, 3].map(byMail)).then(idsOf)), [[1, 2, 3], 2]);
   const row = (id: number, mail: string) => ({ id, part: "\0é", mail });
+  for (let id = 500; id < 510; id++)
+    assert.is((await Promise.all([byMail(id), rows.insert(row(id, `${id}@`))]))[0], undefined);
+  await failure(rows.index("mail").get(7), "InvalidArgument", "holds strings");
   const changes: [() => Promise<unknown>, number | undefined][] = [
     [() => rows.batchPut([row(7, "8@"), row(8, "7@")]), 8],
     [() => rows.put(row(8, "other")), undefined],

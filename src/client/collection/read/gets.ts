@@ -33,7 +33,7 @@ export async function getValues(
 }
 
 /**
- * Returns the record that has the entry `key` of a unique index; undefined if two gets find none.
+ * Returns the record that has the entry `key` of a unique index, or "absent". Returns undefined if two gets cannot tell.
  *
  * The gets may read different states, so the first only guesses the record. The second decides: if the index is ready
  * and the record has that entry, then no other has it.
@@ -43,11 +43,11 @@ export async function getByEntry(
   index: IndexShape,
   key: Uint8Array,
   state: ReadState,
-): Promise<unknown> {
+): Promise<object | "absent" | undefined> {
   const { layout } = store;
   const [entry] = await getValues(store, [key], state, index);
-  if (entry === undefined) return undefined;
-  if (index.covering) return unlessInvalid(() => layout.decode(key, entry));
+  if (entry === undefined) return "absent";
+  if (index.covering) return unlessInvalid(() => layout.stored(key, { value: entry, expiry: undefined }, []).record);
   const parts = layout.ownerOf(key, entry);
   const owner = layout.recordKey(parts);
   const [value] = await getValues(store, [owner], state, index);

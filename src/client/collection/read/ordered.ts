@@ -179,8 +179,11 @@ export class OpenIndex extends OrderedRecords {
     limitsOf("get", options);
     const read = rangeRead(this.#store, this.#order, "scan", { ...options, equal, limit: 1 });
     const [{ range }] = read.selection.branches as [Branch];
-    // A transaction's later calls would come between two gets. And only a scan tells a wrong type from a missing value.
+    // A transaction's later calls would come between two gets.
     const found = read.open ? undefined : await getByEntry(this.#store, this.#index, range.start, read);
-    return found ?? (await Array.fromAsync(recordPages(this.#store, read))).flat()[0]?.record;
+    if (typeof found === "object") return found;
+    // A read of no records still tells a value of the wrong type from a missing one.
+    const pages = await Array.fromAsync(recordPages(this.#store, { ...read, limit: found === "absent" ? 0 : 1 }));
+    return pages.flat()[0]?.record;
   }
 }
