@@ -89,7 +89,7 @@ async function look(
     context.print([{ ...spanRow(ts, ts), bases: 1 }]);
     return maxAge === undefined ? undefined : checkAge(ts, maxAge);
   }
-  const { forks, isTooNew, newest, problems, spans } = await overviewOf(generations, readsAll);
+  const { forks, newest, problems, spans } = await overviewOf(generations, readsAll);
   context.print(
     spans.map(({ bases, firstTs, generation, isBranch, lastTs }) => ({
       ...spanRow(firstTs, lastTs),
@@ -100,7 +100,7 @@ async function look(
   for (const { end, lastTs } of spans)
     if (end !== undefined) context.note(`the restorable period ends at ${timeOf(lastTs)}: ${end}`);
   // A health check is about the newest point in time. A loss that a new base has fixed lasts for the whole retention.
-  const isFixed = maxAge !== undefined && newest !== undefined && !isTooNew && !problems.includes(newest.end ?? "");
+  const isFixed = maxAge !== undefined && newest !== undefined && !problems.includes(newest.end ?? "");
   if (isFixed) for (const text of problems) context.note(text);
   else if (problems.length > 0) throw new ToolError(problems.join("; "));
   if (newest === undefined) throw new ToolError(`${place.pathOf()} has no complete base yet`);

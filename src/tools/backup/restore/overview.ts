@@ -1,14 +1,14 @@
 /** What `rutile ctl backup status` and `verify` show of a continuous backup. */
 import { pointInTimeText } from "../../import_export/index.js";
 import type { FoundGeneration } from "../log/generations.js";
-import { type RestorableSpan, type Survey, survey } from "./spans.js";
+import { type RestorableSpan, survey } from "./spans.js";
 
 export interface GenerationSpan extends RestorableSpan {
   readonly generation: number;
   readonly isBranch: boolean;
 }
 
-export interface Overview extends Pick<Survey, "isTooNew"> {
+export interface Overview {
   /** By generation, and the oldest first. */
   readonly spans: readonly GenerationSpan[];
   /** The span whose end a restore takes by default. */
@@ -31,14 +31,16 @@ function forkText({ isBranch, number, originGeneration, originTs }: FoundGenerat
 /** Without `readsAll`, it goes by the names of the files and by a few heads. */
 export async function overviewOf(generations: readonly FoundGeneration[], readsAll: boolean): Promise<Overview> {
   const [spans, problems]: [GenerationSpan[], string[]] = [[], []];
-  let isTooNew = false;
+  let newest: GenerationSpan | undefined;
   for (const { damage, files, isBranch, number } of generations) {
     if (damage !== undefined) problems.push(damage);
     const found = await survey(files, readsAll);
-    for (const span of found.spans) spans.push({ generation: number, isBranch, ...span });
+    const own = found.spans.map((span) => ({ generation: number, isBranch, ...span }));
+    for (const span of own) spans.push(span);
     for (const problem of found.problems) problems.push(problem);
-    if (!isBranch) isTooNew = found.isTooNew || (isTooNew && found.spans.length === 0);
+    // A restore does not fall back from a generation whose bases are all unusable.
+    if (!isBranch && own.length + found.problems.length > 0) newest = own.at(-1);
   }
   const forks = generations.filter(({ number }) => number > 1).map(forkText);
-  return { spans, newest: spans.findLast(({ isBranch }) => !isBranch), forks, problems, isTooNew };
+  return { spans, newest, forks, problems };
 }

@@ -20,8 +20,6 @@ export interface Survey {
   readonly spans: readonly RestorableSpan[];
   /** Files that are missing or damaged. */
   readonly problems: readonly string[];
-  /** Whether a restore of its newest point meets a base of a newer format. */
-  readonly isTooNew: boolean;
 }
 
 /** For each segment that cannot serve, what is wrong with it. */
@@ -124,14 +122,12 @@ export async function survey(target: LogTarget, readsAll: boolean): Promise<Surv
   ]);
   const problems = [...ofMarks, ...faults.values()];
   const spans: RestorableSpan[] = [];
-  let isTooNew = false;
   const add = async (mark: BaseMark): Promise<void> => {
     const lack = await target.lackOf(mark);
     const [base, last] = [target.bases.below(mark.name), spans.at(-1)];
     if (lack !== undefined) {
       // A restore falls back from a damaged base to an older one, but not from one of a newer format.
       const isNewer = (await orDamage(readManifest(base))) instanceof NewerBackupError;
-      isTooNew ||= isNewer;
       if (isNewer && last !== undefined) {
         const lastTs = last.lastTs < mark.firstTs ? last.lastTs : mark.firstTs - 1n;
         spans[spans.length - 1] = { ...last, lastTs, end: lack };
@@ -139,7 +135,6 @@ export async function survey(target: LogTarget, readsAll: boolean): Promise<Surv
       throw new ToolError(lack);
     }
     if (readsAll) await verifiedBackup(base);
-    isTooNew = false;
     if (last === undefined || last.lastTs < mark.firstTs)
       spans.push(await spanOf(target, mark, numbers.at(-1) ?? 0, faults));
     else spans[spans.length - 1] = { ...last, bases: last.bases + 1 };
@@ -148,7 +143,7 @@ export async function survey(target: LogTarget, readsAll: boolean): Promise<Surv
     const outcome = await orDamage(add(mark));
     if (outcome instanceof ToolError) problems.push(outcome.message);
   }
-  return { spans, problems, isTooNew };
+  return { spans, problems };
 }
 
 /** Returns the end of the last span of `survey`, and looks only at the files that it needs. */

@@ -2,7 +2,7 @@
  * No version takes an intact base for a damaged one, and then restores an older state as the newest.
  * @full
  */
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
@@ -52,7 +52,7 @@ test("a restore and the status refuse a base of a newer format, although an olde
   assert.match(await shop.with(async () => "started", copy).catch((error: Error) => error.message), reason);
 });
 
-test("the status refuses a target whose newest generation has only a base of a newer format", async () => {
+test("the status refuses a target whose newest generation has only a base that is too new or incomplete", async () => {
   const { shop } = await backedUpShop();
   await shop.with((db) => shop.mark(db, "c", "3"), join(shop.folder, "second"));
   const [, second] = await continuousAt(backupLocation(shop.target));
@@ -62,6 +62,9 @@ test("the status refuses a target whose newest generation has only a base of a n
     await writeManifest(base, { ...(await readManifest(base)), format: 99 });
   }
   assert.match(await refused("backup", "status", shop.target, "--max-age", "5m"), /has format 99/);
+  for (const { name } of (await second.files.listBases()).marks)
+    rmSync(second.files.bases.pathOf(name), { recursive: true });
+  await refused("backup", "status", shop.target, "--max-age", "5m");
 });
 
 test.run();
