@@ -811,8 +811,9 @@ withCustomers("the stored format stays the same, and its unfinished work is resu
   mock.method(sharedOf(db).transactions.machinery.context.parts.time, "random", () => 0);
   await db.deleteRange({ prefix: ["customer"] });
   const all = await customersOf(db);
-  // In the first, a pass does not know its last key.
-  const [EARLIER, FIXTURE] = ["test/fixtures/collection/format_1.json", "test/fixtures/collection/format_1_last.json"];
+  // In the first, a pass does not know its last key. In the second, a build has no mark.
+  const FIXTURES = ["", "_last", "_mark"].map((name) => `test/fixtures/collection/format_1${name}.json`);
+  const FIXTURE = FIXTURES.at(-1) as string;
   const eventsOf = () =>
     db.values.collection("event", { key: ["sensor", "at"], indexes: { n: { on: "n", unique: true } } });
   const event = { sensor: "a", at: new Date(0), n: 7n };
@@ -840,7 +841,7 @@ withCustomers("the stored format stays the same, and its unfinished work is resu
   }
   const pairsIn = (file: string) => Object.entries<string>(JSON.parse(textOf(file)));
   assert.equal(pairs, pairsIn(FIXTURE));
-  for (const stored of [EARLIER, FIXTURE].map(pairsIn)) {
+  for (const stored of FIXTURES.map(pairsIn)) {
     await db.deleteRange({ start: "", end: "" });
     for (const [key, value] of stored) await bypass(db, fromHex(key), fromHex(value));
     for (const name of ["add-unit", "plural"]) await all.migrate(name, () => assert.unreachable() as never);
