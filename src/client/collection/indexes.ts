@@ -81,6 +81,13 @@ export function checkUnchanged(collection: string, definition: Definition, wante
   );
 }
 
+interface PageTerms {
+  readonly long: LongIntegers;
+  readonly reads: boolean;
+  /** Whether a single record may exceed PAGE_BYTES_MAX, because no other page does meanwhile. */
+  readonly isAlone: boolean;
+}
+
 interface MissingEntries {
   readonly writes: PlannedWrite[];
   /** One for each record that can have no entry. */
@@ -94,8 +101,7 @@ async function missingEntries(
   writer: CollectionWriter,
   index: StoredIndex,
   records: readonly PageEntry[],
-  long: LongIntegers,
-  reads: boolean,
+  { isAlone, long, reads }: PageTerms,
 ): Promise<MissingEntries> {
   const { layout } = writer;
   const errors: ClientError[] = [];
@@ -112,7 +118,8 @@ async function missingEntries(
       if (!(error instanceof InvalidRecordError || error instanceof UndecodableError)) throw error;
       errors.push(error);
     }
-    if (bytes > PAGE_BYTES_MAX && records.length > 1) throw new TxnTooLargeError("a page", bytes, PAGE_BYTES_MAX);
+    if (bytes > PAGE_BYTES_MAX && (records.length > 1 || !isAlone))
+      throw new TxnTooLargeError("a page", bytes, PAGE_BYTES_MAX);
   }
   if (reads) await writer.load(wanted.map(({ key }) => key));
   const writes = new Map<string, PlannedWrite>();
@@ -231,15 +238,14 @@ async function fillPage(
   writer: CollectionWriter,
   index: StoredIndex,
   records: readonly PageEntry[],
-  long: LongIntegers,
-  reads: boolean,
+  terms: PageTerms,
 ): Promise<{ readonly failure: ClientError | undefined; readonly hasMet: boolean }> {
   const { layout } = writer;
-  const { errors, hasMet, writes } = await missingEntries(writer, index, records, long, reads);
+  const { errors, hasMet, writes } = await missingEntries(writer, index, records, terms);
   const tooLarge = (error: unknown): ClientError => {
     // The caller halves a page, but cannot halve a record. Inserts that fail may have written a part.
     const [only, other] = records;
-    if (!(error instanceof TxnTooLargeError) || !reads || only === undefined || other !== undefined) throw error;
+    if (!(error instanceof TxnTooLargeError) || !terms.reads || only === undefined || other !== undefined) throw error;
     const message = `its entries in the index ${JSON.stringify(index.name)} are too large for a transaction`;
     const what = `the record ${partsText(layout.partsOf(only.key))}`;
     return new InvalidRecordError(layout.name, what, [{ field: undefined, message }]);
@@ -275,7 +281,7 @@ export async function buildIndex(store: CollectionStore, wanted: IndexShape, opt
     const { after, count, results } = await rounds.next(left, async (writer, records, isRetry) => {
       const [{ mark }, definition] = await buildIn(writer, index.name);
       if (mark !== position.mark || indexIn(definition, index.name)?.state !== "building") return undefined;
-      return fillPage(writer, index, records, long, isRetry || expectsEntries);
+      return fillPage(writer, index, records, { long, reads: isRetry || expectsEntries, isAlone: isRetry });
     });
     const failure = results.find((it) => it?.failure)?.failure;
     if (failure !== undefined) {
@@ -361,7 +367,7 @@ export async function checkIndex(store: CollectionStore, index: StoredIndex, rep
         const { errors, writes } =
           kind === "stale"
             ? { writes: await staleEntries(writer, index, found), errors: [] }
-            : await missingEntries(writer, index, found, "rounded", true);
+            : await missingEntries(writer, index, found, { long: "rounded", reads: true, isAlone: true });
         const problem = store.unready(await writer.load([]), index);
         if (problem !== undefined) throw problem;
         if (repairs) await writer.writeKeys(writes);

@@ -13,7 +13,10 @@ import { type CollectionWriter, isWrongGuess } from "./writer.js";
 const WIDTH = 3;
 const ROUND_PAGES_MAX = 32;
 
-/** The work on one page. It may presume things at first; after isWrongGuess() or a conflict, `isRetry` is set. */
+/**
+ * The work on one page. It may presume things at first; after isWrongGuess() or a conflict, `isRetry` is set. The rest
+ * of a page that has thrown runs in turn with such others, so it may need more memory.
+ */
 export type PageWork<T> = (writer: CollectionWriter, found: readonly PageEntry[], isRetry: boolean) => Promise<T>;
 
 export interface Round<T> {
@@ -32,6 +35,8 @@ export class Rounds {
   readonly #keyOnly: boolean;
   readonly #pages: PageSize;
   #length = 1;
+  /** Settles when the transactions that run in turn have ended. */
+  #turn: Promise<unknown> = Promise.resolve();
 
   constructor(store: CollectionStore, options: OperationOptions, pageSize: number, keyOnly: boolean) {
     this.#store = store;
@@ -85,10 +90,15 @@ export class Rounds {
         }
         return { count: found.length, next, result: await work(writer, found, attempts > 1) };
       });
+    const inTurn = (size: number) => {
+      const done = this.#turn.then(() => transaction(size));
+      this.#turn = done.catch(reportedElsewhere);
+      return done;
+    };
     const parts = [];
     do {
       try {
-        const part = await this.#pages.run(transaction);
+        const part = await this.#pages.run((size) => (attempts === 0 ? transaction(size) : inTurn(size)));
         parts.push(part);
         start = part.next;
       } catch (error) {

@@ -162,6 +162,28 @@ test("a page of a build has a bounded number of entries, however many each recor
     assert.equal(await audit(db), { tag: "ready" });
   }));
 
+test("records with more entries than a page may have are indexed one at a time", () =>
+  inMemory(async (db) => {
+    const tags = Array.from({ length: 9000 }, (_, i) => i);
+    const records = customers(3 * 1024).map(({ id }) => ({ id, tags: id === 1024 || id === 2048 ? tags : [] }));
+    await (await db.json.collection("customer", { key: "id" })).batchPut(records);
+    let [running, most] = [0, 0];
+    const { load } = CollectionWriter.prototype;
+    const loads = mock.method(
+      CollectionWriter.prototype,
+      "load",
+      async function (this: CollectionWriter, keys: Uint8Array[]) {
+        if (keys.length < tags.length) return load.call(this, keys);
+        most = Math.max(most, ++running);
+        await sleep(500);
+        return load.call(this, keys).finally(() => running--);
+      },
+    );
+    await db.json.collection("customer", { key: "id", indexes: { tag: { on: { field: "tags", each: true } } } });
+    loads.mock.restore();
+    assert.equal([most, await audit(db)], [1, { tag: "ready" }]);
+  }));
+
 test("a duplicate that is corrected during a build leaves the entry of the other record", () =>
   inMemory(async (db) => {
     const old = await plainOf(db);
