@@ -131,7 +131,8 @@ async function run(context: CtlContext, from: string, flags: RestoreFlags): Prom
 async function timestampFor(context: CtlContext, place: BackupLocation, time: PointInTime): Promise<bigint> {
   if (time.kind !== "age") return time.ts;
   const ownTs = composeTs(BigInt(Date.now()), 0n);
-  const { newest } = await overviewOf(await continuousAt(place), false);
+  const { spans } = await overviewOf(await continuousAt(place), false);
+  const newest = spans.findLast(({ isBranch }) => !isBranch);
   if (newest === undefined || newest.lastTs <= ownTs) return timestampAt(time, ownTs);
   const newestText = `the newest point in time, ${timeOf(newest.lastTs)},`;
   context.note(`${newestText} is ahead of this machine's clock; the age is counted back from that point`);

@@ -4,6 +4,7 @@
  */
 import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { mock } from "node:test";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
 import { backupLocation } from "../../../../src/engine/external_storage/index.js";
@@ -13,6 +14,7 @@ import { survey } from "../../../../src/tools/backup/restore/spans.js";
 import { readManifest, writeManifest } from "../../../../src/tools/backup/snapshot/manifest.js";
 import { refused, restored } from "../../../support/backup/moments.js";
 import { Shop } from "../../../support/backup/shop.js";
+import { runCtl } from "../../../support/client/ctl.js";
 
 /** Returns a stopped store whose target has one base, with a pair in it. */
 async function backedUpShop() {
@@ -65,6 +67,11 @@ test("the status refuses a target whose newest generation has only a base that i
   for (const { name } of (await second.files.listBases()).marks)
     rmSync(second.files.bases.pathOf(name), { recursive: true });
   await refused("backup", "status", shop.target, "--max-age", "5m");
+  // The first generation still shows that this machine's clock is behind.
+  const now = mock.method(Date, "now", () => 0);
+  const restore = ["--data-dir", join(shop.folder, "copy"), "restore", shop.target, "--generation", "1", "--at", "1d"];
+  const { err } = await runCtl(...restore).finally(() => now.mock.restore());
+  assert.match(err, /ahead of this machine's clock/);
 });
 
 test.run();
