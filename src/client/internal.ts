@@ -25,8 +25,8 @@ export {
   shapeProblem,
 } from "./collection/definition.js";
 export { finishRemoval } from "./collection/drop.js";
-export { checkIndex } from "./collection/indexes.js";
 export { CollectionLayout, fieldOf, unlessInvalid } from "./collection/layout.js";
+export { checkIndex } from "./collection/passes/indexes.js";
 export type { CollectionHost } from "./collection/store.js";
 export { closedError, invalidArgument, WARNING_NAME } from "./errors.js";
 export {

@@ -25,8 +25,8 @@ import {
 } from "./definition.js";
 import { finishRemoval } from "./drop.js";
 import { mismatch } from "./errors.js";
-import { buildIndex, checkUnchanged, finishDrop } from "./indexes.js";
 import { CollectionLayout, rangeOf } from "./layout.js";
+import { buildIndex, checkUnchanged, finishDrop } from "./passes/indexes.js";
 import { type CollectionHost, CollectionStore, firstRevision, transact } from "./store.js";
 import { tracedCollection } from "./traced.js";
 

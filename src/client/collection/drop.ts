@@ -17,7 +17,7 @@ import type { OperationOptions } from "../types.js";
 import { CODINGS, type CollectionView, decodeDefinition } from "./definition.js";
 import { MISMATCH, subjectOf } from "./errors.js";
 import { rangeOf, SECTION } from "./layout.js";
-import { PageSize, STEP_RETRIES } from "./passes.js";
+import { PageSize, STEP_RETRIES } from "./passes/steps.js";
 import { type CollectionHost, type CollectionStore, transact } from "./store.js";
 
 const PAGE = 1024;

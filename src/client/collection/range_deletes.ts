@@ -14,7 +14,7 @@ import { changed } from "../txn/isolation/changes.js";
 import type { OpenTransaction } from "../txn/open_transaction.js";
 import type { KeySpan } from "../txn/order/latches.js";
 import { NO_GROWTH } from "../txn/size_limits.js";
-import { PageSize, STEP_RETRIES } from "./passes.js";
+import { PageSize, STEP_RETRIES } from "./passes/steps.js";
 import { isAhead, type RecordCursor } from "./read/cursors.js";
 import { type Entry, placeIn } from "./read/entries.js";
 import { type RangeRead, recordPages } from "./read/reads.js";

@@ -6,7 +6,7 @@ import { mock } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { test } from "uvu";
 import * as assert from "uvu/assert";
-import { Rounds } from "../../../src/client/collection/rounds.js";
+import { PageRounds } from "../../../src/client/collection/passes/rounds.js";
 import { CollectionWriter } from "../../../src/client/collection/writer.js";
 import { type Client, connect, open, type PassProgress, type UniqueIndexError } from "../../../src/open/index.js";
 import { PATIENT } from "../../support/client/cluster.js";
@@ -102,11 +102,11 @@ test("a round does not count if the index was dropped and begun again before its
   inMemory(async (db) => {
     const old = await plainOf(db);
     await old.batchPut(customers(MANY));
-    const { next } = Rounds.prototype;
-    const rounds = mock.method(Rounds.prototype, "next");
+    const { next } = PageRounds.prototype;
+    const rounds = mock.method(PageRounds.prototype, "next");
     // After the second round, which has passed all records. The new build then stands where that round began.
     rounds.mock.mockImplementationOnce(
-      async function (this: Rounds, ...given: Parameters<typeof next>) {
+      async function (this: PageRounds, ...given: Parameters<typeof next>) {
         rounds.mock.restore();
         const round = await next.apply(this, given);
         await old.dropIndex("email");

@@ -33,7 +33,7 @@ export async function getValues(
 }
 
 /**
- * Returns the record that has the entry `key` of a unique index, or "absent". Returns undefined if two gets cannot tell.
+ * Returns the record that has the entry `key` of a unique index, or "absent"; undefined if two gets cannot tell.
  *
  * The gets may read different states, so the first only guesses the record. The second decides: if the index is ready
  * and the record has that entry, then no other has it.

@@ -1,22 +1,22 @@
 /**
  * Work on all records of a collection, in one transaction for each page: migrations, and what they share with the
- * builds of indexes. A page of a migration commits together with the progress. So a pass resumes after a crash, and of several
- * processes that take the same page, only one commits it. It ends at the key that was the last when it began, because
- * it would never catch up with records that are added in ascending order.
+ * builds of indexes. A page of a migration commits together with the progress. So it resumes after a crash, and of
+ * several processes that take the same page, only one commits it. A pass ends at the key that was the last when it
+ * began, because it would never catch up with records that are added in ascending order.
  */
-import { compareBytes, equalBytes, fromHex, isJsonObject, nextKey, toHex } from "../../base/index.js";
-import { toBigInt } from "../../format/pb/index.js";
-import type { WireRange } from "../key_mode.js";
-import { scanPages } from "../region/scan.js";
-import type { KeyWrite } from "../txn/compound_writes.js";
-import { TxnTooLargeError } from "../txn/errors.js";
-import { type Entry, expiryAt } from "../txn/expiry.js";
-import type { OpenTransaction } from "../txn/open_transaction.js";
-import type { OperationOptions } from "../types.js";
-import { type CollectionLayout, type RecordChange, type RecordVersion, SECTION } from "./layout.js";
-import type { CollectionStore } from "./store.js";
-import type { PassOptions } from "./types.js";
-import { CollectionWriter, changeTo } from "./writer.js";
+import { compareBytes, equalBytes, fromHex, isJsonObject, nextKey, toHex } from "../../../base/index.js";
+import { toBigInt } from "../../../format/pb/index.js";
+import type { WireRange } from "../../key_mode.js";
+import { scanPages } from "../../region/scan.js";
+import type { KeyWrite } from "../../txn/compound_writes.js";
+import { TxnTooLargeError } from "../../txn/errors.js";
+import { type Entry, expiryAt } from "../../txn/expiry.js";
+import type { OpenTransaction } from "../../txn/open_transaction.js";
+import type { OperationOptions } from "../../types.js";
+import { type CollectionLayout, type RecordChange, type RecordVersion, SECTION } from "../layout.js";
+import type { CollectionStore } from "../store.js";
+import type { PassOptions } from "../types.js";
+import { CollectionWriter, changeTo } from "../writer.js";
 
 /** Each conflict with the application repeats a page, and the retry keeps writers of these records waiting. */
 const MIGRATION_PAGE = 128;

@@ -2,12 +2,12 @@
  * Passes over the next pages of a range, each in its own transaction. A page begins as soon as the one before has read
  * its keys, so the client works on one while the store commits another.
  */
-import { compareBytes, nextKey, reportedElsewhere, rethrowAssertion } from "../../base/index.js";
-import type { WireRange } from "../key_mode.js";
-import type { OperationOptions } from "../types.js";
-import { type PageEntry, PageSize, runStep } from "./passes.js";
-import type { CollectionStore } from "./store.js";
-import { type CollectionWriter, isWrongGuess } from "./writer.js";
+import { compareBytes, nextKey, reportedElsewhere, rethrowAssertion } from "../../../base/index.js";
+import type { WireRange } from "../../key_mode.js";
+import type { OperationOptions } from "../../types.js";
+import type { CollectionStore } from "../store.js";
+import { type CollectionWriter, isWrongGuess } from "../writer.js";
+import { type PageEntry, PageSize, runStep } from "./steps.js";
 
 /** Pages that run at once. */
 const WIDTH = 3;
@@ -29,7 +29,7 @@ export interface Round<T> {
 
 type Covered<T> = readonly { readonly count: number; readonly result: T }[];
 
-export class Rounds {
+export class PageRounds {
   readonly #store: CollectionStore;
   readonly #options: OperationOptions;
   readonly #keyOnly: boolean;
@@ -65,6 +65,7 @@ export class Rounds {
         after = await cut.promise;
       } while (after !== undefined && begun.length < this.#length);
     } finally {
+      // Assertions: the first failure is thrown, here or below.
       await Promise.allSettled(begun);
     }
     const parts = (await Promise.all(begun)).flat();
@@ -73,8 +74,8 @@ export class Rounds {
   }
 
   /**
-   * Passes all keys up to the last one of its first read, which it gives to `onCut`. The next page begins there. So if a
-   * retry ends earlier, because it was halved or keys were added, further transactions take the rest.
+   * Passes all keys up to the last one of its first read, which it gives to `onCut`. The next page begins there. So if
+   * a retry ends earlier, because it was halved or keys were added, further transactions take the rest.
    */
   async #cover<T>(range: WireRange, work: PageWork<T>, onCut: (last?: Uint8Array) => void): Promise<Covered<T>> {
     let { end, start } = range;

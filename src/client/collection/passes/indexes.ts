@@ -12,16 +12,16 @@
  * only if the mark that it began with is still there. Nothing leads back to "building" without deleting the position,
  * so every page has then done its work, and no drop has undone it. Of several processes, the first to finish counts.
  */
-import { equalBytes, MIB, nextKey } from "../../base/index.js";
-import { mapKey } from "../arguments.js";
-import { UndecodableError } from "../coding.js";
-import { type ClientError, replaceRemedy } from "../errors.js";
-import type { WireRange } from "../key_mode.js";
-import { ONE_PC_KEYS_MAX } from "../txn/commit/plan.js";
-import type { KeyWrite } from "../txn/compound_writes.js";
-import { TxnTooLargeError } from "../txn/errors.js";
-import { isSameExpiry } from "../txn/expiry.js";
-import type { OperationOptions } from "../types.js";
+import { equalBytes, MIB, nextKey } from "../../../base/index.js";
+import { mapKey } from "../../arguments.js";
+import { UndecodableError } from "../../coding.js";
+import { type ClientError, replaceRemedy } from "../../errors.js";
+import type { WireRange } from "../../key_mode.js";
+import { ONE_PC_KEYS_MAX } from "../../txn/commit/plan.js";
+import type { KeyWrite } from "../../txn/compound_writes.js";
+import { TxnTooLargeError } from "../../txn/errors.js";
+import { isSameExpiry } from "../../txn/expiry.js";
+import type { OperationOptions } from "../../types.js";
 import {
   type Definition,
   encodeDefinition,
@@ -30,9 +30,14 @@ import {
   indexProblem,
   type StoredIndex,
   withState,
-} from "./definition.js";
-import { InvalidRecordError, mismatch, partsText } from "./errors.js";
-import { type LongIntegers, type RecordVersion, SECTION, unlessInvalid } from "./layout.js";
+} from "../definition.js";
+import { InvalidRecordError, mismatch, partsText } from "../errors.js";
+import { type LongIntegers, type RecordVersion, SECTION, unlessInvalid } from "../layout.js";
+import type { CollectionStore } from "../store.js";
+import type { PassOptions } from "../types.js";
+import { type PlannedWrite, uniqueError } from "../write_plan.js";
+import type { CollectionWriter } from "../writer.js";
+import { PageRounds } from "./rounds.js";
 import {
   PASS_START,
   type PageEntry,
@@ -44,12 +49,7 @@ import {
   positionWrite,
   reporter,
   runStep,
-} from "./passes.js";
-import { Rounds } from "./rounds.js";
-import type { CollectionStore } from "./store.js";
-import type { PassOptions } from "./types.js";
-import { type PlannedWrite, uniqueError } from "./write_plan.js";
-import type { CollectionWriter } from "./writer.js";
+} from "./steps.js";
 
 const PAGE = 1024;
 /** A record may have any number of entries, and several pages are in memory at once. A page with more is halved. */
@@ -84,7 +84,7 @@ export function checkUnchanged(collection: string, definition: Definition, wante
 interface PageTerms {
   readonly long: LongIntegers;
   readonly reads: boolean;
-  /** Whether a single record may exceed PAGE_BYTES_MAX, because no other page does meanwhile. */
+  /** Whether a single record may exceed PAGE_BYTES_MAX, as in the retries that rounds.ts runs in turn. */
   readonly isAlone: boolean;
 }
 
@@ -143,7 +143,7 @@ async function missingEntries(
  */
 export async function finishDrop(store: CollectionStore, name: string, options: OperationOptions): Promise<void> {
   const all = store.layout.rangeOf([SECTION.index, name]);
-  const rounds = new Rounds(store, options, PAGE, true);
+  const rounds = new PageRounds(store, options, PAGE, true);
   let done: { readonly revision: number; readonly left: WireRange | undefined } | undefined;
   const step = async ({ writer }: PassStep): Promise<{ revision: number; left: WireRange } | undefined> => {
     const definition = await writer.load([]);
@@ -250,6 +250,7 @@ async function fillPage(
     const what = `the record ${partsText(layout.partsOf(only.key))}`;
     return new InvalidRecordError(layout.name, what, [{ field: undefined, message }]);
   };
+  // Assertions: tooLarge throws all other errors.
   const failure = errors[0] ?? (await writer.writeKeys(writes).then(() => undefined, tooLarge));
   if (failure !== undefined) await setState(writer, await writer.load([]), index, "dropping");
   return { failure, hasMet };
@@ -264,7 +265,7 @@ async function fillPage(
 export async function buildIndex(store: CollectionStore, wanted: IndexShape, options: PassOptions): Promise<void> {
   store.host.transactions.checkWritable();
   const report = reporter(store, wanted.name, options);
-  const rounds = new Rounds(store, options, PAGE, false);
+  const rounds = new PageRounds(store, options, PAGE, false);
   const long = store.isRestorer ? "rounded" : "refused";
   let reached: PassPosition | undefined;
   let expectsEntries = false;
