@@ -68,10 +68,11 @@ test("the status refuses a target whose newest generation has only a base that i
     rmSync(second.files.bases.pathOf(name), { recursive: true });
   await refused("backup", "status", shop.target, "--max-age", "5m");
   // The first generation still shows that this machine's clock is behind.
-  const now = mock.method(Date, "now", () => 0);
-  const restore = ["--data-dir", join(shop.folder, "copy"), "restore", shop.target, "--generation", "1", "--at", "1d"];
-  const { err } = await runCtl(...restore).finally(() => now.mock.restore());
-  assert.match(err, /ahead of this machine's clock/);
+  const yesterday = Date.now() - 86_400_000;
+  const now = mock.method(Date, "now", () => yesterday);
+  const restore = ["--data-dir", join(shop.folder, "copy"), "restore", shop.target, "--generation", "1", "--at", "1h"];
+  const { error } = await runCtl(...restore).finally(() => now.mock.restore());
+  assert.match(error, /ahead of this machine's clock/);
 });
 
 test.run();
