@@ -4,7 +4,7 @@ import { TS_MAX } from "../../format/codec/index.js";
 import { CF_PREFIX } from "../cf.js";
 import { ALL_KEYS, type Found, type Need, PLACES, pointNeed, rangeOf } from "../cold/need.js";
 import { beforeVersions, isVersion } from "../versions.js";
-import { CachePage, NEVER_KNOWN, NO_PINS } from "./page.js";
+import { CachePage, NEVER_KNOWN, NO_PINS, withRoom } from "./page.js";
 
 /** A page has at most one entry for this many of its usual bytes. */
 export const ENTRY_BYTES_MIN = 64;
@@ -100,7 +100,9 @@ export function pageOf(need: Need, found: Found, since: number, valueBytesMax: n
   }
   const { start, end } = rangeOf(need, found);
   // A view would keep the answers of the whole job in memory.
-  const page = new CachePage(start.buffer === bytes.buffer ? start.slice() : start, end, since, count, size);
+  const own = start.buffer === bytes.buffer ? start.slice() : start;
+  // Without room, the first random writes after a fill would copy the whole cache.
+  const page = new CachePage(own, end, since, withRoom(count, 0), withRoom(size, 0));
   // An answer has the layout of a page, so a forward one without large values is copied in one piece.
   let runAt = 0;
   let runEnd = 0;

@@ -404,6 +404,6 @@ export class CachePage {
 }
 
 /** Returns a capacity for `used` units and one more item, so that copying is rare enough. */
-function withRoom(used: number, item: number): number {
+export function withRoom(used: number, item: number): number {
   return used + Math.max(item, used >>> 3, Math.min(32 * item, 4096));
 }

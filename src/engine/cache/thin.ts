@@ -120,7 +120,7 @@ export function joined(left: CachePage, right: CachePage): CachePage | undefined
   const isThin = left.horizon !== undefined || right.horizon !== undefined;
   if (isThin && !sides.every((page) => page.horizon !== undefined || hasOnlyVersions(page))) return undefined;
   const parts = sides.map((page) => [page, Array.from({ length: page.count }, (_, slot) => slot)] as const);
-  const both = CachePage.of({ start: left.start, end: right.end }, Math.max(left.since, right.since), parts);
+  const both = CachePage.of({ start: left.start, end: right.end }, Math.max(left.since, right.since), parts, 0);
   both.pins = pins;
   // What the left page lacks of its last key may now lie between two slots of that key.
   if (left.horizon !== undefined && left.count > 0) both.markHoleAfter(left.count - 1);
