@@ -1,9 +1,10 @@
 /**
  * All in one: PD and a store in one process. They talk over loopback gRPC, as separate processes
- * would. They share only the environment (log, stop), and the timestamps of direct calls. Start reading here.
+ * would. They share only the environment (log, stop), and the timestamps of direct calls. Further stores are child
+ * processes. Start reading here.
  */
 import { resolve } from "node:path";
-import { hasOwnSecret, type Loaded, type LogOptions, logOptions } from "../base/config/index.js";
+import { followMachine, hasOwnSecret, type Loaded, type LogOptions, logOptions } from "../base/config/index.js";
 import { requireWebAssembly } from "../base/kernel/index.js";
 import { sleep } from "../base/timers/index.js";
 import { checkDemands } from "./demands.js";
@@ -21,6 +22,8 @@ import {
   nodeDirs,
   refuseLostPd,
 } from "./layout.js";
+import { planStores } from "./local/extra_plan.js";
+import { ExtraStores } from "./local/extra_stores.js";
 import { isOnlyStoreDown, missingMajority } from "./local/majority.js";
 import { closeClusterOnce } from "./private_dirs.js";
 import { whileLive } from "./process/early_ports.js";
@@ -48,12 +51,24 @@ function quietLog(config: Loaded<"start">): LogOptions {
   return isQuiet ? { ...log, level: "warn" } : log;
 }
 
-/** Runs PD and a store until a signal. Throws TikvError when it cannot start. */
-export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: RunOptions): Promise<void> {
+/**
+ * Runs PD and `storesCount` stores until a signal; by default, those that the directory has. Throws TikvError when it
+ * cannot start.
+ */
+export async function runStart(
+  config: Loaded<"start">,
+  wanted: NodeDirs,
+  run: RunOptions,
+  storesCount?: number,
+): Promise<void> {
   const log = quietLog(config);
-  const values = { ...config.values, "log.level": log.level };
-  const graceMs = values["server.graceful-shutdown-timeout"];
+  const graceMs = config.values["server.graceful-shutdown-timeout"];
   const env = openRun(config, log, graceMs, run);
+  const inMemory = run.memory || config.values["engine.binding"] === "memory";
+  const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
+  const plan = planStores(dirs, storesCount);
+  const values = { ...followMachine(config.values, config.given), "log.level": log.level };
+  const others = plan.length === 0 ? undefined : new ExtraStores(plan, { ...config, values }, env);
   let hasStore = false;
   let store: TikvNode | undefined;
   // Prometheus scrapes both ports, so each series is on one of them. Those of the process are on
@@ -65,8 +80,6 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     const metrics = hasTwoPorts ? env.metrics.ofRole(showsProcess) : env.metrics;
     return { ...env, metrics, logger: env.logger.fork(), log: { ...env.log, part } };
   };
-  const inMemory = run.memory || values["engine.binding"] === "memory";
-  const dirs = inMemory ? IN_MEMORY : nodeDirs(wanted);
   const states = { pd: dataState("pd", dirs.pd), store: dataState("store", dirs.store) };
   refuseLostSecurity(config, [dirs.pd, dirs.store]);
   checkDemands(config.unmet, states, env.logger);
@@ -103,8 +116,11 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
       dataDir: dirs.store,
       pdEndpoints,
       ownTso,
+      others,
     };
     hasStore = true;
+    // All stores stop at the same time, because each may need most of the grace period. PD outlives them.
+    if (others !== undefined) env.shutdown.add("end of the extra stores", () => others.stop());
     store = await startBesidePd(
       roleEnv("store"),
       graceMs,
@@ -115,6 +131,8 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
       },
     );
     if (store !== undefined) agent?.setStore(store.address, store.keyMode);
+    if (others !== undefined) env.shutdown.add("extra stores", async () => others.beginStop());
+    const othersTried = others?.start(pd, { pdEndpoints, first: store });
     // The lock of PD stands for the whole directory only if PD lies in it.
     const isWhole = dirs.base !== "" && resolve(dirs.pd) === resolve(dirs.base, "pd");
     if (isWhole) await openServerIpc(dirs.base, pd.advertisedAddress, hasOwnSecret(config), env);
@@ -122,13 +140,15 @@ export async function runStart(config: Loaded<"start">, wanted: NodeDirs, run: R
     rememberSecurity(config, [dirs.pd, dirs.store], env.logger);
     const storePart =
       store === undefined ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs) } : storeInfo(store, dirs.base);
-    const info = { ...pdInfo(pd), ...storePart, ...shownTls(values) };
-    const findLack = () => missingMajority(pd.advertisedAddress, info.store, pd.clientTls);
+    const own = { ...pdInfo(pd), ...storePart, ...shownTls(values) };
+    const info = (): ReadyInfo => others?.addTo(own) ?? own;
+    const findLack = async () => others?.whyDown() ?? missingMajority(pd.advertisedAddress, own.store, pd.clientTls);
+    await othersTried;
     const lack = await findLack();
-    if (lack === undefined) return info;
+    if (lack === undefined) return info();
     // The announcement does not wait for the other stores: whoever starts them may be waiting for it.
     void announceLater(info, findLack, env);
-    return { ...info, not_ready: lack };
+    return { ...info(), not_ready: lack };
   });
 }
 
@@ -151,11 +171,11 @@ function removalText({ pd }: NodeDirs): string {
 
 /** Announces `info` once nothing lacks. */
 async function announceLater(
-  info: ReadyInfo,
+  info: () => ReadyInfo,
   findLack: () => Promise<string | undefined>,
   env: Environment,
 ): Promise<void> {
   do await sleep(MAJORITY_POLL_MS);
   while (!env.shutdown.isRunning && (await findLack()) !== undefined);
-  if (!env.shutdown.isRunning) announce(info, env);
+  if (!env.shutdown.isRunning) announce(info(), env);
 }

@@ -236,7 +236,8 @@ export interface Removal {
 /**
  * Returns the store as being removed, or why it must stay: fewer stores than replicas would be
  * left, or with `shrinks` none. Otherwise a store whose data is destroyed may always leave; for a store
- * that is being removed already only `physicallyDestroyed` is noted.
+ * that is being removed already only `physicallyDestroyed` is noted. Where replicas count by host, the number
+ * of stores says nothing, and `isReplaced` tells whether others can take all replicas.
  * Source: pd server/cluster/cluster.go RemoveStore.
  */
 export function removedStore(
@@ -244,6 +245,7 @@ export function removedStore(
   stores: readonly StoreInfo[],
   maxReplicas: number,
   { physicallyDestroyed = false, shrinks = false }: Removal,
+  isReplaced?: boolean,
 ): StoreInfo | Refusal {
   const store = stores.find(({ meta }) => meta.id === id);
   if (store === undefined) return { kind: "unknown", message: `store ${id} not found` };
@@ -258,10 +260,11 @@ export function removedStore(
     return { kind: "conflict", message };
   }
   const leaves = store.meta.state === STORE_STATE.up;
-  if (leaves && !shrinks && !physicallyDestroyed && up.length - 1 < maxReplicas) {
+  if (leaves && !shrinks && !physicallyDestroyed && !(isReplaced ?? up.length > maxReplicas)) {
+    const stock = isReplaced === undefined ? `${up.length} up, ${maxReplicas} replicas` : "a host holds one at most";
     const message =
-      `can not remove store ${id} since there are no extra up store to store the replica: ${up.length} up, ` +
-      `${maxReplicas} replicas; add a store first, or continue with fewer replicas: ${wayOut(id)}`;
+      `can not remove store ${id} since there are no extra up store to store the replica: ${stock}; ` +
+      `add a store first, or continue with fewer replicas: ${wayOut(id)}`;
     return { kind: "conflict", message };
   }
   const meta = {

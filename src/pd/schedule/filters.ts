@@ -33,6 +33,7 @@ export type Refusal =
   | "pause-leader-transfer"
   | "reject-leader"
   | "rule"
+  | "same-host"
   | "isolation";
 
 /** What filters need. */

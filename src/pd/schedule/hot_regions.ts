@@ -12,6 +12,8 @@ const THRESHOLDS = {
   read: { bytes: 8 * 1024, keys: 128 },
   write: { bytes: 1024, keys: 32 },
 } as const;
+/** A hot region cools only below this share of them. Otherwise two schedulers would take turns with one at the edge. */
+const COOL_SHARE = 0.75;
 /** A region that has not reported for so long is forgotten; reports come every minute. */
 const STALE_MS = 3 * 60_000;
 /** A report about less time changes the rates only in part. */
@@ -31,6 +33,11 @@ export interface HotRegion {
   readonly atMs: number;
   /** Since when its leader is where it is. */
   readonly ledSinceMs: number;
+}
+
+/** Returns a load in multiples of what makes a region hot, so that reads and writes can be added. */
+export function weightOf(flow: Flow, { bytes, keys }: HotRegion): number {
+  return bytes / THRESHOLDS[flow].bytes + keys / THRESHOLDS[flow].keys;
 }
 
 export class HotRegions {
@@ -65,15 +72,20 @@ export class HotRegions {
   private note(flow: Flow, region: RegionInfo, rates: readonly [number, number], seconds: number, atMs: number): void {
     const { id } = region.meta;
     const known = this.hot[flow].get(id);
+    // A new leader has served nothing yet, and its first report covers the time in which it followed.
+    if (known !== undefined && known.region.stats.term !== region.stats.term) {
+      this.hot[flow].set(id, { ...known, region, atMs, ledSinceMs: atMs });
+      return;
+    }
     const share = Math.min(1, seconds / WHOLE_SECONDS);
     const mean = (now: number, before = now): number => before + (now - before) * share;
     const [bytes, keys] = [mean(rates[0], known?.bytes), mean(rates[1], known?.keys)];
     const least = THRESHOLDS[flow];
     this.hot[flow].delete(id);
     const isFull = known === undefined && this.hot[flow].size >= REGIONS_MAX;
-    if (isFull || (bytes < least.bytes && keys < least.keys)) return;
-    const isSameLeader = known?.region.leader?.id === region.leader?.id;
-    const ledSinceMs = known !== undefined && isSameLeader ? known.ledSinceMs : atMs;
+    const heat = Math.max(bytes / least.bytes, keys / least.keys);
+    if (isFull || heat < (known === undefined ? 1 : COOL_SHARE)) return;
+    const ledSinceMs = known?.ledSinceMs ?? atMs;
     const isCounted = known === undefined || seconds >= COUNTED_SECONDS;
     const degree = (known?.degree ?? 0) + (isCounted ? 1 : 0);
     this.hot[flow].set(id, { region, bytes, keys, degree, atMs, ledSinceMs });

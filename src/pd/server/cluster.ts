@@ -42,6 +42,7 @@ import {
 } from "../core/index.js";
 import {
   type Coordinator,
+  isReplaceable,
   type OrderSink,
   type Placement,
   type ScheduleConfig,
@@ -116,6 +117,8 @@ export interface ClusterDeps {
   readonly meetHosts?: MeetHosts | undefined;
   /** Whether the only store of the cluster runs in this process. */
   readonly isAloneWithStore?: () => boolean;
+  /** Whether replicas count by host. It is asked once a second. Default: they count by store. */
+  readonly countsHosts?: (() => boolean) | undefined;
 }
 
 export type BootstrapOutcome =
@@ -213,6 +216,10 @@ export class RaftCluster {
   /** The configuration in effect. */
   get config(): ScheduleConfig {
     return this.scheduling.config;
+  }
+
+  get countsHosts(): boolean {
+    return this.scheduling.countsHosts;
   }
 
   get bootstrapped(): boolean {
@@ -315,10 +322,12 @@ export class RaftCluster {
       this.save([ended]).catch(rethrowAssertion);
     }
     if (!this.bootstrapped) return;
+    const nowMs = this.deps.clock.monotonicMs();
+    const checksStores = nowMs >= this.nextStoreCheckMs;
+    if (checksStores) this.scheduling.countsHosts = this.deps.countsHosts?.() ?? false;
     this.coordinator.tick();
     this.recovery.tick();
-    const nowMs = this.deps.clock.monotonicMs();
-    if (nowMs < this.nextStoreCheckMs) return;
+    if (!checksStores) return;
     this.nextStoreCheckMs = nowMs + CHECK_STORES_MS;
     this.buryEmptyStores();
   }
@@ -330,7 +339,8 @@ export class RaftCluster {
   async removeStore(id: number, removal: Removal & { readonly isCheck?: boolean } = {}): Promise<Refusal | undefined> {
     const { isCheck = false, physicallyDestroyed = false, shrinks = false } = removal;
     const running = shrinks ? await this.registry.runningAmong(this.basic.getStores()) : undefined;
-    const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal);
+    const isReplaced = this.countsHosts ? isReplaceable(this.scheduling, id) : undefined;
+    const next = removedStore(id, this.basic.getStores(), this.config.maxReplicas, removal, isReplaced);
     if ("message" in next) return shrinks && next.kind === "tombstone" ? undefined : next;
     const { shrinking } = this.basic;
     const begins = running !== undefined && !shrinking.has(id);

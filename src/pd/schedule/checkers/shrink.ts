@@ -22,6 +22,7 @@ import { wantedVoters } from "../replica_constraints.js";
 import { checkHeard, isHeardAfter } from "../steps.js";
 import { type CheckContext, reported, stuck } from "./context.js";
 import { needsOf, standbys, storeForNeeds } from "./needs.js";
+import { storeOnSameHost } from "./replica_strategy.js";
 
 const NAME = "shrink_checker";
 const RECOVER =
@@ -62,6 +63,10 @@ function outage(context: FilterContext, region: RegionInfo, isAlive: IsAlive): s
 function fateOf(context: FilterContext, region: RegionInfo, peer: PeerInfo, isAlive: IsAlive): Fate {
   const lost = outage(context, region, isAlive);
   if (lost !== undefined) return { kind: "refuse", reason: lost };
+  // Before an heir: a host that only gives up one of its stores keeps its vote.
+  const near = storeOnSameHost(context, region, peer.storeId, isAlive);
+  if (near.storeId !== undefined) return { kind: "move", to: near.storeId };
+  if (near.isPassing) return { kind: "wait", reason: near.reason };
   const stays = ({ storeId }: PeerInfo): boolean => {
     const store = context.cluster.basic.getStore(storeId);
     return store !== undefined && !isLeaving(store.meta) && isAlive(storeId);

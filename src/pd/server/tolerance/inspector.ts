@@ -10,6 +10,7 @@ import {
   type EtcdFacts,
   type Facts,
   FINDING_KINDS,
+  hostsOf,
   type PdFacts,
   type StoreFacts,
   type Verdict,
@@ -109,18 +110,16 @@ export class Inspector {
       deps.hosts?.facts(patience),
     ]);
     const stores = surveyed.flatMap((each) => this.storeFacts(each) ?? []);
-    const staying = new Map(
-      stores
-        .filter((it) => !it.isDown && !it.isLeaving)
-        .map(({ id }) => [id, surveyed.find(({ store }) => store.id === id)]),
-    );
+    const running = stores.filter((it) => !it.isDown && !it.isLeaving);
+    const staying = new Map(running.map(({ id }) => [id, surveyed.find(({ store }) => store.id === id)]));
     const [regions, replicasMax] = [allRegions(cluster), cluster.config.maxReplicas];
+    const possible = cluster.countsHosts ? Math.min(replicasMax, hostsOf(running).size) : replicasMax;
     const verdict = verdictOf({
       nowMs: deps.clock.nowMs(),
       stores,
       regions,
       replicasMax,
-      copyProgress: this.progress.observe(regions, staying, replicasMax, deps.clock.monotonicMs()),
+      copyProgress: this.progress.observe(regions, staying, possible, deps.clock.monotonicMs()),
       pds,
       etcd: etcd?.isOwn ? withHealthOf(pds, etcd) : etcd,
       backup: this.backupFacts(pds),

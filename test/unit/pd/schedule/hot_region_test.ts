@@ -33,6 +33,32 @@ test("a region is hot after reports in a row; early reports change its rates in 
   assert.equal(hot.list("write", 2 * MINUTE_MS), [], "it cooled down");
 });
 
+test("a region at the edge of being hot stays what it is", () => {
+  const region = new ScheduleFixture().stores(3).region(1, { peers: "1 2 3" });
+  const hot = new HotRegions();
+  const isHotAt = (kibPerSecond: number): boolean => {
+    hot.observe(loaded(region, "read", kibPerSecond), 60, 0);
+    return hot.isHot(region.meta.id, 1, 0);
+  };
+  assert.equal([7, 9, 7, 5, 7].map(isHotAt), [false, true, true, false, false]);
+});
+
+test("a region keeps its heat when a new leader reports no load, and then follows that leader's reports", () => {
+  const fixture = new ScheduleFixture().stores(3);
+  const old = fixture.region(1, { peers: "1 2 3", leader: 1 });
+  const next = fixture.region(1, { peers: "1 2 3", leader: 2 });
+  const region = { ...next, stats: { ...next.stats, term: old.stats.term + 1n } };
+  const hot = new HotRegions();
+  for (let minute = 0; minute < 3; minute++) hot.observe(loaded(old, "read", 100), 60, minute * MINUTE_MS);
+  const nowMs = 2.5 * MINUTE_MS;
+  hot.observe(region, 3600, nowMs);
+  assert.equal(hot.list("read", nowMs), [
+    { region, bytes: 100 * KIB, keys: 0, degree: 3, atMs: nowMs, ledSinceMs: nowMs },
+  ]);
+  hot.observe(region, 60, nowMs + MINUTE_MS);
+  assert.equal(hot.list("read", nowMs + MINUTE_MS), []);
+});
+
 /** A cluster of six stores whose regions, all led by store 1, have these loads. */
 class HotCluster {
   readonly fixture = new ScheduleFixture({
