@@ -14,6 +14,7 @@ import { openServerIpc } from "./ipc_server.js";
 import { joinedKeyMode, whyNotKeyMode } from "./key_mode.js";
 import {
   dataState,
+  extraStoresIn,
   hasHostFile,
   IN_MEMORY,
   lacksData,
@@ -22,7 +23,7 @@ import {
   nodeDirs,
   refuseLostPd,
 } from "./layout.js";
-import { planStores } from "./local/extra_plan.js";
+import { checkReach, planStores } from "./local/extra_plan.js";
 import { ExtraStores } from "./local/extra_stores.js";
 import { isOnlyStoreDown, missingMajority } from "./local/majority.js";
 import { closeClusterOnce } from "./private_dirs.js";
@@ -101,7 +102,7 @@ export async function runStart(
     const { agent, ownTso, pd, startBackup } = await startHostNode({ ...config, values }, role, roleEnv("pd"));
     refuseUnfinished(dirs.base);
     // An empty store could get the data from nobody, and PD would still list it once the real one is back.
-    const isSingle = states.pd === "existing" && !isMember(dirs, config);
+    const isSingle = states.pd === "existing" && extraStoresIn(dirs.base).length === 0 && !isMember(dirs, config);
     if (isSingle && lacksData("store", dirs.store) && (await isOnlyStoreDown(pd.advertisedAddress, pd.clientTls))) {
       throw lostStoreError(dirs.store, `start it first, beside rutile pd --data-dir ${dirs.pd}`);
     }
@@ -127,10 +128,11 @@ export async function runStart(
       (own) => startTikvNode(options, own),
       () => {
         hasStore = false;
-        env.logger.warn(removalText(dirs));
+        env.logger.warn(removalText(dirs, others));
       },
     );
     if (store !== undefined) agent?.setStore(store.address, store.keyMode);
+    await checkReach(plan, pd.advertisedAddress, store);
     if (others !== undefined) env.shutdown.add("extra stores", async () => others.beginStop());
     const othersTried = others?.start(pd, { pdEndpoints, first: store });
     // The lock of PD stands for the whole directory only if PD lies in it.
@@ -139,7 +141,9 @@ export async function runStart(
     startBackup(graceMs);
     rememberSecurity(config, [dirs.pd, dirs.store], env.logger);
     const storePart =
-      store === undefined ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs) } : storeInfo(store, dirs.base);
+      store === undefined
+        ? { ...noStoreInfo(pd, dirs.base), warning: removalText(dirs, others) }
+        : storeInfo(store, dirs.base);
     const own = { ...pdInfo(pd), ...storePart, ...shownTls(values) };
     const info = (): ReadyInfo => others?.addTo(own) ?? own;
     const findLack = async () => others?.whyDown() ?? missingMajority(pd.advertisedAddress, own.store, pd.clientTls);
@@ -164,7 +168,11 @@ async function restoreIfSingle(dirs: NodeDirs, config: Loaded<"start">, env: Env
   } else await restoreBeforeStart(dirs, config, env);
 }
 
-function removalText({ pd }: NodeDirs): string {
+function removalText({ pd, store }: NodeDirs, others: ExtraStores | undefined): string {
+  if (others !== undefined && others.count > 0) {
+    const remedy = `--stores has no effect until you move ${store} away and restart, which adds an empty first store`;
+    return `the first store of this host was removed from the cluster, and its other stores continue; ${remedy}`;
+  }
   const text = "the store of this process was removed from the cluster, and PD continues alone";
   return pd === "" ? text : `${text}; rutile pd --data-dir ${pd} runs it too`;
 }

@@ -96,6 +96,7 @@ export interface TikvNodeOptions {
 }
 
 export interface TikvNode {
+  readonly id: number;
   /** Address that clients connect to. */
   readonly address: string;
   /** Address on which gRPC actually listens. */
@@ -219,6 +220,7 @@ export async function startTikvNode(options: TikvNodeOptions, env: Environment):
   serve?.(store, budget, kernels);
   const warning = store.warning();
   return {
+    id: store.storeId,
     address,
     listenAddress,
     statusAddress,

@@ -17,7 +17,7 @@ const POLL_MS = 500;
 const WAIT_SECONDS = 600;
 
 interface StoreStatus {
-  readonly store: GroupedStore & { readonly id: number; readonly state_name: string };
+  readonly store: GroupedStore & { readonly state_name: string };
   readonly status: { readonly leader_count?: number; readonly last_heartbeat_ts?: string };
 }
 
@@ -48,8 +48,8 @@ async function regionsAt(pd: PdClient, path: string): Promise<readonly RegionSta
 /** Returns the ids of the stores that stop when store `id` does, with its own. */
 function stoppingWith(id: number, stores: readonly StoreStatus[]): number[] {
   const named = stores.find(({ store }) => store.id === id);
-  const group = named === undefined ? "" : groupOf(named.store);
-  return group === "" ? [id] : stores.flatMap(({ store }) => (groupOf(store) === group ? store.id : []));
+  if (named === undefined) return [id];
+  return stores.flatMap(({ store }) => (groupOf(store) === groupOf(named.store) ? store.id : []));
 }
 
 /** Returns whether the voters on other stores that keep up are a majority. */
@@ -95,16 +95,9 @@ class Drain {
         /^(Disconnected|Down)$/.test(other.store.state_name) ||
         (other.store.state_name === "Offline" && isUnheard(other)),
     );
-    const lists = await Promise.all([
-      regionsAt(this.pd, "check/pending-peer"),
-      regionsAt(this.pd, "check/down-peer"),
-      ...silent.map(({ store }) => regionsAt(this.pd, `store/${store.id}`)),
-    ]);
+    const lists = await Promise.all(this.ids.map((id) => regionsAt(this.pd, `store/${id}`)));
     const without = new Set([...this.ids, ...silent.map(({ store }) => store.id)]);
-    const needed = lists
-      .flat()
-      .filter((region) => (region.peers ?? []).some(({ store_id }) => this.ids.includes(store_id)))
-      .find((region) => !survives(region, without));
+    const needed = lists.flat().find((region) => !survives(region, without));
     if (needed === undefined) return undefined;
     const why = silent.length === 0 ? "" : `; store ${idsText(silent)} does not answer PD`;
     return `region ${needed.id} would lose its majority${why}`;

@@ -18,7 +18,7 @@ export const PATIENCE_MS = 60_000;
 export class FinalAnswer extends ToolError {}
 
 export interface StoreState extends GroupedStore {
-  readonly id: number;
+  readonly address: string;
   readonly regions: number;
 }
 
@@ -69,7 +69,7 @@ export function retireHosts(pd: PdClient, ids: string[], limitMs: number): Promi
 
 interface StoresAnswer {
   readonly stores: readonly {
-    readonly store: GroupedStore & { readonly id: number; readonly state_name: string };
+    readonly store: GroupedStore & { readonly address: string; readonly state_name: string };
     readonly status: { readonly region_count?: number };
   }[];
 }
@@ -88,10 +88,17 @@ export async function storesOf(pd: PdClient, areRemoved = false): Promise<StoreS
     }));
 }
 
-/** A host without a store has no address for it, and neither has a store that has lost its own. */
-export function runsStore(hosts: readonly Pick<rutilepb.HostRecord, "storeAddress">[], store: GroupedStore): boolean {
-  const group = groupOf(store);
-  return group !== "" && hosts.some(({ storeAddress }) => groupOf({ address: storeAddress }) === group);
+/**
+ * Returns whether one of the hosts runs the store. `known` includes removed stores, because the others outlive a first
+ * store that was removed. A host without a store has no address for it, and neither has a store that has lost its own.
+ */
+export function runsStore(
+  hosts: readonly Pick<rutilepb.HostRecord, "storeAddress">[],
+  known: readonly StoreState[],
+  store: StoreState,
+): boolean {
+  const { address } = known.find(({ id }) => id === groupOf(store)) ?? store;
+  return address !== "" && hosts.some(({ storeAddress }) => storeAddress === address);
 }
 
 /** Returns the host of host:port, without the brackets of IPv6. */

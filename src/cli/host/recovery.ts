@@ -69,14 +69,16 @@ async function giveUpStores(
 ): Promise<{ ranges: readonly string[]; hadBegun: boolean }> {
   const isOn = (hosts: readonly rutilepb.HostRecord[], address: string): boolean =>
     hosts.some((host) => hostPartOf(host.address) === hostPartOf(address));
+  const [present, removed] = [await tools.stores(false), await tools.stores(true)];
+  const known = [...present, ...removed];
   const isLost = (store: StoreState): boolean =>
-    runsStore(lost, store) || (isOn(lost, store.address) && !isOn(survivors, store.address));
-  const stores = (await tools.stores(false)).filter(isLost);
+    runsStore(lost, known, store) || (isOn(lost, store.address) && !isOn(survivors, store.address));
+  const stores = present.filter(isLost);
   const hadBegun = lost.some(
     ({ storeAddress }) => storeAddress !== "" && !stores.some(({ address }) => address === storeAddress),
   );
   // PD buries the stores first, so a run that was cut off may have left Regions without a majority.
-  const ids = [...stores, ...(hadBegun ? await tools.stores(true) : [])].map(({ id }) => id);
+  const ids = [...stores, ...(hadBegun ? removed : [])].map(({ id }) => id);
   return { ranges: ids.length === 0 ? [] : await tools.giveUpStores(ids, isDryRun), hadBegun };
 }
 

@@ -1,5 +1,5 @@
 /** Which stores `rutile start` runs beside its first, and with which keys. */
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import {
   type Fields,
   formatAddress,
@@ -13,15 +13,17 @@ import {
   variableOf,
 } from "../../base/config/index.js";
 import { formatSize, MIB, TikvError } from "../../base/index.js";
-import { GROUP_LABEL, groupOf } from "../../format/region/index.js";
+import { GROUP_LABEL } from "../../format/region/index.js";
+import { connects } from "../../rpc/tls/index.js";
 import { keysOfMode } from "../key_mode.js";
-import { EXTRA_STORES_DIR, extraStoresIn, type NodeDirs, storeName } from "../layout.js";
+import { extraStoreDir, extraStoresIn, type NodeDirs, storeName } from "../layout.js";
 import type { TikvNode } from "../tikv_node.js";
 import { memberFile } from "./child.js";
 import { inheritedKeys } from "./inherited_keys.js";
 
 /** With less, the kernel would kill stores under load. */
 const SHARE_MIN_BYTES = 256 * MIB;
+const CONNECT_LIMIT_MS = 5000;
 
 export interface PlannedStore {
   /** The first store is number 1. */
@@ -44,7 +46,7 @@ export function planStores({ base, store }: NodeDirs, count: number | undefined)
   const found = extraStoresIn(base);
   const wanted = count ?? found.length + 1;
   const planned = (number: number, fate: PlannedStore["fate"]): PlannedStore => {
-    return { number, fate, name: storeName(number - 1), dir: resolve(join(base, EXTRA_STORES_DIR, `${number}`)) };
+    return { number, fate, name: storeName(number - 1), dir: resolve(extraStoreDir(base, number)) };
   };
   const plan = found.map((number, at) => planned(number, at + 1 < wanted ? "stays" : "leaves"));
   for (let number = 2; plan.length + 1 < wanted; number++)
@@ -63,7 +65,27 @@ export function planStores({ base, store }: NodeDirs, count: number | undefined)
 export interface Beside {
   readonly pdEndpoints: readonly string[];
   /** Undefined if it was removed from the cluster. */
-  readonly first: Pick<TikvNode, "address" | "keyMode"> | undefined;
+  readonly first: Pick<TikvNode, "id" | "address" | "keyMode"> | undefined;
+}
+
+/**
+ * Throws RUTILE:Start:Unsupported if new stores could not reach the parent, as behind mapped ports. Their folders must
+ * not be made then: a store that cannot reach PD cannot leave either.
+ */
+export async function checkReach(
+  plan: readonly PlannedStore[],
+  pdAddress: string,
+  first: Beside["first"],
+): Promise<void> {
+  if (first === undefined || plan.every(({ fate }) => fate !== "new")) return;
+  for (const address of [pdAddress, first.address]) {
+    if (await connects(address, CONNECT_LIMIT_MS)) continue;
+    const what = `the stores call each other at the advertised addresses, but ${address} cannot be reached from here`;
+    throw refusal(
+      plan.length + 1,
+      `${what}; advertise addresses that can (in Docker, use --network host), or omit --stores`,
+    );
+  }
 }
 
 const ADDRESS_KEYS = [
@@ -88,7 +110,7 @@ export function variablesOf(store: PlannedStore, config: Loaded<"start">, { firs
   const own: Partial<TikvConfig> = {
     ...Object.fromEntries(ADDRESS_KEYS.map((key) => [key, shifted(values[key], store.number - 1)])),
     ...(first && keysOfMode(first.keyMode)),
-    ...(first && { "server.labels": { ...values["server.labels"], [GROUP_LABEL]: groupOf(first) } }),
+    ...(first && { "server.labels": { ...values["server.labels"], [GROUP_LABEL]: `${first.id}` } }),
     "pd.endpoints": [...new Set(pdEndpoints)],
     "storage.data-dir": store.dir,
     "log.level": values["log.level"],

@@ -9,7 +9,7 @@ import { dirname, join } from "node:path";
 import type { Loaded } from "../../base/config/index.js";
 import { type Counter, type Logger, rethrowAssertion } from "../../base/index.js";
 import { makeDirectory } from "../../base/os/index.js";
-import { sleep, withDeadline } from "../../base/timers/index.js";
+import { sleep, startTimer, withDeadline } from "../../base/timers/index.js";
 import { askPdAt, type HttpFailure, PdClient } from "../../pd_client/index.js";
 import { askHttp, type HttpAnswer } from "../../rpc/tls/index.js";
 import type { OtherStores } from "../../store/status/index.js";
@@ -23,6 +23,8 @@ import { type Beside, type PlannedStore, variablesOf } from "./extra_plan.js";
 
 /** The pause before a restart doubles, and begins anew when a process has lived for the longest pause. */
 const RESTART_PAUSE_MS = { first: 250, longest: 10_000 };
+/** After so long, the host announces itself without a store that is still starting. */
+const START_PATIENCE_MS = 10_000;
 const REMOVAL_PAUSE_MS = 1000;
 /** What PD answers while it has no leader. */
 const NOT_YET = 503;
@@ -31,7 +33,8 @@ const ANSWER_LIMIT_MS = { "/ready": 800, "/metrics": 5000 };
 
 type OwnPd = Pick<PdNode, "advertisedAddress" | "clientTls">;
 
-interface Member extends PlannedStore {
+interface Member extends Omit<PlannedStore, "fate"> {
+  fate: PlannedStore["fate"];
   child?: ChildServer;
   /** What its process has announced, or why it does not serve. */
   state: ReadyInfo | string;
@@ -57,7 +60,7 @@ export class ExtraStores implements OtherStores {
     });
   }
 
-  /** Resolves once each store serves, or has failed for the first time. */
+  /** Resolves once each store serves, has failed for the first time, or has taken too long. */
   async start(pd: OwnPd, beside: Beside): Promise<void> {
     this.pd = pd;
     process.on("SIGHUP", () => {
@@ -65,12 +68,21 @@ export class ExtraStores implements OtherStores {
       for (const { child, state } of this.members) if (typeof state !== "string") child?.signal("SIGHUP");
     });
     const tries = [...this.members].map(async (member) => {
-      // Without its first store the host is probably being removed, and would take new replicas with it.
-      if (member.fate === "new" && beside.first === undefined) return void this.members.delete(member);
+      // Without its first store, the host keeps the stores that it has. It may be leaving, and would take new
+      // replicas with it; and the last extra store would have no store to give its data to.
+      if (beside.first === undefined) {
+        if (member.fate === "new") return void this.members.delete(member);
+        member.fate = "stays";
+      }
       const tried = Promise.withResolvers<void>();
+      const patience = startTimer(() => {
+        member.state = `is still starting: ${member.child?.lastWords}`;
+        tried.resolve();
+      }, START_PATIENCE_MS);
       // Assertions: they end the process.
       void this.supervise(member, pd, beside, tried.resolve).catch(this.env.fatal).finally(tried.resolve);
       await tried.promise;
+      patience.stop();
     });
     await Promise.all(tries);
   }
@@ -92,6 +104,11 @@ export class ExtraStores implements OtherStores {
     if ((await this.stopping)?.includes(false)) throw new Error("an extra store did not stop cleanly");
   }
 
+  /** How many have not left. */
+  get count(): number {
+    return this.members.size;
+  }
+
   /** Names a store that does not run, and says why. */
   whyDown(): string | undefined {
     for (const { name, state } of this.members) if (typeof state === "string") return `${name} ${state}`;
@@ -107,7 +124,7 @@ export class ExtraStores implements OtherStores {
       own.warning,
       ...serving.map(({ name, warning }) => warning && `${name}: ${warning}`),
       leaving.length > 0 &&
-        `the data of ${leaving.join(", ")} is moving to the other stores; the log says when it is done`,
+        `the data of ${leaving.join(", ")} is moving to the other stores; wait until the log says that each has left`,
     ].filter(Boolean);
     return {
       ...own,
@@ -199,13 +216,17 @@ export class ExtraStores implements OtherStores {
   }
 
   private putAside(member: Member): void {
-    const { dir, name, number } = member;
-    const folder = join(dirname(dir), "removed", `${number}-${this.env.clock.nowMs()}`);
-    makeDirectory(dirname(folder));
-    // Not synced: a store that is still there at the next start learns again that it was removed.
-    renameSync(dir, folder);
+    const { dir, name } = member;
+    const folder = join(dirname(dir), `removed-${this.env.clock.nowMs()}`);
     this.members.delete(member);
-    this.logger.warn("a store has left the cluster", { name, folder, stores: this.members.size + 1 });
+    try {
+      // Not synced: a store that is still there at the next start learns again that it was removed.
+      renameSync(dir, folder);
+      this.logger.warn("a store has left the cluster", { name, folder, extra_stores: this.count });
+    } catch (error) {
+      rethrowAssertion(error);
+      this.logger.error("a store has left the cluster; move its folder away", { name, folder: dir }, error);
+    }
   }
 }
 

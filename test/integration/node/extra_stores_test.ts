@@ -4,13 +4,14 @@
  * @full
  * @cluster
  */
-import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { open } from "../../../src/open/index.js";
 import { askHttp, type HttpAnswer, newSecret } from "../../../src/rpc/tls/index.js";
 import { eventually } from "../../support/eventually.js";
+import { freePort } from "../../support/free_ports.js";
 import { Story } from "../../support/hosts/story.js";
 import { containerEnv } from "../../support/process/container.js";
 import { procText, spreadOverStores, storePidOf, tlsOf } from "../../support/process/extra_stores.js";
@@ -43,6 +44,8 @@ const ask = (address: string | null | undefined, path: string): Promise<HttpAnsw
   askHttp(`${address}`, path, {}, tls);
 const pidOf = (name: string): Promise<number> => eventually(name, () => storePidOf(host.child.pid, name));
 const isReady = () => eventually("the host is ready", async () => (await ask(ready.status, "/ready")).ok);
+const ctl = async (...words: string[]): Promise<string> =>
+  (await runRutile(["ctl", "--pd", `${ready.pd}`, "--secret-file", secretFile, ...words])).stdout;
 const served = (): string => `rutile://${secret}@${ready.pd}`;
 
 async function putAll(place: string, value: string): Promise<void> {
@@ -117,15 +120,65 @@ story.step("nothing but start serves the directory", async () => {
   assert.match(twice.stderr, "--stores is given twice");
 });
 
+story.step("PD is rebuilt with the command that the refusal names", async () => {
+  rmSync(join(dir, "pd"), { recursive: true });
+  const { stderr } = await runRutile(["start", ...ANY_PORTS, "--data-dir", dir, "--secret-file", secretFile]);
+  const rebuilt = await runRutile(`${/ctl pd recover .*/.exec(stderr)}`.split(" "));
+  assert.is(rebuilt.code, 0, rebuilt.stderr);
+  await start();
+  await mustHave(served(), "third");
+  assert.is((await host.stop()).code, 0, host.stderr);
+});
+
 story.step("lowered to one, also with a kill on the way, the directory opens again", async () => {
   await start("--stores", "1");
   assert.match(`${ready.warning}`, "the data of store-2, store-3 is moving");
   await host.kill();
   await start("--stores", "1");
-  await eventually("the others have left", () => /has left the cluster.*stores=1/.test(host.stderr));
+  await eventually("the others have left", () => /has left the cluster.*extra_stores=0/.test(host.stderr));
   assert.is((await host.stop()).code, 0, host.stderr);
-  assert.is(readdirSync(join(dir, "extra-stores", "removed")).length, 2);
+  // The folder of a number stays, because it may be a mount point.
+  for (const number of ["2", "3"])
+    assert.match(`${readdirSync(join(dir, "extra-stores", number))}`, /^removed-\d+(,.*\.json)?$/);
   await mustHave(dir, "third");
+});
+
+story.step("without its first store a host keeps the others, until an empty first store takes their data", async () => {
+  await start("--stores", "2");
+  const stores: { id: string; address: string }[] = JSON.parse(await ctl("--json", "stores"));
+  await ctl("store", "delete", `${stores.find(({ address }) => address === ready.store)?.id}`);
+  await eventually("it has left", () =>
+    /first store of this host was removed.*other stores continue/.test(host.stderr),
+  );
+  await host.stop();
+  await start("--stores", "1");
+  assert.match(`${ready.warning}`, /--stores has no effect until you move .* adds an empty first store$/);
+  await mustHave(served(), "third");
+  await host.stop();
+  renameSync(join(dir, "store"), join(root, "old-store"));
+  await start("--stores", "1");
+  await eventually("the other has left", () => /has left the cluster.*extra_stores=0/.test(host.stderr));
+  assert.is((await host.stop()).code, 0, host.stderr);
+  await mustHave(dir, "third");
+});
+
+story.step("behind mapped ports no store is added, and the start does not wait for those that exist", async () => {
+  const mapped = join(root, "mapped");
+  const line = [
+    "start",
+    ...ANY_PORTS,
+    "--data-dir",
+    mapped,
+    "--advertise-client-urls",
+    `127.0.0.1:${await freePort()}`,
+  ];
+  const refused = await runRutile([...line, "--stores", "2"]);
+  assert.match(refused.stderr, /--stores 2: .* cannot be reached from here/);
+  assert.not.ok(existsSync(join(mapped, "extra-stores")));
+  mkdirSync(join(mapped, "extra-stores", "2", "store"), { recursive: true });
+  host = new Rutile(line);
+  assert.match(`${(await host.ready()).not_ready}`, "store-2 is still starting");
+  assert.is((await host.stop()).code, 0, host.stderr);
 });
 
 story.step("a store whose port is taken says so, and can still be removed", async () => {

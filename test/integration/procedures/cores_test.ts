@@ -79,7 +79,7 @@ story.step("a lower number keeps the replica on its host", async () => {
   await machines.tolerant(`${CTL} status`);
   assert.is((await second.process.stop()).code, 0);
   await second.start(`${sameLine(2)} --stores 1`);
-  await second.logs(/has left the cluster.*stores=1/);
+  await second.logs(/has left the cluster.*extra_stores=0/);
   assert.is(await regionsOn((await storesOn(2))[20160]), 1);
   await machines.tolerant(`${CTL} status`);
 });

@@ -25,10 +25,10 @@ test("every store of the directory runs, whatever the flag says", () => {
   for (const [folders, count, expected] of [
     [[], undefined, ""],
     [[], 3, "2 new, 3 new"],
-    [["2", "3", "removed"], undefined, "2 stays, 3 stays"],
-    [["2", "3"], 1, "2 leaves, 3 leaves"],
-    [["10", "3"], 2, "3 stays, 10 leaves"],
-    [["3"], 3, "3 stays, 2 new"],
+    [["2/store", "3/store", "4/removed-1", "5"], undefined, "2 stays, 3 stays"],
+    [["2/store", "3/store"], 1, "2 leaves, 3 leaves"],
+    [["10/store", "3/store"], 2, "3 stays, 10 leaves"],
+    [["2/removed-1", "3/store"], 3, "3 stays, 2 new"],
   ] as const) {
     const plan = planStores(dirsWith(...folders), count);
     assert.is(plan.map(({ fate, number }) => `${number} ${fate}`).join(", "), expected, `${folders} to ${count}`);
@@ -37,7 +37,7 @@ test("every store of the directory runs, whatever the flag says", () => {
 
 test("the stores share the memory, also those that leave", () => {
   const whole = usableMemoryBytes();
-  planStores(dirsWith("2", "3"), 1);
+  planStores(dirsWith("2/store", "3/store"), 1);
   assert.is(usableMemoryBytes(), Math.floor(whole / 3));
 });
 
@@ -47,7 +47,7 @@ test("new stores need a directory of their own and enough memory, and up refuses
   assert.throws(() => planStores(IN_MEMORY, 2), /omit --memory/);
   assert.throws(() => planStores({ ...dirs, base: dirs.store }, 2), /give one --data-dir/);
   assert.throws(() => planStores(dirs, tooMany), /run fewer stores/);
-  assert.throws(() => checkUpDir(dirsWith("2").base), /holds 2 stores of rutile start/);
+  assert.throws(() => checkUpDir(dirsWith("2/store").base), /holds 2 stores of rutile start/);
 });
 
 test("a store gets its parent's keys and key mode, the next ports, and a label that names its host", () => {
@@ -61,7 +61,7 @@ test("a store gets its parent's keys and key mode, the next ports, and a label t
   });
   const [, third] = planStores(dirsWith(), 3);
   assert.ok(parent.ok && third !== undefined);
-  const first = { address: "[::1]:20160", keyMode: "V2" } as const;
+  const first = { id: 4, address: "[::1]:20160", keyMode: "V2" } as const;
   const child = loadConfig("store", undefined, [], variablesOf(third, parent.config, { first, pdEndpoints: ["h:1"] }));
   assert.ok(child.ok, JSON.stringify(child.ok || child.problems));
   const { values, warnings } = child.config;
@@ -80,7 +80,8 @@ test("a store gets its parent's keys and key mode, the next ports, and a label t
   assert.equal(values, { ...values, ...expected });
   assert.is(values["server.labels"].zone, "z1");
   const labels = Object.entries(values["server.labels"]).map(([key, value]) => ({ key, value }));
-  const isOf = (storeAddress: string): boolean => runsStore([{ storeAddress }], { address: "[::1]:20162", labels });
+  const isOf = (storeAddress: string): boolean =>
+    runsStore([{ storeAddress }], [{ ...first, regions: 0 }], { id: 9, address: "[::1]:20162", labels, regions: 0 });
   assert.equal([first.address, "[::1]:30160", ""].map(isOf), [true, false, false]);
 });
 

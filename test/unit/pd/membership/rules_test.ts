@@ -75,7 +75,7 @@ test("a report neither undoes a removal nor forgets the store", () => {
 test("a store that has lost its address is not taken for that of a host without a store", () => {
   const hosts = [host(1), host(2, { hasStore: false, storeAddress: "" })];
   assert.equal(
-    ["h1:20160", "h2:20160", ""].map((address) => runsStore(hosts, { address })),
+    ["h1:20160", "h2:20160", ""].map((address) => runsStore(hosts, [], { id: 1, address, regions: 0 })),
     [true, false, false],
   );
 });
@@ -225,7 +225,7 @@ test("a joining host advises a recovery only if its cluster stays without a lead
   );
 });
 
-test("replicas count by host if each `rutile start` has a machine of its own", () => {
+test("addresses tell hosts apart if each `rutile start` has a machine of its own", () => {
   const counts = (...hosts: Partial<HostRecord>[]): boolean =>
     hasMachinePerHost({ ...THREE, hosts: hosts.map((it) => ({ ...host(1), hasStore: true, ...it })) });
   const [first, beside] = [{ address: "h1:2379" }, { address: "h1:2479" }];
